@@ -9,7 +9,7 @@ import (
 )
 
 // installs slows down a leader that sends one peer snapshot after snapshot although the peer takes no entries after
-// them (hashicorp/raft issue 697; align.go prevents the known cause on the receiving side). Each snapshot costs the
+// them (hashicorp/raft issue 697; incoming.go prevents the known causes on the receiving side). Each snapshot costs the
 // peer a write of the whole state, and both nodes a read. So wait delays each snapshot from the third in a row on,
 // first by a second and then twice as long each time, up to a minute, and logs what an operator can do.
 type installs struct {

@@ -39,7 +39,7 @@ func InspectSnapshots(dir string) (newest *raft.SnapshotMeta, err error) {
 		case olderSnapshot(b, all[a]):
 			return -1
 		}
-		return strings.Compare(b, a)
+		return 0
 	})
 	for _, name := range names[:min(len(names), keptSnapshots)] {
 		path := filepath.Join(dir, SnapshotDir, name)

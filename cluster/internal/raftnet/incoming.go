@@ -1,0 +1,96 @@
+package raftnet
+
+import (
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// Consumer returns the calls of other nodes, without the entries and snapshots that this node already has.
+func (t *Transport) Consumer() <-chan raft.RPC {
+	if t.Covered == nil {
+		return t.inner.Consumer()
+	}
+	return t.incoming
+}
+
+// forward passes the calls of other nodes to Raft, one at a time, until the transport is closed.
+func (t *Transport) forward() {
+	for {
+		select {
+		case call := <-t.inner.Consumer():
+			switch req := call.Command.(type) {
+			case *raft.AppendEntriesRequest:
+				call.Command = withoutCovered(req, t.Covered())
+			case *raft.InstallSnapshotRequest:
+				if t.holdsEndOf(req) {
+					go skipSnapshot(call, req.Term)
+					continue
+				}
+			}
+			t.deliver(call)
+		case <-t.closed:
+			return
+		}
+	}
+}
+
+func (t *Transport) deliver(call raft.RPC) {
+	select {
+	case t.incoming <- call:
+	case <-t.closed:
+	}
+}
+
+// withoutCovered removes the entries up to covered from an append, and the check of the previous entry if it is among them.
+// Raft would look for them in the log, reject the append, and get the snapshot again, for ever.
+//
+// Those entries are committed, so every leader whose term Raft accepts has the same (the Raft paper, 5.4.3). Raft still
+// compares the terms of the later entries, and the sender has cut the commit index to the end of the append (see trim).
+func withoutCovered(req *raft.AppendEntriesRequest, covered uint64) *raft.AppendEntriesRequest {
+	if req.PrevLogEntry > covered || heartbeat(req) {
+		return req
+	}
+	rest := *req
+	rest.Entries = req.Entries[min(covered-req.PrevLogEntry, uint64(len(req.Entries))):]
+	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
+	return &rest
+}
+
+// holdsEndOf reports whether this node follows the sender of a snapshot and has the snapshot's last entry, as after a lost
+// answer. Such a node must keep its log and state (the Raft paper, figure 13, rule 6). The library would install the snapshot:
+//
+//   - If the machine is ahead, it refuses, and the leader sends the snapshot again, for ever.
+//   - Otherwise the library takes the snapshot's members, and forgets each later change of them that is already in the log.
+//
+// An empty append after that entry makes Raft judge both the term and the log, and commit up to there.
+func (t *Transport) holdsEndOf(req *raft.InstallSnapshotRequest) bool {
+	probe := &raft.AppendEntriesRequest{
+		RPCHeader: req.RPCHeader, Term: req.Term,
+		PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm, LeaderCommitIndex: req.LastLogIndex,
+	}
+	if t.accepts(probe) {
+		return true
+	}
+	covered := t.Covered() // only now: a compaction may have taken the entry just before Raft looked for it
+	return covered >= req.LastLogIndex && t.accepts(withoutCovered(probe, covered))
+}
+
+// accepts passes an append to Raft, and reports whether it succeeded.
+func (t *Transport) accepts(req *raft.AppendEntriesRequest) bool {
+	answers := make(chan raft.RPCResponse, 1)
+	t.deliver(raft.RPC{Command: req, RespChan: answers})
+	select {
+	case answer := <-answers:
+		resp, ok := answer.Response.(*raft.AppendEntriesResponse)
+		return ok && resp.Success
+	case <-t.closed:
+		return false
+	}
+}
+
+// skipSnapshot reads a snapshot from its connection and acknowledges it. It ends with that connection at the latest.
+func skipSnapshot(call raft.RPC, term uint64) {
+	_, err := io.Copy(io.Discard, call.Reader)
+	call.Respond(&raft.InstallSnapshotResponse{Term: term, Success: err == nil}, err)
+}
