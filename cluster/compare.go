@@ -82,7 +82,7 @@ func (c *comparison) lastAgreed() uint64 {
 // minute, and each node asks all others for their hash there. If a majority has another hash than this node, the node
 // ends its process and does not start with these data again.
 func (n *Node) compare(ctx context.Context) {
-	ticker := time.NewTicker(lookForMark)
+	ticker := time.NewTicker(n.varied("lookForMark", lookForMark, lookForMark/10))
 	defer ticker.Stop()
 	var compared uint64
 	last := time.Now()
@@ -91,7 +91,7 @@ func (n *Node) compare(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
-			if term := n.life.now().term; term != nil && now.Sub(last) >= compareReplicas {
+			if term := n.life.now().term; term != nil && now.Sub(last) >= n.varied("compareReplicas", compareReplicas, time.Second) {
 				last = now
 				if _, err := n.committer.Commit(term.ctx, fsm.MarkCommand()); err != nil {
 					n.logger.Debug("replicas do not compare their states now", "error", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/quietlog"
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -71,6 +72,8 @@ type Config struct {
 
 	// Meters are called with measurements of the node's work.
 	Meters Meters
+	// Simulation is for a simulator alone.
+	Simulation Simulation
 
 	// Exit ends the process. The node calls it when it must not go on: a store fails or hangs, its state differs from
 	// that of the other members, or it cannot join its cluster. In a test Exit may return; the goroutine that called it then ends.
@@ -187,10 +190,12 @@ func (c *Config) raftConfig() *raft.Config {
 	config.BatchApplyCh = true
 	// Snapshots are taken by bytes, by package snapshotter; the library's own count must never be reached.
 	config.SnapshotThreshold = 1 << 62
-	config.TrailingLogs = 10_000
+	config.TrailingLogs = vary.Constant[uint64](c.Simulation.Vary, "firstTrailing", 10_000, 1)
 	config.ShutdownOnRemove = false
 	config.NoLegacyTelemetry = true
-	config.Logger = quietlog.Raft(c.Logger.Named("raft"))
+	if config.Logger = c.Simulation.RaftLogger; config.Logger == nil {
+		config.Logger = quietlog.Raft(c.Logger.Named("raft"))
+	}
 	return config
 }
 

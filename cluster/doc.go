@@ -21,5 +21,6 @@
 //	raftnet      Raft's transport, with guards against the library's faults
 //	rpc          other calls between nodes
 //	peerport     the TLS port of a node: proves which node is at the other end
+//	vary         lets a simulator replace constants
 //	quietlog     loggers that leave out repetitions
 package cluster

@@ -78,7 +78,7 @@ func (n *Node) admit(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(askAgain):
+		case <-time.After(n.varied("askAgain", askAgain, askAgain/4)):
 		}
 	}
 }

@@ -77,7 +77,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(joinAgain):
+		case <-time.After(n.varied("joinAgain", joinAgain, joinAgain/10)):
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (n *Node) announce(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(announceEvery):
+		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (n *Node) keepRoster(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(rosterEvery):
+		case <-time.After(n.varied("rosterEvery", rosterEvery, rosterEvery/5)):
 		}
 	}
 }

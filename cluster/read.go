@@ -46,7 +46,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 
 // barrier gets a read index from the leader and waits until this node's machine has applied the log up to it.
 func (n *Node) barrier() (uint64, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, n.varied("roundTimeout", roundTimeout, roundTimeout/4))
 	defer cancel()
 	current, changed := n.leaders.View()
 	asking, giveUp := context.WithCancel(ctx)
@@ -110,7 +110,7 @@ func (n *Node) round() (uint64, error) {
 	index := r.CommitIndex()
 	voters := raftnet.Voters(r)
 
-	ctx, cancel := context.WithTimeout(term.ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(term.ctx, n.varied("roundTimeout", roundTimeout, roundTimeout/4))
 	defer cancel()
 	if seeded.ReadVerifyLeader {
 		return n.verifiedByRaft(ctx, index)

@@ -63,13 +63,13 @@ const (
 )
 
 // run keeps the readiness up to date until ctx ends, and logs when it changes.
-func (r *readiness) run(ctx context.Context, barrier func(context.Context) error, logger hclog.Logger) {
+func (r *readiness) run(ctx context.Context, every time.Duration, barrier func(context.Context) error, logger hclog.Logger) {
 	told, succeeded := "", time.Now()
 	for {
-		attempt, cancel := context.WithTimeout(ctx, readyEvery)
+		attempt, cancel := context.WithTimeout(ctx, every)
 		err := barrier(attempt)
 		cancel()
-		next := readyEvery
+		next := every
 		if err == nil {
 			r.succeed()
 			succeeded = time.Now()
@@ -83,7 +83,7 @@ func (r *readiness) run(ctx context.Context, barrier func(context.Context) error
 				told = notReady
 				logger.Warn(told, "error", err)
 			}
-			next = readyEvery / 10
+			next = every / 10
 		}
 		select {
 		case <-ctx.Done():

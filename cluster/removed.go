@@ -26,9 +26,10 @@ func (n *Node) RemovedBy() error { return n.life.now().removedBy }
 // newest configuration does not contain it, a member knows its ID with another data directory, or it has known no
 // leader for removalAfter. It runs until ctx ends. A node that was cut off when it was removed learns of it in no other way.
 func (n *Node) watchMembership(ctx context.Context) {
-	ticker := time.NewTicker(removalEvery)
+	ticker := time.NewTicker(n.varied("removalEvery", removalEvery, removalEvery/4))
 	defer ticker.Stop()
 	quiet := time.Now() // when a leader was last known, or the members were last asked
+	patience := n.varied("removalAfter", removalAfter, removalAfter/10)
 	warned := false
 	for {
 		select {
@@ -39,7 +40,7 @@ func (n *Node) watchMembership(ctx context.Context) {
 		if current, _ := n.leaders.View(); current.Leader != "" {
 			quiet = time.Now()
 		}
-		if !n.doubted.Swap(false) && time.Since(quiet) < removalAfter && (n.configured(n.config.ID) || len(n.servers()) == 0) {
+		if !n.doubted.Swap(false) && time.Since(quiet) < patience && (n.configured(n.config.ID) || len(n.servers()) == 0) {
 			continue
 		}
 		quiet = time.Now()

@@ -20,7 +20,7 @@ type sample struct {
 // the leader proposes, so that all replicas drop the same history. The machine enforces the limit in bytes, which each
 // new leader proposes once.
 func (n *Node) compact(ctx context.Context) {
-	ticker := time.NewTicker(compactEvery)
+	ticker := time.NewTicker(n.varied("compactEvery", compactEvery, compactEvery/50))
 	defer ticker.Stop()
 	var samples []sample
 	var limited *term // the last term in which this node proposed the limit in bytes

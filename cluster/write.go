@@ -38,11 +38,11 @@ func (n *Node) connectWrites() {
 		ID: n.config.ID, Machine: n.machine, Leaders: n.leaders, Logger: n.logger,
 		Send: n.sendToLeader, Hung: n.links.Hung, Again: n.config.Meters.Again,
 		MaxEntry: n.config.MaxEntry, MaxCommand: n.config.MaxCommand,
-		MaxWaiting: n.config.MaxWaiting, MaxWaitingCommands: n.config.MaxWaitingCommands,
+		MaxWaiting: n.config.MaxWaiting, MaxWaitingCommands: n.config.MaxWaitingCommands, Vary: n.config.Simulation.Vary,
 	})
 	n.committer = committer.New(committer.Config{
 		ID: n.config.ID, Raft: n.core, Machine: n.machine, Transport: n.transport, Entry: n.config.Meters.Entry,
-		MaxEntry: n.config.MaxEntry, MaxWaiting: n.config.MaxWaiting,
+		MaxEntry: n.config.MaxEntry, MaxWaiting: n.config.MaxWaiting, Vary: n.config.Simulation.Vary,
 	})
 }
 

@@ -1,6 +1,10 @@
 package committer
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/vary"
+)
 
 const (
 	// batchWait is how long an entry waits for more commands after the previous entry was answered.
@@ -19,14 +23,15 @@ type batching struct {
 	enough int // an entry with this many commands does not wait
 	until  time.Time
 	timer  *time.Timer
+	vary   vary.Func
 }
 
 // ended must be called when an entry has been answered. answered is the number of its commands, waiting that of the
 // commands that wait for the next entry.
 func (m *batching) ended(answered, waiting int, now time.Time) {
 	m.enough = 0
-	if about := answered + waiting; about >= batchCallers {
-		m.enough, m.until = about*3/4, now.Add(batchWait)
+	if about := answered + waiting; about >= vary.Constant(m.vary, "batchCallers", batchCallers, 2) {
+		m.enough, m.until = about*3/4, now.Add(vary.Constant(m.vary, "batchWait", batchWait, batchWait/10))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
@@ -36,6 +37,7 @@ type Config struct {
 
 	MaxEntry   int // bytes of one group; a log entry holds up to four times as many
 	MaxWaiting int // bytes of the groups that wait
+	Vary       vary.Func
 }
 
 // Committer batches the groups that reach this node while it leads into log entries.
@@ -80,7 +82,7 @@ func (d *dispatched) count() int {
 // New returns a Committer that refuses groups. The caller starts Run.
 func New(config Config) *Committer {
 	c := &Committer{config: config, entering: make(chan dispatched, 64), stopping: make(chan struct{}), stopped: make(chan struct{})}
-	c.notifier.config = &c.config
+	c.notifier.config, c.batching.vary = &c.config, config.Vary
 	return c
 }
 
@@ -167,7 +169,7 @@ func (c *Committer) set(mode commitMode) {
 func (c *Committer) flush() {
 	for {
 		c.mu.Lock()
-		if c.mode != taking || len(c.waiting) == 0 || c.entries >= maxEntries {
+		if c.mode != taking || len(c.waiting) == 0 || c.entries >= vary.Constant(c.config.Vary, "maxEntries", maxEntries, 1) {
 			c.mu.Unlock()
 			return
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 )
 
 // callAgain is the pause after a call that failed.
@@ -98,7 +100,7 @@ func (s *notifier) run(ctx context.Context, l *follower, term uint64) {
 		}
 		select { // the follower is away: it must not be called in a tight loop
 		case <-ctx.Done():
-		case <-time.After(callAgain):
+		case <-time.After(vary.Constant(s.config.Vary, "callAgain", callAgain, callAgain/4)):
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (r *Proposer) send(to leaderview.View) time.Duration {
 	defer r.mu.Unlock()
 	now := time.Now()
 	r.expire(to, now)
-	for to.Leader != "" && len(r.flights) < maxFlights && !now.Before(r.resume) {
+	for to.Leader != "" && len(r.flights) < r.maxFlights && !now.Before(r.resume) {
 		f := r.group(to, now)
 		if f == nil {
 			break
@@ -56,7 +56,7 @@ func (r *Proposer) send(to leaderview.View) time.Duration {
 	case len(r.flights) > 0 && seeded.DoubleApply:
 		return impatience / 4
 	case len(r.flights) > 0:
-		return hungAfter / 4
+		return r.hungAfter / 4
 	}
 	return 0
 }
@@ -70,7 +70,7 @@ func (r *Proposer) expire(to leaderview.View, now time.Time) {
 			r.requeue(f, true)
 		case seeded.DoubleApply && f.view.Leader != r.config.ID && now.Sub(f.sent) > impatience:
 			r.requeue(f, true)
-		case f.view.Leader != r.config.ID && now.Sub(f.sent) > hungAfter:
+		case f.view.Leader != r.config.ID && now.Sub(f.sent) > r.hungAfter:
 			r.config.Hung(f.view.Leader)
 			r.requeue(f, true)
 		}
@@ -163,7 +163,7 @@ func (r *Proposer) receive(f *flight, results []fsm.Result, err error) {
 	defer signal(r.wake)
 	if err != nil {
 		r.requeue(f, !errors.Is(err, rpc.ErrNotApplied))
-		r.resume = time.Now().Add(pause)
+		r.resume = time.Now().Add(r.pause)
 		return
 	}
 	f.ended = true

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/leaderview"
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -42,6 +43,7 @@ type Config struct {
 	MaxCommand         int // bytes of one command
 	MaxWaiting         int // bytes of the proposals that wait
 	MaxWaitingCommands int // their number
+	Vary               vary.Func
 }
 
 // Proposer gathers this node's proposals into groups, sends each group to the leader, and sends it again until it is
@@ -49,6 +51,9 @@ type Config struct {
 type Proposer struct {
 	config Config
 	wake   chan struct{} // capacity 1: there may be something to send
+
+	maxFlights       int
+	hungAfter, pause time.Duration
 
 	mu        sync.Mutex // guards what follows, all proposals and all flights
 	closed    bool
@@ -72,6 +77,10 @@ func New(config Config) *Proposer {
 		flights:  make(map[*flight]struct{}),
 		session:  newSession(),
 		answered: make(chan struct{}, 1),
+
+		maxFlights: vary.Constant(config.Vary, "maxFlights", maxFlights, 1),
+		hungAfter:  vary.Constant(config.Vary, "hungAfter", hungAfter, hungAfter/4),
+		pause:      vary.Constant(config.Vary, "resendPause", pause, pause/2),
 	}
 }
 
@@ -127,7 +136,7 @@ func (r *Proposer) add(p *proposal) error {
 	}
 	r.waiting = append(r.waiting, p)
 	r.bytes += size
-	if len(r.flights) < maxFlights {
+	if len(r.flights) < r.maxFlights {
 		signal(r.wake)
 	}
 	return nil

@@ -1,6 +1,10 @@
 package raftnet
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/vary"
+)
 
 // staleWithin is how long a call on a stale connection may take to fail. It fails at once, except on a busy machine. A
 // round of an election lasts at least twice as long.
@@ -18,7 +22,7 @@ func (t *Transport) sendFresh(call func() error) error {
 			return err
 		}
 		err := call()
-		if err == nil || stale == pooledConnections || time.Since(start) > staleWithin {
+		if err == nil || stale == pooledConnections || time.Since(start) > vary.Constant(t.Vary, "staleWithin", staleWithin, time.Microsecond) {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ func TestARequestCarriesNoMoreThanItsBytes(t *testing.T) {
 		"one too large waits":  {[]*raft.Log{mebibyte, twenty}, 1},
 	} {
 		request := raft.AppendEntriesRequest{PrevLogEntry: 100, Entries: test.entries, LeaderCommitIndex: 1000}
-		trim(&request)
+		trim(&request, maxAppendBytes)
 		assert.Len(t, request.Entries, test.want, name)
 		assert.EqualValues(t, 100+test.want, request.LeaderCommitIndex, name)
 	}

@@ -82,6 +82,6 @@ func sumOf(path string) (uint32, error) {
 	}
 	defer file.Close()
 	sum := crc32.New(castagnoli)
-	_, err = io.CopyBuffer(struct{ io.Writer }{sum}, struct{ io.Reader }{file}, make([]byte, 1<<20))
+	_, err = io.Copy(sum, file)
 	return sum.Sum32(), err
 }

@@ -19,7 +19,7 @@ const migrationBatch = 1 << 20
 // The one step that counts is the rename of the new bolt file. A crash before it leaves the old file whole, for any
 // version, and segments that nothing lists. After it, older versions refuse the directory: the new file has one entry,
 // without a checksum. With no entry, they would vote as if their log were empty.
-func migrate(dir string, old *boltdb.BoltStore, logger hclog.Logger) (*boltdb.BoltStore, error) {
+func (o Options) migrate(dir string, old *boltdb.BoltStore, logger hclog.Logger) (*boltdb.BoltStore, error) {
 	defer old.Close() // its lock keeps older versions out until the rename
 	path := filepath.Join(dir, BoltFile)
 	values, err := verifyPages(path)
@@ -33,7 +33,7 @@ func migrate(dir string, old *boltdb.BoltStore, logger hclog.Logger) (*boltdb.Bo
 				return err
 			}
 		}
-		if copied, err = copyLog(dir, old, checkedStable{next}, logger); err != nil {
+		if copied, err = o.copyLog(dir, old, checkedStable{next}, logger); err != nil {
 			return errors.Join(err, os.RemoveAll(filepath.Join(dir, SegmentDir))) // the disk may be full
 		}
 		return next.StoreLog(&raft.Log{Index: 1, Data: []byte("a later version has moved the log to the directory " + SegmentDir)})
@@ -48,8 +48,8 @@ func migrate(dir string, old *boltdb.BoltStore, logger hclog.Logger) (*boltdb.Bo
 }
 
 // copyLog copies the entries, with their checksums, to new segments that it lists in stable.
-func copyLog(dir string, from raft.LogStore, stable raft.StableStore, logger hclog.Logger) (copied int, err error) {
-	to, err := openSegments(dir, stable, logger)
+func (o Options) copyLog(dir string, from raft.LogStore, stable raft.StableStore, logger hclog.Logger) (copied int, err error) {
+	to, err := o.openSegments(dir, stable, logger)
 	if err != nil {
 		return 0, err
 	}

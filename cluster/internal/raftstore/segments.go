@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/segmentlog"
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 )
 
 // SegmentBytes is the room that the log takes on the disk at a time.
@@ -21,13 +22,14 @@ func hasSegments(stable raft.StableStore) bool {
 }
 
 // openSegments opens the segments of a data directory, whose list is in stable.
-func openSegments(dir string, stable raft.StableStore, logger hclog.Logger) (*segmentlog.Log, error) {
+func (o Options) openSegments(dir string, stable raft.StableStore, logger hclog.Logger) (*segmentlog.Log, error) {
 	list, err := stable.Get([]byte(keySegments))
 	if err != nil && !NotFound(err) {
 		return nil, err
 	}
 	return segmentlog.Open(segmentlog.Config{
-		Dir: filepath.Join(dir, SegmentDir), SegmentBytes: SegmentBytes, Logger: logger.Named("log"),
+		Dir: filepath.Join(dir, SegmentDir), Logger: logger.Named("log"),
+		SegmentBytes: vary.Constant(o.Vary, "SegmentBytes", SegmentBytes, 1<<10), Sync: o.SyncSegment,
 		List: list, SaveList: func(list []byte) error { return stable.Set([]byte(keySegments), list) },
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 )
 
 const (
@@ -52,6 +54,11 @@ func NewWatchdog(mute func(bool), fatal func(error), logger hclog.Logger) *Watch
 		limit:     StallLimit,
 		stalled:   make(map[*storeCall]struct{}),
 	}
+}
+
+// Vary lets a simulator replace StallThreshold. Call it before Watch.
+func (w *Watchdog) Vary(f vary.Func) {
+	w.threshold = vary.Constant(f, "StallThreshold", StallThreshold, StallThreshold/5)
 }
 
 // Watch must be called before a store call, and the function that it returns after it.

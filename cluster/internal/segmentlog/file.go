@@ -30,7 +30,7 @@ func createSegment(dir string, info types.SegmentInfo) error {
 }
 
 // fileSystem is the library's types.VFS.
-type fileSystem struct{}
+type fileSystem struct{ sync func(*os.File) error }
 
 // ListDir lists nothing. The library asks only to delete unlisted segments, which recoverLog has done.
 func (fileSystem) ListDir(string) ([]string, error) { return nil, nil }
@@ -47,19 +47,20 @@ func (fileSystem) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return os.Open(filepath.Join(dir, name))
 }
 
-func (fileSystem) OpenWriter(dir, name string) (types.WritableFile, error) {
+func (f fileSystem) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
-	return &appendFile{File: file}, nil
+	return &appendFile{File: file, sync: f.sync}, nil
 }
 
 // appendFile is the last segment. The library calls WriteAt and then Sync for each append. Both leave a trailer behind
 // the append.
 type appendFile struct {
 	*os.File
-	end int64 // of the last append
+	end  int64                // of the last append
+	sync func(*os.File) error // nil for syncData
 }
 
 // WriteAt may use the spare capacity of data, which is the library's buffer for this file.
@@ -74,7 +75,11 @@ func (f *appendFile) Sync() error {
 	if seeded.NoSync {
 		return nil
 	}
-	if err := syncData(f.File); err != nil {
+	sync := f.sync
+	if sync == nil {
+		sync = syncData
+	}
+	if err := sync(f.File); err != nil {
 		return err
 	}
 	_, err := f.File.WriteAt(appendTrailer(nil, f.end, f.end), f.end)

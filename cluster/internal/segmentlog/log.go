@@ -2,6 +2,7 @@ package segmentlog
 
 import (
 	"errors"
+	"os"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,7 +21,9 @@ type Config struct {
 	SaveList func(list []byte) error
 	// SegmentBytes is the room that each new segment takes on the disk at once.
 	SegmentBytes int
-	Logger       hclog.Logger
+	// Sync, unless nil, replaces the system call that makes an append durable. Only a simulator sets it.
+	Sync   func(*os.File) error
+	Logger hclog.Logger
 }
 
 // Log is a raft.LogStore. After an error other than raft.ErrLogNotFound it must be opened again.
@@ -39,7 +42,7 @@ func Open(config Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := wal.Open(config.Dir, wal.WithMetaStore(list), wal.WithSegmentFiler(segment.NewFiler(config.Dir, fileSystem{})),
+	w, err := wal.Open(config.Dir, wal.WithMetaStore(list), wal.WithSegmentFiler(segment.NewFiler(config.Dir, fileSystem{config.Sync})),
 		wal.WithSegmentSize(config.SegmentBytes), wal.WithLogger(config.Logger))
 	if err != nil {
 		return nil, err

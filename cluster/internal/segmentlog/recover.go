@@ -27,7 +27,7 @@ func recoverLog(config Config) (*listStore, error) {
 		if err := errors.Join(os.MkdirAll(config.Dir, 0o700), durable.Share(config.Dir), durable.Name(config.Dir)); err != nil {
 			return nil, err
 		}
-	} else if err := cutTornAppend(segmentPath(config.Dir, l.Segments[len(l.Segments)-1]), tail); err != nil {
+	} else if err := cutTornAppend(segmentPath(config.Dir, l.Segments[len(l.Segments)-1]), tail, config.Sync); err != nil {
 		return nil, err
 	}
 	if err := removeUnlisted(config.Dir, l); err != nil {
@@ -44,7 +44,7 @@ func recoverLog(config Config) (*listStore, error) {
 // cutTornAppend overwrites what follows the last whole append with zeros; the library might later take it for frames.
 // It also writes and syncs that append again. A process that was killed, or whose sync failed, may have left it in the
 // page cache alone, and Raft acknowledges the entries that it finds.
-func cutTornAppend(path string, c contents) error {
+func cutTornAppend(path string, c contents, sync func(*os.File) error) error {
 	if c.used == 0 || c.synced == c.end && c.used == c.end+trailerBytes {
 		return nil
 	}
@@ -60,7 +60,7 @@ func cutTornAppend(path string, c contents) error {
 	if _, err := file.WriteAt(data, int64(c.lastAppend)); err != nil {
 		return err
 	}
-	return (&appendFile{File: file, end: int64(c.end)}).Sync()
+	return (&appendFile{File: file, end: int64(c.end), sync: sync}).Sync()
 }
 
 // removeUnlisted removes segments that were created but not listed yet, or unlisted but not deleted yet.

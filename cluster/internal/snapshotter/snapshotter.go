@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
@@ -30,6 +31,7 @@ type Snapshotter struct {
 	Logger        hclog.Logger
 	SnapshotBytes int64 // of log between two snapshots
 	TrailingBytes int64 // of log that stay after a snapshot
+	Vary          vary.Func
 
 	bytes   atomic.Int64  // applied since the last snapshot
 	entries atomic.Int64  // that held them
@@ -74,7 +76,7 @@ func (s *Snapshotter) count(log *raft.Log) {
 // Run takes a snapshot whenever enough has been applied, until ctx ends.
 func (s *Snapshotter) Run(ctx context.Context, r *raft.Raft) {
 	s.refresh()
-	ticker := time.NewTicker(snapshotEvery)
+	ticker := time.NewTicker(vary.Constant(s.Vary, "snapshotEvery", snapshotEvery, snapshotEvery/30))
 	defer ticker.Stop()
 	for {
 		select {
@@ -100,7 +102,7 @@ func (s *Snapshotter) Run(ctx context.Context, r *raft.Raft) {
 // spacing returns how many bytes of log come before the next snapshot. It grows with a large state, so that snapshots cost the same
 // for each write whatever the state's size (Ongaro's dissertation, 5.1.2).
 func (s *Snapshotter) spacing() int64 {
-	if size := s.size.Load(); size > largeSnapshot {
+	if size := s.size.Load(); size > vary.Constant[int64](s.Vary, "largeSnapshot", largeSnapshot, 1<<10) {
 		return max(s.SnapshotBytes, size)
 	}
 	return s.SnapshotBytes

@@ -1,5 +1,7 @@
 package snapshotter
 
+import "github.com/leasehold/leasehold/cluster/internal/vary"
+
 // Bounds on the entries that stay after a snapshot, for followers that lag. One that lacks an earlier entry gets the snapshot.
 const (
 	minTrailing = 64 // whatever their size
@@ -11,8 +13,10 @@ const (
 // larger.
 func (s *Snapshotter) trailing(limit int64) uint64 {
 	bytes, entries := s.bytes.Load(), s.entries.Load()
+	least := vary.Constant[int64](s.Vary, "minTrailing", minTrailing, 1)
+	most := vary.Constant[int64](s.Vary, "maxTrailing", maxTrailing, 1)
 	if bytes <= 0 || entries <= 0 {
-		return minTrailing
+		return uint64(least)
 	}
-	return uint64(min(max(limit/max(bytes/entries, 1), minTrailing), maxTrailing))
+	return uint64(min(max(limit/max(bytes/entries, 1), least), most))
 }

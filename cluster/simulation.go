@@ -1,0 +1,58 @@
+package cluster
+
+import (
+	"os"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+	"github.com/leasehold/leasehold/cluster/internal/vary"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// Simulation opens a node to a simulator. Each field may be nil, and in production all are.
+type Simulation struct {
+	// Vary replaces an internal constant by a value between least and twice the constant. It must always return the same
+	// for a name. The names may change with each version.
+	Vary func(name string, value, least int64) int64
+	// Wrap wraps what Raft calls, above all caches and guards.
+	Wrap func(*fsm.Machine, raft.FSM, raft.LogStore, raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore)
+	// StoreCall is called before each call of the log and the stable store, below the caches and guards, and done after it.
+	StoreCall func(operation string) (done func())
+	// SyncSegment replaces the system call that makes an append to the log durable.
+	SyncSegment func(*os.File) error
+	// RaftLogger gets the messages of the Raft library in place of Config.Logger, with all repetitions.
+	RaftLogger hclog.Logger
+}
+
+// TryStores opens the stores in dir as a start does, and closes them. exit is as Config.Exit.
+func (s Simulation) TryStores(dir string, exit func(error)) error {
+	stores, err := s.stores().Open(dir, nil, exit, hclog.NewNullLogger())
+	if err != nil {
+		return err
+	}
+	return stores.Close()
+}
+
+func (s Simulation) stores() raftstore.Options {
+	return raftstore.Options{Vary: s.Vary, SyncSegment: s.SyncSegment}
+}
+
+// watching adds StoreCall to the function that watches the calls of the stores.
+func (s Simulation) watching(watch func(operation string) (done func())) func(string) func() {
+	if s.StoreCall == nil {
+		return watch
+	}
+	return func(operation string) func() {
+		watched := watch(operation)
+		simulated := s.StoreCall(operation)
+		return func() { simulated(); watched() }
+	}
+}
+
+// varied returns a constant duration, or what a simulator has chosen in its place.
+func (n *Node) varied(name string, value, least time.Duration) time.Duration {
+	return vary.Constant(n.config.Simulation.Vary, name, value, least)
+}
