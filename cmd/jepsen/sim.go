@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,17 +29,24 @@ func simCommand() *cobra.Command {
 		out        string
 		ledgerPath string
 		histories  bool
+		jobs       int
+		scratch    string
 	)
 	command := &cobra.Command{
 		Use:   "sim",
 		Short: "Run the same code in simulated time, some hundred times faster than real time",
 		Long: "Run nodes, clients and faults in this process, on a simulated clock, and judge what clients saw.\n" +
 			"Simulated time is cut into bubbles of an hour. A bubble that fails prints its seed:\n" +
-			"jepsen sim --seed N --hours 1 repeats its faults.",
+			"jepsen sim --seed N --hours 1 repeats its faults.\n\n" +
+			"With --seeds, run short trials of the core instead: some seconds of dense faults each, without HTTP, some on real files.\n" +
+			"A trial that fails prints its seed and keeps its trace: jepsen sim --seed N --seeds 1 repeats its plan.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkLedger(ledgerPath); err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("seeds") && o.Seeds < 1 || jobs < 1 {
+				return errors.New("--seeds and --jobs must be above 0")
 			}
 			// One core is faster for a bubble than several: moving its goroutines between cores costs more than it gains.
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -46,10 +55,17 @@ func simCommand() *cobra.Command {
 				if b.Report.Verdict == check.Pass && !histories {
 					return nil
 				}
-				return keepBubble(out, b, r)
+				return keepBubble(out, b, r, o.Seeds > 0)
+			}
+			switch {
+			case scratch != "":
+				return work(cmd.Context(), cmd.OutOrStdout(), o, scratch)
+			case o.Seeds > 0:
+				pool := &workerPool{jobs: jobs, out: out, histories: histories, stderr: cmd.ErrOrStderr()}
+				return runSim(cmd.Context(), cmd.OutOrStdout(), pool.run, o, ledgerPath)
 			}
 			o.Progress = func(b sim.Bubble, r sim.Result) { printProgress(cmd.ErrOrStderr(), o, b, r) }
-			return runSim(cmd.Context(), cmd.OutOrStdout(), o, ledgerPath)
+			return runSim(cmd.Context(), cmd.OutOrStdout(), sim.Run, o, ledgerPath)
 		},
 	}
 	flags := command.Flags()
@@ -62,13 +78,20 @@ func simCommand() *cobra.Command {
 	flags.StringVar(&out, "out", "store/sim", "directory for histories and logs of failures")
 	flags.StringVar(&ledgerPath, "ledger", "", "ledger.jsonl to which the simulation is added; its page LEDGER.md is made beside it")
 	flags.BoolVar(&histories, "histories", false, "keep history and logs of every bubble, not of failures alone")
+	flags.IntVar(&o.Seeds, "seeds", 0, "run this many short trials, with the seeds from --seed on, in place of --hours")
+	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "processes that run trials at the same time")
+	flags.StringVar(&scratch, "worker", "", "run as one of those processes, in this directory")
+	flags.Lookup("worker").Hidden = true
+	for _, name := range []string{"hours", "bubble", "rate"} {
+		command.MarkFlagsMutuallyExclusive("seeds", name)
+	}
 	return command
 }
 
 // runSim simulates, adds the result to the ledger and prints it as the last line. It returns a verdictError unless it is a pass.
-func runSim(ctx context.Context, stdout io.Writer, o sim.Options, ledgerPath string) error {
+func runSim(ctx context.Context, stdout io.Writer, run func(context.Context, sim.Options) (sim.Result, error), o sim.Options, ledgerPath string) error {
 	began := time.Now()
-	r, err := sim.Run(ctx, o)
+	r, err := run(ctx, o)
 	if err != nil {
 		return err
 	}
@@ -76,6 +99,9 @@ func runSim(ctx context.Context, stdout io.Writer, o sim.Options, ledgerPath str
 		if err := record(ledgerPath, simulation(began, o.Seed, r)); err != nil {
 			return err
 		}
+	}
+	for _, state := range slices.Sorted(maps.Keys(r.Reached)) {
+		fmt.Fprintf(stdout, "%7d seeds: %s\n", r.Reached[state], state)
 	}
 	fmt.Fprintln(stdout, r.Sentence)
 	return errorUnlessPass(r.Verdict)
@@ -94,11 +120,14 @@ func printProgress(stderr io.Writer, o sim.Options, b sim.Bubble, r sim.Result) 
 		time.Duration(o.Hours*float64(time.Hour)).Round(time.Minute), r.Took.Round(time.Second), b.Seed, b.Nodes, b.Report.Verdict, b.Took.Round(100*time.Millisecond))
 }
 
-// keepBubble writes the history, the logs and the report of a bubble to a directory named for its seed.
-func keepBubble(out string, b sim.Bubble, r sim.Remains) error {
+// keepBubble writes the history, the logs and the report of a bubble to a directory named for its seed. A trial has only its trace.
+func keepBubble(out string, b sim.Bubble, r sim.Remains, trial bool) error {
 	dir := filepath.Join(out, strconv.FormatUint(b.Seed, 10))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
+	}
+	if trial {
+		return report.WriteFile(dir, traceFile, r.WriteLogs)
 	}
 	return errors.Join(
 		report.WriteFile(dir, "history.jsonl", r.WriteHistory),

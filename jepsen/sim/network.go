@@ -200,6 +200,7 @@ func (l raftLayer) Close() error {
 const (
 	serviceRaft  = "raft"
 	serviceCalls = "calls"
+	serviceJoin  = "join"
 )
 
 // conn is one end of a connection.

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
@@ -13,6 +14,13 @@ type Options struct {
 	Seed  uint64
 	Hours float64 // of simulated time
 	Nodes int     // 0 means 3, and sometimes 5, depending on the seed
+
+	// Seeds, if above 0, runs that many trials, from Seed on, in place of Hours. Bubble and Rate do not apply to them.
+	Seeds int
+	// Scratch is where trials make their data directories, best in memory. "" is the directory for temporary files.
+	Scratch string
+	// Trace, unless nil, gets each line of a trial's trace at once, so that the trace outlives a panic.
+	Trace io.Writer
 
 	// Bubble is the simulated time of one bubble. 0 is an hour.
 	Bubble time.Duration
@@ -49,8 +57,9 @@ type Result struct {
 	Events     int            // delivered by watches
 	Faults     map[string]int // faults that were caused, by kind
 	Elections  int
-	Restarts   int // of processes
-	Snapshots  int // that nodes took or were sent
+	Restarts   int            // of processes
+	Snapshots  int            // that nodes took or were sent
+	Reached    map[string]int // for each rare state, the number of trials that reached it; nil without trials
 	Verdict    check.Verdict
 	Failures   []Bubble // those that did not pass
 	Sentence   string
@@ -58,7 +67,9 @@ type Result struct {
 
 func (o Options) validate() error {
 	switch {
-	case o.Hours <= 0:
+	case o.Seeds < 0:
+		return errors.New("seeds must not be below 0")
+	case o.Hours <= 0 && o.Seeds == 0:
 		return errors.New("hours of simulated time must be above 0")
 	case o.Nodes < 0 || o.Nodes == 1 || o.Nodes == 2:
 		return errors.New("a cluster to do harm to has 3 nodes or more")

@@ -23,15 +23,17 @@ import (
 
 // process is a node's process, from its start to its end.
 type process struct {
-	id      string
-	disk    *disk
+	id    string
+	disk  *disk
+	files *files // replace disk, unless nil
+
+	opened  chan struct{} // closed once node and handler are final
 	node    *cluster.Node
 	handler http.Handler
 
 	ctx      context.Context // ends with the process
 	end      context.CancelFunc
 	offline  bool           // it can neither open nor accept connections; guarded by the network's mu
-	reason   error          // why it ended itself; guarded by the testbed's mu
 	requests sync.WaitGroup // requests that are being answered
 }
 
@@ -39,6 +41,8 @@ type process struct {
 type settings struct {
 	cluster.Config // without the fields that belong to one process
 	documents      discovery.Documents
+	// instrument, unless nil, completes the configuration of each process, with its transport. Such nodes serve no HTTP.
+	instrument func(*process, *cluster.Config)
 }
 
 // with returns the settings for one start of a node, which may have additional flags. It knows only the flags that matter in a simulation.
@@ -69,22 +73,18 @@ func (s settings) with(life nemesis.StartOptions) (*settings, error) {
 	return &s, nil
 }
 
-// startProcess starts a node's process on a disk. It calls exit when the process ends itself. If that happens while the process starts, startProcess
-// succeeds, and the process is over.
-func startProcess(id, incarnation string, n *network, d *disk, s *settings, exit func(*process, error)) (*process, error) {
-	p := &process{id: id, disk: d}
-	p.ctx, p.end = context.WithCancel(context.Background())
-	logger := s.Logger.Named(id)
+// start starts the node. It calls exit when the process ends itself. If that happens during the start, start succeeds, and the
+// process is over.
+func (p *process) start(incarnation string, n *network, s *settings, exit func(*process, error)) error {
+	defer close(p.opened)
+	logger := s.Logger.Named(p.id)
 	config := s.Config
-	config.ID, config.Incarnation, config.Logger = id, incarnation, logger
-	config.Logs, config.Stable, config.Snapshots = d, d, snapshots{d}
-	config.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:                  raftLayer{n.listen(p, serviceRaft)},
-		MaxPool:                 4,
-		Timeout:                 2 * time.Second,
-		Logger:                  logger.Named("transport"),
-		MsgpackUseNewTimeFormat: true,
-	})
+	config.ID, config.Incarnation, config.Logger = p.id, incarnation, logger
+	if p.files != nil {
+		config.Dir = p.files.dir
+	} else {
+		config.Logs, config.Stable, config.Snapshots = p.disk, p.disk, snapshots{p.disk}
+	}
 	config.Listener = n.listen(p, serviceCalls)
 	config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -92,20 +92,27 @@ func startProcess(id, incarnation string, n *network, d *disk, s *settings, exit
 		defer context.AfterFunc(p.ctx, cancel)()
 		return n.dial(ctx, p, to, serviceCalls)
 	}
-	config.Exit = func(err error) {
-		p.end()
-		exit(p, err)
+	config.Exit = func(err error) { exit(p, err) }
+	if s.instrument != nil {
+		s.instrument(p, &config)
+		return p.open(config)
 	}
+	config.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:                  raftLayer{n.listen(p, serviceRaft)},
+		MaxPool:                 4,
+		Timeout:                 callTimeout,
+		Logger:                  logger.Named("transport"),
+		MsgpackUseNewTimeFormat: true,
+	})
 	err := p.open(config)
 	if err == nil && p.node != nil {
 		p.handler, err = httpapi.New(httpapi.Config{Authenticator: allowAll{}, Logger: logger.Named("httpapi"), Documents: s.documents}, p.node)
 	}
-	if err != nil {
-		p.end()
-		return nil, fmt.Errorf("%s: %w", id, err)
-	}
-	return p, nil
+	return err
 }
+
+// callTimeout bounds a call of Raft, as in production.
+const callTimeout = 2 * time.Second
 
 // open opens the node. If the node cannot trust its disk, it ends its process at once: the goroutine that opens it ends without a result,
 // and p.node stays nil.
@@ -144,6 +151,7 @@ func (p *process) stop(ctx context.Context) error {
 func (p *process) cleanUp() {
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
+	<-p.opened
 	if p.node != nil {
 		_ = p.node.Close(gone) // errors of a dead process do not matter
 	}

@@ -16,7 +16,7 @@ type Remains struct {
 // WriteHistory writes the lines of the history.
 func (r Remains) WriteHistory(out io.Writer) error { return history.Write(out, r.events) }
 
-// WriteLogs writes the nodes' logs. Their times are simulated, and startProcess in the year 2000.
+// WriteLogs writes the nodes' logs. Their times are simulated, and start in the year 2000.
 func (r Remains) WriteLogs(out io.Writer) error { return r.logs.write(out) }
 
 // logTailSize is how many bytes of logs are kept at least. At most twice as many are kept. An hour makes about one MiB.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/jepsen/nemesis"
 )
 
-// Run simulates one bubble after another until the hours are over, ctx ends, or, without KeepGoing, a bubble does not pass. An error
+// Run simulates one bubble after another until the hours or the seeds are over, ctx ends, or, without KeepGoing, a bubble does not pass. An error
 // means that the simulation itself failed; broken guarantees are in the result.
 //
 // It must not be called from a test in the same process.
@@ -31,25 +33,16 @@ func run(ctx context.Context, t *testing.T, o Options) (Result, error) {
 		return r, err
 	}
 	o = o.withDefaults()
-	documents, err := discovery.New("simulated", discovery.Served()...)
-	if err != nil {
-		return r, err
+	bubbles := hours
+	if o.Seeds > 0 {
+		bubbles = trials
 	}
 	began := time.Now()
-	seed := o.Seed
-	whole := time.Duration(o.Hours * float64(time.Hour))
-	count := max(1, int((whole+o.Bubble/2)/o.Bubble))
-	for range count {
-		if ctx.Err() != nil {
-			break
-		}
-		p := newPlan(seed, o, documents)
-		p.duration = whole / time.Duration(count)
-		b, err := p.bubble(ctx, t, o)
+	for b, err := range bubbles(ctx, t, o) {
 		if err != nil {
-			return r, fmt.Errorf("bubble of seed %d: %w", seed, err)
+			return r, fmt.Errorf("bubble of seed %d: %w", b.Seed, err)
 		}
-		r.add(b)
+		r.Add(b)
 		r.Took = time.Since(began)
 		if o.Progress != nil {
 			o.Progress(b, r)
@@ -57,10 +50,40 @@ func run(ctx context.Context, t *testing.T, o Options) (Result, error) {
 		if b.Report.Verdict != check.Pass && !o.KeepGoing {
 			break
 		}
-		seed = next(seed)
 	}
-	r.conclude()
+	r.Conclude()
 	return r, nil
+}
+
+// hours yields the bubbles into which Options.Hours is divided.
+func hours(ctx context.Context, t *testing.T, o Options) iter.Seq2[Bubble, error] {
+	return func(yield func(Bubble, error) bool) {
+		documents, err := discovery.New("simulated", discovery.Served()...)
+		if err != nil {
+			yield(Bubble{Seed: o.Seed}, err)
+			return
+		}
+		whole := time.Duration(o.Hours * float64(time.Hour))
+		count := max(1, int((whole+o.Bubble/2)/o.Bubble))
+		for i, seed := 0, o.Seed; i < count && ctx.Err() == nil; i, seed = i+1, next(seed) {
+			p := newPlan(seed, o, documents)
+			p.duration = whole / time.Duration(count)
+			if !yield(p.bubble(ctx, t, o)) {
+				return
+			}
+		}
+	}
+}
+
+// trials yields a trial for each of Options.Seeds.
+func trials(ctx context.Context, t *testing.T, o Options) iter.Seq2[Bubble, error] {
+	return func(yield func(Bubble, error) bool) {
+		for i := range uint64(o.Seeds) {
+			if ctx.Err() != nil || !yield(newTrial(o.Seed+i, o).bubble(t, o)) {
+				return
+			}
+		}
+	}
 }
 
 // next returns the seed of the following bubble, so that each bubble can be run again alone.
@@ -80,7 +103,7 @@ func (p plan) bubble(ctx context.Context, t *testing.T, o Options) (Bubble, erro
 		if o.Keep != nil {
 			err = errors.Join(err, o.Keep(Bubble{Seed: p.seed, Nodes: p.nodes}, remains))
 		}
-		return Bubble{}, err
+		return Bubble{Seed: p.seed}, err
 	}
 	b := Bubble{Seed: p.seed, Nodes: p.nodes, Simulated: time.Duration(left.history.End), Report: p.judge(left)}
 	b.Took = time.Since(began)
@@ -90,8 +113,11 @@ func (p plan) bubble(ctx context.Context, t *testing.T, o Options) (Bubble, erro
 	return b, err
 }
 
-// add adds a bubble to the result.
-func (r *Result) add(b Bubble) {
+// Add adds a bubble to the result, which may be the zero value.
+func (r *Result) Add(b Bubble) {
+	if r.Faults == nil {
+		r.Verdict, r.Faults = check.Pass, make(map[string]int)
+	}
 	counts := b.Report.Counts
 	r.Bubbles++
 	r.Simulated += b.Simulated
@@ -103,6 +129,7 @@ func (r *Result) add(b Bubble) {
 			r.Faults[kind.Name] += n
 		}
 	}
+	r.addReached(counts)
 	r.Elections += counts[countElections]
 	r.Restarts += counts[countRestarts]
 	r.Snapshots += counts[countSnapshots]
@@ -112,8 +139,8 @@ func (r *Result) add(b Bubble) {
 	}
 }
 
-// conclude writes the result's sentence.
-func (r *Result) conclude() {
+// Conclude writes the result's sentence. A run of many trials that has missed a rare state becomes invalid.
+func (r *Result) Conclude() {
 	faults := 0
 	for _, n := range r.Faults {
 		faults += n
@@ -124,10 +151,17 @@ func (r *Result) conclude() {
 	}
 	r.Sentence = fmt.Sprintf("%s simulated in %s (%.0f times life): %d operations, %d events, %d faults, %d elections, %d restarts, %d snapshots",
 		r.Simulated.Round(time.Second), r.Took.Round(time.Second), times, r.Operations, r.Events, faults, r.Elections, r.Restarts, r.Snapshots)
-	if len(r.Failures) == 0 {
-		r.Sentence = "PASS " + r.Sentence
-		return
+	if r.Reached != nil {
+		r.Sentence = fmt.Sprintf("%d seeds, %s", r.Bubbles, r.Sentence)
 	}
-	first := r.Failures[0]
-	r.Sentence = fmt.Sprintf("FAIL seed %d: %s; %s", first.Seed, first.Report.Sentence, r.Sentence)
+	switch missed := r.missed(); {
+	case len(r.Failures) > 0:
+		first := r.Failures[0]
+		r.Sentence = fmt.Sprintf("FAIL seed %d: %s; %s", first.Seed, first.Report.Sentence, r.Sentence)
+	case len(missed) > 0:
+		r.Verdict = check.Invalid
+		r.Sentence = fmt.Sprintf("FAIL no seed reached: %s; %s", strings.Join(missed, "; "), r.Sentence)
+	default:
+		r.Sentence = "PASS " + r.Sentence
+	}
 }

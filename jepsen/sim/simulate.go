@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/nemesis"
 	"github.com/leasehold/leasehold/jepsen/workload"
 )
 
@@ -44,9 +45,11 @@ func (p plan) run(stop context.Context) (outcome, error) {
 			malformed = fmt.Errorf("history line %d: %w", e.Index, err)
 		}
 	})
-	bed, err := newTestbed(p.nodes, &p.settings, p.timing, p.seed)
-	if err != nil {
-		return outcome{}, err
+	bed := newTestbed(p.nodes, &p.settings, p.timing, p.seed)
+	for _, id := range bed.nodes {
+		if err := bed.Start(bed.ctx, id, nemesis.StartOptions{}); err != nil {
+			return outcome{}, errors.Join(err, bed.close())
+		}
 	}
 	unhealed, err := p.exercise(stop, bed, recorder)
 	err = errors.Join(err, bed.close(), malformed)

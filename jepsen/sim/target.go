@@ -65,14 +65,7 @@ func (b *testbed) ask(ctx context.Context, node string, hash bool) (history.Samp
 func (b *testbed) Kill(nodes ...string) error { return b.each(nodes, b.remove) }
 
 // PowerLoss is like Kill, but the machine is gone too, so peers notice nothing until the node starts again.
-func (b *testbed) PowerLoss(nodes ...string) error {
-	return b.each(nodes, func(m *machine) {
-		if m.proc != nil {
-			m.powerOn = b.network.powerOff(m.proc)
-			b.remove(m)
-		}
-	})
-}
+func (b *testbed) PowerLoss(nodes ...string) error { return b.each(nodes, b.cutPower) }
 
 // Start starts a process with what the disk holds.
 func (b *testbed) Start(_ context.Context, node string, life nemesis.StartOptions) error {
@@ -86,7 +79,10 @@ func (b *testbed) Start(_ context.Context, node string, life nemesis.StartOption
 		b.mu.Unlock()
 		return err
 	}
-	m.starting = true
+	p := &process{id: node, disk: m.disk, files: m.files, opened: make(chan struct{})}
+	p.ctx, p.end = context.WithCancel(context.Background())
+	m.proc, m.starting = p, true
+	b.starts++
 	m.mayExit = m.wiped || m.disk.faulty()
 	if m.powerOn != nil {
 		m.powerOn()
@@ -94,25 +90,22 @@ func (b *testbed) Start(_ context.Context, node string, life nemesis.StartOption
 	}
 	b.mu.Unlock()
 	// Opening takes simulated time, and that stands still while a goroutine waits for a mutex.
-	p, err := startProcess(node, m.incarnation, b.network, m.disk, own, b.exited)
+	err = p.start(m.incarnation, b.network, own, b.exited)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m.starting = false
-	if err == nil {
-		m.proc = p
-		b.starts++
-		if p.reason != nil {
-			b.removeExited(m)
-		}
+	if err == nil || m.proc != p {
+		return nil
 	}
-	return err
+	b.remove(m)
+	return fmt.Errorf("%s: %w", node, err)
 }
 
 // Stop ends a process gracefully.
 func (b *testbed) Stop(ctx context.Context, node string) error {
 	b.mu.Lock()
 	m, err := b.machine(node)
-	if err != nil || m.proc == nil || m.stopping {
+	if err != nil || m.proc == nil || m.starting || m.stopping {
 		b.mu.Unlock()
 		return err
 	}

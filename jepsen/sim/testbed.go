@@ -34,6 +34,7 @@ type machine struct {
 	id          string
 	incarnation string
 	disk        *disk
+	files       *files   // replace disk, unless nil
 	proc        *process // nil while down
 	powerOn     func()   // nil unless it lost power and has not started again
 	paused      bool
@@ -46,27 +47,25 @@ type machine struct {
 	hashed      time.Time // when its hash was last computed
 }
 
+// peerPort follows a node's ID in its address.
+const peerPort = ".example:7000"
+
 // timing is how long packets and syncs take without faults.
 type timing struct{ link, sync time.Duration }
 
-// newTestbed opens a cluster of size nodes.
-func newTestbed(size int, s *settings, t timing, seed uint64) (*testbed, error) {
+// newTestbed returns a cluster of size nodes, all down.
+func newTestbed(size int, s *settings, t timing, seed uint64) *testbed {
 	b := &testbed{settings: s, machines: make(map[string]*machine)}
 	b.ctx, b.end = context.WithCancel(context.Background())
 	s.Initial = make(map[string]string)
 	for i := range size {
 		id := fmt.Sprintf("node-%d", i+1)
 		b.nodes = append(b.nodes, id)
-		s.Initial[id] = id + ".example:7000"
+		s.Initial[id] = id + peerPort
 		b.machines[id] = &machine{id: id, incarnation: fmt.Sprintf("%s, made first", id), disk: newDisk(t.sync, seed+uint64(i))}
 	}
 	b.network = newNetwork(append([]string{nemesis.Client}, b.nodes...), t.link, seed)
-	for _, id := range b.nodes {
-		if err := b.Start(b.ctx, id, nemesis.StartOptions{}); err != nil {
-			return nil, errors.Join(err, b.close())
-		}
-	}
-	return b, nil
+	return b
 }
 
 // client returns an HTTP client for a node.
@@ -79,7 +78,7 @@ func (b *testbed) enter(node string) *process {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m := b.machines[node]
-	if m.proc == nil || m.stopping {
+	if m.proc == nil || m.starting || m.stopping {
 		return nil
 	}
 	m.proc.requests.Add(1)
@@ -121,18 +120,22 @@ func (b *testbed) close() error {
 func (b *testbed) exited(of *process, reason error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	of.reason = reason
-	if m := b.machines[of.id]; m.proc == of {
-		b.removeExited(m)
-	} // otherwise it was dead already, or Start has not finished and does this itself
-}
-
-// removeExited removes a process that ended itself. The caller holds mu.
-func (b *testbed) removeExited(m *machine) {
+	m := b.machines[of.id]
+	if m.proc != of {
+		return // it was dead already
+	}
 	if !m.mayExit {
-		b.exits = append(b.exits, fmt.Sprintf("%s ended its process: %v", m.id, m.proc.reason))
+		b.exits = append(b.exits, fmt.Sprintf("%s ended its process: %v", m.id, reason))
 	}
 	b.remove(m)
+}
+
+// cutPower is remove, but peers notice nothing until the node starts again. The caller holds mu.
+func (b *testbed) cutPower(m *machine) {
+	if m.proc != nil {
+		m.powerOn = b.network.powerOff(m.proc)
+		b.remove(m)
+	}
 }
 
 // remove ends a process at once, and closes its connections. What it still sends or writes has no effect. The caller holds mu.
@@ -141,11 +144,11 @@ func (b *testbed) remove(m *machine) {
 	if p == nil {
 		return
 	}
+	b.network.hangUp(p)
 	p.end()
 	m.disk = p.disk.split()
 	m.proc, m.stopping = nil, false
 	b.thaw(m)
-	b.network.hangUp(p)
 	b.tasks.Go(p.cleanUp)
 }
 

@@ -1,0 +1,158 @@
+package sim
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// rareState is a state that trials must reach now and then, or they would not test the code for it. The states are only
+// counted: no fault and no check depends on them.
+type rareState string
+
+const (
+	installOverConflict rareState = "snapshot installed over a conflicting log"
+	conflictAtEnd       rareState = "snapshot installed over a conflicting log that ends at its index"
+	installBehind       rareState = "snapshot sent to a node that is ahead of it"
+	installOfBackup     rareState = "snapshot of a backup installed"
+	snapshotOvertaken   rareState = "snapshot overtaken by a later one"
+	snapshotTwice       rareState = "snapshot stored twice"
+	appendCovered       rareState = "append of entries that a snapshot covers"
+	compactedUnderRead  rareState = "compaction during replication"
+	suffixReplaced      rareState = "conflicting entries replaced"
+	commandRepeated     rareState = "command repeated in the log"
+	crashUnformed       rareState = "crash during formation"
+	crashUnwritten      rareState = "crash of a leader during its write"
+	crashUnsynced       rareState = "power loss before the sync of a segment"
+	memberJoined        rareState = "member joined"
+	memberRemoved       rareState = "member removed"
+	allRestarted        rareState = "rolling restart completed"
+	replicasCompared    rareState = "replicas compared"
+	watchExpired        rareState = "watch expired"
+)
+
+// dueWithin is the number of trials from which on a run must reach a state. Each is at least 15 times the mean distance
+// between two that do, so chance fails fewer than one run in 100,000.
+var dueWithin = map[rareState]int{
+	installOverConflict: 1000, conflictAtEnd: 30_000, installBehind: 10_000, installOfBackup: 1000, snapshotOvertaken: 10_000,
+	snapshotTwice: 1000, appendCovered: 1000, compactedUnderRead: 1000, suffixReplaced: 1000, commandRepeated: 1000,
+	crashUnformed: 1000, crashUnwritten: 1000, crashUnsynced: 1000, memberJoined: 1000, memberRemoved: 1000,
+	allRestarted: 1000, replicasCompared: 1000, watchExpired: 1000,
+}
+
+// countTrials is 1 among the counts of a trial.
+const countTrials = "trials"
+
+func (r *Result) addReached(counts map[string]int) {
+	if counts[countTrials] == 0 {
+		return
+	}
+	if r.Reached == nil {
+		r.Reached = make(map[string]int)
+	}
+	for state := range dueWithin {
+		r.Reached[string(state)] += min(counts[string(state)], 1)
+	}
+}
+
+// missed returns the states that were due and not reached.
+func (r *Result) missed() (states []string) {
+	for state, trials := range r.Reached {
+		if trials == 0 && r.Bubbles >= dueWithin[rareState(state)] {
+			states = append(states, state)
+		}
+	}
+	slices.Sort(states)
+	return states
+}
+
+// progress is what the calls of a process have shown of it.
+type progress struct {
+	last                    atomic.Pointer[raft.Log] // of its log
+	applied, snapshot, read atomic.Uint64            // the last index of each
+	unwritten               atomic.Bool              // an append is on its way to the disk
+}
+
+func (t *trial) reach(states ...rareState) {
+	for _, state := range states {
+		t.count(string(state))
+	}
+}
+
+func (n *trialNode) reachIf(reached bool, state rareState) {
+	if reached && !n.dead() {
+		n.trial.reach(state)
+	}
+}
+
+// statesOfInstall returns the states that a snapshot reaches if the node acknowledges it.
+func (t *trial) statesOfInstall(to *trialNode, req *raft.InstallSnapshotRequest) (states []rareState) {
+	if to == nil {
+		return nil
+	}
+	if last := to.progress.last.Load(); last != nil && last.Index > to.progress.snapshot.Load() && t.oracle.overruled(last) {
+		states = append(states, installOverConflict)
+		if last.Index == req.LastLogIndex {
+			states = append(states, conflictAtEnd)
+		}
+	}
+	if to.progress.applied.Load() > req.LastLogIndex {
+		states = append(states, installBehind)
+	}
+	if req.LastLogIndex == 1 && t.plan.Restored {
+		states = append(states, installOfBackup)
+	}
+	return states
+}
+
+func (n *trialNode) reachBySnapshot(index uint64) {
+	newest := n.progress.snapshot.Load()
+	n.reachIf(index < newest, snapshotOvertaken)
+	n.reachIf(index == newest, snapshotTwice)
+	n.progress.snapshot.Store(max(index, newest))
+}
+
+func (n *trialNode) reachByAppend(to *trialNode, req *raft.AppendEntriesRequest) {
+	n.reachIf(to != nil && req.PrevLogEntry < to.progress.snapshot.Load(), appendCovered)
+}
+
+func (n *trialNode) reachByRead(index uint64, entry *raft.Log, err error) {
+	if err != nil {
+		n.reachIf(index > 1 && n.progress.read.Swap(0) == index-1 && n.trial.oracle.lastLeader() == n.id, compactedUnderRead)
+		return
+	}
+	n.progress.read.Store(index)
+	if n.progress.last.Load() == nil { // at its start Raft reads the last entry first
+		n.progress.last.Store(new(*entry))
+	}
+}
+
+func (n *trialNode) reachByStore(entries []*raft.Log) {
+	last := n.progress.last.Swap(entries[len(entries)-1])
+	n.reachIf(last != nil && entries[0].Index <= last.Index, suffixReplaced)
+}
+
+func (n *trialNode) reachByApply(entry *raft.Log) {
+	if entry.Type != raft.LogCommand || n.trial.oracle.lastLeader() != n.id {
+		return
+	}
+	for command, rest, err := fsm.DecodeCommand(entry.Data[1:]); err == nil; command, rest, err = fsm.DecodeCommand(rest) {
+		if command.Seq > 0 {
+			index, _ := n.trial.oracle.first(fact{what: "the entry of", name: string(command.Object)}, entry.Index)
+			n.reachIf(index != entry.Index, commandRepeated)
+		}
+	}
+}
+
+func (t *trial) reachByCrash(n *trialNode, power bool) {
+	if n == nil {
+		return
+	}
+	leader := t.oracle.lastLeader()
+	n.reachIf(leader == "", crashUnformed)
+	n.reachIf(leader == n.id && n.progress.unwritten.Load(), crashUnwritten)
+	n.reachIf(power && n.appending.Load(), crashUnsynced)
+}

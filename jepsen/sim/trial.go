@@ -1,0 +1,255 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/nemesis"
+)
+
+// trial is a short life of a cluster: rounds of dense faults, each followed by healing. Its clients call package cluster.
+type trial struct {
+	plan   trialPlan
+	limits cluster.Config
+	rand   *rand.Rand // of the main goroutine
+	oracle *oracle
+	tamper func(*cluster.Config) // only tests set it
+
+	bed     *testbed
+	scratch string
+	began   time.Time
+	ctx     context.Context // ends at the first failure, or with the trial
+	end     context.CancelFunc
+	round   atomic.Pointer[context.Context] // of the faults; nil while the cluster heals
+	tasks   sync.WaitGroup
+	stilled chan struct{} // capacity 1: held during synctest.Wait, which allows one caller
+	writes  atomic.Uint64 // that clients have begun
+
+	mu        sync.Mutex            // guards what follows; never held while waiting
+	nodes     map[string]*trialNode // the last process of each
+	sites     map[[2]string]*site
+	constants map[string]int64
+	counts    map[string]int
+	trace     io.Writer
+	failure   string
+}
+
+func newTrial(seed uint64, o Options) *trial {
+	r := rand.New(rand.NewPCG(seed, 5))
+	t := &trial{
+		plan: newTrialPlan(seed, o.Nodes, r), limits: drawLimits(r), rand: r,
+		nodes: make(map[string]*trialNode), sites: make(map[[2]string]*site), constants: make(map[string]int64),
+		counts: map[string]int{countTrials: 1},
+	}
+	t.oracle = newOracle()
+	return t
+}
+
+// bubble runs and judges the trial.
+func (t *trial) bubble(test *testing.T, o Options) (b Bubble, err error) {
+	began, logs := time.Now(), new(logTail)
+	if t.trace = logs; o.Trace != nil {
+		t.trace = io.MultiWriter(logs, o.Trace)
+	}
+	b = Bubble{Seed: t.plan.Seed, Nodes: t.plan.Nodes, Report: check.Report{Verdict: check.Pass, Counts: t.counts}}
+	if t.scratch, err = os.MkdirTemp(o.Scratch, "trial"); err != nil {
+		return b, err
+	}
+	defer os.RemoveAll(t.scratch)
+	if left := inBubble(test, func() { b.Simulated = t.run() }); left != nil && t.failure == "" {
+		t.failure = left.Error()
+	}
+	if t.failure != "" {
+		fmt.Fprintln(t.trace, "FAIL", t.failure)
+		b.Report.Verdict = check.Broken
+		b.Report.Sentence, _, _ = strings.Cut(t.failure, "\n")
+	}
+	b.Took = time.Since(began)
+	if o.Keep != nil {
+		err = o.Keep(b, Remains{logs: logs})
+	}
+	return b, err
+}
+
+// run is the bubble's main goroutine. It returns the simulated time.
+func (t *trial) run() time.Duration {
+	t.began, t.stilled = time.Now(), make(chan struct{}, 1)
+	t.ctx, t.end = context.WithCancel(context.Background())
+	t.note("plan", fmt.Sprintf("%+v %+v", t.plan, t.limits))
+	s := &settings{Config: t.limits, instrument: t.instrument}
+	s.Logger = hclog.NewNullLogger()
+	t.bed = newTestbed(t.plan.Nodes+t.plan.Joins, s, timing{t.plan.Link, t.plan.Sync}, t.plan.Seed)
+	members, joining := slices.Clone(t.bed.nodes[:t.plan.Nodes]), t.bed.nodes[t.plan.Nodes:]
+	for _, id := range joining {
+		delete(s.Initial, id)
+	}
+	for _, id := range members {
+		t.tasks.Go(func() { t.supervise(id) })
+	}
+	t.tasks.Go(t.watch)
+	if !t.plan.Early {
+		t.awaitAll(members, t.read)
+	}
+	removals := t.plan.Removals
+	for left := t.plan.Rounds; left > 0 && t.ctx.Err() == nil; left-- {
+		round, cancel := context.WithTimeout(t.ctx, t.plan.Round)
+		for ; len(joining) > 0 && t.rand.IntN(left) == 0; joining = joining[1:] {
+			id := joining[0]
+			members = append(members, id)
+			t.sometimeIn(round, func() { t.supervise(id) })
+		}
+		for ; removals > 0 && t.rand.IntN(left) == 0; removals-- {
+			id := pick(t.rand, members...)
+			members = slices.DeleteFunc(members, func(member string) bool { return member == id })
+			t.sometimeIn(round, func() { t.removeMember(round, id) })
+		}
+		t.disturb(round)
+		cancel()
+		// Reads come first: a write may lead to a new snapshot, and that may free a node that is stuck.
+		t.awaitAll(members, t.read, t.write, t.read, t.knowsMembers)
+	}
+	took := time.Since(t.began)
+	t.close()
+	return took
+}
+
+// disturb runs clients and faults until the round ends.
+func (t *trial) disturb(round context.Context) {
+	t.round.Store(&round)
+	t.tasks.Go(func() { t.callNodes(round) })
+	for sleep(round, time.Duration(t.rand.ExpFloat64()*float64(t.plan.FaultEvery))) {
+		kind, id := pick(t.rand, t.plan.Faults...), pick(t.rand, t.bed.nodes...)
+		if leader := t.oracle.lastLeader(); t.rand.IntN(2) == 0 && leader != "" {
+			id = leader
+		}
+		if n := t.node(id); n != nil {
+			t.cause(round, kind, n)
+		}
+	}
+	t.round.Store(nil)
+	t.note("all", "healed")
+}
+
+func (t *trial) sometimeIn(round context.Context, do func()) {
+	pause := time.Duration(t.rand.Int64N(int64(t.plan.Round)))
+	t.tasks.Go(func() {
+		sleep(round, pause)
+		do()
+	})
+}
+
+// awaitAll demands that each step succeeds on all members, within patience and without help.
+func (t *trial) awaitAll(members []string, steps ...func(context.Context, *process) error) {
+	deadline := time.Now().Add(patience)
+	for _, step := range steps {
+		for _, id := range members {
+			for err := t.call(id, time.Second, step); err != nil && sleep(t.ctx, 50*ms); err = t.call(id, time.Second, step) {
+				if time.Now().After(deadline) {
+					t.noteStatuses()
+					t.fail(fmt.Errorf("%s is stuck %s after the last fault: %w", id, patience, err))
+				}
+			}
+		}
+	}
+}
+
+func (t *trial) noteStatuses() {
+	for _, id := range t.bed.nodes {
+		_ = t.call(id, time.Second, func(_ context.Context, p *process) error {
+			t.note(id, fmt.Sprintf("status %+v", p.node.Summary()))
+			return nil
+		})
+	}
+}
+
+// supervise starts a node again whenever its process has ended, until the cluster has removed it.
+func (t *trial) supervise(id string) {
+	if t.plan.Files {
+		empty, err := newFiles(t.scratch)
+		t.fail(err)
+		_ = t.bed.each([]string{id}, func(m *machine) { m.files = empty })
+	}
+	for ; t.ctx.Err() == nil; sleep(t.ctx, spread(rand.Float64(), 10*ms, t.plan.Downtime)) {
+		t.fail(t.bed.Start(t.ctx, id, nemesis.StartOptions{}))
+		if n := t.node(id); n != nil && n.node != nil {
+			select {
+			case <-n.node.Removed():
+				t.note(id, "was removed")
+				t.reach(memberRemoved)
+				_ = t.bed.Kill(id)
+				return
+			case <-n.ctx.Done():
+				t.count(countRestarts)
+			case <-t.ctx.Done():
+			}
+		}
+	}
+}
+
+func (t *trial) close() {
+	t.end()
+	t.tasks.Wait()
+	_ = t.bed.Kill(t.bed.nodes...)
+	_ = t.bed.close() // its errors are those of a graceful stop
+	t.counts[countElections] = len(t.oracle.leaders)
+}
+
+// node returns the last process of a node, nil before the first.
+func (t *trial) node(id string) *trialNode {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.nodes[id]
+}
+
+// fail ends the trial, unless err is nil or the trial is over.
+func (t *trial) fail(err error) {
+	if err == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() == nil {
+		t.failure = err.Error()
+		t.end()
+	}
+}
+
+func (t *trial) count(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts[name]++
+}
+
+// note adds a line to the trace.
+func (t *trial) note(who, what string, details ...any) {
+	if t.ctx.Err() != nil {
+		return
+	}
+	at := time.Since(t.began)
+	line := fmt.Appendln(fmt.Appendf(make([]byte, 0, 128), "%d.%06d %s %s ", at/time.Second, at%time.Second/time.Microsecond, who, what), details...)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, _ = t.trace.Write(line) // the copy in memory comes first, and never fails
+}
+
+// sleep waits for d, and reports whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,160 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+func trialKey(name string) fsm.Key { return fsm.Key{Resource: "leases", Namespace: "sim", Name: name} }
+
+// fleeting is the only key that clients delete.
+var (
+	fleeting  = trialKey("fleeting")
+	trialKeys = []fsm.Key{trialKey("a"), trialKey("b"), trialKey("c"), fleeting}
+)
+
+// callNodes starts reads and writes at random nodes until the round ends. No call waits for another.
+func (t *trial) callNodes(round context.Context) {
+	for sleep(round, time.Duration(rand.ExpFloat64()*float64(t.plan.CallEvery))) {
+		do := t.write
+		if rand.N(4) == 0 {
+			do = t.read
+		}
+		t.tasks.Go(func() { _ = t.call(t.anyNode(), spread(rand.Float64(), 50*ms, 2*time.Second), do) })
+	}
+}
+
+// call calls a node's process, if it has one. The error only says that the call did not succeed.
+func (t *trial) call(id string, timeout time.Duration, do func(context.Context, *process) error) error {
+	p := t.bed.enter(id)
+	if p == nil {
+		return errRefused
+	}
+	defer p.requests.Done()
+	if p.node == nil {
+		return errRefused
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	defer cancel()
+	defer context.AfterFunc(t.ctx, cancel)()
+	return do(ctx, p)
+}
+
+// write creates, updates or deletes an object. Each command has a value of its own, by which the oracle recognizes it.
+func (t *trial) write(ctx context.Context, p *process) error {
+	value := fmt.Sprint("write-", t.writes.Add(1))
+	if rand.N(16) == 0 {
+		value += strings.Repeat(" ", rand.N(2*sector))
+	}
+	command := fsm.Command{Op: fsm.OpUpdate, Key: trialKeys[rand.N(len(trialKeys))], Object: []byte(value)}
+	switch current := p.node.State().Get(command.Key); {
+	case current == nil:
+		command.Op, command.UID = fsm.OpCreate, "uid"
+	case command.Key == fleeting:
+		command.Op = fsm.OpDelete
+	case rand.N(3) == 0:
+		command.Expect.Revision = current.Revision
+	}
+	before := t.oracle.known()
+	result, err := p.node.Propose(ctx, command)
+	t.count("operations")
+	if p.dead() || errors.Is(err, cluster.ErrUnknownOutcome) {
+		t.count("operations.info")
+		return cluster.ErrUnknownOutcome
+	}
+	t.note(p.id, "answers", strings.TrimSpace(value), command.Key.Name, result, err)
+	t.blame(p, t.oracle.wrote(before, command, result))
+	return err
+}
+
+// read reads the whole state behind a read barrier.
+func (t *trial) read(ctx context.Context, p *process) error {
+	before := t.oracle.known()
+	t.count("operations")
+	if err := p.node.Barrier(ctx); err != nil {
+		return err
+	}
+	state := p.node.State()
+	if p.dead() {
+		return errReset
+	}
+	t.blame(p, t.oracle.read(before, state))
+	return nil
+}
+
+// knowsMembers returns an error unless a node has the members of the last change that any node has applied.
+func (t *trial) knowsMembers(_ context.Context, p *process) error {
+	status := p.node.Summary()
+	if status.AgreedIndex > 0 {
+		t.reach(replicasCompared)
+	}
+	if slices.Index(t.bed.nodes, p.id) >= t.plan.Nodes {
+		t.reach(memberJoined)
+	}
+	return t.oracle.hasMembers(status.Members)
+}
+
+// watch follows all changes until the trial ends, as an informer does: it resumes at any node, and lists after an expiry.
+func (t *trial) watch() {
+	cursor := uint64(fsm.FirstRevision)
+	for sleep(t.ctx, 50*ms) {
+		_ = t.call(t.anyNode(), spread(rand.Float64(), 200*ms, 3*time.Second), func(ctx context.Context, p *process) (err error) {
+			if err = p.node.Ready(); err == nil {
+				cursor, err = t.follow(ctx, p, cursor)
+			}
+			if errors.Is(err, fsm.ErrExpired) {
+				if cursor > fsm.FirstRevision {
+					t.reach(watchExpired)
+				}
+				cursor = max(cursor, p.node.State().Revision())
+			}
+			return err
+		})
+	}
+}
+
+// follow reads the changes after cursor from one node, and returns the last one's revision.
+func (t *trial) follow(ctx context.Context, p *process, cursor uint64) (uint64, error) {
+	end, _ := ctx.Deadline()
+	reader := follow.New(p.node).Read(follow.Interest{Resource: fleeting.Resource}, cursor, end, func() {})
+	defer reader.Close()
+	for {
+		events, err := reader.Next()
+		if p.dead() {
+			return cursor, errReset
+		}
+		if err != nil {
+			return cursor, err
+		}
+		for _, event := range events {
+			t.count("events")
+			t.blame(p, t.oracle.watched(cursor, event))
+			cursor = event.Revision
+		}
+		if len(events) > 0 {
+			continue
+		}
+		select {
+		case <-reader.Wait():
+		case <-reader.Stopped():
+			return cursor, nil
+		case <-ctx.Done():
+			return cursor, nil
+		}
+	}
+}
+
+func (t *trial) blame(p *process, err error) {
+	if err != nil {
+		t.fail(fmt.Errorf("%s: %w", p.id, err))
+	}
+}

@@ -1,0 +1,210 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// trialNode is a process of a trial, with sites around its calls.
+type trialNode struct {
+	*process
+	trial *trial
+	wire  *wire
+
+	pausedUntil atomic.Int64  // in Unix nanoseconds; each site holds its caller until then
+	logBusy     chan struct{} // capacity 1: held during a change of the segments, so that none waits for their mutex
+	appending   atomic.Bool
+	progress    progress
+}
+
+// instrument completes the configuration of a process.
+func (t *trial) instrument(p *process, config *cluster.Config) {
+	n := &trialNode{process: p, trial: t, logBusy: make(chan struct{}, 1)}
+	n.wire = newWire(n)
+	t.mu.Lock()
+	t.nodes[p.id] = n
+	t.mu.Unlock()
+	n.note("starts")
+
+	config.Transport, config.Logger = n.wire, siteLogger{config.Logger, n, false}
+	config.Simulation = cluster.Simulation{
+		Vary: t.constant, Wrap: n.wrap, StoreCall: n.storeCall, SyncSegment: n.syncSegment, RaftLogger: config.Logger.Named("raft"),
+	}
+	dial := config.Dial
+	config.Dial = func(ctx context.Context, id string) (net.Conn, error) {
+		conn, err := dial(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		return siteConn{conn, n}, nil
+	}
+	config.Exit = func(err error) { n.check(fmt.Errorf("ended its process: %w", err)) }
+	if t.plan.Joins+t.plan.Removals > 0 {
+		config.Advertise, config.JoinListener = p.id+peerPort, t.bed.network.listen(p, serviceJoin)
+		config.JoinDial = func(ctx context.Context, address string) (net.Conn, error) {
+			return t.bed.network.dial(ctx, p, strings.TrimSuffix(address, peerPort), serviceJoin)
+		}
+	}
+	if config.Initial[p.id] == "" {
+		config.Join, config.Initial = slices.Sorted(maps.Values(config.Initial)), nil
+	}
+	if t.plan.Restored && p.id == t.bed.nodes[0] {
+		config.Seed = t.backup()
+	}
+	if t.tamper != nil {
+		t.tamper(config)
+	}
+}
+
+// constant implements cluster.Simulation.Vary.
+func (t *trial) constant(name string, value, least int64) int64 {
+	t.mu.Lock()
+	drawn, known := t.constants[name]
+	if !known {
+		drawn = t.plan.constant(name, value, least)
+		t.constants[name] = drawn
+	}
+	t.mu.Unlock()
+	if !known {
+		t.note("plan", name, drawn)
+	}
+	return drawn
+}
+
+// backup returns a restored state with one object, which every read must show from then on.
+func (t *trial) backup() *fsm.State {
+	const revision = 2 * fsm.FirstRevision
+	object := &fsm.Object{Key: trialKey("restored"), UID: "restored", Revision: revision, Created: revision, Data: []byte("restored")}
+	var dump bytes.Buffer
+	t.fail(fsm.Dump(&dump, new(fsm.State).With(object), revision, 1, 1))
+	state, err := fsm.Load(&dump)
+	t.fail(err)
+	t.fail(t.oracle.saw(object.Key, revision, object.Data))
+	return state
+}
+
+func (p *process) dead() bool { return p.ctx.Err() != nil }
+
+// check fails the trial unless err is nil. Like note, it ignores a dead process.
+func (n *trialNode) check(err error) {
+	if err != nil && !n.dead() {
+		n.trial.fail(fmt.Errorf("%s: %w", n.id, err))
+	}
+}
+
+func (n *trialNode) note(what string, details ...any) {
+	if !n.dead() {
+		n.trial.note(n.id, what, details...)
+	}
+}
+
+// storeCall implements cluster.Simulation.StoreCall.
+func (n *trialNode) storeCall(operation string) (done func()) {
+	name, _, _ := strings.Cut(operation, " in ")
+	appends := strings.HasPrefix(name, "write log")
+	if appends {
+		n.progress.unwritten.Store(true)
+	}
+	n.pass("before", name)
+	exclusive := n.files != nil && !strings.HasPrefix(name, "read")
+	if exclusive {
+		n.logBusy <- struct{}{}
+		if n.appending.Store(appends); !appends {
+			n.awaitSync()
+		}
+	}
+	return func() {
+		if exclusive {
+			n.appending.Store(false)
+			<-n.logBusy
+		}
+		if appends {
+			n.progress.unwritten.Store(false)
+		}
+		n.pass("after", name)
+	}
+}
+
+// syncSegment implements cluster.Simulation.SyncSegment. Only the sync of an append takes time here: during a deletion
+// readers wait for a mutex.
+func (n *trialNode) syncSegment(file *os.File) error {
+	if n.appending.Load() {
+		n.pass("before", "sync")
+		n.awaitSync()
+	}
+	return n.files.sync(file)
+}
+
+func (n *trialNode) awaitSync() { sleep(n.ctx, n.trial.plan.Sync/2+rand.N(n.trial.plan.Sync)) }
+
+// tryImage checks that the node could start if its power failed now. An image with a shape of names that the trial has
+// already tried is left out.
+func (n *trialNode) tryImage() {
+	if n.files == nil || n.dead() || n.trial.visit("image", n.files.shape()).visits > 1 {
+		return
+	}
+	n.trial.still()
+	image, err := n.files.image(true)
+	if err == nil {
+		err = cluster.Simulation{Vary: n.trial.constant}.TryStores(image.dir, n.check)
+	}
+	if err != nil {
+		n.check(fmt.Errorf("could not start after a crash: %w", err))
+	}
+}
+
+// siteConn is a connection for calls between nodes, which may break when an answer arrives.
+type siteConn struct {
+	net.Conn
+	node *trialNode
+}
+
+func (c siteConn) Read(p []byte) (int, error) {
+	count, err := c.Conn.Read(p)
+	if err == nil && c.node.pass("answer", "call") {
+		c.node.trial.count("faults.reset")
+		_ = c.Close()
+		return 0, errReset
+	}
+	return count, err
+}
+
+// siteLogger writes to the trace, and makes a site of each message of the Raft library. Those lie between the steps of a call.
+type siteLogger struct {
+	hclog.Logger
+	node  *trialNode
+	sites bool
+}
+
+func (l siteLogger) Named(name string) hclog.Logger {
+	return siteLogger{l.Logger, l.node, name == "raft" || name == "snapshot"} // other loggers are called under a mutex
+}
+
+func (l siteLogger) With(...any) hclog.Logger          { return l }
+func (l siteLogger) Info(message string, args ...any)  { l.log(message, args) }
+func (l siteLogger) Warn(message string, args ...any)  { l.log(message, args) }
+func (l siteLogger) Error(message string, args ...any) { l.node.note(message, args...) }
+
+func (l siteLogger) log(message string, args []any) {
+	l.node.note(message, args...)
+	if !l.sites {
+		return
+	}
+	if slices.Contains(args, "path") { // the library is about to create or remove files
+		l.node.tryImage()
+	}
+	l.node.pass("at", message)
+}

@@ -1,0 +1,97 @@
+package sim
+
+import (
+	"cmp"
+	"hash/crc32"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+)
+
+const ms = time.Millisecond
+
+// trialPlan holds what a seed draws first. Its fields are exported for the trace.
+type trialPlan struct {
+	Seed                   uint64
+	Nodes, Joins, Removals int
+	Files                  bool // the stores are the product's, in a directory
+	Restored               bool // the cluster starts from a backup
+	Early                  bool // faults begin before the cluster has formed
+
+	Rounds     int           // of faults and healing
+	Round      time.Duration // of the faults of one round
+	Faults     []fault
+	FaultEvery time.Duration // on average, as the next
+	CallEvery  time.Duration // of all clients together
+	Downtime   time.Duration // longest pause before a restart
+	Link, Sync time.Duration
+
+	Varied                  float64 // share of the internal constants that are replaced
+	Slow, Lossy, Disruptive float64 // shares of the sites
+}
+
+func newTrialPlan(seed uint64, nodes int, r *rand.Rand) trialPlan {
+	p := trialPlan{
+		Seed: seed, Nodes: cmp.Or(nodes, pick(r, 3, 3, 3, 3, 3, 5)),
+		Files: r.IntN(5) == 0, Restored: r.IntN(3) == 0, Early: r.IntN(2) == 0,
+		Rounds:     pick(r, 1, 1, 2, 4),
+		FaultEvery: spread(r.Float64(), 400*ms, 4*time.Second),
+		CallEvery:  spread(r.Float64(), 15*ms, 120*ms),
+		Downtime:   pick(r, 50*ms, 500*ms, 2*time.Second),
+		Link:       spread(r.Float64(), ms/10, 8*ms),
+		Sync:       spread(r.Float64(), ms/2, 15*ms),
+		Varied:     pick(r, 0.4, 0.8, 1),
+		Slow:       pick(r, 0, 0.05, 0.15, 0.3), Lossy: pick(r, 0, 0.3, 0.6), Disruptive: pick(r, 0, 0.03, 0.1),
+	}
+	p.Round = spread(r.Float64(), 2*time.Second, 8*time.Second) / time.Duration(p.Rounds)
+	for range 1 + r.IntN(4) {
+		p.Faults = append(p.Faults, pick(r, trialFaults...))
+	}
+	if r.IntN(4) == 0 {
+		p.Joins, p.Removals = r.IntN(3), r.IntN(3)
+	}
+	return p
+}
+
+// drawLimits draws the limits of cluster.Config. Zero is the default.
+func drawLimits(r *rand.Rand) cluster.Config {
+	election := pick(r, 200*ms, 300*ms, 500*ms)
+	return cluster.Config{
+		ElectionTimeout: election, CommitTimeout: pick(r, 0, 0, election/5),
+		MaxAppendEntries: pick(r, 0, 0, 1, 3), MaxEntry: pick(r, 0, 0, 1, 300), MaxCommand: pick(r, 0, 0, 300),
+		MaxWaiting: pick(r, 0, 0, 400), MaxWaitingCommands: pick(r, 0, 0, 3),
+		SnapshotBytes: pick[int64](r, 0, 1, 200, 200, 600, 2<<10), TrailingBytes: pick[int64](r, 0, 1, 1, 1, 1, 500),
+		HistoryAge: pick(r, 0, cluster.MinHistoryAge), HistoryBytes: pick(r, 0, 1<<10, 8<<10),
+		TailEvents: pick(r, 0, 1, 8), TailBytes: pick(r, 0, 1<<10),
+	}
+}
+
+// maxSegment keeps the crash images cheap.
+const maxSegment = 16 << 10
+
+// constant draws an internal constant of the product. Its least value is the likeliest, because that reaches most states.
+func (p *trialPlan) constant(name string, value, least int64) int64 {
+	if name == "SegmentBytes" {
+		value = maxSegment / 2
+	}
+	switch r := p.randFor(name); {
+	case r.Float64() >= p.Varied:
+		return value
+	case r.IntN(2) == 0:
+		return least
+	default:
+		return spread(r.Float64(), least, 2*value)
+	}
+}
+
+// randFor returns random numbers that depend on the seed and a name alone, and so not on the order of the callers.
+func (p *trialPlan) randFor(name string) *rand.Rand {
+	return rand.New(rand.NewPCG(next(p.Seed), next(uint64(crc32.ChecksumIEEE([]byte(name))))))
+}
+
+// spread maps a number from 0 to 1 to a range, evenly by the logarithm.
+func spread[T ~int64](unit float64, from, to T) T {
+	return T(math.Round(float64(from) * math.Pow(float64(to)/float64(from), unit)))
+}
