@@ -31,6 +31,31 @@ func TestALeaderWithALongUncommittedTailCatchesUpFromASnapshot(t *testing.T) {
 	}
 }
 
+// If log and snapshot end at the same index, Raft compares the next append with the term of the log.
+func TestAConflictingLogThatEndsNearTheSnapshotCatchesUp(t *testing.T) {
+	for _, beyond := range []int{-1, 0, 1} {
+		t.Run(fmt.Sprint(beyond), func(t *testing.T) {
+			inTrio(t, manualSnapshots, func(c *trio) {
+				former := c.leader()
+				former.apply(t, "shared")
+				c.cut(former.id)
+				for range 40 {
+					former.raft.Apply([]byte("lost"), 0)
+				}
+				leader := c.leader(c.others(former)...)
+				for int(leader.raft.LastIndex())+beyond < int(former.raft.LastIndex()) {
+					leader.apply(t, "kept")
+				}
+				require.NoError(t, leader.raft.Snapshot().Error())
+				leader.apply(t, "after the snapshot")
+				c.connect(former.id)
+				time.Sleep(2 * time.Minute)
+				assert.Equal(t, len(leader.machine.all()), len(former.machine.all()), "after %d snapshots", former.machine.restored())
+			})
+		})
+	}
+}
+
 // A leader repeats the first append after a snapshot if the answer was lost.
 func TestAFollowerTakesTheFirstAppendAfterASnapshotTwice(t *testing.T) {
 	inTrio(t, manualSnapshots, func(c *trio) {

@@ -50,6 +50,29 @@ func TestHeldReplicationEndsWhenLeadershipIsLost(t *testing.T) {
 	})
 }
 
+// A heartbeat of a former term is not sent. It must still release the replication, whose end stops the heartbeats.
+func TestHeldReplicationEndsWithItsTerm(t *testing.T) {
+	inTrio(t, nil, func(c *trio) {
+		former := c.leader()
+		away, next := c.others(former)[0], c.others(former)[1]
+		var failed atomic.Int64
+		former.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+			if _, ok := o.Data.(raft.FailedHeartbeatObservation); ok {
+				failed.Add(1)
+			}
+			return false
+		}))
+		c.cut(away.id)
+		former.apply(t, "x")
+		time.Sleep(10 * time.Second)
+		require.NoError(t, former.raft.LeadershipTransferToServer(next.id, raft.ServerAddress(next.id)).Error())
+		time.Sleep(5 * time.Second)
+		before := failed.Load()
+		time.Sleep(5 * time.Second)
+		assert.Equal(t, before, failed.Load())
+	})
+}
+
 func TestHeldReplicationEndsWhenThePeerIsRemoved(t *testing.T) {
 	inTrio(t, nil, func(c *trio) {
 		leader := c.leader()

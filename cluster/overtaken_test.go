@@ -7,21 +7,30 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
 )
 
 // A node with a slow disk is still writing a snapshot when the leader sends it a later one, and leads afterwards.
 func TestANodeWhoseSnapshotWasOvertakenBringsOthersUpToDate(t *testing.T) {
+	t.Run("while it is written", func(t *testing.T) { overtakeOwnSnapshot(t, false) })
+	t.Run("just before Raft records it", func(t *testing.T) { overtakeOwnSnapshot(t, true) })
+}
+
+func overtakeOwnSnapshot(t *testing.T, late bool) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := &slowDisk{finish: make(chan struct{})}
+		disk := &slowDisk{finish: make(chan struct{}), late: late}
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 			config.SnapshotBytes, config.TrailingBytes = 64<<10, 1
-			config.Snapshots = snapshotsOn{config.Snapshots, config.ID, disk}
+			config.Simulation.Wrap = func(_ *fsm.Machine, m raft.FSM, log raft.LogStore, s raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore) {
+				return m, log, snapshotsOn{s, config.ID, disk}
+			}
 		}})
 		c.WaitReady()
 		leader, slow := c.Leader(), c.Follower()
@@ -52,10 +61,11 @@ func TestANodeWhoseSnapshotWasOvertakenBringsOthersUpToDate(t *testing.T) {
 			return nil
 		})
 		c.Heal()
+		time.AfterFunc(5*time.Second, func() { close(disk.finish) })
 		require.NoError(t, c.Node(slow).Barrier(patient(t)))
 		c.Stop(third)
 		write("after", 1)
-		close(disk.finish)
+		<-disk.finish
 		synctest.Wait()
 
 		_, err := c.Node(leader).TransferLeadership(patient(t), slowID)
@@ -71,6 +81,7 @@ type slowDisk struct {
 	of      atomic.Pointer[string] // the node's ID, nil for none
 	writing atomic.Bool
 	finish  chan struct{}
+	late    bool // the delay comes after the last Close, not before the first
 }
 
 type snapshotsOn struct {
@@ -85,15 +96,21 @@ func (s snapshotsOn) Create(version raft.SnapshotVersion, index, term uint64, co
 	if of := s.disk.of.Load(); of == nil || *of != s.id || !s.disk.writing.CompareAndSwap(false, true) {
 		return sink, err
 	}
-	return slowSink{sink, s.disk}, err
+	return &slowSink{SnapshotSink: sink, disk: s.disk}, err
 }
 
 type slowSink struct {
 	raft.SnapshotSink
-	disk *slowDisk
+	disk   *slowDisk
+	closed bool // the machine closes a snapshot, and then Raft does
 }
 
-func (s slowSink) Close() error {
-	<-s.disk.finish
+func (s *slowSink) Close() error {
+	if !s.disk.late {
+		<-s.disk.finish
+	} else if s.closed {
+		defer func() { <-s.disk.finish }()
+	}
+	s.closed = true
 	return s.SnapshotSink.Close()
 }

@@ -105,6 +105,9 @@ func salvage(s *raftstore.Stores) (*fsm.State, uint64, error) {
 		if err := errors.Join(err, data.Close()); err != nil {
 			return nil, 0, fmt.Errorf("snapshot %s: %w", meta.ID, err)
 		}
+		if conflicts, err := conflictsWith(meta, s.Log); conflicts || err != nil {
+			return machine.State(), meta.Index, err
+		}
 		next = meta.Index + 1
 	}
 	last, err := s.Log.LastIndex()
@@ -121,6 +124,20 @@ func salvage(s *raftstore.Stores) (*fsm.State, uint64, error) {
 		}
 	}
 	return machine.State(), next - 1, nil
+}
+
+// conflictsWith reports whether the entries after a snapshot cannot follow it. A former leader keeps its own there, after it has
+// installed a snapshot, until the next append. Terms rise along a log, and each begins with a no-op.
+func conflictsWith(snapshot *raft.SnapshotMeta, log raft.LogStore) (bool, error) {
+	var entry raft.Log
+	err := log.GetLog(snapshot.Index+1, &entry)
+	if errors.Is(err, raft.ErrLogNotFound) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("entry %d of the log: %w", snapshot.Index+1, err)
+	}
+	return entry.Term < snapshot.Term || entry.Term > snapshot.Term && entry.Type != raft.LogNoop, nil
 }
 
 func copyFile(to, from string) error {

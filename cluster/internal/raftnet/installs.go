@@ -8,17 +8,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// installs slows down a leader that sends one peer snapshot after snapshot although the peer takes no entries after
-// them (hashicorp/raft issue 697; incoming.go prevents the known causes on the receiving side). Each snapshot costs the
-// peer a write of the whole state, and both nodes a read. So wait delays each snapshot from the third in a row on,
-// first by a second and then twice as long each time, up to a minute, and logs what an operator can do.
+// installs slows down a leader that sends one peer the same snapshot again and again, because the peer takes no entries
+// after it (hashicorp/raft issue 697; incoming.go prevents the known causes). Each time costs both nodes a read of the whole
+// state. So wait delays the third and each later time, first by a second and then twice as long, up to a minute.
+//
+// A later snapshot never waits: the leader would compact its log meanwhile, and the peer would need the next one.
 type installs struct {
 	logger hclog.Logger
 	closed <-chan struct{} // the transport's
 
 	mu    sync.Mutex // guards all below; never held across a wait
 	leads func(peer raft.ServerID, term uint64) bool
-	inRow map[raft.ServerID]int // snapshots that the peer has installed since it last took an entry
+	last  map[raft.ServerID]install // since the peer last took an entry
+}
+
+// install says how many times in a row a peer has acknowledged the snapshot up to index.
+type install struct {
+	index uint64
+	times int
+}
+
+// timesOf returns times if the snapshot ends at index, and otherwise 0.
+func (i install) timesOf(index uint64) int {
+	if i.index != index {
+		return 0
+	}
+	return i.times
 }
 
 const (
@@ -37,23 +52,23 @@ func (i *installs) attach(leads func(peer raft.ServerID, term uint64) bool) {
 func (i *installs) progressed(id raft.ServerID) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	delete(i.inRow, id)
+	delete(i.last, id)
 }
 
 // installed notes that the peer has installed a whole snapshot. A snapshot that was cut off on its way does not count.
-func (i *installs) installed(id raft.ServerID) {
+func (i *installs) installed(id raft.ServerID, index uint64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.inRow == nil {
-		i.inRow = make(map[raft.ServerID]int)
+	if i.last == nil {
+		i.last = make(map[raft.ServerID]install)
 	}
-	i.inRow[id]++
+	i.last[id] = install{index, i.last[id].timesOf(index) + 1}
 }
 
-// wait returns when the next snapshot may be sent to the peer.
-func (i *installs) wait(id raft.ServerID, term uint64) error {
+// wait returns when the snapshot up to index may be sent to the peer.
+func (i *installs) wait(id raft.ServerID, term, index uint64) error {
 	i.mu.Lock()
-	inRow, leads := i.inRow[id], i.leads
+	inRow, leads := i.last[id].timesOf(index), i.leads
 	i.mu.Unlock()
 	if inRow < freeInstalls {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestMutedCallsFailAtOnceAndWriteNothing(t *testing.T) {
@@ -31,6 +32,22 @@ func TestMutedCallsFailAtOnceAndWriteNothing(t *testing.T) {
 		assert.Fail(t, "something was written", "%T", rpc.Command)
 	default:
 	}
+}
+
+// A deposed leader may have read a call from a log that the next leader was overwriting.
+func TestACallOfAFormerTermIsNotSent(t *testing.T) {
+	_, wire := raft.NewInmemTransport("a")
+	transport := New(wire, "a", hclog.NewNullLogger())
+	store := raft.NewInmemStore()
+	require.NoError(t, store.SetUint64([]byte("CurrentTerm"), 3))
+	node, err := raft.NewRaft(raftConfig("a"), &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), transport)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, node.Shutdown().Error()) }()
+	transport.Attach(node)
+
+	assert.ErrorIs(t, transport.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Term: 2}, &raft.InstallSnapshotResponse{}, nil), errFormerTerm)
+	assert.ErrorIs(t, transport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 1}, &raft.AppendEntriesResponse{}), errFormerTerm)
+	assert.NotErrorIs(t, transport.Probe("b", raft.AppendEntriesRequest{Term: 3}), errFormerTerm)
 }
 
 func TestRaftGetsNoPipeline(t *testing.T) {

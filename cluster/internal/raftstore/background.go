@@ -99,3 +99,22 @@ func (l *BackgroundLog) AwaitDurable(index uint64, cancel <-chan struct{}) error
 
 // Flush returns nil once all entries are on this node's disk.
 func (l *BackgroundLog) Flush() error { return l.AwaitDurable(^uint64(0), nil) }
+
+// Before returns a store that begins a snapshot only once the log is written. The log follows an installed snapshot below
+// this layer (see alignedSnapshots), and a former leader's entry that arrived after that would stay.
+func (l *BackgroundLog) Before(snapshots raft.SnapshotStore) raft.SnapshotStore {
+	return flushedSnapshots{snapshots, l}
+}
+
+type flushedSnapshots struct {
+	raft.SnapshotStore
+	log *BackgroundLog
+}
+
+func (s flushedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
+	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	if err := s.log.Flush(); err != nil {
+		return nil, err
+	}
+	return s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
+}

@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
@@ -70,4 +71,28 @@ func TestAFailedBackgroundWriteFailsAllThatFollows(t *testing.T) {
 	gate <- syscall.EIO
 	assert.ErrorIs(t, log.AwaitDurable(1, nil), syscall.EIO)
 	assert.ErrorIs(t, log.StoreLog(&raft.Log{Index: 2}), syscall.EIO)
+}
+
+type lateWrite struct{ raft.LogStore }
+
+func (l lateWrite) StoreLogs(entries []*raft.Log) error {
+	time.Sleep(5 * time.Second)
+	return l.LogStore.StoreLogs(entries)
+}
+
+func TestAnInstalledSnapshotReplacesAnEntryThatWasStillBeingWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inner := raft.NewInmemStore()
+		require.NoError(t, inner.StoreLog(&raft.Log{Index: 4, Term: 2}))
+		stores, err := Guard(lateWrite{inner}, inner, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
+		require.NoError(t, err)
+		leads := true
+		log := &BackgroundLog{LogStore: stores.Log, LeadsOthers: func() bool { return leads }}
+		require.NoError(t, log.StoreLog(&raft.Log{Index: 5, Term: 2}))
+		leads = false
+		sink, err := log.Before(stores.Snapshots).Create(raft.SnapshotVersionMax, 5, 3, raft.Configuration{}, 1, nil)
+		require.NoError(t, err)
+		require.NoError(t, sink.Close())
+		require.ErrorIs(t, log.GetLog(5, new(raft.Log)), raft.ErrLogNotFound, "entry 5 of term 2 stays below a snapshot that ends at 5 in term 3")
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -216,4 +217,22 @@ func TestAYoungLogThatIsLostIsNotBegunAnew(t *testing.T) {
 	_, err := Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
 	require.ErrorIs(t, err, ErrDamaged)
 	require.NoFileExists(t, filepath.Join(dir, BoltFile))
+}
+
+// A snapshot arrives twice, because an answer was lost. At the next snapshot the process dies before the oldest is removed.
+func TestADirectoryOpensAfterARepeatedSnapshotAndACrash(t *testing.T) {
+	dir, aside := t.TempDir(), t.TempDir()
+	s := mustOpenStores(t, dir)
+	snapshot(t, s, 40)
+	require.NoError(t, os.CopyFS(aside, os.DirFS(filepath.Join(dir, SnapshotDir))))
+	time.Sleep(2 * time.Millisecond) // names differ by their milliseconds
+	snapshot(t, s, 40)
+	fillStores(t, s, 41, 50)
+	snapshot(t, s, 50)
+	require.NoError(t, s.Close())
+	require.NoError(t, os.CopyFS(filepath.Join(dir, SnapshotDir), os.DirFS(aside)))
+
+	_, err := InspectSnapshots(dir)
+	require.NoError(t, err, "serve --check")
+	require.NoError(t, mustOpenStores(t, dir).Close())
 }

@@ -13,8 +13,6 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
-	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
 // snapshotEvery is the pause between two looks at the size of the log.
@@ -38,34 +36,6 @@ type Snapshotter struct {
 	index   atomic.Uint64 // of the last snapshot
 	size    atomic.Int64  // of the last snapshot, in bytes
 	first   atomic.Uint64 // of the log, when index was written
-}
-
-// Counting returns the machine for Raft. It counts the bytes and entries that it applies.
-func (s *Snapshotter) Counting(machine *fsm.Machine) raft.FSM { return counted{machine, s} }
-
-type counted struct {
-	*fsm.Machine
-	snapshots *Snapshotter
-}
-
-var (
-	_ raft.BatchingFSM        = counted{}
-	_ raft.ConfigurationStore = counted{}
-)
-
-func (c counted) Apply(log *raft.Log) any {
-	c.snapshots.count(log)
-	return c.Machine.Apply(log)
-}
-
-func (c counted) ApplyBatch(logs []*raft.Log) []any {
-	for _, log := range logs {
-		c.snapshots.count(log)
-	}
-	if seeded.AppliedIndex {
-		time.Sleep(5 * time.Millisecond) // otherwise the machine is only microseconds behind Raft
-	}
-	return c.Machine.ApplyBatch(logs)
 }
 
 func (s *Snapshotter) count(log *raft.Log) {

@@ -12,7 +12,7 @@ import (
 
 func TestTrailingEntriesAreCountedByTheSizeOfLateOnes(t *testing.T) {
 	s := &Snapshotter{}
-	machine := counted{fsm.New(fsm.Options{}), s}
+	machine := counted{Machine: fsm.New(fsm.Options{}), snapshots: s}
 	apply := func(entries, size int) {
 		for range entries {
 			machine.snapshots.count(&raft.Log{Data: make([]byte, size)})

@@ -1,0 +1,221 @@
+package cluster_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// timedDisk only delays calls: the node's first snapshot ends while a replicator has just read the entry before its last.
+type timedDisk struct {
+	raft.LogStore
+	raft.SnapshotStore
+	slow, reached atomic.Bool
+	end           atomic.Uint64
+	finish        chan struct{}
+}
+
+func (d *timedDisk) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, tr raft.Transport) (raft.SnapshotSink, error) {
+	if d.slow.Load() && d.end.CompareAndSwap(0, index) {
+		<-d.finish
+	}
+	return d.SnapshotStore.Create(v, index, term, c, at, tr)
+}
+
+func (d *timedDisk) GetLog(index uint64, entry *raft.Log) error {
+	err := d.LogStore.GetLog(index, entry)
+	if index+1 == d.end.Load() && d.reached.CompareAndSwap(false, true) {
+		close(d.finish)
+		time.Sleep(time.Millisecond)
+	}
+	return err
+}
+
+func TestACompactionDuringReplicationLosesNoWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var disks []*timedDisk
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
+			d := &timedDisk{LogStore: config.Logs, SnapshotStore: config.Snapshots, finish: make(chan struct{})}
+			disks = append(disks, d)
+			config.Logs, config.Snapshots = d, d
+		}})
+		defer c.Close()
+		c.WaitReady()
+		time.Sleep(6 * time.Second)
+		leader, away := c.Leader(), c.Follower()
+		disks[leader-1].slow.Store(true)
+		var acknowledged []string
+		write := func(count, size int) {
+			for range count {
+				name := fmt.Sprint("lease-", len(acknowledged))
+				result, err := c.Node(leader).Propose(patient(t), create(name, strings.Repeat("x", size)))
+				require.NoError(t, err)
+				require.Equal(t, fsm.Accepted, result.Outcome)
+				acknowledged = append(acknowledged, name)
+			}
+		}
+		write(1, 1)
+		for range 65 { // all limits are the defaults; large entries make the trailing log few entries long
+			_, err := c.Node(leader).Propose(patient(t), fsm.Command{Op: fsm.OpUpdate, Key: key("lease-0"), Object: make([]byte, 1<<20)})
+			require.NoError(t, err)
+		}
+		require.NoError(t, c.Node(away).Barrier(patient(t)))
+		c.Isolate(away)
+		write(10, 1)
+		time.Sleep(1100 * time.Millisecond) // the snapshot begins
+		write(300, 1)
+		c.Heal()
+		require.NoError(t, c.Node(away).Barrier(patient(t)))
+		var lost []string
+		for _, name := range acknowledged {
+			if stored(c.Node(away), name) == "" {
+				lost = append(lost, name)
+			}
+		}
+		assert.Empty(t, lost, "acknowledged writes that a linearizable read lacks")
+		assert.Equal(t, c.Node(leader).State().Revision(), c.Node(away).State().Revision())
+	})
+}
+
+// withPlaceholder returns entries with a no-op in place of the write of "first holder", as a leader of v0.2.0 could send them.
+func withPlaceholder(entries []*raft.Log) (changed []*raft.Log, found bool) {
+	at := slices.IndexFunc(entries, func(e *raft.Log) bool { return bytes.Contains(e.Data, []byte("first holder")) })
+	if at < 0 {
+		return entries, false
+	}
+	changed = slices.Clone(entries)
+	changed[at] = &raft.Log{Index: entries[at].Index, Term: entries[at].Term, Type: raft.LogNoop}
+	return changed, true
+}
+
+// formerVersion sends one placeholder.
+type formerVersion struct {
+	*raft.NetworkTransport
+	sent *atomic.Bool
+}
+
+func (f formerVersion) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if entries, found := withPlaceholder(req.Entries); found && f.sent.CompareAndSwap(false, true) {
+		req = new(*req)
+		req.Entries = entries
+	}
+	return f.NetworkTransport.AppendEntries(id, to, req, resp)
+}
+
+func TestAFollowerRefusesThePlaceholderOfAnOlderLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sent := new(atomic.Bool)
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
+			config.Transport = formerVersion{config.Transport.(*raft.NetworkTransport), sent}
+		}})
+		defer c.Close()
+		c.WaitReady()
+		_, err := c.Node(c.Leader()).Propose(patient(t), create("a", "first holder"))
+		require.NoError(t, err)
+		for _, node := range c.Nodes() {
+			require.NoError(t, node.Barrier(patient(t)))
+			assert.Equal(t, "first holder", stored(node, "a"))
+		}
+		assert.True(t, sent.Load())
+	})
+}
+
+// takingPlaceholder stores the placeholder, as a follower of v0.2.0 did.
+type takingPlaceholder struct{ raft.LogStore }
+
+func (l takingPlaceholder) StoreLogs(entries []*raft.Log) error {
+	entries, _ = withPlaceholder(entries)
+	return l.LogStore.StoreLogs(entries)
+}
+
+func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
+	for name, leader := range map[string]string{"it follows": "a", "it leads": "c"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			v := newVillage(t, "a", "b", "c")
+			var comparing atomic.Bool
+			ended := make(chan error, 1)
+			ports, addresses := v.ports("a", "b", "c")
+			for id := range addresses {
+				v.open(id, ports[id], addresses, func(config *cluster.Config) {
+					config.Logger = hclog.NewNullLogger()
+					config.Simulation.Vary = func(name string, value, least int64) int64 {
+						if name == "lookForMark" || name == "compareReplicas" && comparing.Load() {
+							return least
+						}
+						return value
+					}
+					if id == "c" {
+						config.Exit = func(err error) { ended <- err }
+						config.Simulation.Wrap = func(_ *fsm.Machine, m raft.FSM, log raft.LogStore, s raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore) {
+							return m, takingPlaceholder{log}, s
+						}
+					}
+				})
+			}
+			v.awaitReady("a", "b", "c")
+			v.lead("a")
+			_, err := v.nodes["a"].Propose(patient(t), create("lease", "first holder"))
+			require.NoError(t, err)
+			require.NoError(t, v.nodes["b"].Barrier(patient(t)))
+			require.NoError(t, v.nodes["c"].Barrier(patient(t)))
+			require.Empty(t, stored(v.nodes["c"], "lease"))
+			v.lead(leader)
+			result, err := v.nodes["c"].Propose(patient(t), create("lease", "second holder"))
+			require.NoError(t, err)
+			require.Equal(t, leader == "c", result.Outcome == fsm.Accepted, "the harm of a wrong leader")
+
+			comparing.Store(true)
+			select {
+			case err = <-ended:
+			case <-patient(t).Done():
+				require.FailNow(t, "the wrong node goes on")
+			}
+			require.ErrorIs(t, err, cluster.ErrDiffers)
+			require.ErrorContains(t, err, "a, b hold the state")
+			require.ErrorContains(t, err, "leasehold repair")
+			v.close("c")
+			require.ErrorIs(t, v.tryOpen("c", addresses), cluster.ErrDiffers)
+
+			// These are the steps of leasehold repair.
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
+				assert.NoError(c, err)
+			}, clustertest.Patience, 50*time.Millisecond)
+			v.empty("c", addresses["a"], addresses["b"])
+			ports, _ = v.ports("c")
+			v.open("c", ports["c"], addresses)
+			v.await("a", "c", "voter")
+			for id, node := range v.nodes {
+				require.NoError(t, node.Barrier(patient(t)))
+				assert.Equal(t, "first holder", stored(node, "lease"), id)
+			}
+		})
+	}
+}
+
+// lead returns once a node leads.
+func (v *village) lead(id string) {
+	v.t.Helper()
+	require.EventuallyWithT(v.t, func(t *assert.CollectT) {
+		if v.nodes[id].Summary().Leader != id {
+			_, err := v.nodes[id].TransferLeadership(patient(v.t), id)
+			require.NoError(t, err)
+		}
+		assert.Equal(t, id, v.nodes[id].Summary().Leader)
+	}, clustertest.Patience, 50*time.Millisecond)
+}
