@@ -25,6 +25,7 @@ const stopGrace = 40 * time.Second
 // Command returns the command dev.
 func Command() *cobra.Command {
 	var layout Layout
+	var force bool
 	command := &cobra.Command{
 		Use:   "dev --dir DIR --base-port P [--nodes N] [--kubernetes] [-- serve flags]",
 		Short: "Run a cluster for development: real processes on loopback, until interrupted",
@@ -35,7 +36,7 @@ func Command() *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runDev(cmd.Context(), cmd.OutOrStdout(), layout, args)
+			return runDev(cmd.Context(), cmd.OutOrStdout(), layout, force, args)
 		},
 	}
 	flags := command.Flags()
@@ -43,6 +44,7 @@ func Command() *cobra.Command {
 	flags.IntVar(&layout.BasePort, "base-port", 7443, "port P of the first node; also uses P+1.., P+50 and P+100..")
 	flags.IntVar(&layout.Nodes, "nodes", 3, "number of nodes")
 	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "serve a kube-apiserver too, as its etcd for Leases on P+200.. and as an aggregated API; writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
+	flags.BoolVar(&force, "force", false, "replace files in --dir, such as kubeconfig and tokens.csv, even if dev did not write them")
 	command.AddCommand(devRestartCommand())
 	return command
 }
@@ -64,8 +66,11 @@ type devCluster struct {
 	balancer *child
 }
 
-func runDev(ctx context.Context, out io.Writer, layout Layout, extra []string) error {
+func runDev(ctx context.Context, out io.Writer, layout Layout, force bool, extra []string) error {
 	if err := layout.Validate(); err != nil {
+		return err
+	}
+	if err := layout.checkFiles(force); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(layout.Dir, 0o700); err != nil {

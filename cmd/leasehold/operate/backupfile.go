@@ -1,12 +1,15 @@
 package operate
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
@@ -14,50 +17,55 @@ import (
 // standardStream, given as the FILE of a command, means standard output or input.
 const standardStream = "-"
 
-// nameOf returns how a message names the FILE that a backup was written to.
-func nameOf(file string) string {
-	if file == standardStream {
-		return "to standard output"
-	}
-	return file
-}
-
-// saveBackup saves a backup to the FILE of a command. The returned writer is for the command's report: standard error if the backup went to
-// standard output.
-func saveBackup(cmd *cobra.Command, file string, write func(io.Writer) error) (backup.Manifest, io.Writer, error) {
-	if file == standardStream {
-		manifest, err := backup.Send(cmd.OutOrStdout(), write)
-		if err != nil {
-			err = fmt.Errorf("save to standard output: %w", err)
-		}
-		return manifest, cmd.ErrOrStderr(), err
-	}
-	tell := cmd.OutOrStdout()
-	if isStandardOutput(file) {
-		tell = cmd.ErrOrStderr()
-	}
-	manifest, err := backup.Save(file, write)
-	return manifest, tell, err
-}
-
-// isStandardOutput reports whether a path is another name of standard output, such as /dev/stdout.
-func isStandardOutput(path string) bool {
-	there, err := os.Stat(path)
-	if err != nil {
-		return false
-	}
-	output, err := os.Stdout.Stat()
-	return err == nil && os.SameFile(there, output)
-}
+// fromEtcdSnapshot is the way from an etcd snapshot to a backup.
+const fromEtcdSnapshot = "to take the Leases of an etcd snapshot, restore it with etcdutl, start an etcd on it, and run " +
+	"`leasehold snapshot from-etcd NEW-FILE --endpoints URL`"
 
 // readBackup reads the FILE of a command.
 func readBackup(cmd *cobra.Command, file string) (backup.Manifest, *fsm.State, error) {
-	if file != standardStream {
-		return backup.Read(file)
+	if file == standardStream {
+		return receiveBackup("standard input", cmd.InOrStdin())
 	}
-	manifest, state, err := backup.Receive(cmd.InOrStdin())
+	kind := filekind.Of(file)
+	if kind == filekind.Special {
+		stream, err := os.Open(file)
+		if err != nil {
+			return backup.Manifest{}, nil, err
+		}
+		defer stream.Close()
+		return receiveBackup(file, stream)
+	}
+	if err := otherFormat(file, kind); err != nil {
+		return backup.Manifest{}, nil, err
+	}
+	return backup.Read(file)
+}
+
+func receiveBackup(name string, stream io.Reader) (backup.Manifest, *fsm.State, error) {
+	in := bufio.NewReaderSize(stream, filekind.HeadBytes)
+	head, err := in.Peek(filekind.HeadBytes)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return backup.Manifest{}, nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if err := otherFormat(name, filekind.OfHead(head)); err != nil {
+		return backup.Manifest{}, nil, err
+	}
+	manifest, state, err := backup.Receive(in)
 	if err != nil {
-		err = fmt.Errorf("standard input: %w", err)
+		err = fmt.Errorf("%s: %w", name, err)
 	}
 	return manifest, state, err
+}
+
+// otherFormat returns an error for a known format that is no backup. Any other file may be a damaged backup.
+func otherFormat(name string, kind filekind.Kind) error {
+	switch kind {
+	case filekind.EtcdSnapshot, filekind.Bolt:
+		return fmt.Errorf("%s is %s, not a Leasehold backup: %s", name, kind, fromEtcdSnapshot)
+	case filekind.Compressed:
+		return fmt.Errorf("%s is %s, not a Leasehold backup: decompress it first", name, kind)
+	case filekind.SQLite, filekind.PEM, filekind.Kubeconfig:
+		return fmt.Errorf("%s is %s, not a Leasehold backup", name, kind)
+	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
@@ -18,40 +19,56 @@ import (
 
 func snapshotFromEtcdCommand() *cobra.Command {
 	var flags etcdFlags
+	var target backupTarget
 	command := &cobra.Command{
 		Use:   "from-etcd FILE --endpoints URL,...",
 		Short: "Save the Leases in a Kubernetes cluster's etcd as a backup (- for standard output)",
 		Long: `Read the Leases and LeaseCandidates of a running etcd at one revision, and save them for snapshot restore.
+FILE is the backup to write. The command reads no etcd snapshot.
 
 Stop all kube-apiservers first, or their later writes are missing. The objects keep their resourceVersions. The backup's revision
 is far above etcd's, so informers list anew after the move. Nothing in the etcd is changed.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			target.file = args[0]
+			if err := target.check(); err != nil {
+				return explainFromEtcd(err, target.file)
+			}
 			client, err := openEtcd(&flags)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
-			return saveFromEtcd(cmd, client, args[0])
+			return saveFromEtcd(cmd, client, &target)
 		},
 	}
 	flags.register(command.Flags())
+	target.register(command.Flags())
 	return command
 }
 
-func saveFromEtcd(cmd *cobra.Command, client *etcdClient, file string) error {
+// explainFromEtcd adds to the refusal of a file, which the user may have taken for the command's input.
+func explainFromEtcd(refusal error, file string) error {
+	const reads = "from-etcd reads the running etcd at --endpoints, and writes FILE"
+	if kind := filekind.Of(file); kind == filekind.EtcdSnapshot || kind == filekind.Bolt {
+		return fmt.Errorf("%w\n%s; %s", refusal, reads, fromEtcdSnapshot)
+	}
+	return fmt.Errorf("%w\n%s", refusal, reads)
+}
+
+func saveFromEtcd(cmd *cobra.Command, client *etcdClient, target *backupTarget) error {
 	state, revision, err := readEtcdState(cmd.Context(), client)
 	if err != nil {
 		return fmt.Errorf("nothing was saved: %w", err)
 	}
-	manifest, tell, err := saveBackup(cmd, file, func(w io.Writer) error {
+	manifest, tell, err := target.save(cmd, func(w io.Writer) error {
 		_, err := backup.WriteAt(w, state, revision+admin.RevisionBump, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: "etcd"})
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from etcd at revision %d\n", nameOf(file), manifest.Objects, manifest.Revision, revision)
+	fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from etcd at revision %d\n", target.name(), manifest.Objects, manifest.Revision, revision)
 	if manifest.Objects == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no key below %s: check --endpoints and --etcd-prefix\n", strings.Join(client.keys.Prefixes(), " or "))
 	}

@@ -28,25 +28,31 @@ func SnapshotCommand() *cobra.Command {
 
 func snapshotSaveCommand() *cobra.Command {
 	var file, context string
+	var target backupTarget
 	command := &cobra.Command{
 		Use:   "save FILE --kubeconfig FILE",
 		Short: "Save a backup of a running cluster to a file (- for standard output)",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			target.file = args[0]
+			if err := target.check(); err != nil {
+				return err
+			}
 			at, err := admin.SnapshotSource(cmd.Context(), file, context)
 			if err != nil {
 				return fmt.Errorf("--kubeconfig: %w", err)
 			}
-			manifest, tell, err := saveBackup(cmd, args[0], func(w io.Writer) error { return admin.FetchSnapshot(cmd.Context(), at, w) })
+			manifest, tell, err := target.save(cmd, func(w io.Writer) error { return admin.FetchSnapshot(cmd.Context(), at, w) })
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from node %s\n", nameOf(args[0]), manifest.Objects, manifest.Revision, manifest.Node)
+			fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from node %s\n", target.name(), manifest.Objects, manifest.Revision, manifest.Node)
 			return nil
 		},
 	}
 	command.Flags().StringVar(&file, "kubeconfig", "", "how to reach the cluster "+kubeconfig.DefaultHelp)
 	command.Flags().StringVar(&context, "context", "", "the context to use (default that of a node that is ready, or the current one where none is named node-*)")
+	target.register(command.Flags())
 	return command
 }
 

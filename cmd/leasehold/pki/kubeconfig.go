@@ -38,6 +38,9 @@ on, which leasehold status asks.`,
 				}
 				file = name + ".kubeconfig"
 			}
+			if err := checkRegular(file); err != nil { // reading a pipe would block
+				return err
+			}
 			former := place.replacedKubeconfig(file, who.user)
 			contexts := former.servers
 			if len(servers) > 0 || len(contexts) == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -36,16 +37,8 @@ func (o *output) public(path string, data []byte) {
 
 // write puts all files in place, each complete and synced to the disk or not at all.
 func (o *output) write() error {
-	if !o.force {
-		var there []string
-		for _, file := range o.files {
-			if _, err := os.Lstat(file.path); err == nil {
-				there = append(there, file.path)
-			}
-		}
-		if len(there) > 0 {
-			return fmt.Errorf("%s: there already; --force replaces it, and nothing was changed", strings.Join(there, ", "))
-		}
+	if err := o.check(); err != nil {
+		return err
 	}
 	var written []*durable.File
 	defer func() {
@@ -63,10 +56,43 @@ func (o *output) write() error {
 		}
 		written = append(written, next)
 	}
+	if err := o.check(); err != nil { // a file may have appeared during the syncs
+		return err
+	}
 	for _, file := range written {
 		if err := file.Replace(); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// check returns an error if a file exists, unless force is set. It names the kind of a file that is not in PEM.
+func (o *output) check() error {
+	var there []string
+	for _, file := range o.files {
+		if err := checkRegular(file.path); err != nil {
+			return err
+		}
+		if _, err := os.Lstat(file.path); err != nil || o.force {
+			continue
+		}
+		name := file.path
+		if kind := filekind.Of(file.path); kind != filekind.None && kind != filekind.PEM {
+			name += " (" + string(kind) + ")"
+		}
+		there = append(there, name)
+	}
+	if len(there) > 0 {
+		return fmt.Errorf("%s: there already; --force replaces it, and nothing was changed", strings.Join(there, ", "))
+	}
+	return nil
+}
+
+// checkRegular returns an error for what --force must not replace either: a rename would put a regular file in the place of a device.
+func checkRegular(path string) error {
+	if kind := filekind.Of(path); kind == filekind.Directory || kind == filekind.Special {
+		return fmt.Errorf("%s is %s, where a regular file is needed; nothing was changed", path, kind)
 	}
 	return nil
 }
