@@ -69,8 +69,12 @@ func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, lo
 }
 
 // prepareAudit makes the directory of path if it is missing, as kube-apiserver does, and returns an error unless path is a
-// regular file that can be written. It ends an incomplete last line, as a killed process or a full disk may have left it.
+// regular file that can be written and holds nothing else. It ends an incomplete last line, as a killed process or a full disk may have
+// left it.
 func prepareAudit(path string) (err error) {
+	if err := checkAuditContent(path); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}

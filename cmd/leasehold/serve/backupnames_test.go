@@ -149,3 +149,14 @@ func TestNamesOfOtherNodesAndFilesAreNotTaken(t *testing.T) {
 		assert.False(t, ok, other)
 	}
 }
+
+func TestAFileThatHasOnlyTheNameOfABackupIsNeitherRemovedNorCounted(t *testing.T) {
+	b, start := backupsOf(t, t.TempDir(), shelfOf(t, "a"), "ONE"), time.Now()
+	for _, revision := range []uint64{0, 99} {
+		require.NoError(t, os.WriteFile(filepath.Join(b.dir, backupName("n1", start, revision, b.cluster)), []byte("notes"), 0o600))
+	}
+	for hour := range 3 {
+		require.NoError(t, b.save(start.Add(time.Duration(hour)*time.Hour)))
+	}
+	assert.Len(t, files(t, b), 2+b.retain)
+}

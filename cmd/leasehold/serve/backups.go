@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm"
@@ -169,11 +171,22 @@ func (b *backups) save(now time.Time) error {
 	if err != nil {
 		return err
 	}
+	all = slices.DeleteFunc(all, b.foreign)
 	var problems []error
 	for _, old := range all[:max(0, len(all)-b.retain)] {
 		problems = append(problems, os.Remove(filepath.Join(b.dir, old.file)))
 	}
 	return errors.Join(problems...)
+}
+
+// foreign reports whether a file has a backup's name, but content that the node cannot have written.
+func (b *backups) foreign(found scheduled) bool {
+	kind := filekind.Of(filepath.Join(b.dir, found.file))
+	if slices.Contains([]filekind.Kind{filekind.Backup, filekind.None, filekind.Zeros, filekind.Unreadable}, kind) {
+		return false
+	}
+	b.logger.Warn("a file has the name of a backup but is none, so it is never removed", "file", found.file, "content", kind)
+	return true
 }
 
 // removeUnfinished removes partial files of this node's backups. A process that ends while it saves a backup leaves one.

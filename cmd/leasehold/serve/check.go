@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -167,7 +168,7 @@ func (r *report) dataDirectory(config *Config) (inUse bool) {
 // it and retries later.
 func (r *report) logFiles(config *Config) {
 	if path := config.Audit.Path; path != "" && path != "-" {
-		if err := checkLogFile(path); err != nil {
+		if err := cmp.Or(checkLogFile(path), checkAuditContent(path)); err != nil {
 			r.fault(&setting.Fault{Flag: "audit-log-path", Err: err})
 		}
 	}

@@ -81,6 +81,9 @@ func removeOwn(address string, own os.FileInfo) {
 // listenPrivately listens on a socket that only this process's user, and root, may connect to. The process's umask ensures that from
 // the moment when the file exists. Closing the listener does not remove the file, which own describes.
 func listenPrivately(address string) (_ net.Listener, own os.FileInfo, err error) {
+	if there, err := os.Lstat(address); err == nil && there.Mode().IsRegular() && there.Size() > 0 {
+		return nil, nil, fmt.Errorf("%s in the data directory is no socket: move it away", statusSocket)
+	}
 	if err := os.Remove(address); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, nil, err
 	}

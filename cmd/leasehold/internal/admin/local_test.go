@@ -46,3 +46,10 @@ func TestAnEndingNodeLeavesTheStatusOfTheNextOneAlone(t *testing.T) {
 	stopNext()
 	assert.NoFileExists(t, filepath.Join(dir, statusSocket))
 }
+
+func TestAFileInThePlaceOfTheSocketStays(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, statusSocket), []byte("notes"), 0o600))
+	ServeLocally(dir, opening, hclog.NewNullLogger())()
+	assert.FileExists(t, filepath.Join(dir, statusSocket))
+}
