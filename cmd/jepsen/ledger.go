@@ -10,13 +10,16 @@ import (
 )
 
 func ledgerCommand() *cobra.Command {
-	var verify bool
+	var verify, force bool
 	var dir, store string
 	command := &cobra.Command{
 		Use:   "ledger",
 		Short: "Generate the ledger's page, or verify the ledger",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !verify && force {
+				return ledger.ReplacePage(filepath.Join(dir, ledger.File))
+			}
 			if !verify {
 				return ledger.WritePage(filepath.Join(dir, ledger.File))
 			}
@@ -29,15 +32,22 @@ func ledgerCommand() *cobra.Command {
 		},
 	}
 	command.Flags().BoolVar(&verify, "verify", false, "check that the lines are valid, the page is current and the histories in the store are unchanged")
+	command.Flags().BoolVar(&force, "force", false, "replace LEDGER.md even if jepsen did not generate it")
 	command.Flags().StringVar(&dir, "dir", "jepsen", "where ledger.jsonl and LEDGER.md are")
 	command.Flags().StringVar(&store, "store", "store", "directory that holds a folder for each run")
 	return command
 }
 
-// checkLedger returns an error unless the ledger's file has the name that its page expects. Call it before a run, not after it.
+// checkLedger returns an error unless a run can be recorded at path, whose name the page expects. Call it before a run, not after it.
 func checkLedger(path string) error {
-	if path != "" && filepath.Base(path) != ledger.File {
+	if path == "" {
+		return nil
+	}
+	if filepath.Base(path) != ledger.File {
 		return fmt.Errorf("--ledger: the file must be named %s, not %s", ledger.File, filepath.Base(path))
+	}
+	if err := ledger.Check(path); err != nil {
+		return fmt.Errorf("--ledger: %w", err)
 	}
 	return nil
 }

@@ -21,6 +21,17 @@ const (
 	Page = "LEDGER.md"
 )
 
+// pageMark is in the page of every release.
+const pageMark = "`jepsen ledger`; do not edit."
+
+// Check returns an error if Append would refuse the ledger at path, or its page. Both may be missing.
+func Check(path string) error {
+	if _, err := Read(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("damaged or no ledger: %w", err)
+	}
+	return checkPage(path)
+}
+
 // Append adds an entry to the ledger at path, and replaces its page. It creates a missing ledger, and leaves a damaged one as it is.
 // Several processes may call it at the same time.
 func Append(path string, e Entry) error {
@@ -61,14 +72,36 @@ func Read(path string) ([]Entry, error) {
 	return entries, nil
 }
 
-// WritePage generates the page of the ledger at path.
+// WritePage generates the page of the ledger at path. It replaces only a generated page or an empty file.
 func WritePage(path string) error {
+	if err := checkPage(path); err != nil {
+		return err
+	}
+	return ReplacePage(path)
+}
+
+// ReplacePage is WritePage, whatever the page's file holds.
+func ReplacePage(path string) error {
 	entries, err := Read(path)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(filepath.Dir(path), Page), Render(entries), 0o644)
+	return os.WriteFile(pageOf(path), Render(entries), 0o644)
 }
+
+func checkPage(path string) error {
+	page, err := os.ReadFile(pageOf(path))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if len(page) > 0 && !bytes.Contains(page, []byte(pageMark)) {
+		return fmt.Errorf("%s is not a page that jepsen generated: move it away; beside an existing ledger, `jepsen ledger --dir %s --force` replaces it",
+			pageOf(path), filepath.Dir(path))
+	}
+	return nil
+}
+
+func pageOf(path string) string { return filepath.Join(filepath.Dir(path), Page) }
 
 // Verified counts what Verify checked.
 type Verified struct {
@@ -86,7 +119,7 @@ func Verify(path, store string) (Verified, error) {
 		return v, err
 	}
 	var problems []error
-	if page, err := os.ReadFile(filepath.Join(filepath.Dir(path), Page)); !bytes.Equal(page, Render(entries)) {
+	if page, err := os.ReadFile(pageOf(path)); !bytes.Equal(page, Render(entries)) {
 		problems = append(problems, err, fmt.Errorf("%s does not match %s; jepsen ledger generates it", Page, path))
 	}
 	for i, e := range entries {
