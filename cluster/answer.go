@@ -86,7 +86,7 @@ func (s *server) hash(payload []byte, reply rpc.Reply) {
 
 // member answers another node's request about the members.
 func (s *server) member(payload []byte, reply rpc.Reply) {
-	ctx, cancel := context.WithTimeout(s.node.ctx, memberTimeout)
+	ctx, cancel := context.WithTimeout(s.node.ctx, s.node.varied("memberTimeout", memberTimeout, memberTimeout/10))
 	defer cancel()
 	var request memberRequest
 	if err := json.Unmarshal(payload, &request); err != nil {

@@ -113,7 +113,7 @@ func (n *Node) compare(ctx context.Context) {
 
 // compareAt compares at one mark. Errors: ErrDiffers.
 func (n *Node) compareAt(ctx context.Context, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, compareWithin)
+	ctx, cancel := context.WithTimeout(ctx, n.varied("compareWithin", compareWithin, compareWithin/10))
 	defer cancel()
 	own, _ := n.comparison.at(index)
 	holders := map[uint64][]string{own: {n.config.ID}}

@@ -25,7 +25,7 @@ func (n *Node) raiseLevel(ctx context.Context, level uint64, except string, forc
 		theirs identity
 		err    error
 	}
-	asking, cancel := context.WithTimeout(ctx, levelTimeout)
+	asking, cancel := context.WithTimeout(ctx, n.varied("levelTimeout", levelTimeout, levelTimeout/4))
 	defer cancel()
 	answers, asked := make(chan answer), 0
 	for _, server := range n.servers() {

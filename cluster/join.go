@@ -85,7 +85,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 // askToJoin sends one joinQuestion to the node at address and returns the answer. With only, it asks whether this node
 // is a member; otherwise it asks to become one.
 func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer joinAnswer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
 	defer cancel()
 	conn, err := n.config.JoinDial(ctx, address)
 	if err != nil {
@@ -142,7 +142,7 @@ func (n *Node) acceptJoining() {
 		n.tasks.Go(func() {
 			defer func() { <-slots }()
 			defer conn.Close()
-			ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+			ctx, cancel := context.WithTimeout(n.ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
 			defer cancel()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 			if err := n.answerJoining(ctx, conn); err != nil && n.ctx.Err() == nil {
@@ -205,7 +205,7 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 // stillMember returns ErrNotMember or ErrWiped if the node that asks is no longer a member. It waits for a read barrier
 // first, because a member that lags may not know the latest changes.
 func (n *Node) stillMember(ctx context.Context, question joinQuestion) error {
-	ctx, cancel := context.WithTimeout(ctx, stillMemberTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
 	defer cancel()
 	if err := n.Barrier(ctx); err != nil {
 		return err

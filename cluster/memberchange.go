@@ -191,7 +191,7 @@ func (n *Node) removeMember(ctx context.Context, term uint64, request memberRequ
 		return err
 	}
 	if configured {
-		patience := leaveTimeout
+		patience := n.varied("leaveTimeout", leaveTimeout, leaveTimeout/10)
 		if !n.responding(term)[raft.ServerID(id)] {
 			patience = levelTimeout // the member is down, or this node has only just become leader
 		}

@@ -32,7 +32,7 @@ func (n *Node) keepMembers(ctx context.Context, term uint64) {
 		default:
 			continue // a change is under way
 		}
-		attempt, cancel := context.WithTimeout(ctx, memberTimeout)
+		attempt, cancel := context.WithTimeout(ctx, n.varied("memberTimeout", memberTimeout, memberTimeout/10))
 		if n.reconfiguration.wait(attempt) == nil {
 			n.keepMembersOnce(attempt, term, committed)
 		}

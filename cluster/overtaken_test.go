@@ -28,8 +28,8 @@ func overtakeOwnSnapshot(t *testing.T, late bool) {
 		disk := &slowDisk{finish: make(chan struct{}), late: late}
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 			config.SnapshotBytes, config.TrailingBytes = 64<<10, 1
-			config.Simulation.Wrap = func(_ *fsm.Machine, m raft.FSM, log raft.LogStore, s raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore) {
-				return m, log, snapshotsOn{s, config.ID, disk}
+			config.Simulation.Wrap = func(_ *fsm.Machine, parts *cluster.RaftParts) {
+				parts.Snapshots = snapshotsOn{parts.Snapshots, config.ID, disk}
 			}
 		}})
 		c.WaitReady()

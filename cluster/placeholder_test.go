@@ -161,8 +161,8 @@ func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
 					}
 					if id == "c" {
 						config.Exit = func(err error) { ended <- err }
-						config.Simulation.Wrap = func(_ *fsm.Machine, m raft.FSM, log raft.LogStore, s raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore) {
-							return m, takingPlaceholder{log}, s
+						config.Simulation.Wrap = func(_ *fsm.Machine, parts *cluster.RaftParts) {
+							parts.Log = takingPlaceholder{parts.Log}
 						}
 					}
 				})

@@ -77,7 +77,7 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 		if !other {
 			continue
 		}
-		attempt, cancel := context.WithTimeout(ctx, stillMemberTimeout)
+		attempt, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
 		answer, err := n.askToJoin(attempt, address, true)
 		cancel()
 		switch {

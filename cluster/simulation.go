@@ -17,14 +17,22 @@ type Simulation struct {
 	// Vary replaces an internal constant by a value between least and twice the constant. It must always return the same
 	// for a name. The names may change with each version.
 	Vary func(name string, value, least int64) int64
-	// Wrap wraps what Raft calls, above all caches and guards.
-	Wrap func(*fsm.Machine, raft.FSM, raft.LogStore, raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore)
+	// Wrap may replace the parts by wrappers, just before Raft starts.
+	Wrap func(*fsm.Machine, *RaftParts)
 	// StoreCall is called before each call of the log and the stable store, below the caches and guards, and done after it.
 	StoreCall func(operation string) (done func())
 	// SyncSegment replaces the system call that makes an append to the log durable.
 	SyncSegment func(*os.File) error
 	// RaftLogger gets the messages of the Raft library in place of Config.Logger, with all repetitions.
 	RaftLogger hclog.Logger
+}
+
+// RaftParts are what Raft calls, above all caches and guards.
+type RaftParts struct {
+	Machine   raft.FSM
+	Log       raft.LogStore
+	Stable    raft.StableStore
+	Snapshots raft.SnapshotStore
 }
 
 // TryStores opens the stores in dir as a start does, and closes them. exit is as Config.Exit.

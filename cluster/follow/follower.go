@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
@@ -17,6 +18,7 @@ import (
 // After ringing many readers, the goroutine pauses in proportion. Changes that arrive meanwhile share one write to each client, and the
 // fan-out cannot starve the writes that cause it.
 type Follower struct {
+	vary     vary.Func
 	node     Node
 	history  func() *fsm.History
 	began    time.Time // the time from which now counts
@@ -72,9 +74,18 @@ const (
 	stallTimeout = 30 * time.Second
 )
 
+// varying is a simulator's Node, which replaces constants as cluster.Simulation.Vary does.
+type varying interface {
+	Vary(name string, value, least int64) int64
+}
+
 // New returns the Follower of a node, for all servers that the node has.
 func New(node Node) *Follower {
-	return &Follower{node: node, history: node.History, began: time.Now(), delivery: newDelivery(), groups: make(map[Interest]*group)}
+	f := &Follower{node: node, history: node.History, began: time.Now(), delivery: newDelivery(), groups: make(map[Interest]*group)}
+	if simulated, ok := node.(varying); ok {
+		f.vary = simulated.Vary
+	}
+	return f
 }
 
 // now returns the nanoseconds since began, by the monotonic clock. It is never 0.
@@ -126,7 +137,7 @@ func (f *Follower) follow(run *pursuit) {
 	since := f.now()
 	for {
 		looked, newest := f.now(), f.node.State().Revision()
-		events, more, err := f.history().After(f.position.Load(), followBatch)
+		events, more, err := f.history().After(f.position.Load(), vary.Constant(f.vary, "followBatch", followBatch, 1))
 		if err == nil && len(events) == 0 {
 			run.since.Store(0)
 			select {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
@@ -71,10 +72,11 @@ func (r *Reader) Next() ([]fsm.Event, error) {
 	if seeded.WatchDrop && behind {
 		r.dropOldest()
 	}
-	events, _, err := history.After(r.cursor, readBatch)
+	batch := vary.Constant(r.follower.vary, "readBatch", readBatch, 1)
+	events, _, err := history.After(r.cursor, batch)
 	if seeded.WatchGapAfterSnapshot && errors.Is(err, fsm.ErrExpired) && r.cursor > fsm.FirstRevision {
 		r.cursor = history.Oldest() // in a short run, only a snapshot makes versions expire
-		events, _, err = history.After(r.cursor, readBatch)
+		events, _, err = history.After(r.cursor, batch)
 	}
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ import (
 type oracle struct {
 	mu       sync.Mutex // guards what follows
 	facts    map[fact]any
+	copies   map[[2]uint64]int // for index and term of an entry, how often a disk has taken it
 	newest   revisions
 	leaders  map[uint64]string // by term
 	lastTerm uint64
@@ -47,7 +48,7 @@ func (f fact) String() string {
 type revisions map[fsm.Key]uint64
 
 func newOracle() *oracle {
-	return &oracle{facts: make(map[fact]any), newest: make(revisions), leaders: make(map[uint64]string)}
+	return &oracle{facts: make(map[fact]any), copies: make(map[[2]uint64]int), newest: make(revisions), leaders: make(map[uint64]string)}
 }
 
 // first records the value of a fact unless it has one, and returns the recorded value.
@@ -105,6 +106,39 @@ func (o *oracle) lastLeader() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.leaders[o.lastTerm]
+}
+
+// voted records a vote, and reports whether it was recorded before.
+func (o *oracle) voted(by, candidate string, term uint64) bool {
+	_, known := o.first(fact{what: "a vote of " + by, name: candidate, term: term}, true)
+	return known
+}
+
+// written counts entries that a disk has synced, or may have synced before a crash.
+func (o *oracle) written(entries []*raft.Log) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, e := range entries {
+		o.copies[[2]uint64{e.Index, e.Term}]++
+	}
+}
+
+// durable checks that a command is on the disks of a majority when a node applies it. If members may leave, that can be the
+// majority of the next configuration.
+func (o *oracle) durable(e *raft.Log, leaving bool) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, before := o.facts[appliedTerm(e.Index)]; before || e.Type != raft.LogCommand {
+		return nil
+	}
+	voters := len(slices.DeleteFunc(slices.Clone(o.members), func(s raft.Server) bool { return s.Suffrage != raft.Voter }))
+	if leaving {
+		voters--
+	}
+	if copies := o.copies[[2]uint64{e.Index, e.Term}]; 2*copies <= voters {
+		return fmt.Errorf("applies entry %d while %d of %d disks have it", e.Index, copies, voters)
+	}
+	return nil
 }
 
 // applied checks that all nodes apply the same entries.

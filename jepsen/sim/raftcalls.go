@@ -1,16 +1,21 @@
 package sim
 
 import (
+	"fmt"
 	"io"
+	"math/rand/v2"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 )
 
 // wrap puts sites around Raft's calls of the machine and the stores, and shows the oracle what passes.
-func (n *trialNode) wrap(machine *fsm.Machine, applying raft.FSM, log raft.LogStore, snapshots raft.SnapshotStore) (raft.FSM, raft.LogStore, raft.SnapshotStore) {
-	return siteMachine{applying.(raft.BatchingFSM), machine, n}, siteLog{log, n}, siteSnapshots{snapshots, n}
+func (n *trialNode) wrap(machine *fsm.Machine, parts *cluster.RaftParts) {
+	parts.Machine = siteMachine{parts.Machine.(raft.BatchingFSM), machine, n}
+	parts.Log, parts.Snapshots = siteLog{parts.Log, n}, siteSnapshots{parts.Snapshots, n}
+	parts.Stable = &checkedVotes{StableStore: parts.Stable, node: n}
 }
 
 type siteMachine struct {
@@ -25,6 +30,7 @@ func (m siteMachine) ApplyBatch(entries []*raft.Log) []any {
 	for _, entry := range entries {
 		if !m.node.dead() {
 			m.node.reachByApply(entry)
+			m.node.check(m.node.trial.oracle.durable(entry, m.node.trial.plan.Removals > 0))
 			m.node.check(m.node.trial.oracle.applied(entry))
 		}
 	}
@@ -70,12 +76,52 @@ func (l siteLog) StoreLogs(entries []*raft.Log) error {
 	if !l.node.dead() {
 		l.node.check(l.node.trial.oracle.stored(entries))
 	}
+	l.node.unwritten <- entries
 	return l.LogStore.StoreLogs(entries)
 }
 
 func (l siteLog) DeleteRange(from, to uint64) error {
 	defer l.node.around("DeleteRange")()
 	return l.LogStore.DeleteRange(from, to)
+}
+
+// checkedVotes checks that Raft reads no vote that it has not cast. Raft passes the term first, and then the candidate.
+type checkedVotes struct {
+	raft.StableStore
+	node *trialNode
+	term uint64 // only Raft's main goroutine uses it
+}
+
+const voteTermKey, voteCandidateKey = "LastVoteTerm", "LastVoteCand"
+
+func (v *checkedVotes) SetUint64(key []byte, value uint64) error {
+	if string(key) == voteTermKey {
+		v.term = value
+	}
+	return v.StableStore.SetUint64(key, value)
+}
+
+func (v *checkedVotes) GetUint64(key []byte) (uint64, error) {
+	value, err := v.StableStore.GetUint64(key)
+	if string(key) == voteTermKey {
+		v.term = value
+	}
+	return value, err
+}
+
+func (v *checkedVotes) Set(key, value []byte) error {
+	if string(key) == voteCandidateKey {
+		v.node.trial.oracle.voted(v.node.id, string(value), v.term)
+	}
+	return v.StableStore.Set(key, value)
+}
+
+func (v *checkedVotes) Get(key []byte) ([]byte, error) {
+	value, err := v.StableStore.Get(key)
+	if string(key) == voteCandidateKey && len(value) > 0 && !v.node.trial.oracle.voted(v.node.id, string(value), v.term) {
+		v.node.check(fmt.Errorf("remembers a vote for %s in term %d, which it has not cast", value, v.term))
+	}
+	return value, err
 }
 
 type siteSnapshots struct {
@@ -90,6 +136,9 @@ func (s siteSnapshots) Create(version raft.SnapshotVersion, index, term uint64, 
 	s.node.check(s.node.trial.oracle.snapshotTaken(index, membersIndex))
 	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, transport)
 	sleep(s.node.ctx, ms+s.node.trial.plan.Sync)
+	if round := s.node.trial.round.Load(); round != nil {
+		s.node.wait(*round, rand.N(s.node.trial.plan.Snapshot))
+	}
 	return &siteSink{SnapshotSink: sink, node: s.node, index: index}, err
 }
 

@@ -73,7 +73,6 @@ func (r *Result) missed() (states []string) {
 type progress struct {
 	last                    atomic.Pointer[raft.Log] // of its log
 	applied, snapshot, read atomic.Uint64            // the last index of each
-	unwritten               atomic.Bool              // an append is on its way to the disk
 }
 
 func (t *trial) reach(states ...rareState) {
@@ -153,6 +152,6 @@ func (t *trial) reachByCrash(n *trialNode, power bool) {
 	}
 	leader := t.oracle.lastLeader()
 	n.reachIf(leader == "", crashUnformed)
-	n.reachIf(leader == n.id && n.progress.unwritten.Load(), crashUnwritten)
+	n.reachIf(leader == n.id && len(n.unwritten) > 0, crashUnwritten)
 	n.reachIf(power && n.appending.Load(), crashUnsynced)
 }

@@ -125,7 +125,7 @@ func (t *trial) watch() {
 // follow reads the changes after cursor from one node, and returns the last one's revision.
 func (t *trial) follow(ctx context.Context, p *process, cursor uint64) (uint64, error) {
 	end, _ := ctx.Deadline()
-	reader := follow.New(p.node).Read(follow.Interest{Resource: fleeting.Resource}, cursor, end, func() {})
+	reader := follow.New(variedNode{p.node, t}).Read(follow.Interest{Resource: fleeting.Resource}, cursor, end, func() {})
 	defer reader.Close()
 	for {
 		events, err := reader.Next()
@@ -151,6 +151,16 @@ func (t *trial) follow(ctx context.Context, p *process, cursor uint64) (uint64, 
 			return cursor, nil
 		}
 	}
+}
+
+// variedNode lets package follow vary its constants.
+type variedNode struct {
+	*cluster.Node
+	trial *trial
+}
+
+func (n variedNode) Vary(name string, value, least int64) int64 {
+	return n.trial.constant(name, value, least)
 }
 
 func (t *trial) blame(p *process, err error) {

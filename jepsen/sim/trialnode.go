@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
@@ -27,12 +28,13 @@ type trialNode struct {
 	pausedUntil atomic.Int64  // in Unix nanoseconds; each site holds its caller until then
 	logBusy     chan struct{} // capacity 1: held during a change of the segments, so that none waits for their mutex
 	appending   atomic.Bool
+	unwritten   chan []*raft.Log // appends of Raft, in order, until the disk has them; two at most
 	progress    progress
 }
 
 // instrument completes the configuration of a process.
 func (t *trial) instrument(p *process, config *cluster.Config) {
-	n := &trialNode{process: p, trial: t, logBusy: make(chan struct{}, 1)}
+	n := &trialNode{process: p, trial: t, logBusy: make(chan struct{}, 1), unwritten: make(chan []*raft.Log, 2)}
 	n.wire = newWire(n)
 	t.mu.Lock()
 	t.nodes[p.id] = n
@@ -115,9 +117,6 @@ func (n *trialNode) note(what string, details ...any) {
 func (n *trialNode) storeCall(operation string) (done func()) {
 	name, _, _ := strings.Cut(operation, " in ")
 	appends := strings.HasPrefix(name, "write log")
-	if appends {
-		n.progress.unwritten.Store(true)
-	}
 	n.pass("before", name)
 	exclusive := n.files != nil && !strings.HasPrefix(name, "read")
 	if exclusive {
@@ -131,8 +130,8 @@ func (n *trialNode) storeCall(operation string) (done func()) {
 			n.appending.Store(false)
 			<-n.logBusy
 		}
-		if appends {
-			n.progress.unwritten.Store(false)
+		if appends && len(n.unwritten) > 0 { // Raft does not write the first entry of a cluster
+			n.trial.oracle.written(<-n.unwritten)
 		}
 		n.pass("after", name)
 	}

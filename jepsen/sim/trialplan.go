@@ -27,8 +27,9 @@ type trialPlan struct {
 	CallEvery  time.Duration // of all clients together
 	Downtime   time.Duration // longest pause before a restart
 	Link, Sync time.Duration
+	Snapshot   time.Duration // longest time for which a snapshot is written, during faults
 
-	Varied                  float64 // share of the internal constants that are replaced
+	Varied, Least           float64 // share of the internal constants that are replaced; share of those that get their least value
 	Slow, Lossy, Disruptive float64 // shares of the sites
 }
 
@@ -42,8 +43,9 @@ func newTrialPlan(seed uint64, nodes int, r *rand.Rand) trialPlan {
 		Downtime:   pick(r, 50*ms, 500*ms, 2*time.Second),
 		Link:       spread(r.Float64(), ms/10, 8*ms),
 		Sync:       spread(r.Float64(), ms/2, 15*ms),
-		Varied:     pick(r, 0.4, 0.8, 1),
-		Slow:       pick(r, 0, 0.05, 0.15, 0.3), Lossy: pick(r, 0, 0.3, 0.6), Disruptive: pick(r, 0, 0.03, 0.1),
+		Snapshot:   pick(r, ms, 100*ms, 400*ms, 1500*ms),
+		Varied:     pick(r, 0.4, 0.8, 1, 1), Least: pick(r, 0.3, 0.6, 0.9),
+		Slow: pick(r, 0, 0.05, 0.15, 0.3), Lossy: pick(r, 0, 0.3, 0.6), Disruptive: pick(r, 0, 0.03, 0.1),
 	}
 	p.Round = spread(r.Float64(), 2*time.Second, 8*time.Second) / time.Duration(p.Rounds)
 	for range 1 + r.IntN(4) {
@@ -79,7 +81,7 @@ func (p *trialPlan) constant(name string, value, least int64) int64 {
 	switch r := p.randFor(name); {
 	case r.Float64() >= p.Varied:
 		return value
-	case r.IntN(2) == 0:
+	case r.Float64() < p.Least:
 		return least
 	default:
 		return spread(r.Float64(), least, 2*value)

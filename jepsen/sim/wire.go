@@ -107,6 +107,9 @@ func carry[Req, Resp any](w *wire, id raft.ServerID, name string, req Req, resp 
 	if lost || n.pass("answer", name) {
 		n.note("loses a call:", name, "to", id, "delivered", !lost)
 		t.count("faults.loss")
+		if round := t.round.Load(); round != nil && rand.N(4) == 0 { // the caller may learn of it only by its timeout
+			n.wait(*round, spread(rand.Float64(), 20*ms, callTimeout))
+		}
 		return errReset
 	}
 	if err != nil {
