@@ -107,7 +107,7 @@ func (l Layout) kubernetesServeFlags(k int, certs pki.Files) []string {
 		"--etcd-listen", l.etcd(k),
 		"--etcd-cert-file", server.Cert,
 		"--etcd-key-file", server.Key,
-		"--etcd-client-ca-file", certs.CA.Cert,
+		"--etcd-client-ca-file", l.apiServerFiles().EtcdCA.Cert,
 		"--etcd-client-names", pki.EtcdClientName,
 		"--requestheader-client-ca-file", l.apiServerFiles().ProxyCA.Cert,
 		"--requestheader-allowed-names", pki.ProxyClientName,

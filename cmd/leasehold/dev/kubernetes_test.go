@@ -3,6 +3,7 @@ package dev
 import (
 	"crypto/x509"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +38,10 @@ func TestKubernetesIsAddedToAnExistingDirectory(t *testing.T) {
 	assert.Contains(t, l.ServeFlags(2, certs, nil), "127.0.0.1:20201")
 	server := certs.Nodes["node-2"].Server
 	assert.NoError(t, verify(t, server.Cert, server.Key, certs.CA.Cert, "leasehold.kube-system.svc"))
+	flags, client := l.ServeFlags(2, certs, nil), l.apiServerFiles().EtcdClient
+	etcdCA := flags[slices.Index(flags, "--etcd-client-ca-file")+1]
+	assert.NoError(t, verify(t, client.Cert, client.Key, etcdCA, ""))
+	assert.Error(t, verify(t, certs.Admin.Cert, certs.Admin.Key, etcdCA, ""), "a user is no etcd client")
 }
 
 func TestKubernetesFlagsWorkFromAnyDirectory(t *testing.T) {
@@ -56,7 +61,7 @@ func TestKubernetesFlagsWorkFromAnyDirectory(t *testing.T) {
 	assert.Contains(t, flags["--etcd-servers-overrides"], "coordination.k8s.io/leases#https://127.0.0.1:20200;https://127.0.0.1:20201,")
 	proxyCA := flags["--requestheader-client-ca-file"]
 	assert.NoError(t, verify(t, flags["--proxy-client-cert-file"], flags["--proxy-client-key-file"], proxyCA, ""))
-	assert.NoError(t, verify(t, flags["--etcd-certfile"], flags["--etcd-keyfile"], flags["--etcd-cafile"], ""))
+	assert.Error(t, verify(t, flags["--etcd-certfile"], flags["--etcd-keyfile"], flags["--client-ca-file"], ""), "the etcd client is no user")
 	assert.Error(t, verify(t, flags["--etcd-certfile"], flags["--etcd-keyfile"], proxyCA, ""), "the proxy has an authority of its own")
 	_, err = keyutil.PublicKeysFromFile(flags["--service-account-key-file"])
 	assert.NoError(t, err)

@@ -17,6 +17,7 @@ const (
 // APIServerFiles names the PEM files of a kube-apiserver beside a development cluster.
 type APIServerFiles struct {
 	Server            KeyPair // has the names that kube-apiserver looks for in its --cert-dir
+	EtcdCA            KeyPair // signs only EtcdClient, so that no user is a client of the etcd port
 	EtcdClient        KeyPair
 	ProxyCA           KeyPair // signs only ProxyClient, which may speak for any user
 	ProxyClient       KeyPair
@@ -27,14 +28,19 @@ type APIServerFiles struct {
 func APIServerFilesAt(dir string) APIServerFiles {
 	at := func(name string) KeyPair { return KeyPairAt(filepath.Join(dir, name)) }
 	return APIServerFiles{
-		Server: at("apiserver"), EtcdClient: at("etcd-client"), ProxyCA: at("front-proxy-ca"), ProxyClient: at("front-proxy-client"),
+		Server: at("apiserver"), EtcdCA: at("etcd-client-ca"), EtcdClient: at("etcd-client"),
+		ProxyCA: at("front-proxy-ca"), ProxyClient: at("front-proxy-client"),
 		ServiceAccountKey: at("service-account").Key,
 	}
 }
 
-// Make makes, keeps or renews the files as the function Make does. clusterCA signs Server and EtcdClient.
+// Make makes, keeps or renews the files as the function Make does. clusterCA signs Server.
 func (f APIServerFiles) Make(clusterCA KeyPair, now time.Time) error {
 	ca, err := OpenAuthority(clusterCA)
+	if err != nil {
+		return err
+	}
+	etcdCA, err := makeAuthority(f.EtcdCA, "etcd-client-ca", now)
 	if err != nil {
 		return err
 	}
@@ -48,7 +54,7 @@ func (f APIServerFiles) Make(clusterCA KeyPair, now time.Time) error {
 		template x509.Certificate
 	}{
 		{ca, f.Server, serverTemplate("kube-apiserver")},
-		{ca, f.EtcdClient, (&person{user: EtcdClientName}).template()},
+		{etcdCA, f.EtcdClient, (&person{user: EtcdClientName}).template()},
 		{proxyCA, f.ProxyClient, (&person{user: ProxyClientName}).template()},
 	} {
 		if _, err := one.by.keepOrIssue(one.files, one.template, now); err != nil {
