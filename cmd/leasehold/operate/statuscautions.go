@@ -36,6 +36,7 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s)", n.ID, strings.Join(flags, ", ")), strings.Join(details, "\n\n")})
 		}
 	}
+	all = append(all, overlaps(nodes)...)
 	all = append(all, differences(nodes)...)
 	for _, n := range nodes {
 		for _, c := range n.Certificates {
@@ -50,6 +51,31 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 			return append(all, caution{"the client certificate of this kubeconfig " + ends(at, now),
 				fmt.Sprintf("the client certificate of this kubeconfig ends at %s: write a new one with `leasehold kubeconfig --force`", at.UTC().Format(time.RFC3339))})
 		}
+	}
+	return all
+}
+
+// overlaps returns a caution for each pair of flags whose authorities overlap. Nodes that give the same reason share a paragraph.
+func overlaps(nodes []admin.Node) []caution {
+	byFlags := make(map[string]map[string][]string) // IDs by flags and reason
+	for _, n := range nodes {
+		for _, o := range n.Overlaps {
+			flags := fmt.Sprintf("--%s and --%s", o.Flags[0], o.Flags[1])
+			if byFlags[flags] == nil {
+				byFlags[flags] = make(map[string][]string)
+			}
+			byFlags[flags][o.Reason] = append(byFlags[flags][o.Reason], n.ID)
+		}
+	}
+	var all []caution
+	for _, flags := range slices.Sorted(maps.Keys(byFlags)) {
+		var ids, details []string
+		for _, reason := range slices.Sorted(maps.Keys(byFlags[flags])) {
+			ids = append(ids, byFlags[flags][reason]...)
+			details = append(details, strings.Join(byFlags[flags][reason], ", ")+": "+reason)
+		}
+		slices.Sort(ids)
+		all = append(all, caution{fmt.Sprintf("%s overlap on %s", flags, strings.Join(ids, ", ")), strings.Join(details, "\n\n")})
 	}
 	return all
 }

@@ -40,6 +40,10 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 			nodes[0].Differs = map[string][]string{"token-auth-file": {"n3"}}
 			nodes[2].Differs = map[string][]string{"token-auth-file": {"n1", "n2"}}
 		}, "n3 has other files for --token-auth-file than n1, n2", "give all nodes the same"},
+		{func(nodes []admin.Node) {
+			nodes[0].Overlaps = []admin.Overlap{{Flags: [2]string{"client-ca-file", "peer-ca-file"}, Reason: "both hold the root"}}
+			nodes[2].Overlaps = nodes[0].Overlaps
+		}, "--client-ca-file and --peer-ca-file overlap on n1, n3", "n1, n3: both hold the root"},
 		{func(nodes []admin.Node) { nodes[0].Clocks = map[string]float64{"n2": 0.9, "n3": -3.25} }, "the clock of n1 differs by 3.2 s from that of n3", "keep time"},
 		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(3*24*time.Hour + time.Minute) }, "the server certificate of n3 ends in 3 days", "/etc/server.crt"},
 		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(-time.Hour) }, "the server certificate of n3 has expired", "/etc/server.crt"},

@@ -54,6 +54,9 @@ func (a *account) status() (admin.NodeStatus, error) {
 	for _, e := range a.keeper.Expiries() {
 		status.Certificates = append(status.Certificates, admin.Certificate{Name: e.Certificate, File: e.File, Expires: e.At})
 	}
+	for _, o := range a.keeper.Overlaps() {
+		status.Overlaps = append(status.Overlaps, admin.Overlap(o))
+	}
 	status.Differs, status.Clocks = a.agreement.found()
 	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took
 	return status, nil

@@ -28,6 +28,14 @@ func ReadAuthorities(path string) (*Authorities, error) {
 // Pool returns the authorities as a pool for crypto/tls. The caller must not change it.
 func (a *Authorities) Pool() *x509.CertPool { return a.pool }
 
+// Certificates returns the authorities in the order of the file, nil for a nil receiver. The caller must not change them.
+func (a *Authorities) Certificates() []*x509.Certificate {
+	if a == nil {
+		return nil
+	}
+	return a.certificates
+}
+
 func parseAuthorities(file File, data []byte) (*Authorities, error) {
 	all, err := pemfile.Certificates(file.Path, data)
 	if err != nil {

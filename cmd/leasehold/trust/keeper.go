@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -45,6 +46,9 @@ type Keeper struct {
 	frontProxy *source[Authorities]     // nil without a front proxy
 	sources    []anySource              // all that are not nil
 
+	overlaps atomic.Pointer[[]Overlap] // written by compareRoles
+	compared inUse                     // what overlaps was computed from; only compareRoles uses it
+
 	warned map[string]time.Time // by certificate: when warn last logged it; only Run and TellExpiry use it
 	now    func() time.Time
 	asked  chan struct{} // makes Run read all files at once
@@ -78,6 +82,7 @@ func Open(config Config) (*Keeper, error) {
 	if err := errors.Join(faults...); err != nil {
 		return nil, err
 	}
+	k.compareRoles()
 	return k, nil
 }
 
@@ -110,6 +115,7 @@ func (k *Keeper) reload() {
 	for _, s := range k.sources {
 		s.reload(now, k.config.Logger)
 	}
+	k.compareRoles()
 }
 
 func (k *Keeper) look() {
@@ -117,6 +123,7 @@ func (k *Keeper) look() {
 	for _, s := range k.sources {
 		s.look(now, k.config.Logger)
 	}
+	k.compareRoles()
 	k.warn(now)
 }
 

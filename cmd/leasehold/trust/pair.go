@@ -90,8 +90,11 @@ func privateKeys(file File, data []byte) (keys []pemfile.Block, err error) {
 	return keys, nil
 }
 
-// certificates returns the chain that a pair sends, its own certificate first.
+// certificates returns the chain that a pair sends, its own certificate first, nil without a pair.
 func certificates(pair *tls.Certificate) []*x509.Certificate {
+	if pair == nil {
+		return nil
+	}
 	all := make([]*x509.Certificate, 0, len(pair.Certificate))
 	for _, der := range pair.Certificate {
 		if certificate, err := x509.ParseCertificate(der); err == nil { // they were parsed before

@@ -40,6 +40,7 @@ type NodeStatus struct {
 	Time         time.Time      `json:"time,omitzero"` // by the node's clock
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
+	Overlaps     []Overlap      `json:"overlaps,omitempty"`
 	// Differs maps a flag to the members whose files for it differ from this node's.
 	Differs map[string][]string `json:"differs,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
@@ -52,6 +53,12 @@ type Certificate struct {
 	Name    string    `json:"name"` // server, peer, client-ca or peer-ca
 	File    string    `json:"file"`
 	Expires time.Time `json:"expires"`
+}
+
+// Overlap is two files of authorities that do not keep their roles apart.
+type Overlap struct {
+	Flags  [2]string `json:"flags"`
+	Reason string    `json:"reason"` // with the remedy
 }
 
 // UnusableFile is a file, or several that one flag names, whose present content cannot be used: a restart would fail.

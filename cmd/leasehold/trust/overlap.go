@@ -1,0 +1,86 @@
+package trust
+
+import (
+	"crypto/tls"
+	"fmt"
+	"slices"
+)
+
+// Overlap is two files of authorities that do not keep their roles apart. The node works with them all the same.
+type Overlap struct {
+	Flags  [2]string
+	Reason string // with the remedy
+}
+
+// Overlaps returns the overlaps of the files in use.
+func (k *Keeper) Overlaps() []Overlap { return *k.overlaps.Load() }
+
+// inUse is the value of each source, nil where there is none. It is comparable: a reload gives a new pointer.
+type inUse struct {
+	server, etcd                *tls.Certificate
+	peer                        *peerTrust
+	users, proxies, etcdClients *Authorities
+}
+
+// compareRoles finds the overlaps anew if a file has changed, and logs those that begin and end.
+func (k *Keeper) compareRoles() {
+	now := inUse{k.server.value(), k.etcd.value(), k.peer.value(), k.client.value(), k.frontProxy.value(), k.etcdClient.value()}
+	if now == k.compared {
+		return
+	}
+	k.compared = now
+	var before []Overlap
+	next := k.findOverlaps(now)
+	if told := k.overlaps.Swap(&next); told != nil {
+		before = *told
+	}
+	for _, o := range next {
+		if !slices.Contains(before, o) {
+			k.config.Logger.Warn(o.Reason)
+		}
+	}
+	for _, o := range before {
+		if !slices.ContainsFunc(next, func(other Overlap) bool { return other.Flags == o.Flags }) {
+			k.config.Logger.Info("the authorities no longer overlap", "flags", o.Flags)
+		}
+	}
+}
+
+func (k *Keeper) findOverlaps(now inUse) []Overlap {
+	type role struct {
+		file        File
+		authorities *Authorities
+	}
+	users, peers := role{k.config.ClientCA, now.users}, role{k.config.PeerCA, now.peer.authorities}
+	proxies, etcd := role{k.config.FrontProxyCA, now.proxies}, role{k.config.EtcdClientCA, now.etcdClients}
+	// The node's own chains may show an intermediate that links two files and is in neither.
+	known := NewHierarchy(now.users.Certificates(), now.peer.authorities.certificates, now.proxies.Certificates(), now.etcdClients.Certificates(),
+		certificates(now.server), certificates(now.peer.pair), certificates(now.etcd))
+
+	const (
+		ofNodes   = "give the nodes a root of their own"
+		ofProxies = "set --requestheader-allowed-names, or give the front proxy a root of its own"
+	)
+	var all []Overlap
+	for _, pair := range []struct {
+		a, b         role
+		harm, remedy string
+		byName       bool // the names of the front proxies keep the two apart
+	}{
+		{users, peers, "a user may pass as a node, or a node as a user", ofNodes, false},
+		{proxies, peers, "a front proxy may pass as a node, or a node as a front proxy", ofNodes, false},
+		{etcd, peers, "an etcd client may pass as a node, or a node as an etcd client", ofNodes, false},
+		// --etcd-client-names guards the etcd port alone: at the API, every certificate counts with its groups.
+		{users, etcd, "an etcd client may pass as a user, or a user with a listed name as an etcd client", "give the etcd clients a root of their own", false},
+		{users, proxies, "users and front proxies cannot be told apart", ofProxies, k.config.FrontProxyNamed},
+		{etcd, proxies, "etcd clients and front proxies cannot be told apart", ofProxies, k.config.FrontProxyNamed},
+	} {
+		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
+		if cause != "" && !pair.byName {
+			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(
+				"%s, so %s: put into each file only the intermediate that signs for its role, without the authorities above it; if a role has none, %s; no restart is needed for changed files",
+				cause, pair.harm, pair.remedy)})
+		}
+	}
+	return all
+}
