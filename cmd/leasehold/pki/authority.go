@@ -26,8 +26,9 @@ type Authority struct {
 	files KeyPair
 	cert  *x509.Certificate
 	key   crypto.PrivateKey
-	pem   []byte // all certificates of the file, for clients to trust; only authorityOf sets it
-	chain []byte // PEM of the intermediate certificates, which must follow an issued one
+	all   []*x509.Certificate // of the file, cert first; only authorityOf sets it
+	pem   []byte              // the same, for clients to trust: OpenSSL needs a chain up to a root. Nodes trust less, see separate
+	chain []byte              // PEM of the intermediate certificates, which must follow an issued one
 }
 
 // OpenAuthority reads an authority's certificate and key: RSA, ECDSA or Ed25519. The file may hold the authorities above it
@@ -57,6 +58,7 @@ func authorityOf(files KeyPair, pair *tls.Certificate, certPEM []byte) (*Authori
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", files.Cert, err)
 		}
+		a.all = append(a.all, cert)
 		if !bytes.Equal(cert.RawSubject, cert.RawIssuer) { // clients that trust a root have it
 			a.chain = append(a.chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 		}

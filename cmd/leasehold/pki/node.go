@@ -51,6 +51,13 @@ func pkiNodeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			trusted := separate(clients, peers)
+			if err := trusted.check(); err != nil {
+				return err
+			}
+			if place.force {
+				trusted.keepFormer(dir)
+			}
 			out := output{force: place.force}
 			for _, one := range []struct {
 				by       *Authority
@@ -64,10 +71,19 @@ func pkiNodeCommand() *cobra.Command {
 				}
 				out.pair(files, cert, key)
 			}
-			out.public(filepath.Join(dir, "ca.crt"), clients.pem)
-			out.public(filepath.Join(dir, "peer-ca.crt"), peers.pem)
+			out.public(filepath.Join(dir, "ca.crt"), encode(trusted.users.trusted))
+			out.public(filepath.Join(dir, "peer-ca.crt"), encode(trusted.peers.trusted))
+			forClients := filepath.Join(dir, "server-ca.crt")
+			if len(trusted.users.leftOut()) > 0 {
+				out.public(forClients, clients.pem)
+			}
 			if err := out.tell(cmd); err != nil {
 				return err
+			}
+			trusted.users.tell(cmd.ErrOrStderr(), filepath.Join(dir, "ca.crt"))
+			trusted.peers.tell(cmd.ErrOrStderr(), filepath.Join(dir, "peer-ca.crt"))
+			if len(trusted.users.leftOut()) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "clients verify the node with %s, which has the whole chain\n", forClients)
 			}
 			tellNames(cmd.ErrOrStderr(), KeyPairAt(filepath.Join(dir, "server")).Cert, &server, kept)
 			return nil

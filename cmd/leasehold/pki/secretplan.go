@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
 
@@ -28,20 +29,50 @@ type secretPlan struct {
 	changes []*corev1.Secret // an authority before what it signs: of two concurrent runs, only the one that stored it goes on
 }
 
-// prepare finds the changes that the two families need.
-func (p *secretPlan) prepare(ctx context.Context, clients, peers family) error {
-	clientCA, err := p.prepareFamily(ctx, clients)
+// prepare finds the changes that the two families need. It prints notes and warnings to out.
+func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.Writer) error {
+	ofClients, err := p.read(ctx, clients)
 	if err != nil {
 		return err
 	}
-	peerCA, err := p.prepareFamily(ctx, peers)
-	if err == nil && peerCA.same(clientCA) {
+	ofPeers, err := p.read(ctx, peers)
+	if err != nil {
+		return err
+	}
+	if ofPeers.by.same(ofClients.by) {
 		return fmt.Errorf("secrets %s and %s hold the same authority: any client could pose as a node", clients.authority, peers.authority)
 	}
-	return err
+	trusted := separate(ofClients.by, ofPeers.by)
+	if err := trusted.check(); err != nil {
+		// Nodes that already run with an overlap need their renewals, and the steps of a change of the authority.
+		users, nodes := ofClients.trustedNow(), ofPeers.trustedNow()
+		if trust.NewHierarchy(users, nodes, ofClients.by.all, ofPeers.by.all).Overlap("", users, "", nodes) == "" {
+			return err
+		}
+		fmt.Fprintf(out, "warning: %v\n", err)
+	}
+	trusted.users.tell(out, "ca.crt of secret "+clients.leaves[0].secret)
+	trusted.peers.tell(out, "ca.crt of the peers' secrets")
+	if err := p.prepareFamily(ofClients, encode(trusted.users.trusted)); err != nil {
+		return err
+	}
+	return p.prepareFamily(ofPeers, encode(trusted.peers.trusted))
 }
 
-func (p *secretPlan) prepareFamily(ctx context.Context, f family) (*Authority, error) {
+// familySecrets holds the Secrets of a family as they were read. root has a new authority if it is not stored.
+type familySecrets struct {
+	family
+	root    *corev1.Secret
+	by      *Authority
+	current []*corev1.Secret // one for each of leaves
+}
+
+// trustedNow returns the authorities in the first Secret, which is a node's, nil if it has none.
+func (f *familySecrets) trustedNow() []*x509.Certificate {
+	return certificatesIn(f.current[0].Data[authorityKey])
+}
+
+func (p *secretPlan) read(ctx context.Context, f family) (*familySecrets, error) {
 	root, err := p.store.read(ctx, f.authority)
 	if err != nil {
 		return nil, err
@@ -51,10 +82,10 @@ func (p *secretPlan) prepareFamily(ctx context.Context, f family) (*Authority, e
 		if err != nil {
 			return nil, err
 		}
-		p.change(root, cert, key, cert)
+		root.Data = secretData(cert, key, cert)
 	}
-	by, err := authorityIn(root)
-	if err != nil {
+	found := &familySecrets{family: f, root: root}
+	if found.by, err = authorityIn(root); err != nil {
 		return nil, err
 	}
 	for _, one := range f.leaves {
@@ -67,16 +98,31 @@ func (p *secretPlan) prepareFamily(ctx context.Context, f family) (*Authority, e
 		case stored(current) && !stored(root):
 			return nil, fmt.Errorf("secret %s is there, but its authority %s is not: bring that back, or delete all that it signed to begin with a new one", one.secret, f.authority)
 		}
-		if err := p.prepareLeaf(current, one.template, by); err != nil {
-			return nil, err
-		}
+		found.current = append(found.current, current)
 	}
-	return by, nil
+	return found, nil
 }
 
-func (p *secretPlan) prepareLeaf(current *corev1.Secret, template x509.Certificate, by *Authority) error {
+// prepareFamily finds the changes of one family. forNodes is the ca.crt of the nodes' Secrets.
+func (p *secretPlan) prepareFamily(f *familySecrets, forNodes []byte) error {
+	if !stored(f.root) {
+		p.changes = append(p.changes, f.root)
+	}
+	for i, one := range f.leaves {
+		authorities := f.by.pem
+		if one.ofNode {
+			authorities = forNodes
+		}
+		if err := p.prepareLeaf(f.current[i], one.template, f.by, authorities); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *secretPlan) prepareLeaf(current *corev1.Secret, template x509.Certificate, by *Authority, authorities []byte) error {
 	pair, err := pairIn(current)
-	if err == nil && by.vouches(pair.Leaf, template) && !due(pair.Leaf, p.now) && bytes.Equal(current.Data[authorityKey], by.pem) {
+	if err == nil && by.vouches(pair.Leaf, template) && !due(pair.Leaf, p.now) && bytes.Equal(current.Data[authorityKey], authorities) {
 		return nil
 	}
 	days := min(p.days, int(by.cert.NotAfter.Sub(p.now)/day))
@@ -87,13 +133,13 @@ func (p *secretPlan) prepareLeaf(current *corev1.Secret, template x509.Certifica
 	if err != nil {
 		return err
 	}
-	p.change(current, cert, key, by.pem)
+	current.Data = secretData(cert, key, authorities)
+	p.changes = append(p.changes, current)
 	return nil
 }
 
-func (p *secretPlan) change(secret *corev1.Secret, cert, key, authority []byte) {
-	secret.Data = map[string][]byte{corev1.TLSCertKey: cert, corev1.TLSPrivateKeyKey: key, authorityKey: authority}
-	p.changes = append(p.changes, secret)
+func secretData(cert, key, authority []byte) map[string][]byte {
+	return map[string][]byte{corev1.TLSCertKey: cert, corev1.TLSPrivateKeyKey: key, authorityKey: authority}
 }
 
 // write stores the changes and prints each. It stops at the first failure.

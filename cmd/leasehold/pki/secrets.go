@@ -43,7 +43,7 @@ An authority is never replaced, and nothing is deleted. If the command fails, ru
 				return err
 			}
 			plan := secretPlan{store: store, days: f.days, now: time.Now()}
-			if err := plan.prepare(cmd.Context(), clients, peers); err != nil {
+			if err := plan.prepare(cmd.Context(), clients, peers, cmd.ErrOrStderr()); err != nil {
 				return fmt.Errorf("nothing was changed: %w", err)
 			}
 			return plan.write(cmd.Context(), cmd.OutOrStdout())
@@ -78,17 +78,17 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 	if err != nil {
 		return clients, peers, err
 	}
-	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server}}}
+	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server, true}}}
 	for _, text := range f.users {
 		user, groups, _ := strings.Cut(text, "=")
 		who := person{user: user, groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
-		if err := clients.add(f.prefix+"-user-"+user, who.template()); err != nil {
+		if err := clients.add(leaf{f.prefix + "-user-" + user, who.template(), false}); err != nil {
 			return clients, peers, fmt.Errorf("--user: %q: %w", text, err)
 		}
 	}
 	peers = family{authority: f.prefix + "-peer-ca"}
 	for _, id := range f.ids {
-		if err := peers.add(id+"-peer", peerTemplate(id)); err != nil {
+		if err := peers.add(leaf{id + "-peer", peerTemplate(id), true}); err != nil {
 			return clients, peers, fmt.Errorf("--id: %q: %w", id, err)
 		}
 	}
@@ -104,15 +104,16 @@ type family struct {
 type leaf struct {
 	secret   string
 	template x509.Certificate
+	ofNode   bool // its ca.crt says whom a node admits; a user's only verifies servers
 }
 
-func (f *family) add(secret string, template x509.Certificate) error {
+func (f *family) add(one leaf) error {
 	switch {
-	case len(validation.IsDNS1123Subdomain(secret)) > 0:
-		return fmt.Errorf("%q is no name for a Secret: use lower-case letters, digits, dashes and dots", secret)
-	case slices.ContainsFunc(f.leaves, func(other leaf) bool { return other.secret == secret }):
+	case len(validation.IsDNS1123Subdomain(one.secret)) > 0:
+		return fmt.Errorf("%q is no name for a Secret: use lower-case letters, digits, dashes and dots", one.secret)
+	case slices.ContainsFunc(f.leaves, func(other leaf) bool { return other.secret == one.secret }):
 		return errors.New("is given twice")
 	}
-	f.leaves = append(f.leaves, leaf{secret, template})
+	f.leaves = append(f.leaves, one)
 	return nil
 }

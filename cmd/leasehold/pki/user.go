@@ -95,6 +95,9 @@ func (p *pkiPlace) issueTo(who *person, former *x509.Certificate, out io.Writer)
 	if by, err = p.clients(); err != nil {
 		return nil, nil, nil, err
 	}
+	if err := p.checkNoPeer(by, out); err != nil {
+		return nil, nil, nil, err
+	}
 	who.keepGroups(former, by, out)
 	now := time.Now()
 	cert, key, err = by.Issue(who.template(), p.lifetime(former, by.cert.NotAfter, now), now)
