@@ -55,6 +55,9 @@ func newTrial(seed uint64, o Options) *trial {
 		counts: map[string]int{countTrials: 1},
 	}
 	t.oracle = newOracle()
+	if r.IntN(3) == 0 {
+		t.plan.churn(&t.limits, r)
+	}
 	return t
 }
 

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -19,6 +20,7 @@ type trialPlan struct {
 	Files                  bool // the stores are the product's, in a directory
 	Restored               bool // the cluster starts from a backup
 	Early                  bool // faults begin before the cluster has formed
+	Churning               bool // see churn
 
 	Rounds     int           // of faults and healing
 	Round      time.Duration // of the faults of one round
@@ -57,6 +59,18 @@ func newTrialPlan(seed uint64, nodes int, r *rand.Rand) trialPlan {
 	return p
 }
 
+// churn narrows a plan and its limits to a busy cluster that keeps almost no log, on slow and lossy links. Independent draws
+// seldom give all that at once, and only then does replication keep meeting compactions and snapshots.
+func (p *trialPlan) churn(limits *cluster.Config, r *rand.Rand) {
+	p.Churning, p.Early, p.Lossy, p.Disruptive = true, false, pick(r, 0.3, 0.8), p.Disruptive/3
+	p.Slow = min(p.Slow, 0.05)
+	p.CallEvery, p.Link = spread(r.Float64(), 10*ms, 60*ms), spread(r.Float64(), 2*ms, 15*ms)
+	p.Snapshot = pick(r, 30*ms, 150*ms, 600*ms)
+	p.Faults, p.FaultEvery = append(p.Faults, isolation, isolation), spread(r.Float64(), 500*ms, 2*time.Second)
+	limits.SnapshotBytes, limits.TrailingBytes, limits.MaxAppendEntries = pick[int64](r, 1, 200, 600), 1, 0
+	limits.ElectionTimeout, limits.CommitTimeout = 200*ms, 0
+}
+
 // drawLimits draws the limits of cluster.Config. Zero is the default.
 func drawLimits(r *rand.Rand) cluster.Config {
 	election := pick(r, 200*ms, 300*ms, 500*ms)
@@ -79,6 +93,10 @@ func (p *trialPlan) constant(name string, value, least int64) int64 {
 		value = maxSegment / 2
 	}
 	switch r := p.randFor(name); {
+	case p.Churning && (strings.HasSuffix(name, "Trailing") || name == "snapshotEvery"):
+		return least
+	case p.Churning && name == "maxAppendBytes":
+		return value
 	case r.Float64() >= p.Varied:
 		return value
 	case r.Float64() < p.Least:
