@@ -42,6 +42,6 @@ func buildAndRun(m *testing.M) int {
 func TestVersionTellsOursAndKubernetes(t *testing.T) {
 	out, err := exec.Command(leasehold, "version").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	assert.Contains(t, string(out), "leasehold v0.2.0")
+	assert.Contains(t, string(out), "leasehold v0.3.0-dev")
 	assert.Contains(t, string(out), "Kubernetes API v1.37.2")
 }
