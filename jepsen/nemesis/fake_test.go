@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -284,8 +285,8 @@ func (f *fake) Resume(nodes ...string) error {
 	})
 }
 
-func (f *fake) Transfer(_ context.Context, _ string) error {
-	return f.call("transfer", nil, func(string, *fakeNode) {})
+func (f *fake) Transfer(_ context.Context, to string) error {
+	return f.call("transfer", strings.Fields(to), func(name string, _ *fakeNode) { f.leader, f.term = name, f.term+1 })
 }
 
 func (f *fake) Link(from, to string, c Condition) error {

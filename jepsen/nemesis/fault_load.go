@@ -6,9 +6,14 @@ import (
 	"time"
 )
 
-// keepLittleLog restarts all nodes with the smallest log that they accept, and then cuts off a follower.
+// restartWithLittleLog restarts all nodes with the smallest log that they accept.
+func restartWithLittleLog(a *attack) error {
+	return a.restartWith(func(int) []string { return []string{"--snapshot-bytes=65536", "--trailing-bytes=65536"} })
+}
+
+// keepLittleLog does that, and then cuts off a follower.
 func keepLittleLog(a *attack) error {
-	if err := a.restartWith(func(int) []string { return []string{"--snapshot-bytes=65536", "--trailing-bytes=65536"} }); err != nil {
+	if err := restartWithLittleLog(a); err != nil {
 		return err
 	}
 	behind := a.others(a.observer.awaitLeader(a.ctx, leaderPatience).leader)[0]

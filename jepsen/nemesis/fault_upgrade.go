@@ -2,7 +2,11 @@ package nemesis
 
 import (
 	"errors"
+	"fmt"
 	"strings"
+
+	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/wait"
 )
 
 // ErrWentBack means that the former version did not refuse a data directory whose log it cannot read.
@@ -46,3 +50,43 @@ func upgrade(a *attack) error {
 	}
 	return nil
 }
+
+// upgradeBySnapshots upgrades a follower, which gets a snapshot from the former version. It then leads, and sends one to a follower
+// that still runs the former version. The other nodes get the current version at their next start.
+func upgradeBySnapshots(a *attack) error {
+	leader := a.observer.awaitLeader(a.lasting, leaderPatience).leader
+	followers := a.others(leader)
+	if _, err := a.operator.Upgrade(followers[0]); err != nil {
+		return err
+	}
+	err := a.catchUpBySnapshot(followers[0], leader)
+	if err == nil {
+		err = a.target.Transfer(a.lasting, followers[0])
+	}
+	if err == nil {
+		err = a.catchUpBySnapshot(followers[1], followers[0])
+	}
+	if err == nil {
+		a.effect = fmt.Sprintf("%s got a snapshot from %s, and sent one to %s", followers[0], leader, followers[1])
+	}
+	return errors.Join(err, installCurrent(a))
+}
+
+// catchUpBySnapshot stops a node until the leader's log begins after all that the node has, and waits until it is ready again.
+func (a *attack) catchUpBySnapshot(node, leader string) error {
+	look := func() history.Sample { return a.observer.look(a.lasting, leader)[0].sample }
+	var stopped history.Sample
+	outrun := false
+	_, err := a.cluster.restart(a.lasting, node, func() error {
+		stopped = look()
+		outrun = wait.Poll(a.lasting, a.observer.every, readyTime, func() bool { return look().First > stopped.Applied+unapplied })
+		return nil
+	})
+	if err == nil && (!outrun || !a.observer.awaitReady(a.lasting, node, readyTime) || stopped.Leader != leader || look().Term != stopped.Term) {
+		err = fmt.Errorf("%s did not catch up by a snapshot of %s", node, leader)
+	}
+	return err
+}
+
+// unapplied is more than the entries that a follower can have beyond those that the leader has applied.
+const unapplied = 64

@@ -9,7 +9,7 @@ import (
 
 // kindNames are all kinds by family. Command lines, recorded schedules and the ledger hold these names, so none may change or disappear.
 var kindNames = map[string]string{
-	"kill":      "kill-one kill-leader kill-minority kill-majority kill-all restart-one rolling-restart upgrade",
+	"kill":      "kill-one kill-leader kill-minority kill-majority kill-all restart-one rolling-restart upgrade upgrade-by-snapshots",
 	"pause":     "pause-one pause-leader pause-majority pause-followers pause-all throttle",
 	"partition": "partition-leader partition-one partition-halves partition-ring partition-one-way partition-flapping partition-client swizzle",
 	"packet":    "reset delay delay-leader loss",

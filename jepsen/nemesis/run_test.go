@@ -151,7 +151,7 @@ func TestEveryKindIsDoneFeltAndHealed(t *testing.T) {
 			assert.Equal(t, k.Name, w.Kind)
 			assert.Equal(t, k.Family, w.Family)
 			assert.Empty(t, w.Error)
-			if k.Name != "transfer" { // the fake ignores requests for another leader
+			if k.Name != "transfer" { // the fake ignores requests that name no leader
 				assert.NotEmpty(t, w.Effect)
 			}
 			if k.Name != "overload" {

@@ -47,8 +47,11 @@ var table = []Kind{
 		Does:    "The nodes are stopped in good order and started again, one after the other, as for an upgrade.",
 		targets: allNodes, run: rollingRestart, effect: restarted},
 	{Name: "upgrade", Family: Killing, Nodes: 3, Needs: []Capability{CanExchange}, Shortest: 10 * time.Second,
-		Does:    "As rolling-restart, from the former version to the current one. Then the former version must refuse the nodes' migrated files.",
+		Does:    "As rolling-restart, from the former version to the current one. Then the former version must refuse the nodes' files, if they were migrated.",
 		targets: allNodes, start: installCurrent, run: upgrade, effect: restarted},
+	{Name: "upgrade-by-snapshots", Family: Killing, Nodes: 3, Needs: []Capability{CanExchange}, Shortest: 10 * time.Second,
+		Does:    "Nodes keep little log and are upgraded one after the other. Meanwhile each version has to send the other a snapshot.",
+		targets: allNodes, start: restartWithLittleLog, run: upgradeBySnapshots, stop: restartAsUsual},
 
 	{Name: "pause-one", Family: Pausing,
 		Does:    "One node is stopped where it stands with SIGSTOP, and goes on later without knowing.",

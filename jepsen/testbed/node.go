@@ -26,13 +26,14 @@ type node struct {
 	client  *http.Client // uses the link from the clients
 	monitor *http.Client // bypasses all network faults
 
-	mu      sync.Mutex // guards the fields below and the state of image; held while a process starts
-	process *process   // the current process or the last, nil before the first
-	starts  int
-	disk    nemesis.Disk
-	tracer  *process // strace, while disk is not good and the node runs
-	binary  string   // for its next start
-	joins   bool     // it was removed once: with an empty directory it asks to join
+	mu         sync.Mutex // guards the fields below and the state of image; held while a process starts
+	process    *process   // the current process or the last, nil before the first
+	starts     int
+	disk       nemesis.Disk
+	tracer     *process // strace, while disk is not good and the node runs
+	binary     string   // for its next start
+	unmigrated bool     // the former version kept its log in segments already
+	joins      bool     // it was removed once: with an empty directory it asks to join
 }
 
 // stderrFile is the log of all processes of a node.

@@ -23,6 +23,7 @@ func (t *Testbed) Upgrade(name string) (version string, err error) {
 		return "", err
 	}
 	return t.versions[t.options.Binary], t.withNode("upgrade", name, func(n *node) error {
+		n.unmigrated = n.unmigrated || n.binary != t.options.Binary && len(segments(n.data())) > 0
 		n.binary = t.options.Binary
 		return nil
 	})
@@ -31,7 +32,7 @@ func (t *Testbed) Upgrade(name string) (version string, err error) {
 // TryFormer implements nemesis.Operator. The output of the last attempt is in the node's former.log.
 func (t *Testbed) TryFormer(ctx context.Context, name string) (tried bool, err error) {
 	err = t.whileDown("try the former version as", name, func(n *node) error {
-		if len(segments(n.data())) == 0 || n.image != nil && n.image.full { // on a full disk a server waits before it reads
+		if n.unmigrated || len(segments(n.data())) == 0 || n.image != nil && n.image.full { // on a full disk a server waits before it reads
 			return nil
 		}
 		log := filepath.Join(n.dir, "former.log")
