@@ -142,6 +142,36 @@ func (l takingPlaceholder) StoreLogs(entries []*raft.Log) error {
 	return l.LogStore.StoreLogs(entries)
 }
 
+// No comparison finds a majority here: one node is wrong, one is sound, and the third needs the entry.
+func TestALeaderEndsBeforeItPassesAPlaceholderOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan error, 1)
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
+			if config.ID == "node-3" {
+				config.Exit = func(err error) { ended <- err }
+				config.Simulation.Wrap = func(_ *fsm.Machine, parts *cluster.RaftParts) { parts.Log = takingPlaceholder{parts.Log} }
+			}
+		}})
+		defer c.Close()
+		c.WaitReady()
+		if leader := c.Leader(); leader != 1 {
+			_, err := c.Node(leader).TransferLeadership(patient(t), "node-1")
+			require.NoError(t, err)
+		}
+		c.Stop(2)
+		_, err := c.Node(1).Propose(patient(t), create("lease", "first holder"))
+		require.NoError(t, err)
+		_, err = c.Node(1).TransferLeadership(patient(t), "node-3")
+		require.NoError(t, err)
+		c.Start(2)
+
+		require.NoError(t, c.Node(2).Barrier(patient(t)))
+		assert.Equal(t, "first holder", stored(c.Node(2), "lease"))
+		require.Len(t, ended, 1)
+		assert.ErrorIs(t, <-ended, cluster.ErrDiffers)
+	})
+}
+
 func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
 	for name, leader := range map[string]string{"it follows": "a", "it leads": "c"} {
 		t.Run(name, func(t *testing.T) {

@@ -1,13 +1,10 @@
 package raftnet
 
 import (
-	"errors"
 	"io"
 
 	"github.com/hashicorp/raft"
 )
-
-var errPlaceholder = errors.New("the peer refuses a no-op that v0.2.0 put in place of an entry")
 
 // Consumer returns the calls of other nodes, without the entries and snapshots that this node already has.
 func (t *Transport) Consumer() <-chan raft.RPC {
@@ -62,19 +59,6 @@ func withoutCovered(req *raft.AppendEntriesRequest, covered uint64) *raft.Append
 	rest.Entries = req.Entries[min(covered-req.PrevLogEntry, uint64(len(req.Entries))):]
 	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
 	return &rest
-}
-
-// hasPlaceholder reports whether an append has a no-op that a leader of v0.2.0 invented, when a compaction took an entry from
-// under it. After a refusal that leader sends its snapshot. A real no-op is the first entry of its term (raft.go, runLeader).
-func hasPlaceholder(req *raft.AppendEntriesRequest) bool {
-	before := req.PrevLogTerm
-	for _, entry := range req.Entries {
-		if entry.Type == raft.LogNoop && entry.Term == before {
-			return true
-		}
-		before = entry.Term
-	}
-	return false
 }
 
 // holdsEndOf reports whether this node follows the sender of a snapshot and has the snapshot's last entry, as after a lost

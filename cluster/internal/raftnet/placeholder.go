@@ -1,0 +1,36 @@
+package raftnet
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+var errPlaceholder = errors.New("the leader's log has a no-op that v0.2.0 put in place of an entry")
+
+// hasPlaceholder reports whether an append has a no-op that a leader of v0.2.0 invented, when a compaction took an entry from
+// under it. A real no-op is the first entry of its term (raft.go, runLeader).
+//
+// A follower refuses such an append. A leader that has just invented the no-op then sends its snapshot.
+func hasPlaceholder(req *raft.AppendEntriesRequest) bool {
+	before := req.PrevLogTerm
+	for _, entry := range req.Entries {
+		if entry.Type == raft.LogNoop && entry.Term == before {
+			return true
+		}
+		before = entry.Term
+	}
+	return false
+}
+
+// checkOwnEntries reports a placeholder that this node has stored, as a follower of v0.2.0. It must not go on leading: the
+// follower would wait for its wrong snapshot, and the two would then outvote the sound replica.
+func (t *Transport) checkOwnEntries(req *raft.AppendEntriesRequest) error {
+	if !hasPlaceholder(req) {
+		return nil
+	}
+	if t.LogWrong != nil && !t.wrong.Swap(true) {
+		t.LogWrong(errPlaceholder)
+	}
+	return errPlaceholder
+}
