@@ -19,7 +19,7 @@ import (
 type oracle struct {
 	mu       sync.Mutex // guards what follows
 	facts    map[fact]any
-	copies   map[[2]uint64]int // for index and term of an entry, how often a disk has taken it
+	copies   map[[2]uint64]int // for index and term of an entry, the number of disks that have taken it
 	newest   revisions
 	leaders  map[uint64]string // by term
 	lastTerm uint64
@@ -49,6 +49,15 @@ type revisions map[fsm.Key]uint64
 
 func newOracle() *oracle {
 	return &oracle{facts: make(map[fact]any), copies: make(map[[2]uint64]int), newest: make(revisions), leaders: make(map[uint64]string)}
+}
+
+// begin names the first members. No node applies an entry with them if the cluster starts from a backup.
+func (o *oracle) begin(members []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, id := range slices.Sorted(slices.Values(members)) {
+		o.members = append(o.members, raft.Server{ID: raft.ServerID(id)})
+	}
 }
 
 // first records the value of a fact unless it has one, and returns the recorded value.
@@ -115,11 +124,13 @@ func (o *oracle) voted(by, candidate string, term uint64) bool {
 }
 
 // written counts entries that a disk has synced, or may have synced before a crash.
-func (o *oracle) written(entries []*raft.Log) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (o *oracle) written(by string, entries []*raft.Log) {
 	for _, e := range entries {
-		o.copies[[2]uint64{e.Index, e.Term}]++
+		if _, again := o.first(fact{"written by", by, e.Index, e.Term}, true); !again {
+			o.mu.Lock()
+			o.copies[[2]uint64{e.Index, e.Term}]++
+			o.mu.Unlock()
+		}
 	}
 }
 
@@ -187,7 +198,7 @@ func (o *oracle) hasMembers(members []cluster.Member) error {
 	same := func(m cluster.Member, s raft.Server) bool {
 		return m.ID == string(s.ID) && m.Voter == (s.Suffrage == raft.Voter)
 	}
-	if o.members != nil && !slices.EqualFunc(members, o.members, same) {
+	if !slices.EqualFunc(members, o.members, same) {
 		return fmt.Errorf("its members are %v, those of the log %v", members, o.members)
 	}
 	return nil

@@ -96,6 +96,7 @@ func (t *trial) run() time.Duration {
 	s.Logger = hclog.NewNullLogger()
 	t.bed = newTestbed(t.plan.Nodes+t.plan.Joins, s, timing{t.plan.Link, t.plan.Sync}, t.plan.Seed)
 	members, joining := slices.Clone(t.bed.nodes[:t.plan.Nodes]), t.bed.nodes[t.plan.Nodes:]
+	t.oracle.begin(members)
 	for _, id := range joining {
 		delete(s.Initial, id)
 	}
@@ -122,7 +123,7 @@ func (t *trial) run() time.Duration {
 		t.disturb(round)
 		cancel()
 		// Reads come first: a write may lead to a new snapshot, and that may free a node that is stuck.
-		t.awaitAll(members, t.read, t.write, t.read, t.knowsMembers)
+		t.awaitAll(members, t.read, t.writeWatched, t.read, t.knowsMembers)
 	}
 	took := time.Since(t.began)
 	t.close()

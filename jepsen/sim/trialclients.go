@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -73,7 +75,21 @@ func (t *trial) write(ctx context.Context, p *process) error {
 	}
 	t.note(p.id, "answers", strings.TrimSpace(value), command.Key.Name, result, err)
 	t.blame(p, t.oracle.wrote(before, command, result))
+	if err == nil && result.Outcome != fsm.Accepted {
+		return fmt.Errorf("a write is rejected: %v", result.Outcome)
+	}
 	return err
+}
+
+// writeWatched returns nil if a write is accepted, and a watch that was waiting at the same node wakes up.
+func (t *trial) writeWatched(ctx context.Context, p *process) error {
+	cursor, written := p.node.State().Revision(), make(chan error, 1)
+	go func() { written <- t.write(ctx, p) }()
+	reached, err := t.follow(ctx, p, cursor, cursor+1)
+	if err == nil && reached == cursor {
+		err = errors.New("a watch delivers nothing")
+	}
+	return cmp.Or(<-written, err)
 }
 
 // read reads the whole state behind a read barrier.
@@ -109,7 +125,7 @@ func (t *trial) watch() {
 	for sleep(t.ctx, 50*ms) {
 		_ = t.call(t.anyNode(), spread(rand.Float64(), 200*ms, 3*time.Second), func(ctx context.Context, p *process) (err error) {
 			if err = p.node.Ready(); err == nil {
-				cursor, err = t.follow(ctx, p, cursor)
+				cursor, err = t.follow(ctx, p, cursor, math.MaxUint64)
 			}
 			if errors.Is(err, fsm.ErrExpired) {
 				if cursor > fsm.FirstRevision {
@@ -122,12 +138,12 @@ func (t *trial) watch() {
 	}
 }
 
-// follow reads the changes after cursor from one node, and returns the last one's revision.
-func (t *trial) follow(ctx context.Context, p *process, cursor uint64) (uint64, error) {
+// follow reads the changes after cursor from one node, at least up to until, and returns the last one's revision.
+func (t *trial) follow(ctx context.Context, p *process, cursor, until uint64) (uint64, error) {
 	end, _ := ctx.Deadline()
 	reader := follow.New(variedNode{p.node, t}).Read(follow.Interest{Resource: fleeting.Resource}, cursor, end, func() {})
 	defer reader.Close()
-	for {
+	for cursor < until {
 		events, err := reader.Next()
 		if p.dead() {
 			return cursor, errReset
@@ -151,6 +167,7 @@ func (t *trial) follow(ctx context.Context, p *process, cursor uint64) (uint64, 
 			return cursor, nil
 		}
 	}
+	return cursor, nil
 }
 
 // variedNode lets package follow vary its constants.

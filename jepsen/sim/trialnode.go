@@ -131,7 +131,7 @@ func (n *trialNode) storeCall(operation string) (done func()) {
 			<-n.logBusy
 		}
 		if appends && len(n.unwritten) > 0 { // Raft does not write the first entry of a cluster
-			n.trial.oracle.written(<-n.unwritten)
+			n.trial.oracle.written(n.id, <-n.unwritten)
 		}
 		n.pass("after", name)
 	}
