@@ -1,9 +1,12 @@
 package httpapi
 
 import (
+	"errors"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
@@ -11,6 +14,9 @@ import (
 
 // apply merges a configuration into an object by the ownership of fields, and creates the object if there is none.
 func (s *server) apply(q *request, options *metav1.PatchOptions, encoding media.Encoding) (*response, error) {
+	if err := configurationFits(q.body, encoding); err != nil {
+		return nil, err
+	}
 	by := decide.By{Manager: options.FieldManager, Now: wallclock.Now()}
 	sent := decide.Configuration{
 		Body: q.body, Encoding: encoding, Validation: options.FieldValidation, Force: options.Force != nil && *options.Force,
@@ -25,4 +31,17 @@ func (s *server) apply(q *request, options *metav1.PatchOptions, encoding media.
 		}
 		return next, q.kind.Complete(next.Written, by.Now)
 	})
+}
+
+// configurationFits returns an error if the body of an apply is too costly to decode.
+func configurationFits(body []byte, encoding media.Encoding) error {
+	fits := bound.YAML
+	if encoding == media.CBOR {
+		fits = bound.CBOR
+	}
+	err := fits(body)
+	if err != nil && !errors.Is(err, bound.ErrExceeded) {
+		return badRequest("error decoding patch: %v", err)
+	}
+	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 	"github.com/leasehold/leasehold/httpapi/discovery"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 )
 
 // Config configures the handler that New returns.
@@ -87,8 +88,8 @@ const (
 	DefaultDeadline    = store.DefaultDeadline
 )
 
-// maxBody is the largest accepted request body, in bytes. kube-apiserver has the same limit.
-const maxBody = 3 << 20
+// maxBody is the largest accepted request body, in bytes.
+const maxBody = bound.MaxBytes
 
 // Validate returns an error if a required field is missing or a limit is negative.
 func (c *Config) Validate() error {

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/patch"
 	"github.com/leasehold/leasehold/httpapi/review"
@@ -69,7 +70,7 @@ func statusOf(err error) *metav1.Status {
 	case errors.Is(err, patch.ErrMalformed):
 		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
 	case errors.Is(err, patch.ErrTooManyOperations), errors.Is(err, fieldmanager.ErrTooManyEntries),
-		errors.Is(err, review.ErrTooManySelecting):
+		errors.Is(err, review.ErrTooManySelecting), errors.Is(err, bound.ErrExceeded):
 		return failure(http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge, "Request entity too large: "+err.Error(), nil)
 	case errors.Is(err, patch.ErrImpossible):
 		return failure(http.StatusUnprocessableEntity, metav1.StatusReasonInvalid,

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/patch"
@@ -31,6 +32,9 @@ func (s *server) patch(q *request) (*response, error) {
 	}
 	if !json.Valid(q.body) { // whether or not there is an object to patch
 		return nil, badRequest("invalid JSON patch")
+	}
+	if err := bound.JSON(q.body); err != nil {
+		return nil, err
 	}
 	change := decide.Change{Type: patchType, Body: q.body, Validation: options.FieldValidation}
 	return s.write(q, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {

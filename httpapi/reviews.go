@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/discovery"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/object"
 	"github.com/leasehold/leasehold/httpapi/review"
@@ -99,7 +100,7 @@ func (s *server) mayI(q *request, sent object.Object, manager string) (object.Ob
 	}
 	question.ManagedFields = owned
 	if found := review.Validate(question); len(found) > 0 {
-		return nil, apierrors.NewInvalid(schema.GroupKind{Group: authorizationv1.GroupName}, "", found)
+		return nil, apierrors.NewInvalid(schema.GroupKind{Group: authorizationv1.GroupName}, "", bound.Faults(found))
 	}
 	var action auth.Action
 	question.Status = authorizationv1.SubjectAccessReviewStatus{}

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
@@ -40,6 +41,9 @@ func (e *envelope) open(key fsm.Key, value []byte) (*fsm.Object, error) {
 		return nil, fmt.Errorf("value of %s is a %.100q, not a %s", key, sent, e.kind.Kind)
 	}
 	o := e.kind.New()
+	if err := bound.Protobuf(unknown.Raw, o); err != nil {
+		return nil, fmt.Errorf("value of %s: %w", key, err)
+	}
 	if err := o.Unmarshal(unknown.Raw); err != nil {
 		return nil, fmt.Errorf("value of %s: %w", key, err)
 	}

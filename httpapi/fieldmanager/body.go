@@ -16,11 +16,13 @@ func decode(body []byte, encoding media.Encoding) (*unstructured.Unstructured, e
 	unmarshal := media.UnmarshalCBOR
 	if encoding != media.CBOR {
 		unmarshal = func(body []byte, into any) error { return yaml.Unmarshal(body, into) }
-		if _, err := yaml.ToJSON(body); err != nil {
-			return nil, malformed(fmt.Sprintf("error encoding patch: %v", err))
-		}
 	}
 	if err := unmarshal(body, &config.Object); err != nil {
+		if encoding != media.CBOR {
+			if _, err := yaml.ToJSON(body); err != nil {
+				return nil, malformed(fmt.Sprintf("error encoding patch: %v", err))
+			}
+		}
 		return nil, malformed(fmt.Sprintf("error decoding patch: %v", err))
 	}
 	return config, nil

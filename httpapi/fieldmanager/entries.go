@@ -1,9 +1,13 @@
 package fieldmanager
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
@@ -18,7 +22,33 @@ var ErrTooManyEntries = errors.New("too many labels, annotations, finalizers, ow
 // Fits returns nil if an object is not too large for Update, else ErrTooManyEntries.
 func Fits(next object.Object) error {
 	meta := object.Meta(next)
+	if err := setsFit(meta.ManagedFields); err != nil {
+		return err
+	}
 	return fits(len(meta.Labels) + len(meta.Annotations) + len(meta.Finalizers) + len(meta.OwnerReferences) + len(meta.ManagedFields))
+}
+
+// maxSetMarks limits the brackets, commas and escapes in the field sets of an object. A key of a set may hold JSON of its own, which
+// the limits of a body take for one string. Without such keys, a value has two marks.
+const maxSetMarks = 2 * bound.MaxValues
+
+func setsFit(entries []metav1.ManagedFieldsEntry) error {
+	marks := 0
+	for i := range entries {
+		if fields := entries[i].FieldsV1; fields != nil {
+			set := fields.GetRawBytes()
+			if len(entries) == 1 && len(set) <= maxSetMarks { // as in a renewal
+				return nil
+			}
+			for _, mark := range []string{"{", "[", ",", `\u`} {
+				marks += bytes.Count(set, []byte(mark))
+			}
+		}
+	}
+	if marks > maxSetMarks {
+		return fmt.Errorf("%w: more than %d brackets, commas and escapes in fieldsV1", ErrTooManyEntries, maxSetMarks)
+	}
+	return nil
 }
 
 // TreeFits is Fits for a body that is decoded but not yet checked. It counts all members of the maps and lists in it.

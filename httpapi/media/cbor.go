@@ -7,6 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/serializer/cbor/direct"
 	kjson "sigs.k8s.io/json"
+
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 )
 
 // selfDescribed is the tag that stands before each object (RFC 8949, 3.4.6).
@@ -90,50 +92,10 @@ func (a Accepted) CBORList(meta *metav1.ListMeta, items []Rendered) ([]byte, err
 	return appendBytes(appendBytes(dst, "apiVersion"), apiVersion), nil
 }
 
-// UnmarshalCBOR decodes a body into the value that into points to. It rejects a body of more than maxCBORItems.
+// UnmarshalCBOR decodes a body into the value that into points to. It rejects a body that is beyond a limit.
 func UnmarshalCBOR(body []byte, into any) error {
-	if !atMostItems(body, maxCBORItems) {
-		return errTooManyItems
+	if err := bound.CBOR(body); err != nil {
+		return err
 	}
 	return direct.Unmarshal(body, into)
-}
-
-// maxCBORItems limits the number of items in a CBOR body, nested items included. An item can be a single byte, and take some
-// hundred bytes when decoded. No useful body within the size limit has so many.
-const maxCBORItems = 1 << 18
-
-var errTooManyItems = &BodyError{Message: fmt.Sprintf("cbor: exceeded max number of data items %d", maxCBORItems)}
-
-// atMostItems reports whether a body has no more items than limit. It reads only the heads of items, and leaves malformed items to
-// the decoder.
-func atMostItems(body []byte, limit int) bool {
-	for items := 0; len(body) > 0; items++ {
-		if items == limit {
-			return false
-		}
-		major, argument := body[0]&^31, uint64(body[0]&31)
-		body = body[1:]
-		switch {
-		case argument < 24:
-		case argument < 28:
-			size := 1 << (argument - 24)
-			if size > len(body) {
-				return true // truncated
-			}
-			argument = 0
-			for _, c := range body[:size] {
-				argument = argument<<8 | uint64(c)
-			}
-			body = body[size:]
-		default:
-			argument = 0 // of indefinite length: its parts follow, each with a head
-		}
-		if major == majorBytes || major == majorText {
-			if argument > uint64(len(body)) {
-				return true
-			}
-			body = body[argument:]
-		}
-	}
-	return true
 }

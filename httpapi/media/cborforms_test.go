@@ -166,22 +166,16 @@ func TestDeleteOptionsInCBOR(t *testing.T) {
 
 func TestDepthAndItemsOfCBORAreBounded(t *testing.T) {
 	nested := func(depth int) []byte {
-		return []byte("\xa1\x41x" + strings.Repeat("\x81", depth-1) + "\x80") // {"x": [[[...]]]}
+		return []byte("\xa1\x41x" + strings.Repeat("\x81", depth-2) + "\x80") // {"x": [[[...]]]}
 	}
-	_, _, err := Leases.Decode(nested(9000), CBOR, Ignore)
+	_, _, err := Leases.Decode(nested(100), CBOR, Ignore)
 	require.NoError(t, err)
-	_, _, err = Leases.Decode(nested(2<<20), CBOR, Ignore)
-	require.Error(t, err)
-	_, _, err = Leases.Decode(nested(10001), CBOR, Ignore)
-	require.ErrorContains(t, err, "exceeded max nested level 10000")
+	_, _, err = Leases.Decode(nested(101), CBOR, Ignore)
+	require.ErrorContains(t, err, "more than 100 levels")
 
-	wide := append([]byte("\xa1\x41x"), appendHead(nil, majorArray, maxCBORItems)...)
-	wide = append(wide, bytes.Repeat([]byte{0xa0}, maxCBORItems)...)
-	_, _, err = Leases.Decode(wide, CBOR, Ignore)
-	require.ErrorContains(t, err, "exceeded max number of data items 262144")
-	_, err = DecodeDeleteOptions(wide, CBOR)
-	require.ErrorContains(t, err, "exceeded max number of data items 262144")
-	require.ErrorContains(t, UnmarshalCBOR(wide, &map[string]any{}), "exceeded max number of data items 262144")
+	wide := append([]byte("\xa1\x41x"), appendHead(nil, majorArray, 1<<18)...)
+	wide = append(wide, bytes.Repeat([]byte{0xa0}, 1<<18)...)
+	require.ErrorContains(t, UnmarshalCBOR(wide, &map[string]any{}), "more than 12000 elements")
 }
 
 // FuzzDecodeCBOR looks for bodies that panic, or whose object depends on what happens to unknown fields.

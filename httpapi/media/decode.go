@@ -40,8 +40,13 @@ type BodyError struct {
 func (e *BodyError) Error() string { return e.Message }
 
 // Decode reads an object from a request body. A missing kind or apiVersion means that of the Codec. The result has neither. The
-// error is a *BodyError. The result shares no memory with body.
+// error is a *BodyError, unless the body is beyond a limit. The result shares no memory with body.
 func (c *Codec) Decode(body []byte, encoding Encoding, validation Validation) (o object.Object, warnings []string, err error) {
+	if err := bodyFits(body, encoding, scheme, &c.GroupVersionKind); err == errNotJSON {
+		return c.decode(body, encoding, validation)
+	} else if err != nil {
+		return nil, nil, err
+	}
 	if encoding == JSON {
 		if o := c.scan(body); o != nil {
 			return o, nil, nil
@@ -55,14 +60,19 @@ func (c *Codec) Decode(body []byte, encoding Encoding, validation Validation) (o
 
 // decode is Decode with the decoders of apimachinery alone.
 func (c *Codec) decode(body []byte, encoding Encoding, validation Validation) (object.Object, []string, error) {
-	return Decode(&c.Kind, body, encoding, validation)
+	return decode(&c.Kind, body, encoding, validation)
 }
 
 // Decode reads an object with the decoders of apimachinery. It serves kinds that are not stored, which have no Codec.
 func Decode(k *object.Kind, body []byte, encoding Encoding, validation Validation) (object.Object, []string, error) {
-	if encoding == CBOR && !atMostItems(body, maxCBORItems) {
-		return nil, nil, errTooManyItems
+	if err := bodyFits(body, encoding, scheme, &k.GroupVersionKind); err != nil && err != errNotJSON {
+		return nil, nil, err
 	}
+	return decode(k, body, encoding, validation)
+}
+
+// decode is Decode for a body that fits.
+func decode(k *object.Kind, body []byte, encoding Encoding, validation Validation) (object.Object, []string, error) {
 	decoders := &lenient
 	if validation != Ignore {
 		decoders = &strict
@@ -92,12 +102,12 @@ func Decode(k *object.Kind, body []byte, encoding Encoding, validation Validatio
 }
 
 // DecodeDeleteOptions reads the options that a delete may carry in its body. Every group and version is accepted, even an unknown
-// one. The error is a *BodyError.
+// one. The error is a *BodyError, unless the body is beyond a limit.
 func DecodeDeleteOptions(body []byte, encoding Encoding) (*metav1.DeleteOptions, error) {
-	if encoding == CBOR && !atMostItems(body, maxCBORItems) {
-		return nil, errTooManyItems
-	}
 	expected := metav1.SchemeGroupVersion.WithKind("DeleteOptions")
+	if err := bodyFits(body, encoding, internalscheme.Scheme, &expected); err != nil && err != errNotJSON {
+		return nil, err
+	}
 	options := new(metav1.DeleteOptions)
 	decoder := internalscheme.Codecs.DecoderToVersion(ofOptions[encoding], expected.GroupVersion())
 	object, _, err := decoder.Decode(body, &expected, options)

@@ -54,7 +54,7 @@ func (c *Codec) decodeFromYAML(body, text []byte, validation Validation) (object
 // decoder reports.
 func (c *Codec) timesInCBOR(body []byte) []byte {
 	var whole, spec map[string]cbor.RawMessage
-	if UnmarshalCBOR(body, &whole) != nil || direct.Unmarshal(whole["spec"], &spec) != nil {
+	if direct.Unmarshal(body, &whole) != nil || direct.Unmarshal(whole["spec"], &spec) != nil {
 		return body
 	}
 	changed := false

@@ -1,6 +1,8 @@
 package patch
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	kjson "sigs.k8s.io/json"
 
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
@@ -30,6 +33,9 @@ func applyToText(kind object.Kind, patchType types.PatchType, current object.Obj
 	patched, own, err := transform(text, body, fieldValidation)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := bound.JSON(patched); err != nil {
+		return nil, nil, refuse(ErrTooManyOperations, "the patched object: "+err.Error())
 	}
 	patched = kind.TimesInJSON(patched)
 	next, complaints, err := decode(kind, patched)
@@ -62,7 +68,7 @@ func jsonPatch(text, body []byte, fieldValidation string) (patched []byte, compl
 			complaints[i] = fmt.Errorf("json patch %w", complaint)
 		}
 	}
-	operations, err := jsonpatch.DecodePatch(body)
+	operations, err := jsonpatch.DecodePatch(compact(body))
 	if err != nil {
 		return nil, nil, refuse(ErrMalformed, err.Error())
 	}
@@ -70,11 +76,23 @@ func jsonPatch(text, body []byte, fieldValidation string) (patched []byte, compl
 		return nil, nil, refuse(ErrTooManyOperations, fmt.Sprintf(
 			"The allowed maximum operations in a JSON patch is %d, got %d", MaxOperations, len(operations)))
 	}
+	if err := workFits(operations, len(text)+len(body)); err != nil {
+		return nil, nil, err
+	}
 	patched, err = run(operations, text)
 	if err != nil {
 		return nil, nil, refuse(ErrImpossible, err.Error())
 	}
 	return patched, complaints, nil
+}
+
+// compact removes the space from JSON, which the library would read again at each level and for each copy.
+func compact(body []byte) []byte {
+	var out bytes.Buffer
+	if json.Compact(&out, body) != nil {
+		return body
+	}
+	return out.Bytes()
 }
 
 // maxCopied bounds the bytes that the copy operations of one JSON patch may add together. It is kube-apiserver's bound. Without it,
@@ -105,7 +123,7 @@ func mergePatch(text, body []byte, fieldValidation string) (patched []byte, comp
 	if nesting(body) > maxNesting {
 		return nil, nil, refuse(ErrTooManyOperations, fmt.Sprintf("The allowed maximum nesting of a merge patch is %d", maxNesting))
 	}
-	patched, err = jsonpatch.MergePatch(text, body)
+	patched, err = jsonpatch.MergePatch(text, compact(body))
 	if errors.Is(err, jsonpatch.ErrBadJSONPatch) {
 		return nil, nil, refuse(ErrMalformed, err.Error())
 	}

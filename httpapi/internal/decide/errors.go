@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
@@ -55,7 +56,7 @@ var errModified = errors.New("the object has been modified; please apply your ch
 
 // Invalid is the error for an object that failed validation.
 func (k *Kind) Invalid(name string, found field.ErrorList) error {
-	return apierrors.NewInvalid(k.storedKind(), name, found)
+	return apierrors.NewInvalid(k.storedKind(), name, bound.Faults(found))
 }
 
 // storedKind is the kind that errors name, also for a view.

@@ -65,6 +65,9 @@ func (k *Kind) Apply(present *fsm.Object, key fsm.Key, sent *Configuration, by B
 	if err != nil {
 		return Next{}, err
 	}
+	if err := fieldmanager.Fits(next); err != nil {
+		return Next{}, err
+	}
 	decided := Next{Op: fsm.OpCreate, Written: next}
 	warnings = append(warnings, object.DropDuplicateOwners(object.Meta(next), true)...)
 	if err = k.Placed(next, key); err == nil {
