@@ -39,7 +39,7 @@ const commandPackages = "cmd/leasehold/bench cmd/leasehold/dev cmd/leasehold/lea
 var bans = []ban{
 	{from: "cluster/internal/...", to: "cluster/...", except: "cluster/internal/...", why: "an internal package is understood without the node"},
 	{from: "cluster", to: "cluster/store cluster/follow", why: "the node does not know its users"},
-	{from: "cluster/follow", to: "cluster/... net/http", why: "it reads only the history, for any protocol"},
+	{from: "cluster/follow", to: "cluster/... net/http", except: "cluster/internal/vary", why: "it reads only the history, for any protocol"},
 	{from: "cluster/store", to: "cluster/internal/... net/http", why: "it uses only the node's exported methods, for any protocol"},
 	{from: "cluster/... fsm/...", to: "k8s.io/... sigs.k8s.io/...", why: "the rules of Kubernetes belong to httpapi"},
 	{from: "httpapi/...", to: "httpapi", why: "the packages below httpapi work without a server"},

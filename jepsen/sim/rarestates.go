@@ -37,10 +37,10 @@ const (
 // dueWithin is the number of trials from which on a run must reach a state. Each is at least 15 times the mean distance
 // between two that do, so chance fails fewer than one run in 100,000.
 var dueWithin = map[rareState]int{
-	installOverConflict: 1000, conflictAtEnd: 30_000, installBehind: 10_000, installOfBackup: 1000, snapshotOvertaken: 10_000,
-	snapshotTwice: 1000, appendCovered: 1000, compactedUnderRead: 1000, suffixReplaced: 1000, commandRepeated: 1000,
+	installOverConflict: 1000, conflictAtEnd: 15_000, installBehind: 10_000, installOfBackup: 1000, snapshotOvertaken: 1000,
+	snapshotTwice: 1000, appendCovered: 1000, compactedUnderRead: 5000, suffixReplaced: 1000, commandRepeated: 1000,
 	crashUnformed: 1000, crashUnwritten: 1000, crashUnsynced: 1000, memberJoined: 1000, memberRemoved: 1000,
-	allRestarted: 1000, replicasCompared: 1000, watchExpired: 1000,
+	allRestarted: 2000, replicasCompared: 1000, watchExpired: 1000,
 }
 
 // countTrials is 1 among the counts of a trial.

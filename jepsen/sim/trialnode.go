@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -192,10 +193,18 @@ func (l siteLogger) Named(name string) hclog.Logger {
 	return siteLogger{l.Logger, l.node, name == "raft" || name == "snapshot"} // other loggers are called under a mutex
 }
 
-func (l siteLogger) With(...any) hclog.Logger          { return l }
-func (l siteLogger) Info(message string, args ...any)  { l.log(message, args) }
-func (l siteLogger) Warn(message string, args ...any)  { l.log(message, args) }
-func (l siteLogger) Error(message string, args ...any) { l.node.note(message, args...) }
+func (l siteLogger) With(...any) hclog.Logger         { return l }
+func (l siteLogger) Info(message string, args ...any) { l.log(message, args) }
+func (l siteLogger) Warn(message string, args ...any) { l.log(message, args) }
+
+// Error takes a moment. Raft logs one at each turn of its loops without a pause, as when it shuts down during a transfer of the
+// leadership, and simulated time would stand still.
+func (l siteLogger) Error(message string, args ...any) {
+	l.node.note(message, args...)
+	if l.sites {
+		time.Sleep(ms / 10)
+	}
+}
 
 func (l siteLogger) log(message string, args []any) {
 	l.node.note(message, args...)
