@@ -5,6 +5,8 @@ DIR     ?= .leasehold
 PORT    ?= 7443
 ROUNDS  ?= 5
 SECONDS ?= 10
+SEEDS   ?= 1000
+SEED    ?= 1
 ENGINE  ?= podman
 IMAGE   ?= leasehold
 ARCH    ?= $(shell $(GO) env GOARCH)
@@ -24,7 +26,7 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes bench fuzz nightly jepsen jepsen-night
+.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes bench fuzz nightly sim jepsen jepsen-night
 
 help: ## Show what can be made
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -89,6 +91,9 @@ kubernetes: ## Run all storage tests, then build a kube-apiserver and test Lease
 	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./storage
 	cd $(KUBE) && $(GO) test -count=1 -v -timeout 60m $(KUBEFLAGS) .
 
+sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)
+	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS)
+
 jepsen: build ## Break a cluster for five minutes and judge it; the pictures are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
@@ -110,10 +115,11 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: kills, races, long fuzzing
+nightly: ## Repeat what finds rare faults: kills, races, 30,000 trials, long fuzzing
 	$(GO) test -race -count=3 -timeout 60m ./...
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full $(GO) test -count=1 -timeout 120m ./...
 	JEPSEN_CHECK_HISTORIES=3000 $(GO) test -count=1 -timeout 60m ./jepsen/check
 	cd $(RELEASE) && $(GO) test -count=1 -timeout 90m .
+	$(MAKE) sim SEEDS=30000 SEED=$$(date -u +%Y%m%d)00000
 	$(MAKE) kubernetes
 	$(MAKE) fuzz FUZZTIME=200000x

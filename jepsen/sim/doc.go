@@ -1,9 +1,12 @@
 // Package sim runs the harness in simulated time: nodes of the product, all in this process, with their clients and faults. They run in a
 // bubble of testing/synctest, where only waiting takes time. A simulated hour takes about six seconds of one core.
 //
-// From the client's request to the event of a watch, all code is the product's: httpapi's handler, cluster's node with Raft and its
+// It has two kinds of bubbles, on one testbed. An hour (plan.go) has the harness's workloads, faults and checkers. A trial (trial.go) is some
+// seconds of dense faults at the level of package cluster, judged by an oracle, and may use real files.
+//
+// In an hour, from the client's request to the event of a watch, all code is the product's: httpapi's handler, cluster's node with Raft and its
 // transport, and fsm. The layers below are simulated: the network as streams of bytes with delays and cuts, disks as stores in memory, and
-// processes as nodes that can vanish at any moment. So the simulator cannot find faults in the use of files, sockets or TLS, or those of a
+// processes as nodes that can vanish at any moment. So the simulator cannot find faults in the use of sockets or TLS, or those of a
 // clock that is wrong on one node alone.
 //
 // A seed determines the faults and the work, but not the order in which goroutines run. So a second run of a seed is similar and not
