@@ -24,6 +24,7 @@ func New(config Config, store Store) (http.Handler, error) {
 		store:      store,
 		logger:     config.Logger,
 		listBudget: listBudget{limit: config.MaxListBytes},
+		bodyBudget: newBodyBudget(),
 		limits:     newLimits(config.MaxInFlight, config.MaxWatches),
 		deadlines:  newDeadlines(config.Deadline),
 

@@ -78,7 +78,7 @@ func (s *server) perform(q *request, out http.ResponseWriter) (*response, error)
 			return nil, fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
 		}
 	}
-	return q.answer(q)
+	return s.answerWithinBudget(q)
 }
 
 // recover answers 500 when a verb panicked, so that one bad request does not end the process and all others with it.

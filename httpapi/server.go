@@ -27,5 +27,6 @@ type server struct {
 
 	renderings renderings
 	listBudget listBudget
+	bodyBudget bodyBudget
 	follower   *follow.Follower
 }
