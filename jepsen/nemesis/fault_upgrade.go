@@ -56,6 +56,9 @@ func upgrade(a *attack) error {
 func upgradeBySnapshots(a *attack) error {
 	leader := a.observer.awaitLeader(a.lasting, leaderPatience).leader
 	followers := a.others(leader)
+	if leader == "" || len(followers) < 2 {
+		return errors.New("there is no leader with two followers")
+	}
 	if _, err := a.operator.Upgrade(followers[0]); err != nil {
 		return err
 	}
