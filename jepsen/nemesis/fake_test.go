@@ -7,7 +7,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -286,7 +285,13 @@ func (f *fake) Resume(nodes ...string) error {
 }
 
 func (f *fake) Transfer(_ context.Context, to string) error {
-	return f.call("transfer", strings.Fields(to), func(name string, _ *fakeNode) { f.leader, f.term = name, f.term+1 })
+	err := f.call("transfer", nil, nil)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil && to != "" {
+		f.leader, f.term = to, f.term+1
+	}
+	return err
 }
 
 func (f *fake) Link(from, to string, c Condition) error {
