@@ -45,6 +45,7 @@ type Node struct {
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
 	reconfiguration reconfiguration
+	askedToLead     sync.Map // for a voter's raft.ServerID, the last term in which Raft began a transfer to it
 
 	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
 	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once

@@ -13,7 +13,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 )
 
-var errNoTarget = errors.New("no voter that could take over answers and has caught up")
+var (
+	errNoTarget = errors.New("no voter that could take over answers and has caught up")
+	errNotTaken = errors.New("the voter has not taken over in time")
+)
 
 // TransferLeadership makes another voter the leader: `to`, or any voter that has caught up if `to` is empty. It works
 // on every node, which passes the request on to the leader. It returns the new leader as this node knows it. If `to`
@@ -67,6 +70,10 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
+	term := r.CurrentTerm()
+	if last, asked := n.askedToLead.Swap(target, term); asked && last == term {
+		return n.transferAgain(ctx, r, target, term)
+	}
 	select {
 	case err = <-raftnet.Done(r.LeadershipTransferToServer(target, raft.ServerAddress(target))):
 	case <-ctx.Done():
@@ -79,6 +86,27 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
 	return n.overdue(ctx, r, err)
+}
+
+// transferAgain repeats a transfer within one term, without the library. A transfer that Raft has given up can leave its signal
+// in the channel of the voter's replication. The next one blocks behind it, for ever if the term ends first, and Raft then takes
+// no commands in any later term (raft.go, leadershipTransfer). The steps are those of Ongaro's dissertation, 3.10.
+func (n *Node) transferAgain(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
+	defer n.committer.Pause()()
+	patience, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout)
+	defer cancel()
+	for acked := n.transport.AckChanged(); !n.transport.Holds(target, term, r.LastIndex()); acked = n.transport.AckChanged() {
+		select {
+		case <-acked:
+		case <-patience.Done():
+			return fmt.Errorf("%w: %w", errNotApplied, errNoTarget)
+		}
+	}
+	if r.State() != raft.Leader || r.CurrentTerm() != term {
+		return fmt.Errorf("%w: %w", errNotApplied, errNotLeader)
+	}
+	n.transport.AskToLead(target)
+	return n.overdue(ctx, r, errNotTaken)
 }
 
 // overdue waits for the outcome of a transfer that Raft has given up with err. Raft gives up after an election timeout, but it cannot
@@ -104,7 +132,7 @@ func (n *Node) overdue(ctx context.Context, r *raft.Raft, err error) error {
 
 // transferTarget returns the voter to which the leadership goes: `to`, or any voter if `to` is empty. That voter has answered
 // since the call, and holds every entry that was committed by then. Raft checks neither, and takes no commands while
-// it waits for the target to catch up. After two transfers to a voter that is away, Raft takes none until that voter is back.
+// it waits for the target to catch up.
 func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raft.ServerID, error) {
 	term, start, committed := r.CurrentTerm(), time.Now(), r.CommitIndex()
 	patience := time.NewTimer(n.config.ElectionTimeout)

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -163,7 +165,7 @@ func TestATransferThatTakesLongIsNotSaidToHaveFailed(t *testing.T) {
 func TestATransferThatMayComeToPassIsNotSaidToHaveFailed(t *testing.T) {
 	slowTransfers(t, 8, func(t *testing.T, c *clustertest.Cluster) {
 		leader, target := c.Leader(), c.Follower()
-		for range 2 { // Raft refuses the second because of the first
+		for range 2 { // the second does not go through Raft
 			_, err := c.Node(leader).TransferLeadership(patient(t), fmt.Sprintf("node-%d", target))
 			require.ErrorIs(t, err, cluster.ErrUnknownOutcome)
 			require.Equal(t, leader, c.Leader())
@@ -204,4 +206,65 @@ func TestProposalsOutliveATransfer(t *testing.T) {
 	}
 	stop()
 	assert.Positive(t, <-written)
+}
+
+// heldAnswers holds back the answers to appends of the word "held" until release is closed.
+type heldAnswers struct {
+	*raft.NetworkTransport
+	release chan struct{}
+}
+
+func (l heldAnswers) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := l.NetworkTransport.AppendEntries(id, to, req, resp)
+	if len(req.Entries) > 0 && bytes.Contains(req.Entries[0].Data, []byte("held")) {
+		<-l.release
+	}
+	return err
+}
+
+// afterAFailedTransfer calls then with a leader whose replication is held, and that has given up one transfer to the follower.
+func afterAFailedTransfer(t *testing.T, then func(t *testing.T, leader *cluster.Node, follower string, release func())) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
+			config.Transport = heldAnswers{config.Transport.(*raft.NetworkTransport), release}
+		}})
+		defer c.Close()
+		c.WaitReady()
+		time.Sleep(10 * time.Second) // the nodes' own first commands are over
+		leader, follower := c.Node(c.Leader()), fmt.Sprint("node-", c.Follower())
+		go func() { _, _ = leader.Propose(patient(t), create("a", "held")) }()
+		time.Sleep(100 * time.Millisecond)
+		_, err := leader.TransferLeadership(patient(t), follower)
+		assert.ErrorIs(t, err, cluster.ErrUnknownOutcome)
+		then(t, leader, follower, func() { close(release) })
+	})
+}
+
+func TestANodeLeadsAgainAfterTwoFailedTransfers(t *testing.T) {
+	afterAFailedTransfer(t, func(t *testing.T, former *cluster.Node, follower string, release func()) {
+		_, err := former.TransferLeadership(patient(t), follower)
+		assert.Error(t, err)
+		assert.NoError(t, former.Campaign(follower))
+		time.Sleep(5 * time.Second)
+		release()
+		time.Sleep(5 * time.Second)
+		_, err = former.TransferLeadership(patient(t), former.Summary().ID)
+		require.NoError(t, err)
+		_, err = former.Propose(patient(t), create("b", "value"))
+		assert.NoError(t, err)
+	})
+}
+
+func TestAFailedTransferCanBeRepeated(t *testing.T) {
+	afterAFailedTransfer(t, func(t *testing.T, former *cluster.Node, follower string, release func()) {
+		time.AfterFunc(100*time.Millisecond, release)
+		leader, err := former.TransferLeadership(patient(t), follower)
+		require.NoError(t, err)
+		assert.Equal(t, follower, leader)
+		_, err = former.TransferLeadership(patient(t), former.Summary().ID)
+		require.NoError(t, err)
+		_, err = former.Propose(patient(t), create("b", "value"))
+		assert.NoError(t, err, "the pause is over")
+	})
 }

@@ -184,12 +184,15 @@ func (o *oracle) snapshotTaken(index, membersIndex uint64) error {
 	return nil
 }
 
-// installed checks that replication advances: a leader that has got the answer to a snapshot has no reason to send it again.
+// installed checks that replication advances. A leader may repeat an acknowledged snapshot once: the follower's own compaction
+// can take the previous entry of an append just before Raft looks for it.
 func (o *oracle) installed(on string, req *raft.InstallSnapshotRequest) error {
-	if _, again := o.first(fact{"installed on", on, req.LastLogIndex, req.Term}, true); again {
-		return fmt.Errorf("sends the snapshot up to entry %d again, although %s has acknowledged it", req.LastLogIndex, on)
+	for _, what := range []string{"installed on", "installed again on"} {
+		if _, known := o.first(fact{what, on, req.LastLogIndex, req.Term}, true); !known {
+			return nil
+		}
 	}
-	return nil
+	return fmt.Errorf("sends the snapshot up to entry %d a third time, although %s has acknowledged it", req.LastLogIndex, on)
 }
 
 func (o *oracle) hasMembers(members []cluster.Member) error {

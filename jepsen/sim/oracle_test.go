@@ -54,6 +54,7 @@ func TestTheOracleRejectsEachContradiction(t *testing.T) {
 		require.NoError(t, o.sent("a", &raft.AppendEntriesRequest{Term: 2, PrevLogTerm: 2, Entries: entry(5, 2, "first")}))
 		require.NoError(t, o.applied(entry(5, 2, "first")[0]))
 		require.NoError(t, o.installed("b", snapshot))
+		require.NoError(t, o.installed("b", snapshot))
 		require.NoError(t, o.wrote(nil, create("first"), accepted(10)))
 		assert.ErrorContains(t, contradict(o), want)
 	}

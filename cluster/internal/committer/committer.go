@@ -50,6 +50,7 @@ type Committer struct {
 
 	mu       sync.Mutex // guards what follows
 	mode     commitMode
+	pauses   int // calls of Pause that have not resumed
 	waiting  []group
 	bytes    int // of waiting
 	count    int // commands in waiting
@@ -98,6 +99,18 @@ func (c *Committer) Lead(ctx context.Context, term uint64) {
 
 // Refuse rejects the groups that wait, and further ones: the node does not lead.
 func (c *Committer) Refuse() { c.set(refusing) }
+
+// Pause makes groups wait, whatever the mode, until resume is called.
+func (c *Committer) Pause() (resume func()) {
+	add := func(pauses int) {
+		c.mu.Lock()
+		c.pauses += pauses
+		c.mu.Unlock()
+		c.flush()
+	}
+	add(1)
+	return func() { add(-1) }
+}
 
 // Probe makes every follower answer a request sent after this call.
 func (c *Committer) Probe() { c.notifier.wake(true) }
@@ -169,7 +182,7 @@ func (c *Committer) set(mode commitMode) {
 func (c *Committer) flush() {
 	for {
 		c.mu.Lock()
-		if c.mode != taking || len(c.waiting) == 0 || c.entries >= vary.Constant(c.config.Vary, "maxEntries", maxEntries, 1) {
+		if c.mode != taking || c.pauses > 0 || len(c.waiting) == 0 || c.entries >= vary.Constant(c.config.Vary, "maxEntries", maxEntries, 1) {
 			c.mu.Unlock()
 			return
 		}

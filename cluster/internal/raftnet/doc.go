@@ -5,5 +5,5 @@
 // of them holds. It counts an answer by the time when its request was sent, so that a leader that was paused takes no old
 // answer for a fresh one.
 //
-// Outgoing calls run on Raft's own goroutines. One goroutine passes incoming calls to Raft, from Attach until Close.
+// Outgoing calls run on their callers' goroutines, except AskToLead. One goroutine passes incoming calls to Raft, from Attach until Close.
 package raftnet
