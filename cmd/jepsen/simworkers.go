@@ -165,6 +165,7 @@ func work(ctx context.Context, stdout io.Writer, o sim.Options, scratch string) 
 		return err
 	}
 	defer trace.Close()
+	debug.SetGCPercent(1000) // the heap of a trial is small
 	debug.SetTraceback("all")
 	hung := time.AfterFunc(standstill, func() { panic("simulated time stands still") })
 	defer hung.Stop()
