@@ -45,7 +45,9 @@ type Node struct {
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
 	reconfiguration reconfiguration
-	askedToLead     sync.Map // for a voter's raft.ServerID, the last term in which Raft began a transfer to it
+
+	transferring atomic.Bool              // one transfer of the leadership is under way; guards askedToLead
+	askedToLead  map[raft.ServerID]uint64 // the term in which the last transfer to a voter ended
 
 	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
 	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once

@@ -70,8 +70,13 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
+	if n.transferring.Swap(true) { // a second request could depose the voter that the first makes the leader
+		return n.overdue(ctx, r, raft.ErrLeadershipTransferInProgress)
+	}
+	defer n.transferring.Store(false)
 	term := r.CurrentTerm()
-	if last, asked := n.askedToLead.Swap(target, term); asked && last == term {
+	defer func() { n.askedToLead[target] = r.CurrentTerm() }() // Raft may have run the transfer in a later term than this
+	if n.askedToLead[target] == term {
 		return n.transferAgain(ctx, r, target, term)
 	}
 	select {
@@ -89,13 +94,13 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 }
 
 // transferAgain repeats a transfer within one term, without the library. A transfer that Raft has given up can leave its signal
-// in the channel of the voter's replication. The next one blocks behind it, for ever if the term ends first, and Raft then takes
+// in the channel of the voter's replication. The next one blocks behind it. If the term ends first, it may never return, and Raft then takes
 // no commands in any later term (raft.go, leadershipTransfer). The steps are those of Ongaro's dissertation, 3.10.
 func (n *Node) transferAgain(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
 	defer n.committer.Pause()()
 	patience, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout)
 	defer cancel()
-	for acked := n.transport.AckChanged(); !n.transport.Holds(target, term, r.LastIndex()); acked = n.transport.AckChanged() {
+	for acked := n.transport.AckChanged(); !n.committer.Idle() || !n.transport.Holds(target, term, r.LastIndex()); acked = n.transport.AckChanged() {
 		select {
 		case <-acked:
 		case <-patience.Done():
@@ -110,8 +115,8 @@ func (n *Node) transferAgain(ctx context.Context, r *raft.Raft, target raft.Serv
 }
 
 // overdue waits for the outcome of a transfer that Raft has given up with err. Raft gives up after an election timeout, but it cannot
-// recall its request to the voter that is to lead. On a slow network that request may still arrive. If Raft refused this
-// transfer because another was under way, the request of that one may still arrive.
+// recall its request to the voter that is to lead. On a slow network that request may still arrive. If this
+// transfer did not begin because another was under way, the request of that one may still arrive.
 func (n *Node) overdue(ctx context.Context, r *raft.Raft, err error) error {
 	late := time.NewTimer(2 * n.config.ElectionTimeout)
 	defer late.Stop()

@@ -112,6 +112,13 @@ func (c *Committer) Pause() (resume func()) {
 	return func() { add(-1) }
 }
 
+// Idle reports whether Raft has answered all entries.
+func (c *Committer) Idle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.entries == 0
+}
+
 // Probe makes every follower answer a request sent after this call.
 func (c *Committer) Probe() { c.notifier.wake(true) }
 
