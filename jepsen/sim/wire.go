@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -56,7 +57,9 @@ func (w *wire) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft
 		return err
 	}
 	w.node.trial.reach(states...)
-	w.node.check(w.node.trial.oracle.installed(string(id), req))
+	if slices.Index(w.node.trial.bed.nodes, string(id)) < w.node.trial.plan.Nodes { // each repeated join starts another replication
+		w.node.check(w.node.trial.oracle.installed(string(id), req))
+	}
 	return nil
 }
 
