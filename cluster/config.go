@@ -154,7 +154,7 @@ func (c *Config) Validate() error {
 
 // withDefaults fills in the tunables that were left at zero.
 func (c Config) withDefaults() Config {
-	fill(&c.ElectionTimeout, 500*time.Millisecond)
+	fill(&c.ElectionTimeout, DefaultElectionTimeout)
 	fill(&c.CommitTimeout, min(c.ElectionTimeout/2, 250*time.Millisecond))
 	fill(&c.MaxAppendEntries, 64)
 	fill(&c.MaxEntry, 256<<10)

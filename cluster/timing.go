@@ -1,0 +1,49 @@
+package cluster
+
+import "time"
+
+// DefaultElectionTimeout is the default of Config.ElectionTimeout.
+const DefaultElectionTimeout = 500 * time.Millisecond
+
+// Timing holds the limits that decide how soon clients leave a faulty node. They depend on each other, so TimingOf derives all of them
+// from the election timeout.
+type Timing struct {
+	// Call bounds one call to the leader, and one read round there.
+	Call time.Duration
+	// ReadyEvery is the pause between two read barriers with which a node checks that it reaches a majority.
+	ReadyEvery time.Duration
+	// ReadyFor is how long a node is ready after such a barrier. It outlasts a usual election.
+	ReadyFor time.Duration
+	// WatchFor is how long a node serves watches after such a barrier.
+	WatchFor time.Duration
+
+	// QueueWait is how long a request waits for its user's share of a node before it is refused.
+	QueueWait time.Duration
+
+	// CheckEvery is the pause between two checks of a node by a balancer, and CheckTimeout bounds one check.
+	CheckEvery   time.Duration
+	CheckTimeout time.Duration
+	// Drain is how long a balancer leaves connections with a node that is not ready while another one is.
+	Drain time.Duration
+	// Patience is how long a balancer lets a new connection wait for a ready node.
+	Patience time.Duration
+}
+
+// TimingOf returns the limits for an election timeout. A timeout below the default, zero included, gives the default's limits: a fast
+// network makes neither disks nor processors faster.
+func TimingOf(electionTimeout time.Duration) Timing {
+	unit := max(electionTimeout, DefaultElectionTimeout)
+	return Timing{
+		Call:       2 * unit,
+		ReadyEvery: 2 * unit,
+		ReadyFor:   7 * unit / 2,
+		WatchFor:   10 * unit,
+
+		QueueWait: 2 * unit,
+
+		CheckEvery:   unit / 2,
+		CheckTimeout: 2 * unit,
+		Drain:        3 * unit / 5,
+		Patience:     6 * unit,
+	}
+}
