@@ -49,6 +49,8 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 		})
 	case kindHash:
 		s.hash(payload, reply)
+	case kindSyncTime:
+		s.syncTime(reply)
 	case kindTransfer:
 		s.tasks.Go(func() { s.transfer(payload, reply) })
 	case kindMember:
@@ -62,7 +64,7 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	}
 }
 
-// transfer makes this node hand over the leadership, which takes five election timeouts at most.
+// transfer makes this node hand over the leadership, which takes five election timeouts at most unless the disk is slow.
 func (s *server) transfer(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, 6*s.node.config.ElectionTimeout)
 	defer cancel()

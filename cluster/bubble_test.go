@@ -56,7 +56,12 @@ func TestIsolatedNodeRefusesReadsAndStopsBeingReady(t *testing.T) {
 			require.Error(t, err)
 			cancel()
 			require.LessOrEqual(t, time.Since(cut), 2500*time.Millisecond)
-			require.NoError(t, node.Ready(), "a short cut is not felt")
+			require.ErrorIs(t, node.Ready(), cluster.ErrUnavailable)
+			select {
+			case <-serving:
+				t.Fatal("watches outlast a short cut")
+			default:
+			}
 
 			<-serving
 			require.Error(t, node.Ready())

@@ -16,20 +16,21 @@ import (
 // Kinds of calls between nodes. They are never reused. Beside each kind stand its purpose, its payload and, after the
 // semicolon, the payload of the reply.
 const (
-	kindIdentity  byte = 2 // asks for a node's identity, and whether it belongs to a cluster: nothing; identity
-	kindPropose   byte = 3 // commands for the log: count (4 bytes), commands; results
-	kindReadIndex byte = 4 // asks the leader for a read index: nothing; index (8 bytes)
-	kindTransfer  byte = 5 // asks the leader to resign in favour of another voter: its ID, or nothing for any; nothing
-	kindMember    byte = 6 // asks the leader about the members, or to change them: memberRequest; memberAnswer
-	kindLeave     byte = 7 // tells a member that it is about to be removed; nothing, once its clients have left
-	kindHash      byte = 8 // asks what the state was at a mark: index (8 bytes); hash (8 bytes)
-	kindQuestion  byte = 9 // asks the program around a member: question; answer
+	kindIdentity  byte = 2  // asks for a node's identity, and whether it belongs to a cluster: nothing; identity
+	kindPropose   byte = 3  // commands for the log: count (4 bytes), commands; results
+	kindReadIndex byte = 4  // asks the leader for a read index: nothing; index (8 bytes)
+	kindTransfer  byte = 5  // asks the leader to resign in favour of another voter: its ID, or nothing for any; nothing
+	kindMember    byte = 6  // asks the leader about the members, or to change them: memberRequest; memberAnswer
+	kindLeave     byte = 7  // tells a member that it is about to be removed; nothing, once its clients have left
+	kindHash      byte = 8  // asks what the state was at a mark: index (8 bytes); hash (8 bytes)
+	kindQuestion  byte = 9  // asks the program around a member: question; answer
+	kindSyncTime  byte = 10 // asks a member that is ready how long its last sync took: nothing; nanoseconds (8 bytes)
 )
 
 // links makes this node's calls to its peers.
 type links struct{ *rpc.Client }
 
-func newLinks(n *Node) *links { return &links{rpc.NewClient(n.ctx, greeter{n})} }
+func newLinks(n *Node) *links { return &links{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call)} }
 
 // readIndex asks the leader for a read index.
 func (l *links) readIndex(ctx context.Context, leader string) (uint64, error) {
@@ -79,6 +80,10 @@ type Answer struct {
 // AskMembers sends a question to all other members, where Config.Answer answers it. It returns the answers by node ID, once all members
 // have answered or ctx has ended.
 func (n *Node) AskMembers(ctx context.Context, question string) map[string]Answer {
+	return n.askMembers(ctx, kindQuestion, []byte(question))
+}
+
+func (n *Node) askMembers(ctx context.Context, kind byte, question []byte) map[string]Answer {
 	answers := make(map[string]Answer)
 	var mu sync.Mutex // guards answers
 	var asking sync.WaitGroup
@@ -88,7 +93,7 @@ func (n *Node) AskMembers(ctx context.Context, question string) map[string]Answe
 			continue
 		}
 		asking.Go(func() {
-			answer := n.question(ctx, id, question)
+			answer := n.question(ctx, id, kind, question)
 			mu.Lock()
 			defer mu.Unlock()
 			answers[id] = answer
@@ -99,15 +104,15 @@ func (n *Node) AskMembers(ctx context.Context, question string) map[string]Answe
 }
 
 // question asks one member. Unlike links.Ask it leaves the connection alone if there is no answer in time: proposals share it.
-func (n *Node) question(ctx context.Context, id, question string) Answer {
+func (n *Node) question(ctx context.Context, id string, kind byte, question []byte) Answer {
 	answered := make(chan Answer, 1)
 	asked := time.Now()
-	n.links.Call(id, kindQuestion, func(payload []byte, err error) {
+	n.links.Call(id, kind, func(payload []byte, err error) {
 		answered <- Answer{Body: payload, Err: err, Asked: asked, Answered: time.Now()}
-	}, []byte(question))
+	}, question)
 	select {
 	case answer := <-answered:
-		if answer.Err != nil && strings.Contains(answer.Err.Error(), unknownKind(kindQuestion)) {
+		if answer.Err != nil && strings.Contains(answer.Err.Error(), unknownKind(kind)) {
 			answer.Err = ErrNotTold
 		}
 		return answer

@@ -81,7 +81,7 @@ type Config struct {
 	Logger hclog.Logger
 
 	// ElectionTimeout is Raft's heartbeat, election and lease timeout alike: with heartbeats on the main loop a
-	// shorter lease costs the leadership whenever two disks stall. Default 500 ms.
+	// shorter lease costs the leadership whenever two disks stall. Timing derives from it. Default 500 ms.
 	ElectionTimeout time.Duration
 	// CommitTimeout is how long a follower may go without news of the commit index if nothing else carries it.
 	// Default 250 ms, at most half of ElectionTimeout.
@@ -221,21 +221,6 @@ func (m Meters) withDefaults() Meters {
 		m.Again = func(int) {}
 	}
 	return m
-}
-
-// meteredLog reports how long it takes to store entries.
-type meteredLog struct {
-	raft.LogStore
-	stored func(entries int, took time.Duration)
-}
-
-func (l meteredLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
-
-func (l meteredLog) StoreLogs(logs []*raft.Log) error {
-	started := time.Now()
-	err := l.LogStore.StoreLogs(logs)
-	l.stored(len(logs), time.Since(started))
-	return err
 }
 
 // lowestID returns the lowest of the initial members' IDs, "" if there are none. The member with this ID forms the new cluster.

@@ -27,10 +27,7 @@ func (n *Node) follow(ctx context.Context, r *raft.Raft) {
 		resign = n.elected(ctx)
 	}
 	for {
-		_, leader := r.LeaderWithID()
-		if n.leaders.Set(string(leader)) && leader != "" && string(leader) != n.config.ID {
-			n.logger.Info("following", "leader", leader, "term", r.CurrentTerm())
-		}
+		n.publishLeader(r)
 		select {
 		case <-ctx.Done():
 			resign()
@@ -44,6 +41,21 @@ func (n *Node) follow(ctx context.Context, r *raft.Raft) {
 				}
 			}
 		}
+	}
+}
+
+// publishLeader publishes the leader that Raft knows now.
+func (n *Node) publishLeader(r *raft.Raft) {
+	former, _ := n.leaders.View()
+	_, leader := r.LeaderWithID()
+	switch {
+	case !n.leaders.Set(string(leader)), string(leader) == n.config.ID:
+	case leader != "":
+		n.logger.Info("following", "leader", leader, "term", r.CurrentTerm())
+	case former.Leader == n.config.ID: // a leader resigns at most one election timeout after its last contact
+		n.readiness.loseLeader(time.Now().Add(-n.config.ElectionTimeout))
+	default:
+		n.readiness.loseLeader(r.LastContact())
 	}
 }
 

@@ -23,11 +23,13 @@ import (
 type Node struct {
 	life      *life
 	config    Config
+	timing    Timing
 	logger    hclog.Logger
 	machine   *fsm.Machine
 	transport *raftnet.Transport
 	stores    *raftstore.Stores
 	log       *raftstore.BackgroundLog // stores.Log
+	disk      *timedLog                // below log
 	watchdog  *raftstore.Watchdog
 
 	leaders    *leaderview.Publisher

@@ -12,9 +12,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// roundTimeout bounds one attempt to get a read index, both on the leader and on the node that asks the leader.
-const roundTimeout = time.Second
-
 // Barrier returns once State holds every change acknowledged anywhere before Barrier was called.
 // Errors: ErrUnavailable, ErrClosed.
 func (n *Node) Barrier(ctx context.Context) error {
@@ -46,7 +43,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 
 // barrier gets a read index from the leader and waits until this node's machine has applied the log up to it.
 func (n *Node) barrier() (uint64, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.varied("roundTimeout", roundTimeout, roundTimeout/4))
+	ctx, cancel := context.WithTimeout(n.ctx, n.timing.Call)
 	defer cancel()
 	current, changed := n.leaders.View()
 	asking, giveUp := context.WithCancel(ctx)
@@ -110,7 +107,7 @@ func (n *Node) round() (uint64, error) {
 	index := r.CommitIndex()
 	voters := raftnet.Voters(r)
 
-	ctx, cancel := context.WithTimeout(term.ctx, n.varied("roundTimeout", roundTimeout, roundTimeout/4))
+	ctx, cancel := context.WithTimeout(term.ctx, n.timing.Call)
 	defer cancel()
 	if seeded.ReadVerifyLeader {
 		return n.verifiedByRaft(ctx, index)

@@ -1,6 +1,10 @@
 package cluster
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/vary"
+)
 
 // DefaultElectionTimeout is the default of Config.ElectionTimeout.
 const DefaultElectionTimeout = 500 * time.Millisecond
@@ -12,10 +16,18 @@ type Timing struct {
 	Call time.Duration
 	// ReadyEvery is the pause between two read barriers with which a node checks that it reaches a majority.
 	ReadyEvery time.Duration
-	// ReadyFor is how long a node is ready after such a barrier. It outlasts a usual election.
+	// ReadyFor is how long a node stays ready without contact with a majority. It outlasts a usual election.
 	ReadyFor time.Duration
-	// WatchFor is how long a node serves watches after such a barrier.
+	// WatchFor is how long a node serves watches after its last barrier.
 	WatchFor time.Duration
+
+	// SlowSync is the time from which a write of the log is slow.
+	SlowSync time.Duration
+	// Stall is how long one call of a store may hang, or slow writes may last together, before the node gives up clients and leadership.
+	// The next leader then still answers the waiting writes within their deadline.
+	Stall time.Duration
+	// YieldEvery is the least time between two hand-overs by one node because of its disk.
+	YieldEvery time.Duration
 
 	// QueueWait is how long a request waits for its user's share of a node before it is refused.
 	QueueWait time.Duration
@@ -36,8 +48,12 @@ func TimingOf(electionTimeout time.Duration) Timing {
 	return Timing{
 		Call:       2 * unit,
 		ReadyEvery: 2 * unit,
-		ReadyFor:   7 * unit / 2,
+		ReadyFor:   3 * unit,
 		WatchFor:   10 * unit,
+
+		SlowSync:   unit / 2,
+		Stall:      2 * unit,
+		YieldEvery: 20 * unit,
 
 		QueueWait: 2 * unit,
 
@@ -46,4 +62,16 @@ func TimingOf(electionTimeout time.Duration) Timing {
 		Drain:        3 * unit / 5,
 		Patience:     6 * unit,
 	}
+}
+
+// timing returns the limits of a node. A simulator may replace those that the node itself uses.
+func (c *Config) timing() Timing {
+	t := TimingOf(c.ElectionTimeout)
+	for name, limit := range map[string]*time.Duration{
+		"Call": &t.Call, "ReadyEvery": &t.ReadyEvery, "ReadyFor": &t.ReadyFor, "WatchFor": &t.WatchFor,
+		"SlowSync": &t.SlowSync, "Stall": &t.Stall, "YieldEvery": &t.YieldEvery,
+	} {
+		*limit = vary.Constant(c.Simulation.Vary, name, *limit, *limit/4)
+	}
+	return t
 }

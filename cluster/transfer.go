@@ -76,8 +76,8 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	defer n.transferring.Store(false)
 	term := r.CurrentTerm()
 	defer func() { n.askedToLead[target] = r.CurrentTerm() }() // Raft may have run the transfer in a later term than this
-	if n.askedToLead[target] == term {
-		return n.transferAgain(ctx, r, target, term)
+	if slow := n.disk.pace().slow; slow > 0 || n.askedToLead[target] == term {
+		return n.transferDirectly(ctx, r, target, term, n.config.ElectionTimeout+2*slow)
 	}
 	select {
 	case err = <-raftnet.Done(r.LeadershipTransferToServer(target, raft.ServerAddress(target))):
@@ -93,12 +93,16 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	return n.overdue(ctx, r, err)
 }
 
-// transferAgain repeats a transfer within one term, without the library. A transfer that Raft has given up can leave its signal
-// in the channel of the voter's replication. The next one blocks behind it. If the term ends first, it may never return, and Raft then takes
-// no commands in any later term (raft.go, leadershipTransfer). The steps are those of Ongaro's dissertation, 3.10.
-func (n *Node) transferAgain(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
+// transferDirectly transfers the leadership without the library, by the steps of Ongaro's dissertation, 3.10. It waits at most limit for
+// the target to hold the whole log. The library fails in two cases:
+//
+//   - It waits one election timeout, and on a slow disk the target's acknowledgement is held back for longer.
+//   - A transfer that it has given up can leave its signal in the channel of the voter's replication. The next one in that term blocks
+//     behind it. If the term ends first, it may never return, and Raft then takes no commands in any later term (raft.go,
+//     leadershipTransfer).
+func (n *Node) transferDirectly(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64, limit time.Duration) error {
 	defer n.committer.Pause()()
-	patience, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout)
+	patience, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for acked := n.transport.AckChanged(); !n.committer.Idle() || !n.transport.Holds(target, term, r.LastIndex()); acked = n.transport.AckChanged() {
 		select {

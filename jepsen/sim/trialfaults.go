@@ -15,6 +15,7 @@ const (
 	powerLoss      fault = "power-loss-one"
 	powerLossOfAll fault = "power-loss-all"
 	pause          fault = "pause-one"
+	slowDisk       fault = "slow-disk"
 	isolation      fault = "partition-one"
 	oneWayCut      fault = "partition-one-way"
 	transfer       fault = "transfer"
@@ -23,7 +24,7 @@ const (
 
 // trialFaults strike at random moments, siteFaults at a site. A repetition makes a fault likelier.
 var (
-	trialFaults = []fault{kill, powerLoss, powerLossOfAll, pause, isolation, isolation, isolation, oneWayCut, transfer, rollingRestart}
+	trialFaults = []fault{kill, powerLoss, powerLossOfAll, pause, slowDisk, isolation, isolation, isolation, oneWayCut, transfer, rollingRestart}
 	siteFaults  = []fault{kill, powerLoss, powerLossOfAll, pause, pause, isolation}
 )
 
@@ -47,6 +48,8 @@ func (t *trial) cause(round context.Context, kind fault, n *trialNode) {
 		t.crash(true, t.bed.nodes...)
 	case pause:
 		n.pausedUntil.Store(time.Now().Add(lasts).UnixNano())
+	case slowDisk:
+		n.slowUntil.Store(time.Now().Add(2 * lasts).UnixNano())
 	case isolation:
 		for _, peer := range t.bed.nodes {
 			cut(n.id, peer)

@@ -27,6 +27,7 @@ type trialNode struct {
 	wire  *wire
 
 	pausedUntil atomic.Int64  // in Unix nanoseconds; each site holds its caller until then
+	slowUntil   atomic.Int64  // likewise; until then each write of a store takes up to a second
 	logBusy     chan struct{} // capacity 1: held during a change of the segments, so that none waits for their mutex
 	appending   atomic.Bool
 	unwritten   chan []*raft.Log // appends of Raft, in order, until the disk has them; two at most
@@ -119,7 +120,11 @@ func (n *trialNode) storeCall(operation string) (done func()) {
 	name, _, _ := strings.Cut(operation, " in ")
 	appends := strings.HasPrefix(name, "write log")
 	n.pass("before", name)
-	exclusive := n.files != nil && !strings.HasPrefix(name, "read")
+	writes := !strings.HasPrefix(name, "read")
+	if round := n.trial.round.Load(); writes && round != nil && time.Now().UnixNano() < n.slowUntil.Load() {
+		n.wait(*round, spread(rand.Float64(), 200*ms, time.Second))
+	}
+	exclusive := n.files != nil && writes
 	if exclusive {
 		n.logBusy <- struct{}{}
 		if n.appending.Store(appends); !appends {
@@ -209,6 +214,7 @@ func (l siteLogger) Error(message string, args ...any) {
 func (l siteLogger) log(message string, args []any) {
 	l.node.note(message, args...)
 	if !l.sites {
+		l.node.reachIf(strings.Contains(message, "asked a faster member to lead"), slowLeaderYielded)
 		return
 	}
 	if slices.Contains(args, "path") { // the library is about to create or remove files

@@ -15,11 +15,9 @@ const (
 	// gather, which fills the groups under load without a timer, and without a delay when idle. With two, one waits at
 	// the leader while the entry with the other is committed, so that every entry has commands of this node.
 	maxFlights = 2
-	// hungAfter is how long a group may stay unanswered before it is sent again.
-	hungAfter = time.Second
 	// pause is the wait before a group is sent again to a leader that just refused or dropped it, unless the leader changes.
 	pause = 10 * time.Millisecond
-	// impatience replaces hungAfter with the seeded fault DoubleApply.
+	// impatience replaces Config.HungAfter with the seeded fault DoubleApply.
 	impatience = 50 * time.Millisecond
 )
 
@@ -56,7 +54,7 @@ func (r *Proposer) send(to leaderview.View) time.Duration {
 	case len(r.flights) > 0 && seeded.DoubleApply:
 		return impatience / 4
 	case len(r.flights) > 0:
-		return r.hungAfter / 4
+		return r.config.HungAfter / 4
 	}
 	return 0
 }
@@ -70,7 +68,7 @@ func (r *Proposer) expire(to leaderview.View, now time.Time) {
 			r.requeue(f, true)
 		case seeded.DoubleApply && f.view.Leader != r.config.ID && now.Sub(f.sent) > impatience:
 			r.requeue(f, true)
-		case f.view.Leader != r.config.ID && now.Sub(f.sent) > r.hungAfter:
+		case f.view.Leader != r.config.ID && now.Sub(f.sent) > r.config.HungAfter:
 			r.config.Hung(f.view.Leader)
 			r.requeue(f, true)
 		}

@@ -34,8 +34,9 @@ type Config struct {
 	// Send sends encoded commands to a leader. It calls done once, possibly before it returns, with a result for each
 	// command or an error. Only rpc.ErrNotApplied proves that the commands reached no log.
 	Send func(leader string, commands []byte, count int, done func([]fsm.Result, error))
-	// Hung is called when a leader has not answered for hungAfter.
-	Hung func(leader string)
+	// Hung is called when a leader has not answered for HungAfter. The group is then sent again.
+	Hung      func(leader string)
+	HungAfter time.Duration
 	// Again is called with the number of commands that are queued to be sent again.
 	Again func(commands int)
 
@@ -52,8 +53,8 @@ type Proposer struct {
 	config Config
 	wake   chan struct{} // capacity 1: there may be something to send
 
-	maxFlights       int
-	hungAfter, pause time.Duration
+	maxFlights int
+	pause      time.Duration
 
 	mu        sync.Mutex // guards what follows, all proposals and all flights
 	closed    bool
@@ -79,7 +80,6 @@ func New(config Config) *Proposer {
 		answered: make(chan struct{}, 1),
 
 		maxFlights: vary.Constant(config.Vary, "maxFlights", maxFlights, 1),
-		hungAfter:  vary.Constant(config.Vary, "hungAfter", hungAfter, hungAfter/4),
 		pause:      vary.Constant(config.Vary, "resendPause", pause, pause/2),
 	}
 }

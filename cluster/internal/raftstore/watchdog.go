@@ -6,22 +6,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/leasehold/leasehold/cluster/internal/vary"
 )
 
-const (
-	// StallThreshold is how long a store call may last before the watchdog takes the disk for hung. No healthy disk
-	// takes a second for a sync, and a leader that stalls loses writes anyway after 2.5 s, when their deadline ends.
-	// After a second the other nodes still have time to elect a leader (half a second to a second) and to answer the
-	// waiting writes. A shorter threshold would depose leaders for hiccups that clients do not notice. A disk that
-	// stalls for 3 s every now and then costs its node the leadership once: another node keeps it afterwards, and
-	// pre-vote keeps the returning node from disturbing that leader.
-	StallThreshold = time.Second
-	// StallLimit is how long a stall may last beyond StallThreshold before the process ends. A supervisor may then
-	// restart it on a disk that works again, and clients' connections end.
-	StallLimit = 10 * time.Second
-)
+// StallLimit is how long a stall may last beyond the watchdog's threshold before the process ends. A supervisor may then restart it on
+// a disk that works again, and clients' connections end.
+const StallLimit = 10 * time.Second
 
 // Watchdog watches the store calls in flight. A leader whose disk hangs keeps its followers by heartbeats and cannot
 // even be asked to resign (hashicorp/raft issue 503); so while a call hangs the watchdog mutes this node, and if that
@@ -45,20 +34,16 @@ type storeCall struct {
 	done      bool
 }
 
-func NewWatchdog(mute func(bool), fatal func(error), logger hclog.Logger) *Watchdog {
+// NewWatchdog returns a Watchdog for which a call hangs once it has lasted for threshold.
+func NewWatchdog(threshold time.Duration, mute func(bool), fatal func(error), logger hclog.Logger) *Watchdog {
 	return &Watchdog{
 		mute:      mute,
 		fatal:     fatal,
 		logger:    logger,
-		threshold: StallThreshold,
+		threshold: threshold,
 		limit:     StallLimit,
 		stalled:   make(map[*storeCall]struct{}),
 	}
-}
-
-// Vary lets a simulator replace StallThreshold. Call it before Watch.
-func (w *Watchdog) Vary(f vary.Func) {
-	w.threshold = vary.Constant(f, "StallThreshold", StallThreshold, StallThreshold/5)
 }
 
 // Watch must be called before a store call, and the function that it returns after it.

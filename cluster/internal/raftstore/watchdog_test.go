@@ -12,9 +12,9 @@ import (
 func TestReadinessNamesTheCallThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var muted []bool
-		dog := NewWatchdog(func(m bool) { muted = append(muted, m) }, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+		dog := NewWatchdog(time.Second, func(m bool) { muted = append(muted, m) }, func(err error) { t.Error(err) }, hclog.NewNullLogger())
 		first := dog.Watch("write log entries")
-		time.Sleep(StallThreshold / 2)
+		time.Sleep(time.Second / 2)
 		second := dog.Watch("write LastVote")
 		synctest.Wait()
 		require.NoError(t, dog.Ready())

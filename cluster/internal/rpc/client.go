@@ -14,6 +14,7 @@ import (
 type Client struct {
 	ctx    context.Context // ends when the node stops
 	caller Caller
+	young  time.Duration
 
 	mu     sync.Mutex // guards what follows
 	peers  map[string]*link
@@ -33,8 +34,9 @@ type Caller interface {
 
 // link is one connection, from its dialing to its end, and the calls that wait for an answer on it.
 type link struct {
-	peer string
-	wire *wire
+	peer   string
+	dialed time.Time
+	wire   *wire
 
 	mu    sync.Mutex // guards what follows
 	calls map[uint64]func([]byte, error)
@@ -42,9 +44,9 @@ type link struct {
 	over  bool
 }
 
-// NewClient returns a client whose connections end with ctx.
-func NewClient(ctx context.Context, caller Caller) *Client {
-	return &Client{ctx: ctx, caller: caller, peers: make(map[string]*link)}
+// NewClient returns a client whose connections end with ctx. Hung spares a connection for the time young after its dialing began.
+func NewClient(ctx context.Context, caller Caller, young time.Duration) *Client {
+	return &Client{ctx: ctx, caller: caller, young: young, peers: make(map[string]*link)}
 }
 
 // Call sends a question to a peer. done is called once with the payload of the reply, or with an error that wraps
@@ -75,8 +77,7 @@ func (c *Client) Call(peer string, kind byte, done func([]byte, error), payload 
 	}
 }
 
-// Ask is Call, but waits for the reply. If the peer has not answered by the deadline of ctx, Ask closes the connection to
-// it.
+// Ask is Call, but waits for the reply. If the peer has not answered by the deadline of ctx, Ask calls Hung.
 func (c *Client) Ask(ctx context.Context, peer string, kind byte, payload ...[]byte) ([]byte, error) {
 	type answer struct {
 		payload []byte
@@ -104,7 +105,7 @@ func (c *Client) to(peer string) (*link, error) {
 	}
 	k := c.peers[peer]
 	if k == nil {
-		k = &link{peer: peer, wire: newWire(), calls: make(map[uint64]func([]byte, error))}
+		k = &link{peer: peer, dialed: time.Now(), wire: newWire(), calls: make(map[uint64]func([]byte, error))}
 		c.peers[peer] = k
 		c.tasks.Go(func() { c.run(k) })
 	}
@@ -194,15 +195,18 @@ func (c *Client) greet(conn net.Conn, reader *bufio.Reader, peer string) error {
 	return conn.SetDeadline(time.Time{})
 }
 
-// Hung closes the connection to a peer that does not answer, so that the next call opens another.
+// Hung closes the connection to a peer that does not answer, so that the next call opens another. It spares a young connection: opening
+// takes three round trips, and another one would be no faster.
 func (c *Client) Hung(peer string) {
 	c.mu.Lock()
 	k := c.peers[peer]
+	if k == nil || time.Since(k.dialed) < c.young {
+		c.mu.Unlock()
+		return
+	}
 	delete(c.peers, peer)
 	c.mu.Unlock()
-	if k != nil {
-		k.wire.close()
-	}
+	k.wire.close()
 }
 
 // Close ends all connections and waits for them. Calls in flight fail.

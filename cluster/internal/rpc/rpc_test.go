@@ -83,7 +83,7 @@ func connect(t *testing.T, name string) (*Client, *callee) {
 		defer close(done)
 		server.Run(ctx)
 	}()
-	client := NewClient(ctx, caller{name, called})
+	client := NewClient(ctx, caller{name, called}, 0)
 	t.Cleanup(func() {
 		cancel()
 		_ = listener.Close()

@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/raftnet"
+	"github.com/leasehold/leasehold/cluster/internal/rpc"
+)
+
+// fasterBy is how many times faster another disk must sync to count as faster. Disks that are slow alike differ by less.
+const fasterBy = 3
+
+// timedLog measures how long the disk takes to store entries.
+type timedLog struct {
+	raft.LogStore
+	timing Timing
+	stored func(entries int, took time.Duration)
+	slowed chan struct{} // capacity 1: a slow write has ended
+
+	mu           sync.Mutex // guards what follows
+	began, ended time.Time  // of the newest write; began is zero unless it is under way
+	last, slow   time.Duration
+	delay        time.Duration // sum of the slow writes; each fast one halves it
+}
+
+// pace is how a disk has done lately.
+type pace struct {
+	last time.Duration // the newest write, or the one under way if that has taken longer
+	slow time.Duration // the newest slow write; 0 unless the slow writes add up to Timing.Stall
+	wary bool          // a slow write was recent
+}
+
+func (l *timedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+func (l *timedLog) StoreLogs(entries []*raft.Log) error {
+	began := time.Now()
+	l.mu.Lock()
+	l.began, l.delay = began, l.recentDelay(began)
+	l.mu.Unlock()
+	err := l.LogStore.StoreLogs(entries)
+	took := time.Since(began)
+	l.stored(len(entries), took)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.began, l.ended, l.last = time.Time{}, began.Add(took), took
+	if took < l.timing.SlowSync {
+		l.delay /= 2
+		return err
+	}
+	l.slow, l.delay = took, min(l.delay+took, 4*l.timing.Stall)
+	select {
+	case l.slowed <- struct{}{}:
+	default:
+	}
+	return err
+}
+
+// recentDelay returns delay, or 0 if the disk has long been idle. The caller holds the lock.
+func (l *timedLog) recentDelay(now time.Time) time.Duration {
+	if l.began.IsZero() && now.Sub(l.ended) > l.timing.WatchFor {
+		return 0
+	}
+	return l.delay
+}
+
+func (l *timedLog) pace() pace {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	p, delay := pace{last: l.last, slow: l.slow}, l.recentDelay(now)
+	if running := now.Sub(l.began); !l.began.IsZero() && running >= l.timing.SlowSync {
+		p.last, p.slow, delay = max(p.last, running), max(p.slow, running), delay+running
+	}
+	if p.wary = delay >= l.timing.SlowSync; delay < l.timing.Stall {
+		p.slow = 0
+	}
+	return p
+}
+
+// avoidSlowDisk keeps clients and the leadership away from this node while its disk is slow and a majority's are faster, until ctx ends.
+func (n *Node) avoidSlowDisk(ctx context.Context) {
+	var yielded time.Time
+	for {
+		var faster []raft.ServerID
+		var again <-chan time.Time
+		p := n.disk.pace()
+		if p.slow > 0 {
+			faster = n.fasterMajority(ctx, p.slow/fasterBy)
+		}
+		if faster == nil {
+			n.readiness.yield(nil)
+		} else {
+			n.readiness.yield(fmt.Errorf("the disk is slow: a sync took %s, and a majority of the voters is faster", p.slow.Round(time.Millisecond)))
+			if n.leadsOthers() && time.Since(yielded) >= n.timing.YieldEvery && n.yield(ctx, faster, p.slow) {
+				yielded = time.Now()
+			}
+		}
+		if p.wary {
+			again = time.After(n.timing.SlowSync / 2)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.disk.slowed:
+		case <-again:
+		}
+	}
+}
+
+// fasterMajority returns the other voters that are ready and sync within limit, or nil if they are no majority. Without one, commits
+// and elections need a slow disk anyway, and an election there may never end.
+func (n *Node) fasterMajority(ctx context.Context, limit time.Duration) (faster []raft.ServerID) {
+	ctx, cancel := context.WithTimeout(ctx, n.timing.Call)
+	defer cancel()
+	voters := raftnet.Voters(n.core())
+	for id, answer := range n.askMembers(ctx, kindSyncTime, nil) {
+		if id := raft.ServerID(id); len(answer.Body) == 8 && slices.Contains(voters, id) && time.Duration(binary.BigEndian.Uint64(answer.Body)) <= limit {
+			faster = append(faster, id)
+		}
+	}
+	if len(faster) <= len(voters)/2 {
+		return nil
+	}
+	return faster
+}
+
+// yield hands the leadership to one of these voters. It returns false if no transfer began.
+func (n *Node) yield(ctx context.Context, faster []raft.ServerID, took time.Duration) bool {
+	for _, id := range faster {
+		if err := n.transfer(ctx, string(id)); !errors.Is(err, errNotApplied) {
+			n.logger.Warn("the disk is slow; asked a faster member to lead", "member", id, "sync", took, "confirmed", err == nil)
+			return true
+		}
+	}
+	return false
+}
+
+// syncTime answers a member whose disk is slow. A node that is slow itself or not ready refuses, so that two nodes do not yield to each other.
+func (s *server) syncTime(reply rpc.Reply) {
+	p := s.node.disk.pace()
+	if p.slow > 0 || s.node.Ready() != nil {
+		reply.Reject("this node is slow or not ready")
+		return
+	}
+	reply.Done(binary.BigEndian.AppendUint64(nil, uint64(p.last)))
+}

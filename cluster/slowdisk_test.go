@@ -1,0 +1,145 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+)
+
+// disks is a cluster in a bubble whose logs can be made slow.
+type disks struct {
+	*clustertest.Cluster
+	t      *testing.T
+	syncs  map[string]*atomic.Int64
+	writes int
+}
+
+func withDisks(t *testing.T, size int, test func(*testing.T, *disks)) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disks{t: t, syncs: make(map[string]*atomic.Int64)}
+		d.Cluster = clustertest.New(t, size, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			d.syncs[config.ID] = new(atomic.Int64)
+			config.Logs = slowLogs{config.Logs, d.syncs[config.ID]}
+		}})
+		d.WaitReady()
+		test(t, d)
+		for _, sync := range d.syncs {
+			sync.Store(0)
+		}
+		d.Close()
+	})
+}
+
+func (d *disks) slow(sync time.Duration, nodes ...int) {
+	for _, node := range nodes {
+		d.syncs[fmt.Sprint("node-", node)].Store(int64(sync))
+	}
+}
+
+// write writes through one node for a time. Each write must meet the API's deadline.
+func (d *disks) write(node int, lasts time.Duration) {
+	for end := time.Now().Add(lasts); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(d.t.Context(), 2500*time.Millisecond)
+		d.writes++
+		_, err := d.Node(node).Propose(ctx, create(fmt.Sprint("lease-", d.writes), "value"))
+		cancel()
+		require.NoError(d.t, err)
+	}
+}
+
+func (d *disks) term() uint64 { return d.Node(d.Leader()).Summary().Term }
+
+func TestALeaderWithASlowDiskYieldsOnceAndGetsClientsWhenItIsFastAgain(t *testing.T) {
+	for _, sync := range []time.Duration{300 * time.Millisecond, 600 * time.Millisecond, 800 * time.Millisecond, 950 * time.Millisecond} {
+		t.Run(sync.String(), func(t *testing.T) {
+			withDisks(t, 3, func(t *testing.T, d *disks) {
+				slow, other, term := d.Leader(), d.Follower(), d.term()
+				d.slow(sync, slow)
+				d.write(other, 3*time.Second)
+				assert.NotEqual(t, slow, d.Leader())
+				d.write(other, 30*time.Second)
+				assert.Equal(t, term+1, d.term())
+				assert.ErrorContains(t, d.Node(slow).Ready(), "the disk is slow")
+
+				d.slow(0, slow)
+				d.write(other, 3*time.Second)
+				assert.NoError(t, d.Node(slow).Ready())
+				assert.Equal(t, term+1, d.term())
+			})
+		})
+	}
+}
+
+func TestAFollowerWithASlowDiskIsNotReadyUntilTheDiskIsIdle(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		leader, slow, term := d.Leader(), d.Follower(), d.term()
+		d.slow(400*time.Millisecond, slow)
+		d.write(leader, 3*time.Second)
+		assert.ErrorContains(t, d.Node(slow).Ready(), "the disk is slow")
+		d.WaitReady()
+		assert.Equal(t, term, d.term())
+	})
+}
+
+func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
+	const sync = 350 * time.Millisecond
+	for name, others := range map[string]func(d *disks, a, b int){
+		"all disks are as slow":     func(d *disks, a, b int) { d.slow(sync, a, b) },
+		"the others are just fast":  func(d *disks, a, b int) { d.slow(sync/2, a, b) },
+		"one other disk is as slow": func(d *disks, a, _ int) { d.slow(sync, a) },
+		"one other node is down":    func(d *disks, a, _ int) { d.Crash(a) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDisks(t, 3, func(t *testing.T, d *disks) {
+				leader, term := d.Leader(), d.term()
+				others(d, leader%3+1, (leader+1)%3+1)
+				d.slow(sync, leader)
+				for range 30 {
+					d.write(leader, time.Second)
+					for _, node := range d.Nodes() {
+						require.NoError(t, node.Ready())
+					}
+				}
+				assert.Equal(t, term, d.term())
+			})
+		})
+	}
+}
+
+func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		leader, term := d.Leader(), d.term()
+		for range 10 {
+			d.slow(800*time.Millisecond, leader)
+			time.AfterFunc(100*time.Millisecond, func() { d.slow(0, leader) })
+			d.write(leader, 2*time.Second)
+		}
+		assert.Equal(t, term, d.term())
+	})
+}
+
+func TestASlowNodeThatLeadsAgainWaitsBeforeItYieldsAgain(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		slow, other := d.Leader(), d.Follower()
+		d.slow(300*time.Millisecond, slow)
+		d.write(other, 2*time.Second)
+		require.NotEqual(t, slow, d.Leader())
+		time.Sleep(time.Second) // it catches up
+		_, err := d.Node(other).TransferLeadership(patient(t), fmt.Sprint("node-", slow))
+		require.NoError(t, err)
+
+		d.write(other, cluster.TimingOf(0).YieldEvery/2)
+		assert.Equal(t, slow, d.Leader())
+		d.write(other, cluster.TimingOf(0).YieldEvery/2)
+		assert.NotEqual(t, slow, d.Leader())
+	})
+}
