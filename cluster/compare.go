@@ -84,7 +84,6 @@ func (c *comparison) lastAgreed() uint64 {
 func (n *Node) compare(ctx context.Context) {
 	ticker := time.NewTicker(n.varied("lookForMark", lookForMark, lookForMark/10))
 	defer ticker.Stop()
-	var compared uint64
 	last := time.Now()
 	for {
 		select {
@@ -97,13 +96,13 @@ func (n *Node) compare(ctx context.Context) {
 					n.logger.Debug("replicas do not compare their states now", "error", err)
 				}
 			}
-			mark := n.machine.Mark()
-			if mark == nil || mark.Index == compared {
+			mark := n.machine.TakeMark()
+			if mark == nil {
 				continue
 			}
-			compared = mark.Index
-			n.comparison.keep(mark.Index, mark.Hash())
-			if err := n.compareAt(ctx, mark.Index); err != nil {
+			index := mark.Index // the mark holds an old state, which must not stay in memory during the comparison
+			n.comparison.keep(index, mark.Hash())
+			if err := n.compareAt(ctx, index); err != nil {
 				n.exitDiffering(err)
 				return
 			}

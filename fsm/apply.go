@@ -167,7 +167,7 @@ func (b *batch) change(command *Command) Outcome {
 	if current == nil {
 		return Missing
 	}
-	if !command.Expect.holds(current) {
+	if !command.Expect.Holds(current) {
 		return Conflict
 	}
 	if command.Op == OpUpdate {
@@ -178,7 +178,8 @@ func (b *batch) change(command *Command) Outcome {
 	return Accepted
 }
 
-func (e Expect) holds(current *Object) bool {
+// Holds reports whether current is the version that is expected.
+func (e Expect) Holds(current *Object) bool {
 	return (e.Revision == 0 || e.Revision == current.Revision) && (e.UID == "" || e.UID == current.UID)
 }
 

@@ -40,9 +40,12 @@ func (e *edit) find(id string) *Object {
 
 // replace puts object in place of the object that the last find returned. The tree must not have changed since.
 func (e *edit) replace(object *Object) {
+	last := e.path[len(e.path)-1]
+	growth := object.Size() - last.node.objects[last.slot].Size()
 	at := &e.root
 	for _, step := range e.path {
 		n := e.own(at)
+		n.bytes += growth
 		if n.leaf() {
 			n.objects[step.slot] = object
 			return
@@ -70,7 +73,7 @@ func (e *edit) insert(id string, object *Object) {
 		return
 	}
 	root := newInner(e.token)
-	root.count = e.root.count + right.count
+	root.count, root.bytes = e.root.count+right.count, e.root.bytes+right.bytes
 	root.children = append(root.children, e.root, right)
 	root.index = newIndex(1, []string{"", separator})
 	e.root = root
@@ -80,6 +83,7 @@ func (e *edit) insert(id string, object *Object) {
 func (e *edit) insertBelow(at **node, id string, object *Object) (right *node, separator string) {
 	n := e.own(at)
 	n.count++
+	n.bytes += object.Size()
 	var last bool // the new slot is the rightmost
 	if n.leaf() {
 		i := n.index.lower(id)
@@ -111,6 +115,9 @@ func (e *edit) split(n *node, at int) (right *node, separator string) {
 		right = newLeaf(e.token)
 		right.objects = append(right.objects, n.objects[at:]...)
 		right.count = len(right.objects)
+		for _, object := range right.objects {
+			right.bytes += object.Size()
+		}
 		clear(n.objects[at:])
 		n.objects = n.objects[:at]
 	} else {
@@ -118,11 +125,13 @@ func (e *edit) split(n *node, at int) (right *node, separator string) {
 		right.children = append(right.children, n.children[at:]...)
 		for _, child := range right.children {
 			right.count += child.count
+			right.bytes += child.bytes
 		}
 		clear(n.children[at:])
 		n.children = n.children[:at]
 	}
 	n.count -= right.count
+	n.bytes -= right.bytes
 	ids := n.index.all()
 	right.index = newIndex(n.index.first, ids[at:])
 	n.index = newIndex(n.index.first, ids[:at])
@@ -131,7 +140,7 @@ func (e *edit) split(n *node, at int) (right *node, separator string) {
 
 // remove takes away the object under an id that the tree holds.
 func (e *edit) remove(id string) {
-	e.removeBelow(&e.root, id)
+	e.removeBelow(&e.root, id, e.root.find(id).Size())
 	for !e.root.leaf() && len(e.root.children) == 1 {
 		e.root = e.root.children[0]
 	}
@@ -140,9 +149,10 @@ func (e *edit) remove(id string) {
 	}
 }
 
-func (e *edit) removeBelow(at **node, id string) {
+func (e *edit) removeBelow(at **node, id string, size int64) {
 	n := e.own(at)
 	n.count--
+	n.bytes -= size
 	if n.leaf() {
 		i := n.index.lower(id)
 		n.objects = slices.Delete(n.objects, i, i+1)
@@ -150,7 +160,7 @@ func (e *edit) removeBelow(at **node, id string) {
 		return
 	}
 	i := n.slot(id)
-	e.removeBelow(&n.children[i], id)
+	e.removeBelow(&n.children[i], id, size)
 	switch left := n.children[i].index.count; {
 	case left == 0:
 		e.drop(n, i)
@@ -173,6 +183,7 @@ func (e *edit) merge(n *node, i int) {
 	}
 	left.index = newIndex(left.index.first, ids)
 	left.count += right.count
+	left.bytes += right.bytes
 	e.drop(n, i+1)
 }
 

@@ -32,6 +32,9 @@ func (m *Mark) Hash() uint64 { return m.snapshot.hash() }
 // Mark returns this machine's last mark, nil before the first. A mark keeps everything that was stored then in memory.
 func (m *Machine) Mark() *Mark { return m.mark.Load() }
 
+// TakeMark is Mark, but the machine forgets the mark, so that its memory is free once the caller is done with it.
+func (m *Machine) TakeMark() *Mark { return m.mark.Swap(nil) }
+
 // marks reports whether machines take a mark at an entry.
 func marks(log *raft.Log) bool {
 	return log.Type == raft.LogCommand && bytes.Equal(log.Data, markEntry)

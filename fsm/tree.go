@@ -8,7 +8,8 @@ const width = 32
 // those that carry an edit's token are still private to that edit.
 type node struct {
 	owner *token
-	count int // objects at and below this node
+	count int   // objects at and below this node
+	bytes int64 // sum of their sizes
 
 	// index has one id per slot. In a leaf it is the id of each object. In an inner node id i is at most every id below
 	// children[i] and greater than every id below children[i-1]; id 0 is never looked at.
@@ -53,7 +54,7 @@ func (n *node) copyFor(owner *token) *node {
 		c = newInner(owner)
 		c.children = append(c.children, n.children...)
 	}
-	c.count, c.index = n.count, n.index
+	c.count, c.bytes, c.index = n.count, n.bytes, n.index
 	return c
 }
 

@@ -43,7 +43,7 @@ func TestTreeMatchesSortedMap(t *testing.T) {
 			stride := rapid.SampledFrom([]int{1, 1, 7, 4999}).Draw(t, "stride")
 			for i := range rapid.IntRange(0, 1500).Draw(t, "changes") {
 				id := spell((start + i*stride) % span)
-				object := &Object{UID: id}
+				object := &Object{UID: id, Data: make([]byte, (i+start)%7)}
 				switch current := e.find(id); {
 				case current != model[id]:
 					t.Fatalf("find %s: %p, want %p", id, current, model[id])
@@ -98,6 +98,9 @@ func checkTree(t *rapid.T, root *node) {
 		ids := n.index.all()
 		require.NotEmpty(t, ids)
 		require.Less(t, len(ids), width)
+		var bytes int64
+		n.each(func(object *Object) bool { bytes += object.Size(); return true })
+		require.Equal(t, bytes, n.bytes)
 		if n.leaf() {
 			require.Len(t, n.objects, len(ids))
 			require.Equal(t, len(n.objects), n.count)

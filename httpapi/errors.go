@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/fieldmanager"
@@ -82,6 +83,10 @@ func statusOf(err error) *metav1.Status {
 		return applyStatus(owned)
 	case errors.Is(err, fieldmanager.ErrMalformed):
 		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
+
+	// As for a ResourceQuota. Clients do not repeat the request by themselves.
+	case errors.Is(err, store.ErrQuota):
+		return failure(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error(), nil)
 
 	// Nothing was done, and trying again may help: client-go does so by itself when it is given a Retry-After.
 	case errors.Is(err, errTooManyRequests), errors.Is(err, errTooManyWatches), errors.Is(err, cluster.ErrOverloaded):

@@ -40,6 +40,8 @@ func etcdError(err error) error {
 		return rpctypes.ErrGRPCTimeout
 	case errors.Is(err, cluster.ErrClosed):
 		return rpctypes.ErrGRPCStopped
+	case errors.Is(err, store.ErrQuota):
+		return rpctypes.ErrGRPCNoSpace
 	case errors.Is(err, cluster.ErrTooLarge):
 		return rpctypes.ErrGRPCRequestTooLarge
 	case errors.Is(err, cluster.ErrOverloaded):

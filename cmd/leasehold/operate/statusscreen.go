@@ -84,6 +84,9 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", n.ID, n.Role, n.Term, n.Revision, n.AppliedIndex, newest-min(newest, n.AppliedIndex), n.Version, ready)
 	}
+	if line := usageLine(nodes); line != "" {
+		fmt.Fprintf(&reasons, "\n%s\n", line)
+	}
 	for _, c := range needed {
 		fmt.Fprintf(&reasons, "\n%s\n", c.detail)
 	}

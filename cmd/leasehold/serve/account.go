@@ -23,6 +23,7 @@ import (
 // account gathers a node's own status, for operators and for the other members.
 type account struct {
 	url       string
+	quota     int64 // bytes
 	keeper    *trust.Keeper
 	who       *identities
 	agreement agreement
@@ -30,7 +31,7 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, keeper: keeper, who: who}
+	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, keeper: keeper, who: who}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -48,6 +49,9 @@ func (a *account) status() (admin.NodeStatus, error) {
 		return admin.NodeStatus{}, errOpening
 	}
 	status := admin.NodeStatus{Status: node.Status(), URL: a.url, Version: version.Number, Unusable: a.who.unusable()}
+	state := node.State()
+	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}
+	status.Usage.LargestNamespace, status.Usage.LargestBytes = state.LargestNamespace()
 	for _, files := range a.keeper.Unusable() {
 		status.Unusable = append(status.Unusable, admin.UnusableFile{Flag: certificateFlags[files.Certificate], Reason: files.Reason})
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -18,7 +17,7 @@ import (
 // sends one error to failed.
 //
 // It takes the node and not the leavingStore: etcd's clients do not look at /readyz, so their calls must succeed until shutdown.
-func serveEtcd(listener net.Listener, node *cluster.Node, keeper *trust.Keeper, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (metrics []prometheus.Collector, shutdown func()) {
+func serveEtcd(listener net.Listener, node etcd.Node, keeper *trust.Keeper, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (metrics []prometheus.Collector, shutdown func()) {
 	if listener == nil {
 		return nil, func() {}
 	}

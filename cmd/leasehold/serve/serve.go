@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts := &started{logger: logger}
 	defer parts.stop()
 
+	memory := limitMemory(logger)
+	config.QuotaBytes = cmp.Or(config.QuotaBytes, memory.quota())
+
 	// The ports come first: a port in use is a fault of the configuration, and must show before the node takes part in anything.
 	ports, err := openPorts(config, parts)
 	if err != nil {
@@ -140,7 +144,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return unlessStopped(ctx, err, logger)
 	}
-	store := newLeavingStore(node)
+	limited := newClientNode(node, config.QuotaBytes)
+	store := newLeavingStore(limited)
 	// The next parts stop after the node: operators can ask for the status until it has closed, and a slow disk of backups does not delay
 	// the transfer of its leadership. No return may come before the node itself is added, or it would stay open.
 	parts.add("comparison with other members", self.begin(ctx, node))
@@ -150,17 +155,17 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	disks := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
 
-	runControllers, controllerMetrics, err := newControllers(node, store, &config, logger)
+	runControllers, controllerMetrics, err := newControllers(node, node, &config, logger)
 	if err != nil {
 		return err
 	}
-	publishIdentity, err := newPublisher(store, &config, logger)
+	publishIdentity, err := newPublisher(node, &config, logger)
 	if err != nil {
 		return err
 	}
-	etcdMetrics, stopEtcd := serveEtcd(ports.etcd, node, keeper, tracer, config, failed, logger)
+	etcdMetrics, stopEtcd := serveEtcd(ports.etcd, limited, keeper, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
-	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, who})
+	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, who})
 	door, err := openDoor(store, node, who, self, events, tracer, collectors, config, logger)
 	if err != nil {
 		return err
@@ -170,7 +175,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.add("identity Lease", process.Background(ctx, publishIdentity))            // its writes need a node that serves
 	parts.add("controllers", process.Background(ctx, runControllers))                // their writes need a node that serves
 	limitGarbage()
-	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen)
+	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
+		"memory", int64(memory), "quota", config.QuotaBytes)
 	// The start is complete without a quorum, or the first node of three could not be started.
 	defer process.NotifySystemd(ctx, progressCheck(node.Summary), logger)()
 

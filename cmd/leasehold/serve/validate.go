@@ -148,6 +148,9 @@ func (c *Config) validatePeers(found *faults) {
 }
 
 func (c *Config) validateStorage(found *faults) {
+	if c.QuotaBytes < 0 {
+		found.add("quota-bytes", "%d is negative", c.QuotaBytes)
+	}
 	if c.HistoryAge < 75*time.Second {
 		found.add("history-age", "%s is less than 75s, what a client may need to come back", c.HistoryAge)
 	}

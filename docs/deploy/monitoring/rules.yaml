@@ -161,6 +161,15 @@ groups:
 
   - name: leasehold-disks
     rules:
+      - alert: LeaseholdQuotaNearlyUsed
+        expr: max by (cluster, namespace) (leasehold_stored_bytes{job="leasehold"} / leasehold_quota_bytes{job="leasehold"}) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The stored objects take more than 80% of the quota.
+          description: 'Cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota. Above it, no Lease can be created.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdquotanearlyused
+
       - alert: LeaseholdDiskLow
         expr: |
           leasehold_disk_available_bytes{job="leasehold"} / leasehold_disk_size_bytes{job="leasehold"} < 0.15

@@ -325,6 +325,24 @@ tests:
         eval_time: 25m
         exp_samples: []
 
+  - name: LeaseholdQuotaNearlyUsed goes by the node with the lowest quota
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_stored_bytes{job="leasehold", cluster="a", instance="a1"}', values: '70x4 90x9 10x5'}
+      - {series: 'leasehold_quota_bytes{job="leasehold", cluster="a", instance="a1"}', values: '100x20'}
+      - {series: 'leasehold_stored_bytes{job="leasehold", cluster="a", instance="a2"}', values: '70x4 90x9 10x5'}
+      - {series: 'leasehold_quota_bytes{job="leasehold", cluster="a", instance="a2"}', values: '1000x20'}
+    promql_expr_test:
+      - expr: &QuotaNearlyUsed sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdQuotaNearlyUsed"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: *QuotaNearlyUsed
+        eval_time: 10m
+        exp_samples: [{labels: '{cluster="a"}', value: 1}]
+      - expr: *QuotaNearlyUsed
+        eval_time: 15m
+        exp_samples: []
+
   - name: LeaseholdDiskLow ignores a large disk with much space
     interval: 1m
     input_series:

@@ -38,6 +38,7 @@ type NodeStatus struct {
 	Version string `json:"version"`
 
 	Time         time.Time      `json:"time,omitzero"` // by the node's clock
+	Usage        Usage          `json:"usage,omitzero"`
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
@@ -46,6 +47,14 @@ type NodeStatus struct {
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
 	// Members whose clock may agree are absent.
 	Clocks map[string]float64 `json:"clocks,omitempty"`
+}
+
+// Usage is how much of its quota a node uses, in bytes.
+type Usage struct {
+	Bytes            int64  `json:"bytes"`
+	Quota            int64  `json:"quota"`
+	LargestNamespace string `json:"largestNamespace"` // "" stands for the objects without one
+	LargestBytes     int64  `json:"largestBytes"`
 }
 
 // Certificate is a file of certificates that a node uses.

@@ -1,0 +1,50 @@
+package operate
+
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+)
+
+// quotaNearlyUsed is the part of a quota from which status warns, as the alert LeaseholdQuotaNearlyUsed does.
+const quotaNearlyUsed = 0.8
+
+// fullest returns the node that uses the largest part of its quota, and that part. It returns nil if no node reports a quota.
+func fullest(nodes []admin.Node) (node *admin.Node, used float64) {
+	for i, n := range nodes {
+		if n.Usage.Quota <= 0 {
+			continue
+		}
+		if part := float64(n.Usage.Bytes) / float64(n.Usage.Quota); node == nil || part > used {
+			node, used = &nodes[i], part
+		}
+	}
+	return node, used
+}
+
+// usageLine says how much of the quota is used and by which namespace, or is empty.
+func usageLine(nodes []admin.Node) string {
+	n, _ := fullest(nodes)
+	if n == nil {
+		return ""
+	}
+	line := fmt.Sprintf("stored: %s of %s", mebibytes(n.Usage.Bytes), mebibytes(n.Usage.Quota))
+	switch {
+	case n.Usage.LargestNamespace != "":
+		line += fmt.Sprintf("; largest namespace: %q, %s", n.Usage.LargestNamespace, mebibytes(n.Usage.LargestBytes))
+	case 2*n.Usage.LargestBytes > n.Usage.Bytes && n.Usage.LargestBytes >= 1<<20:
+		line += "; Namespaces themselves take " + mebibytes(n.Usage.LargestBytes)
+	}
+	return line
+}
+
+func quotaCautions(nodes []admin.Node) []caution {
+	n, used := fullest(nodes)
+	if used < quotaNearlyUsed {
+		return nil
+	}
+	return []caution{{fmt.Sprintf("%.0f%% of the quota of %s is used", 100*used, n.ID),
+		n.ID + " refuses creates and growth above its quota: delete objects, or raise --quota-bytes and the memory for it"}}
+}
+
+func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

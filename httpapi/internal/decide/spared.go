@@ -1,0 +1,100 @@
+package decide
+
+import (
+	"bytes"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	coordinationv1beta1 "k8s.io/api/coordination/v1beta1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/event"
+	"github.com/leasehold/leasehold/httpapi/namespace"
+	"github.com/leasehold/leasehold/httpapi/object"
+)
+
+// What an object may hold whatever the quota, in bytes. Both bound sizes and not steps, so repeated growth gains nothing.
+const (
+	// holderBytes is for the holders' names, the strategy and the managers of the spec: a name of 253 bytes and three managers fit.
+	holderBytes = 1 << 10
+	// renewedBytes is for the other metadata of an object that is being renewed: a kubelet may add its owner then.
+	renewedBytes = 512
+)
+
+// Spared reports whether a command that adds bytes is a renewal, a takeover or a step of a deletion, which a full store still takes.
+// current is nil for a create.
+func Spared(current *fsm.Object, command *fsm.Command) bool {
+	if current == nil { // the deletion of an implied namespace creates it
+		var next corev1.Namespace
+		return command.Key.Resource == namespace.Resource && next.Unmarshal(command.Object) == nil && next.DeletionTimestamp != nil
+	}
+	if len(command.Object)-len(current.Data) > 2*holderBytes { // more than all that weigh leaves out
+		return false
+	}
+	before, renewedBefore, ok := weigh(command.Key.Resource, current.Data)
+	if !ok {
+		return false
+	}
+	after, renewedAfter, ok := weigh(command.Key.Resource, command.Object)
+	return ok && (after <= before || after <= renewedBytes && !renewedAfter.Equal(renewedBefore))
+}
+
+// weigh returns the bytes of a stored object without the marks of its deletion, its times and counters, and up to holderBytes of what
+// else a takeover writes. It also returns the object's renewTime, and whether the object could be read.
+func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime, ok bool) {
+	var o interface {
+		object.Object
+		Size() int
+	}
+	switch resource {
+	case "leases":
+		o = new(coordinationv1.Lease)
+	case "leasecandidates":
+		o = new(coordinationv1beta1.LeaseCandidate)
+	case namespace.Resource:
+		o = new(corev1.Namespace)
+	case event.Resource:
+		o = new(corev1.Event)
+	}
+	if o == nil || o.Unmarshal(data) != nil {
+		return 0, nil, false
+	}
+	unknown := len(data) - o.Size() // fields of a newer kube-apiserver
+
+	meta := object.Meta(o)
+	meta.DeletionTimestamp, meta.DeletionGracePeriodSeconds, meta.Generation = nil, nil, 0
+	meta.Finalizers = object.Holders(meta.Finalizers)
+	var spec coordinationv1.LeaseSpec
+	switch o := o.(type) {
+	case *coordinationv1.Lease:
+		spec, o.Spec = o.Spec, coordinationv1.LeaseSpec{}
+		renewed = spec.RenewTime
+	case *coordinationv1beta1.LeaseCandidate:
+		renewed, o.Spec.RenewTime, o.Spec.PingTime = o.Spec.RenewTime, nil, nil
+	case *corev1.Namespace:
+		o.Status.Phase = ""
+	}
+
+	holder := (&coordinationv1.LeaseSpec{HolderIdentity: spec.HolderIdentity, PreferredHolder: spec.PreferredHolder, Strategy: spec.Strategy}).Size()
+	for _, entry := range meta.ManagedFields {
+		other := fieldsBesideSpec(entry.FieldsV1)
+		holder += entry.Size() - other
+		weight += other
+	}
+	meta.ManagedFields = nil
+	return weight + unknown + o.Size() + max(0, holder-holderBytes), renewed, true
+}
+
+// fieldsBesideSpec returns how many bytes of a manager's fields name others than those of the spec. The keys are sorted, so the spec
+// follows the metadata.
+func fieldsBesideSpec(fields *metav1.FieldsV1) int {
+	if fields == nil {
+		return 0
+	}
+	raw := fields.GetRawBytes()
+	if i := bytes.LastIndex(raw, []byte(`"f:spec":`)); i >= 0 {
+		raw = raw[:i]
+	}
+	return max(0, len(raw)-len("{"))
+}
