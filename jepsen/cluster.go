@@ -25,7 +25,8 @@ import (
 type cluster struct {
 	endpoints []workload.Endpoint
 	nodes     []string
-	target    nemesis.Target // nil if there can be no faults
+	bed       *testbed.Testbed // nil for a remote cluster
+	target    nemesis.Target   // nil if there can be no faults
 	// listIdentities asks a node for the identity Leases. It is nil if nodes have none.
 	listIdentities func(ctx context.Context, node string) (history.Census, error)
 	mode, why      string
@@ -50,15 +51,15 @@ func openCluster(ctx context.Context, spec Spec, dir string, now func() int64, l
 	c := &cluster{}
 	bed, err := testbed.Open(ctx, testbed.Options{
 		Binary: spec.Binary, Former: spec.Former, Nodes: spec.Nodes, Mode: testbed.Mode(spec.Mode), Dir: dir, Flags: spec.Flags, Env: spec.Env, Logger: logger,
-		Etcd:   spec.Protocol == protocolEtcd,
+		Etcd: spec.Protocol == protocolEtcd, RoundTrip: spec.RoundTrip, Front: spec.front(),
 		OnExit: func(e testbed.Exit) { c.note(report.Exit{Node: e.Node, At: now(), What: e.String(), Last: e.Tail}) },
 	})
 	if err != nil {
 		return nil, err
 	}
-	c.target, c.nodes, c.close = bed, bed.Nodes(), bed.Close
+	c.bed, c.target, c.nodes, c.close = bed, bed, bed.Nodes(), bed.Close
 	c.mode, c.why, c.version = string(bed.Mode()), bed.Why(), bed.Version()
-	if bed.Publishes() {
+	if bed.Publishes() && !spec.holds() {
 		c.listIdentities = bed.Census
 	}
 	for _, node := range c.nodes {

@@ -43,7 +43,7 @@ func explained(e *report.Exit, h *history.History) bool {
 			if w.Stop == history.Never || e.At <= w.Stop {
 				return true
 			}
-		case "slow-disk", "disk-error", "disk-full", "disk-full-all", "disk-hung":
+		case "slow-disk", "disk-error", "disk-full", "disk-full-all", "disk-hung", "leader-hung-disk", "follower-hung-disk":
 			if w.Stop == history.Never || e.At <= w.Stop+afterDisk.Nanoseconds() {
 				return true
 			}

@@ -13,6 +13,9 @@ import (
 // measure computes the figures of a run. It measures durations only for faults that overlap no other, so that each has one cause.
 func measure(spec *Spec, h *history.History, verdict check.Report) ledger.Figures {
 	f := make(ledger.Figures)
+	if spec.holds() {
+		return f // its figures are the report's table of losses
+	}
 	var failovers []float64
 	for i := range h.Windows {
 		w := &h.Windows[i]

@@ -72,7 +72,12 @@ func Rejudge(dir string) (Outcome, error) {
 
 // judgeHistory judges a history with all checkers, and writes the report into the run's folder.
 func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, error) {
-	verdict := check.Judge(h, spec.checkOptions(f))
+	var verdict check.Report
+	if spec.holds() {
+		verdict = check.JudgeHolders(h, spec.holdersOptions(f))
+	} else {
+		verdict = check.Judge(h, spec.checkOptions(f))
+	}
 	logs, err := judgeLogs(dir, f, h)
 	if err != nil {
 		return Outcome{Dir: dir}, err

@@ -38,6 +38,8 @@ const (
 type overload struct {
 	At   int64  `json:"at"` // its end, in nanoseconds on the history's clock
 	What string `json:"what"`
+	// Stall is for how many nanoseconds the harness's own process stood still, or 0 for another overload.
+	Stall int64 `json:"stall,omitempty"`
 }
 
 // overloadLog holds the records of overload.
@@ -48,10 +50,15 @@ type overloadLog struct {
 }
 
 func (h *overloadLog) note(format string, args ...any) {
+	h.add(overload{What: fmt.Sprintf(format, args...)})
+}
+
+func (h *overloadLog) add(o overload) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.all) < maxOverloads {
-		h.all = append(h.all, overload{h.now(), fmt.Sprintf(format, args...)})
+		o.At = h.now()
+		h.all = append(h.all, o)
 	}
 }
 
@@ -91,7 +98,7 @@ func syncOnce(path string) error {
 func (h *overloadLog) watchTimers(ctx context.Context) {
 	for last := time.Now(); wait.For(ctx, timerEvery); last = time.Now() {
 		if late := time.Since(last) - timerEvery; late > tooLate {
-			h.note("the harness stood still for %s", late.Round(time.Millisecond))
+			h.add(overload{What: fmt.Sprintf("the harness stood still for %s", late.Round(time.Millisecond)), Stall: late.Nanoseconds()})
 		}
 	}
 }

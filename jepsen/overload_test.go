@@ -24,12 +24,12 @@ func TestOverloadVoidsOnlyFindingsAboutTimeLimits(t *testing.T) {
 		want      check.Verdict
 	}{
 		"it had time":                       {nil, late, check.Broken},
-		"it had none":                       {[]overload{{90 * second, "it slept"}}, late, check.Invalid},
-		"it had none long before":           {[]overload{{30 * second, "it slept"}}, late, check.Broken},
-		"it had none afterwards":            {[]overload{{101 * second, "it slept"}}, late, check.Broken},
-		"the server elects late":            {[]overload{{90 * second, "it slept"}}, wrong, check.Invalid},
-		"who is elected is no matter of it": {[]overload{{90 * second, "it slept"}}, stranger, check.Broken},
-		"what is lost is lost all the same": {[]overload{{90 * second, "it slept"}}, lost, check.Broken},
+		"it had none":                       {[]overload{{At: 90 * second, What: "it slept"}}, late, check.Invalid},
+		"it had none long before":           {[]overload{{At: 30 * second, What: "it slept"}}, late, check.Broken},
+		"it had none afterwards":            {[]overload{{At: 101 * second, What: "it slept"}}, late, check.Broken},
+		"the server elects late":            {[]overload{{At: 90 * second, What: "it slept"}}, wrong, check.Invalid},
+		"who is elected is no matter of it": {[]overload{{At: 90 * second, What: "it slept"}}, stranger, check.Broken},
+		"what is lost is lost all the same": {[]overload{{At: 90 * second, What: "it slept"}}, lost, check.Broken},
 	} {
 		t.Run(name, func(t *testing.T) {
 			results := []check.Result{{Checker: "liveness", Verdict: check.Broken, Findings: []check.Finding{c.finding}}}

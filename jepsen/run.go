@@ -29,7 +29,7 @@ const (
 	// warmUpOperations is how many operations must have succeeded before faults begin.
 	warmUpOperations = 20
 	// startWithin is how long a cluster may take to start.
-	startWithin = time.Minute
+	startWithin = 2 * time.Minute
 	// catchUpWithin is how long nodes have by default to catch up once the clients are quiet.
 	catchUpWithin = 30 * time.Second
 )
@@ -155,12 +155,17 @@ func (r *run) plan() error {
 		options.Pairs = append(options.Pairs, [2]string{a, b})
 	}
 	var err error
-	if r.schedule, err = nemesis.Plan(r.spec.Seed, r.spec.Nemesis, options); err != nil {
+	plan := nemesis.Plan
+	if r.spec.holds() {
+		plan = nemesis.PlanTurns
+	}
+	if r.schedule, err = plan(r.spec.Seed, r.spec.Nemesis, options); err != nil {
 		return err
 	}
 	if r.spec.Only != nil {
 		r.schedule = r.schedule.Keep(r.spec.Only...)
 	}
+	r.progress.limit = max(r.progress.limit, r.schedule.PassTime())
 	for _, o := range r.schedule.Omitted {
 		r.progress.say("without %s: %s", o.Kind, o.Reason)
 	}
@@ -174,10 +179,8 @@ func (r *run) plan() error {
 
 // work runs clients and faults, until all faults are over and all nodes have caught up.
 func (r *run) work(ctx context.Context) error {
-	clients, err := workload.New(workload.Options{
-		Endpoints: r.cluster.endpoints, Recorder: r.recorder, Seed: r.spec.Seed, Rate: r.spec.Rate, Clients: r.spec.Clients,
-		Prefix: r.Prefix, ClientGo: true, Elections: r.spec.elections(), Ending: r.spec.Ending,
-	}, r.spec.Workloads...)
+	hooks := nemesis.Hooks{Meter: r.meter, Notice: r.note, Patience: r.spec.Ending / 2}
+	work, cleanUp, err := r.clients(&hooks)
 	if err != nil {
 		return err
 	}
@@ -188,8 +191,6 @@ func (r *run) work(ctx context.Context) error {
 	tasks.Go(func() { r.printProgress(background) })
 	var faults *nemesis.Nemesis
 	if r.cluster.target != nil {
-		hooks := nemesis.Hooks{Meter: r.meter, Notice: r.note, Patience: r.spec.Ending / 2}
-		hooks.Burst = clients.Burst
 		faults = nemesis.New(r.cluster.target, r.recorder, hooks)
 		tasks.Go(func() { faults.Observe(background) })
 		tasks.Go(func() { r.Overloads = watchOverload(background, r.dir, r.cluster.target, r.recorder.Now) })
@@ -201,7 +202,7 @@ func (r *run) work(ctx context.Context) error {
 		r.injectFaults(working, faults)
 		r.progress.say("the clients finish")
 	})
-	failed := clients.Run(working)
+	failed := work(working)
 	if failed == nil && working.Err() == nil {
 		failed = errors.New("the clients ended early")
 	}
@@ -216,9 +217,25 @@ func (r *run) work(ctx context.Context) error {
 		faults.AwaitLevel(ctx, cmp.Or(r.spec.Ending, catchUpWithin))
 	}
 	if r.spec.Remote != nil {
-		failed = errors.Join(failed, clients.Cleanup(context.WithoutCancel(ctx)))
+		failed = errors.Join(failed, cleanUp(context.WithoutCancel(ctx)))
 	}
 	return errors.Join(failed, ctx.Err())
+}
+
+// clients prepares the workload, and adds its hooks. cleanUp is nil for a workload that cannot use a remote cluster.
+func (r *run) clients(hooks *nemesis.Hooks) (work, cleanUp func(context.Context) error, err error) {
+	if r.spec.holds() {
+		return r.holders(hooks), nil, nil
+	}
+	clients, err := workload.New(workload.Options{
+		Endpoints: r.cluster.endpoints, Recorder: r.recorder, Seed: r.spec.Seed, Rate: r.spec.Rate, Clients: r.spec.Clients,
+		Prefix: r.Prefix, ClientGo: true, Elections: r.spec.elections(), Ending: r.spec.Ending,
+	}, r.spec.Workloads...)
+	if err != nil {
+		return nil, nil, err
+	}
+	hooks.Burst = clients.Burst
+	return clients.Run, clients.Cleanup, nil
 }
 
 // injectFaults runs the schedule, and then gives the cluster time to recover.

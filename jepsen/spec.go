@@ -47,6 +47,10 @@ type Spec struct {
 	Former string   `json:"former,omitempty"`
 	Flags  []string `json:"flags,omitempty"`
 	Env    []string `json:"env,omitempty"`
+	// RoundTrip is added between any two nodes, as between distant sites.
+	RoundTrip time.Duration `json:"roundTrip,omitempty"`
+	// Holders describes the set-up of the workload of that name.
+	Holders Holders `json:"holders,omitzero"`
 	// Remote is a cluster that the harness did not start. Its nodes get no faults.
 	Remote *Remote `json:"remote,omitempty"`
 	// Only, if not nil, holds the indexes of the schedule's entries that are used. Others are skipped.
@@ -73,11 +77,20 @@ func (s *Spec) Validate() error {
 	}
 	require(len(s.Workloads) > 0, "--workload: none given; there are %s", strings.Join(Workloads(), ", "))
 	for _, name := range s.Workloads {
-		require(slices.Contains(Workloads(), name), "--workload: there is no %q; there are %s", name, strings.Join(Workloads(), ", "))
+		require(name == HoldersWorkload || slices.Contains(Workloads(), name), "--workload: there is no %q; there are %s, %s", name,
+			strings.Join(Workloads(), ", "), HoldersWorkload)
 	}
 	for _, name := range s.Nemesis {
 		_, err := nemesis.Select(name)
-		require(err == nil, "--nemesis: there is no %q; jepsen kinds lists all", name)
+		_, errInTurns := nemesis.SelectTurns(name)
+		switch {
+		case err != nil && errInTurns != nil:
+			require(false, "--nemesis: there is no %q; jepsen kinds lists all", name)
+		case s.holds():
+			require(errInTurns == nil, "--nemesis: %q is not for the workload holders; jepsen kinds lists those that are", name)
+		default:
+			require(err == nil, "--nemesis: %q needs --workload holders", name)
+		}
 	}
 	for _, pair := range s.Pairs {
 		require(isPair(pair), "--pair: %q is not two kinds of faults as kind+kind; jepsen kinds lists all", pair)
@@ -91,6 +104,9 @@ func (s *Spec) Validate() error {
 	require(s.Remote == nil || len(s.Faults()) == 0, "--nemesis: faults are not done to a cluster that is given by --url")
 	require(slices.Contains([]string{"", "http", protocolEtcd}, s.Protocol), "--protocol: %q is neither http nor etcd", s.Protocol)
 	require(s.Remote == nil || s.Protocol != protocolEtcd, "--protocol: etcd is for clusters that are started here, not for --url")
+	require(s.RoundTrip >= 0 && s.RoundTrip <= 2*time.Second, "--round-trip: %v is not from 0 to 2s", s.RoundTrip)
+	require(s.Remote == nil || s.RoundTrip == 0, "--round-trip is for clusters that are started here, not for --url")
+	s.validateHolders(require)
 	return errors.Join(problems...)
 }
 
@@ -109,8 +125,13 @@ func (s *Spec) Faults() []string { return slices.Concat(s.Nemesis, s.Pairs) }
 // Work names the workloads for reports and the ledger, with the protocol unless that is HTTP.
 func (s *Spec) Work() string {
 	names := strings.Join(s.Workloads, ",")
-	if s.Protocol == protocolEtcd {
+	switch {
+	case s.Protocol == protocolEtcd:
 		return names + " via etcd"
+	case s.Holders.Store == storeEtcd:
+		return names + " via kube-apiserver in etcd"
+	case s.Holders.APIServer != "":
+		return names + " via kube-apiserver"
 	}
 	return names
 }

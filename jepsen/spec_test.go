@@ -96,3 +96,21 @@ func TestARunMustShowWhatItsWorkloadsAreFor(t *testing.T) {
 	assert.Zero(t, o.MinOperations, "electors keep times of their own")
 	assert.Equal(t, 1, o.MinHolders)
 }
+
+func TestHoldersRejectWhatWouldShowNothing(t *testing.T) {
+	for message, change := range map[string]func(*Spec){
+		"holders runs alone":                    func(s *Spec) { s.Workloads = append(s.Workloads, "register") },
+		`"kill-all" is not for the workload`:    func(s *Spec) { s.Nemesis = []string{"kill-all"} },
+		`"one-node" needs --workload holders`:   func(s *Spec) { s.Workloads = []string{"mixed"} },
+		"too short to depose an elector":        func(s *Spec) { s.Interval = 5 * time.Second },
+		"etcd needs --kube-apiserver":           func(s *Spec) { s.Holders.Store = "etcd" },
+		"--kube-apiserver and --etcd need":      func(s *Spec) { s.Holders.APIServer = "kube-apiserver" },
+		`"redis" is neither leasehold nor etcd`: func(s *Spec) { s.Holders.Store = "redis" },
+	} {
+		s := fine()
+		s.Workloads, s.Nemesis, s.Interval = []string{"holders"}, []string{"one-node", "flood-lists"}, 20*time.Second
+		require.NoError(t, s.Validate())
+		change(&s)
+		assert.ErrorContains(t, s.Validate(), message)
+	}
+}

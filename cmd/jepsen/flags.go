@@ -43,6 +43,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.StringVar(&s.Binary, "bin", "", "the server's binary (default leasehold beside this program)")
 	flags.StringArrayVar(&s.Flags, "serve-flag", nil, "extra flag for each node, such as --snapshot-bytes=1048576; may be repeated")
 	flags.StringArrayVar(&s.Env, "env", nil, "extra NAME=VALUE in each node's environment; may be repeated")
+	flags.DurationVar(&s.RoundTrip, "round-trip", 0, "round trip between any two nodes, as between distant sites")
 	flags.StringVar(&f.store, "out", "store", "directory that holds a folder for each run")
 	flags.StringVar(&f.ledger, "ledger", "", "ledger.jsonl to which the run is added; its page LEDGER.md is made beside it")
 	flags.BoolVar(&f.keep, "keep-data", false, "keep the nodes' data of a run that passed")

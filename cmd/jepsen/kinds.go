@@ -20,6 +20,10 @@ func kindsCommand() *cobra.Command {
 			for _, k := range nemesis.Kinds() {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", k.Name, k.Family, k.Does)
 			}
+			fmt.Fprintln(w, "\t\t\nFOR --workload holders\tSET\tWHAT IT DOES")
+			for _, k := range nemesis.Turns() {
+				fmt.Fprintf(w, "%s\t%s\t%s\n", k.Name, k.Set(), k.Does)
+			}
 			return w.Flush()
 		},
 	}

@@ -23,10 +23,14 @@ func runCommand() *cobra.Command {
 		Example: `  jepsen run --workload mixed --nemesis kill,partition,pause --time-limit 60s
   jepsen run --workload register --pair pause-leader+partition-one-way --seed 7
   jepsen run --protocol etcd --nemesis kill,partition,pause
+  jepsen run --workload holders --nemesis one-node,flood
   jepsen run --workload register,list,watch --url https://127.0.0.1:6443 --token-file token --ca-file ca.crt`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.complete("leasehold"); err != nil {
+				return err
+			}
+			if err := f.completeHolders(cmd); err != nil {
 				return err
 			}
 			if err := f.spec.Validate(); err != nil {
@@ -40,7 +44,8 @@ func runCommand() *cobra.Command {
 	}
 	f.add(command)
 	f.addRemote(command)
-	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "what clients do: "+strings.Join(jepsen.Workloads(), ", "))
+	f.addHolders(command)
+	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "what clients do: "+strings.Join(jepsen.Workloads(), ", ")+"; or holders alone")
 	command.Flags().StringSliceVar(&f.spec.Nemesis, "nemesis", nil, "kinds or families of faults, each on its own schedule; none by default (jepsen kinds lists them)")
 	command.Flags().StringSliceVar(&f.spec.Pairs, "pair", nil, "two kinds of faults that start together, as kind+kind")
 	return command
@@ -73,6 +78,7 @@ func (f *runFlags) runOne(cmd *cobra.Command, kind string, spec jepsen.Spec) err
 
 // printOutcome prints the result of a run; the last line is the verdict. It returns a verdictError unless that is a pass.
 func printOutcome(cmd *cobra.Command, outcome jepsen.Outcome) error {
+	fmt.Fprint(cmd.OutOrStdout(), outcome.Report.Losses)
 	if figures := outcome.Figures.String(); figures != "" {
 		fmt.Fprintln(cmd.OutOrStdout(), figures)
 	}

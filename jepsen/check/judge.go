@@ -87,6 +87,9 @@ func (r *Report) summary() string {
 	c := r.Counts
 	sentence := fmt.Sprintf("no guarantee was broken in %s operations (%s acknowledged writes, %s without an answer) and %s watch events",
 		english.Number(c["operations"]), english.Number(c["writes.acked"]), english.Number(c["operations.info"]), english.Number(c["events"]))
+	if c["holders"] > 0 {
+		sentence = fmt.Sprintf("none of %s with client-go's default timing lost its Lease in %s renewals", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
+	}
 	if c["faults"] > 0 {
 		sentence += fmt.Sprintf(" under %s of %s", english.Count(c["faults"], "fault"), english.Count(c["faults.kinds"], "kind"))
 	}

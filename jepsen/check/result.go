@@ -44,4 +44,6 @@ type Report struct {
 	Sentence string         `json:"sentence"` // the most important finding, or a summary if there is none
 	Results  []Result       `json:"results"`
 	Counts   map[string]int `json:"counts"` // operations by outcome, faults by kind, elections, snapshots...
+	// Losses has a row for each kind of fault. Only JudgeHolders sets it.
+	Losses Losses `json:"losses,omitempty"`
 }

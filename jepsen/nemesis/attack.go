@@ -25,6 +25,7 @@ type attack struct {
 	Entry
 	kind    Kind
 	ctx     context.Context // of the current step; in run it ends when the fault should
+	running context.Context // ends with the run
 	lasting context.Context // does not end with the run, for steps that must be completed once they have begun
 	random  *rand.Rand
 
@@ -37,6 +38,7 @@ type attack struct {
 	before leadership // when it struck
 	read   Reading    // when it struck
 	struck time.Time
+	lost   int64 // packets of its node that were dropped before; set only by faults in turns
 	done   int64 // when start returned, on the history's clock
 }
 
@@ -60,7 +62,7 @@ func (n *Nemesis) attack(ctx context.Context, e Entry) error {
 	}
 	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(e.For)+2*stepTime)
 	defer cancel()
-	a := &attack{Nemesis: n, Entry: e, kind: kind, lasting: lasting, random: rand.New(rand.NewPCG(e.Seed, 0)),
+	a := &attack{Nemesis: n, Entry: e, kind: kind, running: ctx, lasting: lasting, random: rand.New(rand.NewPCG(e.Seed, 0)),
 		detail: make(map[string]string), before: n.observer.now(ctx)}
 	if e.Pair != "" {
 		a.note("pair", "%s", e.Pair)

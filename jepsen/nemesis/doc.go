@@ -8,7 +8,8 @@
 // A fault without a visible effect is recorded as not felt. The evidence comes from samples of the nodes and from the clients' calls, and
 // only changes after the fault struck count.
 //
-// table.go defines all kinds, plan.go schedules them, attack.go executes one, and state.go merges the active ones.
+// table.go defines all kinds, plan.go schedules them, attack.go executes one, and state.go merges the active ones. turns.go defines and
+// schedules the faults that come one at a time.
 //
 // Run owns all goroutines of the package and waits for them.
 package nemesis

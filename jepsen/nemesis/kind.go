@@ -47,7 +47,7 @@ type Kind struct {
 }
 
 func kindNamed(name string) (Kind, error) {
-	for _, k := range table {
+	for _, k := range slices.Concat(table, turns) {
 		if k.Name == name {
 			return k, nil
 		}

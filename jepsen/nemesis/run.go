@@ -25,6 +25,10 @@ type Hooks struct {
 	Meter *Meter
 	// Burst makes the workload send factor times as much as usual until ctx ends.
 	Burst func(ctx context.Context, factor int) error
+	// Settle returns once the clients have recovered and are ready for the next fault of a schedule in turns.
+	Settle func(ctx context.Context) error
+	// Flood lets another user flood the cluster for a time, and removes that user's Leases. It returns what the cluster answered.
+	Flood func(ctx context.Context, kind string, length time.Duration) (effect string, err error)
 	// Sampled receives each sample of a node. If it is nil, samples are recorded in the history.
 	Sampled func(node string, s history.Sample)
 	// Patience is how long Run waits, only once, until a healed node is ready. It is for clusters that may be ruined for good. If it is 0, Run
@@ -40,6 +44,7 @@ type Hooks struct {
 type Nemesis struct {
 	target   Target
 	operator Operator // the target, or nil if it is none
+	witness  Witness  // likewise
 	cluster  *wantedState
 	observer *observer
 	recorder *history.Recorder
@@ -59,9 +64,13 @@ func New(target Target, recorder *history.Recorder, hooks Hooks) *Nemesis {
 	if hooks.Notice == nil {
 		hooks.Notice = func(string) {}
 	}
+	if hooks.Settle == nil {
+		hooks.Settle = func(context.Context) error { return nil }
+	}
 	operator, _ := target.(Operator)
+	witness, _ := target.(Witness)
 	o := &observer{target: target, every: cmp.Or(hooks.LookEvery, lookEvery), sampled: hooks.Sampled, recent: make(map[string][]observation)}
-	return &Nemesis{target: target, operator: operator, cluster: newWantedState(target), observer: o, recorder: recorder, hooks: hooks}
+	return &Nemesis{target: target, operator: operator, witness: witness, cluster: newWantedState(target), observer: o, recorder: recorder, hooks: hooks}
 }
 
 // Run causes the faults of a schedule, each at its time, until all are over or ctx ends, and then heals the cluster. Every fault that
@@ -76,13 +85,26 @@ func (n *Nemesis) Run(ctx context.Context, s Schedule) error {
 	}
 	n.began = time.Now()
 	watching, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var watchers, attacks sync.WaitGroup
+	var watchers sync.WaitGroup
 	watchers.Go(func() { n.Observe(watching) })
 	watchers.Go(func() { n.restartDead(watching) })
 
+	run := n.runAtTimes
+	if s.Pass > 0 {
+		run = n.runInTurns
+	}
+	err := run(ctx, s)
+	stop()
+	watchers.Wait()
+	return err
+}
+
+// runAtTimes starts each fault at its time, and heals the cluster when all are over.
+func (n *Nemesis) runAtTimes(ctx context.Context, s Schedule) error {
 	entries := slices.Clone(s.Entries)
 	slices.SortStableFunc(entries, func(a, b Entry) int { return int(a.At - b.At) })
 	errs := make([]error, len(entries))
+	var attacks sync.WaitGroup
 	for i, e := range entries {
 		if !wait.For(ctx, time.Until(n.began.Add(time.Duration(e.At)))) {
 			break
@@ -90,10 +112,24 @@ func (n *Nemesis) Run(ctx context.Context, s Schedule) error {
 		attacks.Go(func() { errs[i] = n.attack(ctx, e) })
 	}
 	attacks.Wait()
-	err := n.heal(ctx)
-	stop()
-	watchers.Wait()
-	return errors.Join(append(errs, err)...)
+	return errors.Join(append(errs, n.heal(ctx))...)
+}
+
+// runInTurns causes one fault after the other. It ends early if the cluster or its clients do not recover from one.
+func (n *Nemesis) runInTurns(ctx context.Context, s Schedule) error {
+	if err := n.hooks.Settle(ctx); err != nil {
+		return fmt.Errorf("before the first fault: %w", err)
+	}
+	began := time.Now()
+	for _, e := range s.Entries {
+		if ctx.Err() != nil || e.Index >= s.Pass && time.Since(began) >= time.Duration(s.Duration) {
+			break
+		}
+		if err := errors.Join(n.attack(ctx, e), n.heal(ctx), n.hooks.Settle(ctx)); err != nil {
+			return fmt.Errorf("after %s: %w", e.Name, err)
+		}
+	}
+	return nil
 }
 
 // LeftOut returns the nodes that stay down for good, with the reasons. They have no files that the others can trust.

@@ -30,6 +30,9 @@ type Schedule struct {
 	Duration Span       `json:"duration"`
 	Entries  []Entry    `json:"entries"` // by At
 	Omitted  []Omission `json:"omitted,omitempty"`
+	// Pass, if not 0, means that the faults come one at a time, each once the cluster has recovered from the last. The first Pass entries
+	// always run, and the others until Duration is over.
+	Pass int `json:"pass,omitempty"`
 }
 
 // Omission is a kind that was asked for and is not possible.

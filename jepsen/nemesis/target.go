@@ -85,6 +85,16 @@ type Operator interface {
 	PadLog(ctx context.Context, node string, bytes int) error
 }
 
+// Witness is a Target that sees its own network and disks. A cluster may hide a fault of one node so well that nothing else shows it.
+type Witness interface {
+	// Dropped returns how many packets from and to a node the network has dropped so far.
+	Dropped(node string) int64
+	// Delayed returns how many syncs of a node's process the present fault of its disk has delayed.
+	Delayed(node string) int
+	// Carrier returns the node that gets all requests of the clients, or "" if they use all nodes.
+	Carrier(ctx context.Context) (string, error)
+}
+
 // Capability is something that not every target or binary can do.
 type Capability string
 

@@ -52,6 +52,7 @@ var promises = [...]Promise{
 	{"A4", "nothing is sent on twice", "A node passes a request on again only when it knows that the first copy had no effect."},
 	{"E1", "one holder in the store", "A lease changes its holder only by a write that had read the state before; the count of changes rises by one each time."},
 	{"E2", "one leader at a time", "While no elector is paused or on a wrong clock, no two of them believe at the same time that they hold the same lease."},
+	{"H1", "a healthy holder keeps its Lease", "An elector with client-go's default timing keeps its Lease through any fault of one node, and whatever another user sends."},
 	{"D1", "acknowledged writes stay", "A write that was acknowledged survives any crash, also the loss of power of all nodes at once."},
 	{"D2", "what was read stays", "What a read has shown is never taken back by a failure."},
 	{"D3", "no reads from a deposed leader", "A node that leads no more never answers from its old state as if it were the present."},

@@ -30,7 +30,9 @@ func (t *Testbed) send(ctx context.Context, timeout time.Duration, name, method,
 	if err != nil {
 		return 0, err
 	}
-	request.Header.Set("Authorization", "Bearer "+t.token)
+	if !t.runsEtcd() { // etcd rejects a token that it does not know
+		request.Header.Set("Authorization", "Bearer "+t.token)
+	}
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}

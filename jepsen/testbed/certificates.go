@@ -35,7 +35,7 @@ func (t *Testbed) writeSecrets() (err error) {
 		return err
 	}
 	return errors.Join(t.issueAll(), t.trustPeers(t.peerCA.pem), replaceFile(filepath.Join(t.secrets(), caFile), t.clientCA.pem),
-		replaceFile(filepath.Join(t.secrets(), tokensFile), []byte(t.token+",admin,admin,system:masters\n")))
+		replaceFile(filepath.Join(t.secrets(), tokensFile), []byte(t.token+",admin,admin,system:masters\n")), t.writeUsers())
 }
 
 // issueAll writes new keys and certificates for all nodes.

@@ -37,13 +37,13 @@ func (t *Testbed) Fill(name string, full bool) error {
 	})
 }
 
-// diskBytes is the size of a node's disk: so large that only faults fill it. Its file is sparse.
-const diskBytes = 1 << 30
+// diskBytes is the size of a node's disk: so large that only faults fill it. Its file is sparse. Behind a Front, floods need more.
+const diskBytes, floodedDiskBytes = 1 << 30, 16 << 30
 
 // createDisk gives a node its own disk, and copies its data directory to it.
-func (n *node) createDisk() (err error) {
+func (n *node) createDisk(bytes int64) (err error) {
 	plain := n.data()
-	if n.image, err = newImage(n.dir, diskBytes); err != nil {
+	if n.image, err = newImage(n.dir, bytes); err != nil {
 		return err
 	}
 	return copyTree(n.data(), plain)

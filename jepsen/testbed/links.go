@@ -57,7 +57,7 @@ func (t *Testbed) Link(from, to string, c nemesis.Condition) error {
 	if err := t.Supports(nemesis.CanLosePackets); err != nil && c.Loss > 0 {
 		return err
 	}
-	t.net.set(direction{from, to}, c)
+	t.setLink(direction{from, to}, c)
 	for _, end := range []string{from, to} {
 		if end != nemesis.Client && c == (nemesis.Condition{}) {
 			t.Client(end).CloseIdleConnections() // connections from before may take long to recover
@@ -65,6 +65,17 @@ func (t *Testbed) Link(from, to string, c nemesis.Condition) error {
 	}
 	return nil
 }
+
+// setLink sets a direction's condition, and adds the distance between nodes.
+func (t *Testbed) setLink(d direction, c nemesis.Condition) {
+	if d.from != nemesis.Client && d.to != nemesis.Client {
+		c.Delay += t.options.RoundTrip / 2
+	}
+	t.net.set(d, c)
+}
+
+// Dropped implements nemesis.Witness. Mode Proxy sees no packets.
+func (t *Testbed) Dropped(node string) int64 { return t.net.traffic(node).dropped }
 
 // delayOf returns the delay of the next packet, or piece of a stream, under a condition.
 func delayOf(c nemesis.Condition) time.Duration {

@@ -21,8 +21,16 @@ type network interface {
 	// dial connects to a public address as a client does. inside reaches a node's API past all faults; only the harness itself uses it.
 	dial(ctx context.Context, address string) (net.Conn, error)
 	inside(ctx context.Context, node string) (net.Conn, error)
+	// traffic returns the counts of a node's packets so far.
+	traffic(node string) traffic
 	// close removes the network. All nodes must be down.
 	close()
+}
+
+// traffic counts packets of one node.
+type traffic struct {
+	dropped int64 // from and to it, by a fault
+	etcd    int64 // to its etcd port
 }
 
 // addresses are the addresses of one node, each as host:port.

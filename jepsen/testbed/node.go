@@ -60,7 +60,10 @@ func (t *Testbed) addNode(id string) error {
 	if err := os.MkdirAll(n.data(), 0o700); err != nil || t.mode != Root {
 		return err
 	}
-	return n.createDisk()
+	if t.options.Front != nil {
+		return n.createDisk(floodedDiskBytes)
+	}
+	return n.createDisk(diskBytes)
 }
 
 // Start starts a node that is down. It does not wait until the node is ready.
@@ -83,6 +86,9 @@ func (t *Testbed) start(n *node, options nemesis.StartOptions) error {
 	n.starts++
 	number := n.starts
 	argv := slices.Concat([]string{n.binary}, t.flags(n), t.options.Flags, options.Flags) // later flags win
+	if t.runsEtcd() {
+		argv = slices.Concat(t.memberCommand(n), t.options.Flags)
+	}
 	heading := fmt.Sprintf("=== life %d of %s begins at %s", number, n.id, time.Now().UTC().Format(time.RFC3339Nano))
 	if err := errors.Join(appendLine(n.stderr(), heading), appendLine(n.argv(), strings.Join(slices.Concat(options.Env, argv), " "))); err != nil {
 		return err
@@ -130,9 +136,10 @@ func (t *Testbed) flags(n *node) []string {
 	if t.Mode() == Proxy {
 		flags = append(flags, "--peer-advertise", "none") // each peer reaches it at another address
 	}
-	if t.options.Etcd {
+	if t.options.Etcd || t.behindKubernetes() {
 		flags = append(flags, t.etcdFlags(n.id)...)
 	}
+	flags = append(flags, t.frontFlags()...)
 	if n.joins {
 		for _, other := range t.others(n.id) {
 			flags = append(flags, "--join", at.peers[other])

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -22,6 +23,9 @@ type Options struct {
 	Flags  []string // of serve, for every start of every node
 	Env    []string // likewise; nodes inherit the harness's environment without LEASEHOLD_*
 	Etcd   bool     // nodes open their etcd ports
+
+	RoundTrip time.Duration // added between any two nodes
+	Front     *Front        // what stands between clients and nodes; nil for nothing
 
 	// OnExit is called for each process that ends without the harness having ended it, from its own goroutine, before anything else
 	// notices. It must not call the testbed. It may be nil.
@@ -58,6 +62,8 @@ func (o *Options) validate() error {
 		return fmt.Errorf("%d nodes: choose 1 to %d", o.Nodes, maxNodes)
 	case o.Dir == "":
 		return errors.New("no directory is named")
+	case o.RoundTrip < 0:
+		return fmt.Errorf("a round trip of %s is negative", o.RoundTrip)
 	case err != nil:
 		return fmt.Errorf("the server's binary: %w", err)
 	case info.IsDir() || info.Mode()&0o111 == 0:

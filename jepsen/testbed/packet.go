@@ -27,6 +27,15 @@ func (p packet) destination() (to netip.Addr, ok bool) {
 	return netip.AddrFrom4([4]byte(p[16:20])), true
 }
 
+// port returns the TCP port that an IPv4 packet goes to, or 0.
+func (p packet) port() uint16 {
+	header := int(p[0]&0xf) * 4
+	if p[9] != protoTCP || len(p) < header+tcpHeader {
+		return 0
+	}
+	return binary.BigEndian.Uint16(p[header+2:])
+}
+
 // reset returns the packet with which the destination would answer if there were no such connection (RFC 9293, 3.5.2), or nil if TCP does
 // not answer such a packet.
 func (p packet) reset() packet {

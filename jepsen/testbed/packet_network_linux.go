@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -38,6 +39,8 @@ type endpoint struct {
 	address netip.Addr
 	tunnel  *os.File
 	thread  *nodeThread // nil for nemesis.Client
+
+	dropped, etcd atomic.Int64 // see traffic
 }
 
 const (
@@ -137,11 +140,15 @@ func (w *packetNetwork) deliver(queue <-chan piece, to *endpoint) {
 func (w *packetNetwork) pass(from, to *endpoint, p packet, delayed chan<- piece) {
 	d := direction{from.name, to.name}
 	c, _ := w.links.at(d)
+	if p.port() == etcdPort {
+		to.etcd.Add(1)
+	}
 	switch {
-	case c.Drop:
+	case c.Drop, c.Loss > 0 && !c.Reset && rand.Float64() < c.Loss:
+		from.dropped.Add(1)
+		to.dropped.Add(1)
 	case c.Reset && p.reset() != nil:
 		_, _ = from.tunnel.Write(p.reset())
-	case c.Loss > 0 && rand.Float64() < c.Loss:
 	case c.Delay > 0 || c.Jitter > 0:
 		select {
 		case delayed <- piece{bytes: slices.Clone(p), due: time.Now().Add(delayOf(c))}:
@@ -162,6 +169,10 @@ func (w *packetNetwork) addresses(node string) addresses {
 		a.peers[other] = at(other, peerPort)
 	}
 	return a
+}
+
+func (w *packetNetwork) traffic(node string) traffic {
+	return traffic{dropped: w.endpoints[node].dropped.Load(), etcd: w.endpoints[node].etcd.Load()}
 }
 
 func (w *packetNetwork) thread(node string) *nodeThread       { return w.endpoints[node].thread }

@@ -55,6 +55,8 @@ func newProxyNetwork(nodes []string) (network, error) {
 
 func (n *proxyNetwork) addresses(node string) addresses { return n.nodes[node] }
 
+func (n *proxyNetwork) traffic(string) traffic { return traffic{} }
+
 func (n *proxyNetwork) thread(string) *nodeThread { return n.starter }
 
 func (n *proxyNetwork) set(d direction, c nemesis.Condition) {

@@ -59,7 +59,7 @@ func (t *Testbed) Stop(ctx context.Context, name string) error {
 	case <-time.After(stoppedWithin):
 		return fmt.Errorf("stop %s: it did not end within %s", name, stoppedWithin)
 	}
-	if p.err != nil {
+	if p.err != nil && !t.runsEtcd() { // etcd ends by raising the signal again
 		return fmt.Errorf("stop %s: it ended with %w", name, p.err)
 	}
 	return nil

@@ -26,6 +26,9 @@ const (
 
 // Sample asks a node for its status, and bypasses all network faults.
 func (t *Testbed) Sample(ctx context.Context, name string) (history.Sample, error) {
+	if t.runsEtcd() {
+		return t.sampleMember(ctx, name)
+	}
 	var status struct {
 		Role, Leader, Hash                                               string
 		Term, Revision, CommitIndex, AppliedIndex, FirstIndex, HashIndex uint64

@@ -71,13 +71,22 @@ func (t *Testbed) Disk(name string, d nemesis.Disk) error {
 	})
 }
 
+// calls is the file in which the last strace of the node lists the calls that it changed.
+func (n *node) calls() string { return filepath.Join(n.dir, "strace.calls") }
+
+// Delayed implements nemesis.Witness.
+func (t *Testbed) Delayed(name string) int {
+	calls, _ := os.ReadFile(t.nodes[name].calls()) // without the file nothing was delayed
+	return strings.Count(string(calls), "sync(")
+}
+
 // attachTracer makes strace simulate the node's disk for the running process, and ends an earlier strace. The caller holds n.mu.
 func (t *Testbed) attachTracer(n *node) error {
 	traced := n.process
 	if err := n.detachTracer(); err != nil || n.disk == (nemesis.Disk{}) || !traced.running() {
 		return err
 	}
-	argv := append([]string{"strace", "-f", "-qq", "-o", os.DevNull, "-p", strconv.Itoa(traced.pid())}, straceArgs(n.disk)...)
+	argv := append([]string{"strace", "-f", "-qq", "-o", n.calls(), "-p", strconv.Itoa(traced.pid())}, straceArgs(n.disk)...)
 	log := filepath.Join(n.dir, "strace.log")
 	tracer, err := startProcess(t.net.thread(n.id), argv, os.Environ(), log, func(*process) {})
 	if err != nil {

@@ -28,6 +28,7 @@ type Testbed struct {
 	order []string // the nodes' names
 	nodes map[string]*node
 	net   network
+	front front
 
 	token    string
 	clientCA *certificate
@@ -42,6 +43,7 @@ type Testbed struct {
 var (
 	_ nemesis.Target   = (*Testbed)(nil)
 	_ nemesis.Operator = (*Testbed)(nil)
+	_ nemesis.Witness  = (*Testbed)(nil)
 )
 
 // Open creates the testbed, starts all nodes, and returns once they are ready. After an error only files are left.
@@ -64,7 +66,10 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 	if err := t.inspectBinaries(ctx); err != nil {
 		return err
 	}
-	if t.options.Etcd && !t.hasFlag("--etcd-listen") {
+	if t.behindKubernetes() && t.mode == Proxy {
+		return fmt.Errorf("a kube-apiserver needs mode root or userns, in which each node has its own address: %w", nemesis.ErrUnsupported)
+	}
+	if (t.options.Etcd || t.behindKubernetes()) && !t.hasFlag("--etcd-listen") {
 		return errors.New("this server, or an earlier version beside it, has no etcd port")
 	}
 	for k := range t.options.Nodes {
@@ -85,13 +90,19 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 		if err := t.addNode(id); err != nil {
 			return fmt.Errorf("create %s: %w", id, err)
 		}
+		for _, other := range t.others(id) {
+			t.setLink(direction{id, other}, nemesis.Condition{})
+		}
 	}
 	for _, id := range t.order {
 		if err := t.Start(ctx, id, nemesis.StartOptions{}); err != nil {
 			return err
 		}
 	}
-	return t.AwaitReady(ctx, t.order...)
+	if err := t.AwaitReady(ctx, t.order...); err != nil || t.options.Front == nil {
+		return err
+	}
+	return t.openFront(ctx)
 }
 
 // Mode returns the mode that was chosen. Why returns a sentence that says why no stronger mode was, or "" for Root.
@@ -136,7 +147,7 @@ func (t *Testbed) logEnd(name string) string {
 func (t *Testbed) Close() error { return t.closeOnce() }
 
 func (t *Testbed) close() error {
-	var errs []error
+	errs := []error{t.closeFront()}
 	for name := range t.nodes {
 		errs = append(errs, t.withNode("end strace of", name, (*node).detachTracer))
 	}

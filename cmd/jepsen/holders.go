@@ -1,0 +1,65 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/jepsen"
+)
+
+// addHolders adds the flags of the workload holders.
+func (f *runFlags) addHolders(c *cobra.Command) {
+	h, flags := &f.spec.Holders, c.Flags()
+	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for holders: the electors use this kube-apiserver binary, which keeps its Leases in the nodes; needs --etcd")
+	flags.StringVar(&h.Etcd, "etcd", "", "for holders: the binary of kube-apiserver's main etcd, and of the members of --lease-store etcd")
+	flags.StringVar(&h.Store, "lease-store", "", "for holders: what the nodes behind --kube-apiserver are, leasehold or etcd (default leasehold)")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the most that the fault flood-creates stores; each node needs several times as much memory")
+}
+
+// completeHolders sets the defaults of the workload holders, and finds its programs.
+func (f *runFlags) completeHolders(c *cobra.Command) (err error) {
+	s := &f.spec
+	if !slices.Contains(s.Workloads, jepsen.HoldersWorkload) {
+		s.Holders.FloodBytes = 0
+		return nil
+	}
+	if !c.Flags().Changed("interval") {
+		s.Interval = 20 * time.Second
+	}
+	if !c.Flags().Changed("time-limit") && len(s.Nemesis) > 0 {
+		s.Duration = time.Second // the first pass is always whole
+	}
+	for flag, path := range map[string]*string{"--kube-apiserver": &s.Holders.APIServer, "--etcd": &s.Holders.Etcd} {
+		if *path == "" {
+			continue
+		}
+		if *path, err = exec.LookPath(*path); err == nil {
+			*path, err = filepath.Abs(*path)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", flag, err)
+		}
+	}
+	return nil
+}
+
+func floodCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:    jepsen.FloodCommand,
+		Short:  "Be the flooding user of a run",
+		Hidden: true,
+		Args:   cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			summary, err := jepsen.Flood(cmd.Context())
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), summary)
+			}
+			return err
+		},
+	}
+}

@@ -1,0 +1,112 @@
+package jepsen
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/internal/flood"
+	"github.com/leasehold/leasehold/jepsen/nemesis"
+	"github.com/leasehold/leasehold/jepsen/testbed"
+	"github.com/leasehold/leasehold/jepsen/workload"
+)
+
+// HoldersWorkload names the workload whose electors must keep their Leases. It runs alone, under the faults of nemesis.Turns.
+const HoldersWorkload = "holders"
+
+// shortestTurn is longer than a fault needs to depose an elector with client-go's default timing: its retry period plus its renew deadline.
+const shortestTurn = 14 * time.Second
+
+// The values of Holders.Store.
+const storeLeasehold, storeEtcd = "leasehold", "etcd"
+
+// Holders describes the set-up of the workload holders. With the zero value the electors use the server's proxy.
+type Holders struct {
+	// APIServer is the path of a kube-apiserver that the electors use, and Etcd that of its main etcd.
+	APIServer string `json:"apiServer,omitempty"`
+	Etcd      string `json:"etcd,omitempty"`
+	// Store is where kube-apiserver keeps its Leases: "leasehold" or "etcd". Empty means "leasehold".
+	Store string `json:"store,omitempty"`
+	// FloodBytes bounds the Leases that the fault flood-creates tries to create.
+	FloodBytes int64 `json:"floodBytes,omitempty"`
+}
+
+func (s *Spec) holds() bool { return slices.Contains(s.Workloads, HoldersWorkload) }
+
+func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)) {
+	h := s.Holders
+	if !s.holds() {
+		require(h.APIServer+h.Etcd+h.Store == "", "--kube-apiserver, --etcd and --lease-store need --workload holders")
+		return
+	}
+	require(len(s.Workloads) == 1, "--workload: holders runs alone")
+	require(s.Remote == nil && s.Former == "" && len(s.Pairs) == 0 && s.Protocol != protocolEtcd,
+		"--workload: holders takes neither --url, --former-bin, --pair nor --protocol etcd")
+	require(s.Interval >= shortestTurn, "--interval: a fault of %v is too short to depose an elector; holders needs %v", s.Interval, shortestTurn)
+	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store: %q is neither leasehold nor etcd", h.Store)
+	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd need each other")
+	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store: etcd needs --kube-apiserver")
+	require(h.FloodBytes >= 0, "--flood-bytes: %d is negative", h.FloodBytes)
+}
+
+// front returns what stands between the run's clients and its nodes, or nil.
+func (s *Spec) front() *testbed.Front {
+	if !s.holds() {
+		return nil
+	}
+	return &testbed.Front{APIServer: s.Holders.APIServer, Etcd: s.Holders.Etcd, EtcdNodes: s.Holders.Store == storeEtcd}
+}
+
+// holders prepares the workload holders, and adds its hooks.
+func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error) {
+	bed := r.cluster.bed
+	r.progress.say("%d electors %s", workload.HolderCount(r.spec.Nodes), bed.Route())
+	holders := workload.NewHolders(workload.HoldersOptions{URL: bed.FrontURL(), CAFile: bed.CAFile(), Token: bed.TokenOf(testbed.Holder),
+		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.APIServer == ""})
+	hooks.Settle, hooks.Flood = holders.Settle, r.flood
+	return holders.Run
+}
+
+// FloodCommand is the command with which a run starts its own program again, for a flood. That command must call Flood.
+const FloodCommand = "flood"
+
+// floodVariable holds the flood's options.
+const floodVariable = "JEPSEN_FLOOD"
+
+func (r *run) flood(ctx context.Context, kind string, length time.Duration) (string, error) {
+	bed := r.cluster.bed
+	options, err := json.Marshal(flood.Options{URL: bed.FrontURL(), CAFile: bed.CAFile(), Token: bed.TokenOf(testbed.Flooder), Kind: kind, For: length,
+		Bytes: r.spec.Holders.FloodBytes})
+	if err != nil {
+		return "", err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	return bed.RunClient(ctx, FloodCommand, []string{floodVariable + "=" + string(options)}, self, FloodCommand)
+}
+
+// Flood runs the flood for which a run has started this process, and returns a summary of one line.
+func Flood(ctx context.Context) (string, error) {
+	var options flood.Options
+	if err := json.Unmarshal([]byte(os.Getenv(floodVariable)), &options); err != nil {
+		return "", fmt.Errorf("only jepsen run starts this command: %s: %w", floodVariable, err)
+	}
+	return flood.Run(ctx, options)
+}
+
+// holdersOptions returns the checker's options for a run of the workload holders.
+func (s *Spec) holdersOptions(f facts) check.HoldersOptions {
+	o := check.HoldersOptions{Electors: workload.HolderCount(s.Nodes), Nodes: f.Nodes, Kinds: f.Kinds, Balanced: s.Holders.APIServer == ""}
+	for _, overload := range f.Overloads {
+		if overload.Stall > 0 {
+			o.Stalls = append(o.Stalls, check.Stall{End: overload.At, Length: overload.Stall})
+		}
+	}
+	return o
+}

@@ -1,0 +1,142 @@
+package nemesis
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// The sets of the kinds that come in turns.
+const (
+	oneNodeSet = "one-node"
+	floodSet   = "flood"
+)
+
+// Turns returns the kinds that come one at a time: each fault of one node, and each flood of another user. Kinds has none of them.
+func Turns() []Kind { return slices.Clone(turns) }
+
+// turns has the floods last, because a store may be slow for long after them.
+var turns = slices.Concat(
+	inBothRoles(Kind{Name: "killed", Family: Killing,
+		Does:  "is killed with SIGKILL, and started again later.",
+		start: kill, effect: silent}),
+	inBothRoles(Kind{Name: "restarted", Family: Killing, Longest: 12 * time.Second,
+		Does: "is stopped gracefully and started again.",
+		run:  restartOne}),
+	inBothRoles(Kind{Name: "frozen", Family: Pausing,
+		Does:  "is stopped with SIGSTOP. Its kernel still accepts connections.",
+		start: pause, effect: silent}),
+	inBothRoles(Kind{Name: "unplugged", Family: Partitioning,
+		Does:  "loses all packets from and to nodes and clients.",
+		start: unplug, effect: firstOf(disturbance, dropped)}),
+	inBothRoles(Kind{Name: "isolated", Family: Partitioning,
+		Does:  "is cut off from the other nodes; clients still reach it.",
+		start: cutOff, effect: firstOf(disturbance, dropped)}),
+	inBothRoles(Kind{Name: "deaf", Family: Partitioning, Needs: []Capability{CanLoseTrafficOneWay},
+		Does:  "gets no packets from the other nodes; they get its packets.",
+		start: oneWay, draw: func(_ *rand.Rand, c *Choice) { c.Inward = true }, effect: firstOf(disturbance, dropped)}),
+	inBothRoles(Kind{Name: "unheard", Family: Partitioning, Needs: []Capability{CanLoseTrafficOneWay},
+		Does:  "gets the packets of the other nodes; they get none from it.",
+		start: oneWay, effect: firstOf(disturbance, dropped)}),
+	[]Kind{{Name: "follower-cut-from-leader", Family: Partitioning, Nodes: 3,
+		Does:    "A follower and the leader do not reach each other; all other links work.",
+		targets: aFollower, start: cutFromLeader, effect: firstOf(disturbance, dropped)}},
+	inBothRoles(Kind{Name: "lossy", Family: Packets, Needs: []Capability{CanLosePackets},
+		Does:  "loses 10 to 30 % of the packets from and to nodes and clients.",
+		start: losePackets, draw: func(r *rand.Rand, c *Choice) { c.Loss = float64(10+r.IntN(21)) / 100 }, effect: dropped}),
+	inBothRoles(Kind{Name: "slow-disk", Family: Disks, Needs: []Capability{CanStallDisk},
+		Does:  "takes 600 to 800 ms for each sync, also after it has lost its role.",
+		start: slowDisk, draw: func(r *rand.Rand, c *Choice) { c.Delay = within(r, 600*time.Millisecond, 800*time.Millisecond) }, effect: delayed}),
+	inBothRoles(Kind{Name: "hung-disk", Family: Disks, Needs: []Capability{CanStallDisk},
+		Does:  "never returns from a sync. If it ends, it is started on the same disk.",
+		start: hangDisk, effect: firstOf(diskTrouble, delayed)}),
+	[]Kind{
+		{Name: "flood-lists", Family: Load, run: flood,
+			Does: "Another user lists 5,000 Leases of 1 kB from 200 goroutines."},
+		{Name: "flood-small-writes", Family: Load, run: flood,
+			Does: "Another user renews small Leases from 500 goroutines."},
+		{Name: "flood-watches", Family: Load, Nodes: 3, Shortest: 30 * time.Second, targets: aFollower, run: floodAndRestart,
+			Does: "Another user opens 300 watches a second over HTTP/1.1, and closes none. Half way a follower restarts, so that its clients need new connections."},
+		{Name: "flood-large-writes", Family: Load, run: flood,
+			Does: "Another user renews Leases of 200 kB from 500 goroutines."},
+		{Name: "flood-creates", Family: Load, run: flood,
+			Does: "Another user creates Leases of 200 kB all the time, --flood-bytes in all."},
+	},
+)
+
+// inBothRoles returns a kind once for the leader and once for a follower. Its Does lacks the subject.
+func inBothRoles(k Kind) []Kind {
+	k.Nodes = 3
+	leader, follower := k, k
+	leader.Name, leader.Does, leader.targets = "leader-"+k.Name, "The leader "+k.Does, theBusyLeader
+	follower.Name, follower.Does, follower.targets = "follower-"+k.Name, "A follower "+k.Does, aFollower
+	return []Kind{leader, follower}
+}
+
+// Set returns the name that selects a kind of Turns together with its like.
+func (k Kind) Set() string {
+	if k.Family == Load {
+		return floodSet
+	}
+	return oneNodeSet
+}
+
+// SelectTurns returns the named kinds in the order of Turns. A name is that of a kind or a set, that of a kind without its role, or "all".
+func SelectTurns(names ...string) ([]Kind, error) {
+	matches := func(k Kind, name string) bool {
+		return slices.Contains([]string{k.Name, k.Set(), "all"}, name) || k.Name == "leader-"+name || k.Name == "follower-"+name
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(turns, func(k Kind) bool { return matches(k, name) }) {
+			return nil, fmt.Errorf("no fault that comes in turns, and no set of them, is called %q", name)
+		}
+	}
+	return slices.DeleteFunc(Turns(), func(k Kind) bool {
+		return !slices.ContainsFunc(names, func(name string) bool { return matches(k, name) })
+	}), nil
+}
+
+// PlanTurns makes a schedule in which the named kinds of Turns come one at a time, each for o.Interval. It has one pass over all of them,
+// and further passes until o.Duration is over. Kinds that are not possible are treated as by Plan.
+func PlanTurns(seed uint64, names []string, o Options) (Schedule, error) {
+	selected, err := SelectTurns(names...)
+	if err != nil {
+		return Schedule{}, err
+	}
+	if o.Nodes < 1 || o.Interval <= 0 {
+		return Schedule{}, fmt.Errorf("plan for %d nodes with faults of %s", o.Nodes, o.Interval)
+	}
+	s := Schedule{Seed: seed, Nodes: o.Nodes, Duration: Span(o.Duration)}
+	kinds := slices.DeleteFunc(selected, func(k Kind) bool {
+		reason := k.unfit(o)
+		if reason != nil {
+			s.Omitted = append(s.Omitted, Omission{k.Name, reason.Error()})
+		}
+		return reason != nil
+	})
+	if s.Pass = len(kinds); s.Pass == 0 && len(s.Omitted) > 0 {
+		return s, s.unsupported()
+	}
+	for i, at := 0, Span(0); s.Pass > 0 && (i < s.Pass || at < s.Duration); i++ {
+		k := kinds[i%s.Pass]
+		name := fmt.Sprintf("%s-%d", k.Name, i/s.Pass+1)
+		lasts := max(o.Interval, k.Shortest)
+		if k.Longest > 0 {
+			lasts = min(lasts, k.Longest)
+		}
+		s.Entries = append(s.Entries, Entry{Index: i, Name: name, Kind: k.Name, At: at, For: Span(lasts), Choice: stream{}.choose(source(seed, name), seed, k, o.Nodes)})
+		at += Span(lasts)
+	}
+	return s, nil
+}
+
+// PassTime returns how long the faults of the first pass last, without the recovery between them.
+func (s Schedule) PassTime() (sum time.Duration) {
+	for _, e := range s.Entries {
+		if e.Index < s.Pass {
+			sum += time.Duration(e.For)
+		}
+	}
+	return sum
+}

@@ -1,0 +1,86 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/jepsen/history"
+)
+
+// carrying is a fake in which one node has all clients.
+type carrying struct {
+	*fake
+	carrier string
+}
+
+func (c carrying) Carrier(context.Context) (string, error) { return c.carrier, nil }
+func (carrying) Dropped(string) int64                      { return 0 }
+func (carrying) Delayed(string) int                        { return 0 }
+
+// tryTurns runs the named faults in turns on a fake, in simulated time.
+func tryTurns(t *testing.T, length time.Duration, carrier string, hooks Hooks, names ...string) (x tried) {
+	s, err := PlanTurns(1, names, Options{Nodes: 3, Interval: 20 * time.Second, Duration: length})
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		x.fake = newFake(3)
+		builder := history.NewBuilder()
+		recorder := history.NewRecorder(nil, func(e history.Event) { assert.NoError(t, builder.Add(e)) })
+		x.err = New(carrying{x.fake, carrier}, recorder, hooks).Run(t.Context(), s)
+		x.history = builder.History()
+	})
+	return x
+}
+
+func TestTurnsComeOneAtATimeAndStrikeTheirRole(t *testing.T) {
+	for _, carrier := range []string{"", newFake(3).names[1]} {
+		settled := 0
+		x := tryTurns(t, time.Second, carrier, Hooks{
+			Settle: func(context.Context) error { settled++; return nil },
+			Flood:  func(context.Context, string, time.Duration) (string, error) { return "flooded", nil },
+		}, "one-node", "flood")
+		require.NoError(t, x.err)
+		x.sound(t)
+		require.Len(t, x.history.Windows, len(Turns()))
+		assert.Equal(t, len(Turns())+1, settled)
+		assert.Equal(t, 1, Cover(x.history).AtOnce)
+		for _, w := range x.history.Windows {
+			assert.Empty(t, w.Error, w.Name)
+			if strings.HasPrefix(w.Kind, "flood-") {
+				continue
+			}
+			require.Len(t, w.Nodes, 1, w.Name)
+			role := ""
+			for _, e := range x.history.Samples {
+				if e.Node == w.Nodes[0] && e.Time <= w.Start && e.Sample.Role != "" {
+					role = e.Sample.Role
+				}
+			}
+			assert.True(t, strings.HasPrefix(w.Kind, role+"-"), "%s struck a %s", w.Name, role)
+			assert.Contains(t, w.Nodes[0], carrier, w.Name)
+		}
+	}
+}
+
+func TestTurnsRepeatUntilTheTimeIsOver(t *testing.T) {
+	x := tryTurns(t, 90*time.Second, "", Hooks{}, "frozen")
+	require.NoError(t, x.err)
+	require.Len(t, x.history.Windows, 5)
+	assert.Equal(t, "leader-frozen-3", x.history.Windows[4].Name)
+}
+
+func TestTurnsEndIfTheClientsDoNotRecover(t *testing.T) {
+	answers := []error{nil, errors.New("no renewals")}
+	x := tryTurns(t, time.Hour, "", Hooks{Settle: func(context.Context) (err error) {
+		err, answers = answers[0], answers[1:]
+		return err
+	}}, "frozen")
+	require.ErrorContains(t, x.err, "after leader-frozen-1: no renewals")
+	assert.Len(t, x.history.Windows, 1)
+}

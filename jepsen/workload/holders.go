@@ -1,0 +1,128 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/wait"
+)
+
+// holderKinds are the timings of holders, by the prefix of their names.
+var holderKinds = []struct {
+	name string
+	Timing
+}{
+	{"default", Timing{15 * time.Second, 10 * time.Second, 2 * time.Second, 5 * time.Second}}, // kube-controller-manager, controller-runtime
+	{"bare", Timing{15 * time.Second, 10 * time.Second, 2 * time.Second, 0}},                  // a plain clientset
+	{"tight", Timing{5 * time.Second, 3 * time.Second, time.Second, 1500 * time.Millisecond}},
+	{"vip", Timing{5 * time.Second, 3 * time.Second, time.Second, 10 * time.Second}}, // kube-vip
+}
+
+const (
+	// holdersPerNode is how many holders of each kind one node gets.
+	holdersPerNode = 2
+	// settleWithin bounds Settle.
+	settleWithin = 2 * time.Minute
+)
+
+// HolderCount returns the number of Holders for a cluster of so many nodes.
+func HolderCount(nodes int) int { return len(holderKinds) * holdersPerNode * nodes }
+
+// HoldersOptions describe Holders.
+type HoldersOptions struct {
+	URL, CAFile, Token string
+	Recorder           *history.Recorder
+	Nodes              []string
+	// Balanced means that URL is a balancer of connections, and that the common name in a server's certificate is the name of the node.
+	Balanced bool
+}
+
+// Holders are client-go's electors, each with connections of its own and a Lease that nobody else wants. So every loss is needless.
+type Holders struct {
+	options HoldersOptions
+	all     []*holder
+}
+
+// NewHolders returns holders that have not started yet.
+func NewHolders(o HoldersOptions) *Holders {
+	h := &Holders{options: o}
+	for _, kind := range holderKinds {
+		for i := range holdersPerNode * len(o.Nodes) {
+			h.all = append(h.all, &holder{options: &h.options, name: fmt.Sprintf("%s-%d", kind.name, i), timing: kind.Timing, home: o.Nodes[i%len(o.Nodes)]})
+		}
+	}
+	return h
+}
+
+// Run holds the Leases until ctx ends. After a loss a holder begins again with new connections, as a restarted process does.
+func (h *Holders) Run(ctx context.Context) error {
+	if _, err := connect(&h.options, 0); err != nil {
+		return err
+	}
+	var all sync.WaitGroup
+	for _, one := range h.all {
+		all.Go(func() {
+			for wait.For(ctx, rand.N(one.timing.RetryPeriod)) {
+				one.hold(ctx)
+			}
+		})
+	}
+	all.Wait()
+	return nil
+}
+
+// Settle spreads the holders of each kind evenly over the nodes, and returns once each has renewed its Lease there.
+func (h *Holders) Settle(ctx context.Context) error {
+	patient, cancel := context.WithTimeout(ctx, settleWithin)
+	defer cancel()
+	began := time.Now()
+	for {
+		var unsettled []string
+		for _, one := range h.all {
+			if !one.settledSince(began) {
+				unsettled = append(unsettled, one.name)
+			}
+		}
+		if len(unsettled) == 0 || ctx.Err() != nil {
+			return nil
+		}
+		if patient.Err() != nil {
+			return fmt.Errorf("within %s these electors did not renew their Leases, or the proxy did not connect them to their nodes: %s",
+				settleWithin, strings.Join(unsettled, ", "))
+		}
+		if h.options.Balanced {
+			h.spread(patient)
+		}
+		wait.For(patient, 100*time.Millisecond)
+	}
+}
+
+// spread gives a connection to its home to each holder that uses another node. Connections to other nodes stay open meanwhile, because
+// the balancer prefers the node that has the fewest.
+func (h *Holders) spread(ctx context.Context) {
+	var astray []*connection
+	defer func() {
+		for _, c := range astray {
+			c.close()
+		}
+	}()
+	for _, one := range h.all {
+		for one.away() && len(astray) < 2*len(h.all) {
+			c, err := connect(&h.options, one.timing.Timeout)
+			if err != nil {
+				return
+			}
+			if c.open(ctx) != one.home || !one.move(c) {
+				astray = append(astray, c)
+			}
+		}
+	}
+	if len(astray) >= 2*len(h.all) {
+		wait.For(ctx, time.Second/2) // the balancer does not use some node yet
+	}
+}
