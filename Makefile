@@ -7,6 +7,8 @@ ROUNDS  ?= 5
 SECONDS ?= 10
 SEEDS   ?= 1000
 SEED    ?= 1
+FAULTS  ?= one-node,flood
+LIMIT   ?= 1s
 ENGINE  ?= podman
 IMAGE   ?= leasehold
 ARCH    ?= $(shell $(GO) env GOARCH)
@@ -20,16 +22,18 @@ CHART   := cmd/leasehold/charttest
 BUILD   := $(GO) build -buildvcs=auto
 # The tag of what only the chaos harness may use.
 SEEDED  := jepsenbugs
+# A run of the workload holders. Its first pass over the faults is whole, however short the limit.
+HOLDERS := --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
 HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 # This test takes minutes under the race detector. make test runs it without, make nightly with it.
 DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes bench fuzz nightly sim jepsen jepsen-night
+.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes bench fuzz nightly sim jepsen holders holders-kubernetes jepsen-night
 
 help: ## Show what can be made
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## Build bin/leasehold and bin/jepsen
 	$(BUILD) -o bin/ ./cmd/leasehold ./cmd/jepsen
@@ -97,8 +101,18 @@ sim: build ## Run short trials of the core in the simulator; traces of failures 
 jepsen: build ## Break a cluster for five minutes and judge it; the pictures are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
-jepsen-night: build instrumented ## Two hours of clusters under faults, every seeded bug, thirty simulated days; fills the ledger
+holders: build ## Judge that electors keep their Leases through each fault of one node and each flood (FAULTS; LIMIT=1h for more passes)
+	bin/jepsen run $(HOLDERS)
+
+holders-kubernetes: build ## Do the same behind a kube-apiserver, with etcd and with Leasehold as its store of Leases (FAULTS, LIMIT)
+	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/kube-apiserver k8s.io/kubernetes/cmd/kube-apiserver
+	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
+	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd || test $$? = 1
+	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd
+
+jepsen-night: build instrumented ## Two hours of clusters under faults, an hour of holders, every seeded bug, thirty simulated days; fills the ledger
 	bin/jepsen matrix --budget 2h --keep-going --ledger jepsen/ledger.jsonl || test $$? = 3
+	bin/jepsen run --workload holders --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
 	bin/jepsen selftest --slow --seeds 10 --ledger jepsen/ledger.jsonl
 	bin/jepsen sim --hours 720 --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 

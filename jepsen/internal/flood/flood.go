@@ -126,8 +126,11 @@ func (f *flood) send(ctx context.Context, length time.Duration) {
 		workers.Go(func() {
 			for ctx.Err() == nil {
 				number := int(sent.Add(1)) - 1
-				if f.rate > 0 && !wait.For(ctx, time.Until(began.Add(time.Duration(float64(number)/f.rate*float64(time.Second))))) {
-					return
+				if f.rate > 0 {
+					due := time.Duration(float64(number) / f.rate * float64(time.Second))
+					if due >= length || !wait.For(ctx, due-time.Since(began)) {
+						break
+					}
 				}
 				if f.request(f, ctx, worker, number) != nil {
 					wait.For(ctx, time.Second/2+rand.N(time.Second))
@@ -136,6 +139,7 @@ func (f *flood) send(ctx context.Context, length time.Duration) {
 		})
 	}
 	workers.Wait()
+	<-ctx.Done() // leaked watches stay until the end
 }
 
 func name(number int) string { return "flood-" + strconv.Itoa(number) }
