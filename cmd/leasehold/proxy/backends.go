@@ -1,11 +1,8 @@
 package proxy
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -19,18 +16,21 @@ type condition int
 
 const (
 	dead      condition = iota // does not answer; the first condition of every node
-	untrusted                  // answers with a certificate that is not trusted; treated as dead
-	draining                   // answers that it is not ready
+	closed                     // its host refuses or resets connections, as while the node finishes its last requests
+	untrusted                  // answers with a certificate that is not trusted
+	unready                    // answers that it is not ready
+	stopping                   // answers that it is about to stop
 	ready
 )
 
 func (c condition) String() string {
-	return [...]string{"not answering", "not trusted", "not ready", "ready"}[c]
+	return [...]string{"not answering", "not answering", "not trusted", "not ready", "not ready", "ready"}[c]
 }
 
 // backend is one node.
 type backend struct {
-	address string
+	address string // of the API port, which answers the checks
+	forward string // gets the connections
 	client  *http.Client
 	asked   atomic.Pointer[time.Time] // when watch began the last health check
 
@@ -41,7 +41,7 @@ type backend struct {
 	success   time.Time           // when it last reported that it is ready
 	taken     int                 // connections to it so far
 	open      map[net.Conn]func() // to the node; the function cuts it
-	drain     *time.Timer         // cuts the open connections; set while draining
+	drain     *time.Timer         // cuts the open connections; set while this node is not ready and another one is
 }
 
 // backends is the set of nodes and the choice among them.
@@ -62,6 +62,7 @@ func newBackends(config Config) *backends {
 		}
 		s.all = append(s.all, &backend{
 			address: address,
+			forward: config.forwardAddress(i),
 			open:    map[net.Conn]func(){},
 			client: &http.Client{
 				Timeout: config.Timeout,
@@ -75,62 +76,26 @@ func newBackends(config Config) *backends {
 }
 
 // pick returns the ready node with the fewest connections, in turn among equals; or nil and a channel that is closed
-// when one becomes ready.
+// when one becomes ready. A node whose check is overdue comes last: it may have few connections because it hangs.
 func (s *backends) pick() (*backend, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var best *backend
-	fewest := 0
+	least := 0
 	for i := range s.all {
 		b := s.all[(s.next+i)%len(s.all)]
 		b.mu.Lock()
-		if b.condition == ready && (best == nil || len(b.open) < fewest) {
-			best, fewest = b, len(b.open)
+		load := len(b.open)
+		if time.Since(b.success) > s.config.Interval+s.config.Timeout/4 {
+			load += s.config.MaxConnections
+		}
+		if b.condition == ready && (best == nil || load < least) {
+			best, least = b, load
 		}
 		b.mu.Unlock()
 	}
 	s.next++
 	return best, s.changed
-}
-
-// watch checks a node's health until ctx ends.
-func (s *backends) watch(ctx context.Context, b *backend) {
-	defer b.client.CloseIdleConnections()
-	silent := 0
-	for ctx.Err() == nil {
-		now := time.Now()
-		b.asked.Store(&now)
-		found, why := b.ask(ctx)
-		if found == dead && why == silence {
-			silent++
-		} else {
-			silent = 0
-		}
-		// A single timeout is ignored: the machine may be busy, and cutting connections would make it busier.
-		if silent != 1 && ctx.Err() == nil {
-			s.report(b, found, why)
-		}
-		pause(ctx, s.config.Interval)
-	}
-	b.cut()
-}
-
-// ask requests /readyz once.
-func (b *backend) ask(ctx context.Context) (condition, string) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.address+"/readyz", nil)
-	if err != nil {
-		return dead, err.Error()
-	}
-	response, err := b.client.Do(request)
-	if err != nil {
-		return explain(err)
-	}
-	defer response.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(response.Body, 512)) // only for the log
-	if response.StatusCode != http.StatusOK {
-		return draining, fmt.Sprintf("%s: %s", response.Status, bytes.TrimSpace(body))
-	}
-	return ready, ""
 }
 
 // report records the condition of a node and acts on a change.
@@ -143,55 +108,76 @@ func (s *backends) report(b *backend, found condition, why string) {
 		b.success = time.Now()
 	}
 	tell := b.news.due(found, time.Now())
+	b.mu.Unlock()
 	if was != found {
-		if b.drain != nil {
-			b.drain.Stop()
-			b.drain = nil
-		}
-		switch found {
-		case ready:
+		s.planCuts(b)
+		if found == ready {
 			close(s.changed)
 			s.changed = make(chan struct{})
-		case draining:
-			b.drain = time.AfterFunc(s.config.Drain, b.cut)
 		}
 	}
-	b.mu.Unlock()
 	s.mu.Unlock()
 
 	switch {
 	case tell && found == ready:
 		s.config.Logger.Info("backend is ready", "backend", b.address)
-	case tell && found == draining: // as at each restart
+	case tell && found >= unready: // as at each restart
 		s.config.Logger.Info("backend is not ready", "backend", b.address, "why", why)
 	case tell:
 		s.config.Logger.Warn("backend is "+found.String(), "backend", b.address, "why", why)
 	}
-	if was != found && found < draining {
-		b.cut()
+}
+
+// planCuts starts and stops the drain timers after the condition of one node has changed. None runs while no node is ready, as during
+// a long election: the clients have nowhere to go. The caller holds s.mu.
+func (s *backends) planCuts(changed *backend) {
+	anyReady := slices.ContainsFunc(s.all, func(b *backend) bool { return b.condition == ready })
+	for _, b := range s.all {
+		b.mu.Lock()
+		if b.drain != nil && (b == changed || !anyReady) {
+			b.drain.Stop()
+			b.drain = nil
+		}
+		if b.drain == nil && anyReady && b.condition != ready {
+			b.drain = time.AfterFunc(s.grace(b.condition), b.cut)
+		}
+		b.mu.Unlock()
 	}
 }
 
-// cut ends every connection to a node that is not ready.
+// grace returns how long connections stay with a node in a condition.
+func (s *backends) grace(c condition) time.Duration {
+	switch c {
+	case stopping, closed: // the node answers the requests in progress, and closes its connections itself
+		return s.config.timing().Patience
+	case unready:
+		return s.config.Drain
+	}
+	return 0
+}
+
+// cut ends every connection to the node, unless its drain timer has been stopped meanwhile.
 func (b *backend) cut() {
 	b.mu.Lock()
-	var cuts []func()
-	if b.condition != ready {
+	defer b.mu.Unlock()
+	if b.drain != nil {
 		for _, cut := range b.open {
-			cuts = append(cuts, cut)
+			cut()
 		}
-	}
-	b.mu.Unlock()
-	for _, cut := range cuts {
-		cut()
 	}
 }
 
-// hold records an open connection to the node. It returns false if the node died while the connection was being made.
+func (b *backend) isReady() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.condition == ready
+}
+
+// hold records an open connection to the node. cut must not block. hold returns false if the node is not ready any more.
 func (b *backend) hold(node net.Conn, cut func()) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.condition < draining {
+	if b.condition != ready {
 		return false
 	}
 	b.open[node] = cut

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
@@ -27,7 +29,7 @@ func Command() *cobra.Command {
 	)
 	command := &cobra.Command{
 		Use:   "proxy --listen HOST:PORT --ca-file FILE --backends HOST:PORT,...",
-		Short: "Balance connections over the API ports of the nodes that are ready",
+		Short: "Balance connections over the API ports or the etcd ports of the nodes that are ready",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			hangup := process.Hangups()
@@ -44,7 +46,7 @@ func Command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			config.MaxConnections = min(config.MaxConnections, most)
+			config.MaxConnections = min(cmp.Or(config.MaxConnections, defaultMaxConnections), most)
 			config.Logger = logger.Named("proxy")
 			balancer, err := New(config)
 			if err != nil {
@@ -64,7 +66,7 @@ func Command() *cobra.Command {
 				ctx = process.UntilClosed(ctx, os.Stdin)
 			}
 			defer process.Background(ctx, process.OnHangup(hangup, func() { logAuthorities(caFile, logger) }))()
-			logger.Info("balancing", "listen", listener.Addr().String(), "backends", config.Backends)
+			logger.Info("balancing", "listen", listener.Addr().String(), "backends", config.Backends, "max_connections", config.MaxConnections)
 			defer process.NotifySystemd(ctx, balancer.backends.progress, logger)()
 			return balancer.Run(ctx, listener)
 		},
@@ -72,10 +74,12 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to accept connections on")
 	setting.List(flags, &config.Backends, "backends", "host:port of each node's API, ...")
+	setting.List(flags, &config.ForwardPorts, "forward-port", "port of the nodes that gets the connections, such as the etcd port: one for all backends, or one for each (default that of --backends, which are checked either way)")
 	flags.StringVar(&caFile, "ca-file", "", "authority of the nodes' serving certificates, PEM")
-	flags.IntVar(&config.MaxConnections, "max-connections", 10000, "maximum of concurrent connections, lowered to fit the limit on open files; further connections wait")
-	flags.DurationVar(&config.Interval, "interval", 0, "time between two checks of a node's /readyz (default 500ms)")
-	flags.DurationVar(&config.Timeout, "timeout", 0, "timeout of a health check or of an attempt to connect (default 1s)")
+	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum of concurrent connections, lowered to fit the limit on open files; a further connection replaces a silent one, or waits")
+	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the balancer derives its times")
+	flags.DurationVar(&config.Interval, "interval", 0, "time between two checks of a node's /readyz (default half of --election-timeout)")
+	flags.DurationVar(&config.Timeout, "timeout", 0, "timeout of a health check or of an attempt to connect (default twice --election-timeout)")
 	flags.StringVar(&observe, "metrics-listen", "", "host:port for /metrics, /livez and /readyz, plain HTTP without authentication (default none)")
 	flags.StringVar(&level, "log-level", "info", "trace, debug, info, warn or error")
 	flags.StringVar(&format, "log-format", "text", "text or json")

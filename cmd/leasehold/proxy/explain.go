@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -43,7 +44,9 @@ func explain(err error) (condition, string) {
 	case errors.As(err, &noName):
 		return dead, fmt.Sprintf("its name cannot be resolved: %s", noName.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return dead, "connection refused: nothing listens there"
+		return closed, "connection refused: nothing listens there"
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.EOF):
+		return closed, "it has closed the connection"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return dead, "there is no route to it"
 	}

@@ -20,11 +20,17 @@ var (
 		"Client connections to the node so far.", []string{"backend"}, nil)
 	failedMetric = prometheus.NewDesc("leasehold_proxy_connections_failed_total",
 		"Client connections that were closed because no node was ready.", nil, nil)
+	limitMetric = prometheus.NewDesc("leasehold_proxy_connections_limit",
+		"Client connections that the balancer takes: --max-connections, or less by the limit on open files.", nil, nil)
+	fullMetric = prometheus.NewDesc("leasehold_proxy_connections_over_limit_total",
+		"Client connections that found the balancer full.", nil, nil)
+	evictedMetric = prometheus.NewDesc("leasehold_proxy_connections_evicted_total",
+		"Client connections that were closed to make room for new ones.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (p *Proxy) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{upMetric, successMetric, openMetric, takenMetric, failedMetric} {
+	for _, desc := range []*prometheus.Desc{upMetric, successMetric, openMetric, takenMetric, failedMetric, limitMetric, fullMetric, evictedMetric} {
 		descs <- desc
 	}
 }
@@ -47,6 +53,9 @@ func (p *Proxy) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(takenMetric, prometheus.CounterValue, float64(taken), b.address)
 	}
 	metrics <- prometheus.MustNewConstMetric(failedMetric, prometheus.CounterValue, float64(p.failed.Load()))
+	metrics <- prometheus.MustNewConstMetric(limitMetric, prometheus.GaugeValue, float64(p.config.MaxConnections))
+	metrics <- prometheus.MustNewConstMetric(fullMetric, prometheus.CounterValue, float64(p.clients.full.Load()))
+	metrics <- prometheus.MustNewConstMetric(evictedMetric, prometheus.CounterValue, float64(p.clients.evicted.Load()))
 }
 
 // Handler answers GET /livez, /readyz and /metrics. It registers the balancer's metrics with registry. The balancer is ready if a node

@@ -183,8 +183,9 @@ func TestConnectionEndsWhenPatienceDoesAndNothingIsReady(t *testing.T) {
 }
 
 func TestConnectionsEndWithTheirNodesReadiness(t *testing.T) {
-	a := startNode(t, "a")
-	address := startProxy(t, nil, a, a.address())
+	a, b := startNode(t, "a"), startNode(t, "b")
+	b.ready.Store(false)
+	address := startProxy(t, nil, a, a.address(), b.address())
 	conn, err := tls.Dial("tcp", address, a.Client().Transport.(*http.Transport).TLSClientConfig)
 	require.NoError(t, err)
 	defer conn.Close()
@@ -195,6 +196,7 @@ func TestConnectionsEndWithTheirNodesReadiness(t *testing.T) {
 	require.NoError(t, err)
 
 	a.ready.Store(false)
+	b.ready.Store(true)
 	_, err = io.Copy(io.Discard, conn)
 	if err != nil { // the connection was cut; the test's own deadline has not passed
 		assert.NotContains(t, err.Error(), "i/o timeout")
@@ -222,9 +224,55 @@ func TestMoreConnectionsThanAllowedWait(t *testing.T) {
 	<-answered
 }
 
+func (n *node) port() string {
+	_, port, _ := net.SplitHostPort(n.address())
+	return port
+}
+
+func TestConnectionsGoToTheForwardPortOfANodeThatIsReady(t *testing.T) {
+	a, b, behindA, behindB := startNode(t, "a"), startNode(t, "b"), startNode(t, "behind a"), startNode(t, "behind b")
+	a.ready.Store(false)
+	behindB.ready.Store(false)
+	for _, ports := range [][]string{{behindB.port()}, {behindA.port(), behindB.port()}} {
+		address := startProxy(t, func(c *Config) { c.ForwardPorts = ports }, a, a.address(), b.address())
+		for range 2 {
+			name, err := ask(t, a, address)
+			require.NoError(t, err)
+			assert.Equal(t, "behind b", name)
+		}
+	}
+}
+
+func TestAClosedForwardPortIsLogged(t *testing.T) {
+	a, gone := startNode(t, "a"), startNode(t, "gone")
+	gone.Close()
+	told := make(lines, 8)
+	startProxy(t, func(c *Config) {
+		c.ForwardPorts, c.Logger = []string{gone.port()}, hclog.New(&hclog.LoggerOptions{Output: told})
+	}, a, a.address())
+	assert.Contains(t, <-told, "at "+gone.address()+" (--forward-port): connection refused")
+}
+
+func TestALargeAnswerArrivesWhole(t *testing.T) {
+	large := strings.Repeat("0123456", 1<<18)
+	a := startNode(t, large)
+	got, err := ask(t, a, startProxy(t, nil, a, a.address()))
+	require.NoError(t, err)
+	assert.True(t, got == large)
+}
+
 func TestNewRefusesWhatCannotBalance(t *testing.T) {
-	_, err := New(Config{})
-	assert.Error(t, err)
-	_, err = New(Config{Backends: []string{"localhost"}})
-	assert.True(t, err != nil && strings.Contains(err.Error(), "localhost"))
+	three := []string{"a:1", "b:1", "c:1"}
+	for says, config := range map[string]Config{
+		"at least one backend":   {},
+		`"localhost" is not`:     {Backends: []string{"localhost"}},
+		"2 ports for 3 backends": {Backends: three, ForwardPorts: []string{"1", "2"}},
+		`"a:2" is not a port`:    {Backends: three, ForwardPorts: []string{"a:2"}},
+		`"0" is not a port`:      {Backends: three, ForwardPorts: []string{"0"}},
+		"--max-connections: -1":  {Backends: three, MaxConnections: -1},
+		"--election-timeout: -":  {Backends: three, ElectionTimeout: -time.Second},
+	} {
+		_, err := New(config)
+		assert.ErrorContains(t, err, says)
+	}
 }

@@ -11,9 +11,8 @@ const (
 	// Without them a node could write no snapshot and would end, and a balancer would consider all nodes dead and cut all
 	// connections to them.
 	ownFiles = 256
-	// CarriedFiles is how many file descriptors a connection through the balancer takes: two sockets, and a pipe each way by which
-	// the kernel moves the bytes.
-	CarriedFiles = 6
+	// CarriedFiles is how many file descriptors a connection through the balancer takes: a socket to each side.
+	CarriedFiles = 2
 )
 
 // MaxConnections returns how many client connections, of each file descriptors, leave ownFiles free. If the process's limit is

@@ -1,0 +1,79 @@
+package proxy
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+)
+
+// shutdownCheck is the line of /readyz by which a node, like a kube-apiserver, says that it is stopping.
+const shutdownCheck = "[-]shutdown failed"
+
+// watch checks a node's health until ctx ends.
+func (s *backends) watch(ctx context.Context, b *backend) {
+	defer b.client.CloseIdleConnections()
+	silent := false // the check before has timed out
+	for ctx.Err() == nil {
+		now := time.Now()
+		b.asked.Store(&now)
+		found, why := b.ask(ctx)
+		// A single timeout is ignored: the machine may be busy, and cutting connections would make it busier.
+		if why == silence && !silent {
+			silent = true
+			continue
+		}
+		silent = why == silence
+		if found == ready && b.forward != b.address && !b.isReady() {
+			found, why = b.tryForward(ctx)
+		}
+		if ctx.Err() == nil {
+			s.report(b, found, why)
+		}
+		pause(ctx, s.config.Interval)
+	}
+}
+
+// ask requests /readyz once.
+func (b *backend) ask(ctx context.Context) (condition, string) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.address+"/readyz", nil)
+	if err != nil {
+		return dead, err.Error()
+	}
+	response, err := b.client.Do(request)
+	if err != nil {
+		return explain(err)
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 512)) // the status decides
+	if response.StatusCode == http.StatusOK {
+		return ready, ""
+	}
+	why := fmt.Sprintf("%s: %s", response.Status, bytes.TrimSpace(body))
+	if bytes.Contains(body, []byte(shutdownCheck)) {
+		return stopping, why
+	}
+	return unready, why
+}
+
+// tryForward connects once to the port that gets the connections, which a ready node may not have opened.
+func (b *backend) tryForward(ctx context.Context) (condition, string) {
+	conn, err := (&net.Dialer{Timeout: b.client.Timeout}).DialContext(ctx, "tcp", b.forward)
+	if err != nil {
+		return b.explainDial(err)
+	}
+	conn.Close()
+	return ready, ""
+}
+
+// explainDial is explain for a failed connection to b.forward.
+func (b *backend) explainDial(err error) (condition, string) {
+	found, why := explain(err)
+	if b.forward != b.address {
+		why = fmt.Sprintf("at %s (--forward-port): %s", b.forward, why)
+	}
+	return found, why
+}

@@ -1,0 +1,74 @@
+package proxy
+
+import (
+	"bytes"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// talker is a connection that always has bytes to read.
+type talker struct{ net.Conn }
+
+func (talker) Read(buffer []byte) (int, error) { return len(buffer), nil }
+
+// room admits named connections, and records which of them were cut.
+type room struct {
+	*clients
+	t   *testing.T
+	log bytes.Buffer
+	cut []string
+}
+
+func newRoom(t *testing.T, limit int) *room {
+	r := &room{t: t}
+	r.clients = newClients(Config{MaxConnections: limit, Logger: hclog.New(&hclog.LoggerOptions{Output: &r.log})}.withDefaults())
+	return r
+}
+
+func (r *room) enter(source, name string) *client {
+	c := &client{Conn: talker{}, source: source, accepted: time.Now(), cut: func() { r.cut = append(r.cut, name) }}
+	require.True(r.t, r.admit(r.t.Context(), c))
+	return c
+}
+
+func TestAFullBalancerClosesTheLongestSilentConnectionOfTheLargestSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t, 4)
+		r.enter("10.0.0.1", "informer")
+		elector := r.enter("10.0.0.2", "elector")
+		for _, name := range []string{"first leak", "second leak"} {
+			time.Sleep(time.Minute)
+			r.enter("10.0.0.2", name)
+		}
+		time.Sleep(time.Minute)
+		_, _ = elector.Read(make([]byte, 1))
+		r.enter("10.0.0.2", "new")
+		r.enter("10.0.0.3", "new")
+
+		assert.Equal(t, []string{"first leak", "second leak"}, r.cut)
+		assert.EqualValues(t, 2, r.full.Load())
+		assert.EqualValues(t, 2, r.evicted.Load())
+		assert.Equal(t, 1, strings.Count(r.log.String(), "balancer is full"))
+		assert.Contains(t, r.log.String(), "largest_source=10.0.0.2 its_connections=3")
+	})
+}
+
+func TestConnectionsThatSpeakYieldOnlyToAnotherSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t, 2)
+		first := r.enter("10.0.0.1", "busy")
+		r.enter("10.0.0.1", "busy")
+		time.AfterFunc(2*time.Second, func() { r.remove(first) })
+		r.enter("10.0.0.1", "busy")
+		assert.Empty(t, r.cut)
+		r.enter("10.0.0.2", "other")
+		assert.Equal(t, []string{"busy"}, r.cut)
+	})
+}
