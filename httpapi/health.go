@@ -1,9 +1,13 @@
 package httpapi
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/cluster"
 )
 
 // check is one line of a health answer.
@@ -15,9 +19,24 @@ type check struct {
 // alive reports that this process answers. A node without a quorum is alive too, since a restart would not help.
 func (s *server) alive() []check { return []check{{name: "ping"}} }
 
-// ready says whether this node can serve linearizable reads and writes now.
+// ready says whether this node can serve linearizable reads and writes now. While the node is stopping, the check shutdown fails
+// too, as in kube-apiserver.
 func (s *server) ready() []check {
-	return []check{{name: "ping"}, {name: "quorum", err: s.store.Ready()}}
+	err := s.store.Ready()
+	checks := []check{{name: "ping"}, {name: "quorum", err: err}}
+	if errors.Is(err, cluster.ErrClosed) {
+		checks = append(checks, check{name: "shutdown", err: err})
+	}
+	return checks
+}
+
+// checkQuorum refuses a request that needs a majority at once on a node that has lost it, so that the client has time to ask another
+// node. A node that is stopping still serves.
+func (s *server) checkQuorum() error {
+	if err := s.store.Ready(); err != nil && !errors.Is(err, cluster.ErrClosed) {
+		return fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
+	}
+	return nil
 }
 
 // addHealth registers the health paths, and below each of them a path for every single check.

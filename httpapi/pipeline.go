@@ -78,6 +78,11 @@ func (s *server) perform(q *request, out http.ResponseWriter) (*response, error)
 			return nil, fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
 		}
 	}
+	if q.writes {
+		if err := s.checkQuorum(); err != nil {
+			return nil, err
+		}
+	}
 	return s.answerWithinBudget(q)
 }
 

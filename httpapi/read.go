@@ -38,8 +38,11 @@ func parseVersion(given string) (uint64, error) {
 }
 
 // newest returns a state with all writes acknowledged before the call. On a node that is cut off, it returns an error after
-// Config.Deadline; without a deadline the barrier would wait forever.
+// Config.Deadline, or at once if the node knows it.
 func (s *server) newest() (*fsm.State, error) {
+	if err := s.checkQuorum(); err != nil {
+		return nil, err
+	}
 	return store.Newest(s.deadlines.until(time.Now().Add(s.config.Deadline)), s.store)
 }
 

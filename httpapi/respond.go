@@ -51,6 +51,9 @@ func (s *server) refuse(w *writer, q *request, err error) {
 	if status.Details != nil && status.Details.RetryAfterSeconds > 0 {
 		answer.header.Set("Retry-After", strconv.Itoa(int(status.Details.RetryAfterSeconds)))
 	}
+	if status.Code >= http.StatusServiceUnavailable && s.store.Ready() != nil {
+		answer.header["Connection"] = closing // the client's next connection may reach another node
+	}
 	if status.Reason == "Forbidden" {
 		answer.header.Set("X-Content-Type-Options", "nosniff")
 	}

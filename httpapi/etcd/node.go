@@ -6,6 +6,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/store"
@@ -19,6 +21,10 @@ type Node interface {
 	Serving() <-chan struct{}
 	Summary() cluster.Status
 }
+
+// errTryElsewhere says that nothing was done. After no other error does etcd's client repeat a transaction: see isSafeRetryMutableRPC in
+// its retry.go, which compares the text.
+var errTryElsewhere = status.Error(codes.Unavailable, "there is no connection available")
 
 // checkQuorum fails a call at once on a node that has lost its quorum, so that the client asks another node.
 func checkQuorum(node Node) error {
@@ -36,8 +42,10 @@ func etcdError(err error) error {
 		return rpctypes.ErrGRPCCompacted
 	case errors.Is(err, fsm.ErrFuture):
 		return rpctypes.ErrGRPCFutureRev
-	case errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, cluster.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, context.DeadlineExceeded):
 		return rpctypes.ErrGRPCTimeout
+	case errors.Is(err, cluster.ErrUnavailable):
+		return errTryElsewhere
 	case errors.Is(err, cluster.ErrClosed):
 		return rpctypes.ErrGRPCStopped
 	case errors.Is(err, store.ErrQuota):

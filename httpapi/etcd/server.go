@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
-	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +43,11 @@ type Config struct {
 	MaxInFlight int
 	// ProgressInterval is the time between two progress notifications to a watch that asked for them. Default 5 s.
 	ProgressInterval time.Duration
+	// ElectionTimeout is the node's. See cluster.TimingOf.
+	ElectionTimeout time.Duration
+	// Leaving, once it is closed, sends the present clients away as from a node that is not ready. Calls and new connections are
+	// served until Shutdown.
+	Leaving <-chan struct{}
 	// Tracer makes the spans of unary calls. Nil makes none.
 	Tracer trace.Tracer
 	// Opaque stores any value under any key as it comes, where the HTTP API does not see it. It is for tests alone.
@@ -55,10 +59,12 @@ type Server struct {
 	*metrics
 	config Config
 	node   Node
-	grpc   *grpc.Server
 
-	stopping       context.Context // ends when Shutdown begins
-	stop           context.CancelFunc
+	mu                sync.Mutex      // orders stop and the first running.Add
+	running           sync.WaitGroup  // Serve and its goroutines
+	stopping, aborted context.Context // end when Shutdown begins, and when it waits no longer
+	stop, abort       context.CancelFunc
+
 	calls, streams atomic.Int64 // in progress
 }
 
@@ -67,6 +73,13 @@ func New(config Config, node Node) *Server {
 	config.MaxInFlight = cmp.Or(config.MaxInFlight, 2000)
 	s := &Server{metrics: newMetrics(), config: config, node: node}
 	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.aborted, s.abort = context.WithCancel(context.Background())
+	return s
+}
+
+// newGRPC returns a gRPC server whose watches end when stopping is closed.
+func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
+	config, node := s.config, s.node
 	options := []grpc.ServerOption{
 		grpc.UnaryInterceptor(s.interceptCall),
 		grpc.StreamInterceptor(s.interceptStream),
@@ -86,33 +99,14 @@ func New(config Config, node Node) *Server {
 	if config.Opaque {
 		keys = opaqueKeyspace()
 	}
-	s.grpc = grpc.NewServer(options...)
-	pb.RegisterKVServer(s.grpc, &kvService{node: node, keys: keys})
-	pb.RegisterMaintenanceServer(s.grpc, &maintenanceService{node: node})
-	pb.RegisterWatchServer(s.grpc, &watchService{
-		node: node, keys: keys, open: s.watches, stopping: s.stopping.Done(),
+	server := grpc.NewServer(options...)
+	pb.RegisterKVServer(server, &kvService{node: node, keys: keys})
+	pb.RegisterMaintenanceServer(server, &maintenanceService{node: node})
+	pb.RegisterWatchServer(server, &watchService{
+		node: node, keys: keys, open: s.watches, stopping: stopping,
 		progressInterval: cmp.Or(config.ProgressInterval, 5*time.Second),
 	})
-	return s
-}
-
-// Serve accepts connections until Shutdown, and closes the listener. Like etcd, it accepts none before the node is
-// first ready: a client would send the node a share of its transactions, and does not retry those.
-func (s *Server) Serve(listener net.Listener) error {
-	for s.node.Ready() != nil && s.stopping.Err() == nil {
-		time.Sleep(20 * time.Millisecond)
-	}
-	if err := s.grpc.Serve(listener); !errors.Is(err, grpc.ErrServerStopped) {
-		return err
-	}
-	return nil
-}
-
-// Shutdown ends the watches, sends clients to other nodes, and waits for the calls in progress until ctx ends.
-func (s *Server) Shutdown(ctx context.Context) {
-	s.stop()
-	defer context.AfterFunc(ctx, s.grpc.Stop)()
-	s.grpc.GracefulStop()
+	return server
 }
 
 func (s *Server) interceptCall(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {

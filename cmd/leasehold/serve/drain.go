@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster"
 )
 
 // lastAnswers is how long a stopping server tells clients of HTTP/1.1 to close their connections, before it closes idle ones
@@ -51,6 +53,8 @@ func drain(store *leavingStore, server *apiServer, stopEtcd func(), config Confi
 		return
 	}
 	if config.ShutdownDelay > 0 {
+		// Clients leave with their next answer, once a balancer knows not to bring them back, and before it cuts their connections.
+		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.closing.Store(true) }).Stop()
 		time.Sleep(config.ShutdownDelay)
 	}
 	var stopping sync.WaitGroup

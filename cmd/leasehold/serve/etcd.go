@@ -16,13 +16,14 @@ import (
 // serveEtcd serves etcd's protocol until shutdown, which may be called twice. It does nothing if listener is nil. If the port fails, it
 // sends one error to failed.
 //
-// It takes the node and not the leavingStore: etcd's clients do not look at /readyz, so their calls must succeed until shutdown.
-func serveEtcd(listener net.Listener, node etcd.Node, keeper *trust.Keeper, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (metrics []prometheus.Collector, shutdown func()) {
+// It takes the node and not the leavingStore: calls must succeed until shutdown. When leaving is closed, the clients reconnect.
+func serveEtcd(listener net.Listener, node etcd.Node, leaving <-chan struct{}, keeper *trust.Keeper, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (metrics []prometheus.Collector, shutdown func()) {
 	if listener == nil {
 		return nil, func() {}
 	}
 	server := etcd.New(etcd.Config{
 		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
+		ElectionTimeout: config.ElectionTimeout, Leaving: leaving,
 	}, node)
 	ended := make(chan struct{})
 	go func() {

@@ -1,13 +1,14 @@
 package serve
 
 import (
-	"errors"
 	"sync"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/httpapi"
 )
 
-var errLeaving = errors.New("node is stopping")
+// errLeaving makes /readyz say that the node is stopping, so that a balancer lets it finish its requests.
+var errLeaving = cluster.ErrClosed
 
 // leavingStore is a node's store that can report that it is not ready while it still answers. That is the first step of a
 // graceful stop: it ends watches and makes balancers choose other nodes.

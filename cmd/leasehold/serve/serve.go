@@ -163,7 +163,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	etcdMetrics, stopEtcd := serveEtcd(ports.etcd, limited, keeper, tracer, config, failed, logger)
+	etcdMetrics, stopEtcd := serveEtcd(ports.etcd, limited, store.leaving, keeper, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, who})
 	door, err := openDoor(store, node, who, self, events, tracer, collectors, config, logger)
