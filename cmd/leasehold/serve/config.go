@@ -155,7 +155,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.TLSKeyFile, "tls-private-key-file", "", "key of the serving certificate, PEM")
 	flags.StringVar(&c.ClientCAFile, "client-ca-file", "", "authorities of client certificates, PEM")
 	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS13", "oldest TLS that clients may speak: VersionTLS12 or VersionTLS13")
-	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", false, "use HTTP/2 with clients that also speak HTTP/1.1: fewer connections, more CPU for each request")
+	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true, "use HTTP/2 with clients that also speak HTTP/1.1; false takes less CPU for each request, but a connection for each watch and no pings")
 	flags.StringVar(&c.TokenAuthFile, "token-auth-file", "", `bearer tokens, CSV: token,user,uid,"group,group"`)
 	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "", "AuthenticationConfiguration of Kubernetes: trusted issuers of JSON Web Tokens")
 	setting.Pairs(flags, &c.JWKSFiles, "jwks-file", "read the keys of issuers in --authentication-config from files instead of fetching them: issuer URL=file of a JSON Web Key Set, ...")
