@@ -21,6 +21,7 @@ import (
 type devCluster struct {
 	Target
 	dir  string
+	port int // dev's --base-port
 	stop func() error
 }
 
@@ -30,7 +31,7 @@ func startCluster(ctx context.Context, binary string, basePort int, log io.Write
 	if err != nil {
 		return nil, err
 	}
-	c := &devCluster{dir: dir}
+	c := &devCluster{dir: dir, port: basePort}
 	dev := exec.Command(binary, append([]string{"dev", "--dir", dir, "--base-port", strconv.Itoa(basePort)}, flags...)...)
 	if c.stop, err = startDev(ctx, dev, log); err != nil {
 		return nil, fmt.Errorf("%s dev: %w", binary, err) // the directory stays: its logs tell why
@@ -47,7 +48,8 @@ func startCluster(ctx context.Context, binary string, basePort int, log io.Write
 
 func (c *devCluster) close() error { return errors.Join(c.stop(), os.RemoveAll(c.dir)) }
 
-// etcd returns the etcd ports of a cluster with --kubernetes, from the flags that it wrote for a kube-apiserver.
+// etcd returns the etcd ports of a cluster with --kubernetes, without their balancer, and the certificates that it wrote for a
+// kube-apiserver.
 func (c *devCluster) etcd() (Etcd, error) {
 	text, err := os.ReadFile(filepath.Join(c.dir, "kube-apiserver.flags"))
 	if err != nil {
@@ -58,10 +60,13 @@ func (c *devCluster) etcd() (Etcd, error) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		flags[name] = value
 	}
-	override, _, _ := strings.Cut(flags["--etcd-servers-overrides"], ",")
-	_, urls, _ := strings.Cut(override, "#")
+	const etcdOffset = 200 // from dev's --base-port to its first etcd port
+	var urls []string
+	for i := range c.URLs {
+		urls = append(urls, "https://127.0.0.1:"+strconv.Itoa(c.port+etcdOffset+i))
+	}
 	return Etcd{
-		Endpoints: strings.Split(urls, ";"), Prefix: registryPrefix,
+		Endpoints: urls, Prefix: registryPrefix,
 		CAFile: flags["--etcd-cafile"], CertFile: flags["--etcd-certfile"], KeyFile: flags["--etcd-keyfile"],
 	}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"sync"
@@ -43,7 +44,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&layout.Dir, "dir", ".leasehold", "directory for data, certificates, tokens and logs; kept between runs")
 	flags.IntVar(&layout.BasePort, "base-port", 7443, "port P of the first node; also uses P+1.., P+50 and P+100..")
 	flags.IntVar(&layout.Nodes, "nodes", 3, "number of nodes")
-	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "serve a kube-apiserver too, as its etcd for Leases on P+200.. and as an aggregated API; writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
+	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "serve a kube-apiserver too, as its etcd for Leases on P+199 (a balancer before P+200..) and as an aggregated API; writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
 	flags.BoolVar(&force, "force", false, "replace files in --dir, such as kubeconfig and tokens.csv, even if dev did not write them")
 	command.AddCommand(devRestartCommand())
 	return command
@@ -58,12 +59,12 @@ type devCluster struct {
 
 	restarts map[int]*sync.Mutex // of each node: held while it is being restarted
 
-	mu       sync.Mutex // guards what follows; never held across a wait
-	stopping bool       // no further process may start
-	out      io.Writer
-	nodes    map[int]*child
-	leaving  map[*child]bool // asked to stop: their end is not reported
-	balancer *child
+	mu        sync.Mutex // guards what follows; never held across a wait
+	stopping  bool       // no further process may start
+	out       io.Writer
+	nodes     map[int]*child
+	leaving   map[*child]bool // asked to stop: their end is not reported
+	balancers []*child        // that of the API ports first
 }
 
 func runDev(ctx context.Context, out io.Writer, layout Layout, force bool, extra []string) error {
@@ -120,7 +121,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := d.startBalancer(); err != nil {
+	if err := d.startBalancers(); err != nil {
 		return err
 	}
 	if err := d.awaitAll(ctx); err != nil || ctx.Err() != nil {
@@ -156,21 +157,6 @@ func (d *devCluster) startNode(k int) error {
 	return nil
 }
 
-func (d *devCluster) startBalancer() error {
-	if err := os.MkdirAll(d.layout.Path("balancer"), 0o700); err != nil {
-		return err
-	}
-	p, err := startProcess("balancer", d.layout.proxyFlags(d.pki), d.layout.Path("balancer", "log"), d.layout.Path("balancer", "pid"))
-	if err != nil {
-		return err
-	}
-	d.mu.Lock()
-	d.balancer = p
-	d.mu.Unlock()
-	go d.reportEnd(p, "the nodes go on without it")
-	return nil
-}
-
 // reportEnd reports the end of a process that nothing asked to stop.
 func (d *devCluster) reportEnd(p *child, advice string) {
 	<-p.ended
@@ -182,31 +168,35 @@ func (d *devCluster) reportEnd(p *child, advice string) {
 	}
 }
 
-// awaitAll returns once every node and the balancer serve; with an error when a process ends before that.
+// awaitAll returns once every node and the balancers serve; with an error when a process ends before that.
 func (d *devCluster) awaitAll(ctx context.Context) error {
 	d.mu.Lock()
-	balancer := d.balancer
+	balancers := d.balancers
 	d.mu.Unlock()
 	for k := 1; k <= d.layout.Nodes; k++ {
 		if err := d.awaitNode(ctx, k, "/readyz"); err != nil {
 			return err
 		}
 	}
-	return d.await(ctx, balancer, d.layout.balancer()+"/readyz", d.layout.Path("balancer", "log"))
+	err := d.await(ctx, balancers[0], d.layout.Path(apiBalancerName, "log"), func() bool { return d.answers(ctx, d.layout.balancer()+"/readyz") })
+	if err != nil || !d.layout.Kubernetes {
+		return err
+	}
+	return d.await(ctx, balancers[1], d.layout.Path(etcdBalancerName, "log"), func() bool { return listens(d.layout.etcdBalancer()) })
 }
 
 func (d *devCluster) awaitNode(ctx context.Context, k int, path string) error {
 	d.mu.Lock()
 	p := d.nodes[k]
 	d.mu.Unlock()
-	return d.await(ctx, p, d.layout.API(k)+path, d.layout.Path(d.layout.ID(k), "log"))
+	return d.await(ctx, p, d.layout.Path(d.layout.ID(k), "log"), func() bool { return d.answers(ctx, d.layout.API(k)+path) })
 }
 
-// await requests a URL until the answer is 200. It returns nil when ctx ends first.
-func (d *devCluster) await(ctx context.Context, p *child, url, logFile string) error {
+// await waits until a process serves. It returns nil when ctx ends first.
+func (d *devCluster) await(ctx context.Context, p *child, logFile string, serves func() bool) error {
 	ticker := time.NewTicker(50 * time.Millisecond)
 	defer ticker.Stop()
-	for !d.answers(ctx, url) {
+	for !serves() {
 		select {
 		case <-p.ended:
 			return fmt.Errorf("%s ended before it was ready (%s); its log ends with:\n%s", p.name, p.fate(), logTail(logFile, 10))
@@ -231,7 +221,15 @@ func (d *devCluster) answers(ctx context.Context, url string) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// stop stops the nodes one after the other, so that each can transfer its leadership, and the balancer last, so that
+func listens(address string) bool {
+	conn, err := net.Dial("tcp", address)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+// stop stops the nodes one after the other, so that each can transfer its leadership, and the balancers last, so that
 // stopping nodes can still end their clients' connections in order.
 func (d *devCluster) stop() error {
 	d.mu.Lock()
@@ -242,9 +240,7 @@ func (d *devCluster) stop() error {
 			order = append(order, p)
 		}
 	}
-	if d.balancer != nil {
-		order = append(order, d.balancer)
-	}
+	order = append(order, d.balancers...)
 	for _, p := range order {
 		d.leaving[p] = true
 	}

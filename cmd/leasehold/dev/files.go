@@ -130,18 +130,3 @@ func (l Layout) ServeFlags(k int, certs pki.Files, extra []string) []string {
 	}
 	return append(flags, extra...)
 }
-
-// proxyFlags are the flags of the balancer's process.
-func (l Layout) proxyFlags(certs pki.Files) []string {
-	backends := make([]string, 0, l.Nodes)
-	for k := 1; k <= l.Nodes; k++ {
-		backends = append(backends, l.API(k))
-	}
-	return []string{
-		"proxy",
-		"--listen", l.balancer(),
-		"--ca-file", certs.CA.Cert,
-		"--backends", strings.Join(backends, ","),
-		"--" + process.StdinFlag,
-	}
-}

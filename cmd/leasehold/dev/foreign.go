@@ -26,7 +26,7 @@ func (l Layout) checkFiles(force bool) error {
 	check(l.Path("tokens.csv"), `(?m),(plain-)?user,user$`) // v0.1.0 named the user "user"
 	check(l.Path("kubeconfig"), `(?s)server: https://127\.0\.0\.1:.*name: node-1\n`)
 	check(l.Path("control"), `^\{"address":"127\.0\.0\.1:`)
-	check(l.Path("balancer", "pid"), pid)
+	check(l.Path(apiBalancerName, "pid"), pid)
 	for k := 1; k <= l.Nodes; k++ {
 		check(l.Path(l.ID(k), "pid"), pid)
 	}
@@ -37,6 +37,7 @@ func (l Layout) checkFiles(force bool) error {
 		}
 	}
 	if l.Kubernetes {
+		check(l.Path(etcdBalancerName, "pid"), pid)
 		check(l.Path(aggregatedFile), `(?s)kind: APIService\n.*\.coordination\.k8s\.io\n`)
 		check(l.Path(apiServerKubeconfig), `(?s)server: https://127\.0\.0\.1:.*name: kube-apiserver\n`)
 		check(l.Path(apiServerFlagsFile), `--etcd-servers-overrides=coordination\.k8s\.io/leases#https://127\.0\.0\.1:`)

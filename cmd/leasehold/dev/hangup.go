@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 )
 
-// passHangups forwards SIGHUP to the nodes and the balancer, instead of letting it end dev and thereby them. If SIGHUP arrives
+// passHangups forwards SIGHUP to the nodes and the balancers, instead of letting it end dev and thereby them. If SIGHUP arrives
 // because the terminal was closed, the returned context ends, since Ctrl-C cannot reach dev then. Under nohup SIGHUP stays ignored.
 func (d *devCluster) passHangups(ctx context.Context) (_ context.Context, stop func()) {
 	if signal.Ignored(syscall.SIGHUP) {
@@ -28,8 +28,8 @@ func (d *devCluster) passHangups(ctx context.Context) (_ context.Context, stop f
 		for _, p := range d.nodes {
 			p.hangUp()
 		}
-		if d.balancer != nil {
-			d.balancer.hangUp()
+		for _, p := range d.balancers {
+			p.hangUp()
 		}
 	}))
 	return ctx, func() { cancel(); wait() }

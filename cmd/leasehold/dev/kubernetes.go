@@ -56,11 +56,7 @@ func (l Layout) apiServerFiles() pki.APIServerFiles {
 // --cert-dir yields to --tls-cert-file, and since kube-apiserver refuses a repeated issuer or authorization mode, the
 // issuer is unusual and no mode is set.
 func (l Layout) apiServerFlags(caFile string) []string {
-	var urls []string
-	for k := 1; k <= l.Nodes; k++ {
-		urls = append(urls, "https://"+l.etcd(k))
-	}
-	servers, files := strings.Join(urls, ";"), l.apiServerFiles()
+	servers, files := "https://"+l.etcdBalancer(), l.apiServerFiles()
 	return []string{
 		"--etcd-servers-overrides=coordination.k8s.io/leases#" + servers + ",coordination.k8s.io/leasecandidates#" + servers,
 		"--etcd-cafile=" + caFile,

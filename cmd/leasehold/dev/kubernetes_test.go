@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/util/keyutil"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
 
@@ -58,13 +59,22 @@ func TestKubernetesFlagsWorkFromAnyDirectory(t *testing.T) {
 	}
 
 	t.Chdir(t.TempDir())
-	assert.Contains(t, flags["--etcd-servers-overrides"], "coordination.k8s.io/leases#https://127.0.0.1:20200;https://127.0.0.1:20201,")
+	assert.Contains(t, flags["--etcd-servers-overrides"], "coordination.k8s.io/leases#https://127.0.0.1:20199,")
 	proxyCA := flags["--requestheader-client-ca-file"]
 	assert.NoError(t, verify(t, flags["--proxy-client-cert-file"], flags["--proxy-client-key-file"], proxyCA, ""))
 	assert.Error(t, verify(t, flags["--etcd-certfile"], flags["--etcd-keyfile"], flags["--client-ca-file"], ""), "the etcd client is no user")
 	assert.Error(t, verify(t, flags["--etcd-certfile"], flags["--etcd-keyfile"], proxyCA, ""), "the proxy has an authority of its own")
 	_, err = keyutil.PublicKeysFromFile(flags["--service-account-key-file"])
 	assert.NoError(t, err)
+}
+
+func TestTheEtcdBalancerForwardsToEachNodeAndKnowsTheElectionTimeout(t *testing.T) {
+	l := Layout{BasePort: 20000, Nodes: 2, Kubernetes: true}
+	for _, extra := range []string{"--election-timeout 2s", "--election-timeout=2s"} {
+		flags := strings.Join(l.etcdProxyFlags(pki.Files{}, strings.Fields("--log-level debug "+extra+" --prefer-http2")), " ")
+		assert.Contains(t, flags, "--backends 127.0.0.1:20000,127.0.0.1:20001 ")
+		assert.Contains(t, flags, extra+" --forward-port 20200,20201")
+	}
 }
 
 func TestKubernetesNeedsRoomForTheEtcdPorts(t *testing.T) {

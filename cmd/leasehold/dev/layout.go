@@ -51,6 +51,9 @@ func (l Layout) Peer(k int) string { return Loopback(l.BasePort + PeerOffset + k
 func (l Layout) etcd(k int) string { return Loopback(l.BasePort + etcdOffset + k - 1) }
 func (l Layout) balancer() string  { return Loopback(l.BasePort + BalancerOffset) }
 
+// etcdBalancer is the address of the balancer before the etcd ports. It lies below them, where no number of nodes reaches.
+func (l Layout) etcdBalancer() string { return Loopback(l.BasePort + etcdOffset - 1) }
+
 // Path returns a file's place in the cluster's directory.
 func (l Layout) Path(parts ...string) string {
 	return filepath.Join(append([]string{l.Dir}, parts...)...)
@@ -75,6 +78,9 @@ func (l Layout) checkPorts() error {
 		}
 	}
 	try(l.balancer(), "the balancer")
+	if l.Kubernetes {
+		try(l.etcdBalancer(), "the balancer of the etcd ports")
+	}
 	if len(taken) > 0 {
 		return fmt.Errorf("choose another --base-port: %w", errors.Join(taken...))
 	}

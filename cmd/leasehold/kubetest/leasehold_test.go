@@ -28,7 +28,7 @@ type leasehold struct {
 }
 
 func newLeasehold(t *testing.T) *leasehold {
-	return &leasehold{dir: t.TempDir(), port: freePorts(t, 0, 1, 2, 50, 100, 101, 102, 200, 201, 202)}
+	return &leasehold{dir: t.TempDir(), port: freePorts(t, 0, 1, 2, 50, 100, 101, 102, 199, 200, 201, 202)}
 }
 
 func (l *leasehold) start(t *testing.T) {

@@ -65,6 +65,9 @@ func lifeOfPackage(t *testing.T, install, version, remove string) {
 	configure(t)
 	balancer := startUnit(t, "leasehold-proxy")
 	balancer.await(t, "^WATCHDOG=1\nSTATUS=0 of 3 nodes ready$")
+	etcdBalancer := startUnit(t, "leasehold-etcd-proxy")
+	etcdBalancer.await(t, "^WATCHDOG=1\nSTATUS=0 of 3 nodes ready$")
+	etcdBalancer.stop(t)
 	n1 := startUnit(t, "leasehold")
 	n1.await(t, fedAndNotReady) // the first of three
 	n2, n3 := startOther(t, "2"), startOther(t, "3")
@@ -76,7 +79,7 @@ func lifeOfPackage(t *testing.T, install, version, remove string) {
 	sh(t, install, "/in/leasehold_1.2.3_*")
 	require.Equal(t, "1.2.3", sh(t, version))
 	assert.Equal(t, configuration, sh(t, "cat /etc/leasehold/* /etc/leasehold-proxy/*"))
-	assert.Len(t, strings.Fields(sh(t, enabledUnits)), 2)
+	assert.Len(t, strings.Fields(sh(t, enabledUnits)), 3)
 	n1.stop(t)
 	n2.await(t, fedAndNotReady) // the quorum is lost
 	n1 = startUnit(t, "leasehold")
@@ -111,7 +114,7 @@ func configure(t *testing.T) {
 		install -m 644 pki/ca.crt /etc/leasehold-proxy/
 		sed -i 's/0\.0\.0\.0/127.0.0.1/' /etc/leasehold/serve.yaml
 		sed -i s/7493/6443/ /etc/leasehold-proxy/proxy.env
-		systemctl enable leasehold leasehold-proxy
+		systemctl enable leasehold leasehold-proxy leasehold-etcd-proxy
 		for i in 2 3; do
 			install -d -o leasehold /srv/n$i
 			install -o leasehold -m 600 pki/n$i/* /srv/n$i/

@@ -25,6 +25,7 @@ contents:
   - {src: package/serve.yaml, dst: /etc/leasehold/serve.yaml, type: config|noreplace}
   - {dst: /etc/leasehold-proxy, type: dir}
   - {src: package/proxy.env, dst: /etc/leasehold-proxy/proxy.env, type: config|noreplace}
+  - {src: package/etcd-proxy.env, dst: /etc/leasehold-proxy/etcd-proxy.env, type: config|noreplace}
 scripts:
   preinstall: package/preinstall.sh
   postinstall: package/postinstall.sh

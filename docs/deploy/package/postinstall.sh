@@ -7,7 +7,7 @@ set -e
 # Nothing is restarted: an upgrade of all hosts at once would cost the cluster its quorum.
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
-	for unit in leasehold leasehold-proxy; do
+	for unit in leasehold leasehold-proxy leasehold-etcd-proxy; do
 		if systemctl --quiet is-active $unit.service; then
 			echo "$unit still runs the previous version. Run 'systemctl restart $unit' on one host after the other."
 		fi

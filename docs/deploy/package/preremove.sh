@@ -5,10 +5,10 @@ set -e
 case "$1" in
 remove | 0)
 	if [ -d /run/systemd/system ]; then
-		systemctl stop leasehold.service leasehold-proxy.service || true
+		systemctl stop leasehold.service leasehold-proxy.service leasehold-etcd-proxy.service || true
 	fi
 	if command -v systemctl >/dev/null; then
-		systemctl --no-reload disable leasehold.service leasehold-proxy.service || true
+		systemctl --no-reload disable leasehold.service leasehold-proxy.service leasehold-etcd-proxy.service || true
 	fi
 	;;
 esac
