@@ -24,7 +24,7 @@ const (
 	kindLeave     byte = 7  // tells a member that it is about to be removed; nothing, once its clients have left
 	kindHash      byte = 8  // asks what the state was at a mark: index (8 bytes); hash (8 bytes)
 	kindQuestion  byte = 9  // asks the program around a member: question; answer
-	kindSyncTime  byte = 10 // asks a member that is ready how long its last sync took: nothing; nanoseconds (8 bytes)
+	kindSyncTime  byte = 10 // asks a member that is ready how long its syncs take on average: nothing; nanoseconds (8 bytes)
 )
 
 // links makes this node's calls to its peers.

@@ -55,6 +55,24 @@ func TestAllNodesStayReadyThroughATransfer(t *testing.T) {
 	})
 }
 
+func TestANodeIsReadyAsSoonAsItHasALeaderAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			config.Simulation.Vary = func(name string, value, _ int64) int64 {
+				if name == "ReadyEvery" {
+					return int64(time.Hour)
+				}
+				return value
+			}
+		}})
+		c.WaitReady()
+		c.Crash(c.Leader())
+		time.Sleep(2 * cluster.TimingOf(0).ReadyFor)
+		c.WaitReady()
+		c.Close()
+	})
+}
+
 func TestFollowersBecomeReadyIfAConnectionTakesLongerToOpenThanACall(t *testing.T) {
 	for _, electionTimeout := range []time.Duration{cluster.DefaultElectionTimeout, time.Second} {
 		synctest.Test(t, func(t *testing.T) {

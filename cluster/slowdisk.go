@@ -15,8 +15,12 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
 )
 
-// fasterBy is how many times faster another disk must sync to count as faster. Disks that are slow alike differ by less.
-const fasterBy = 3
+const (
+	// fasterBy is how many times faster another disk must sync on average to count as faster. Disks that are slow alike differ by less.
+	fasterBy = 3
+	// meanOf is about how many writes make up that average. Single writes of equal disks differ too much.
+	meanOf = 16
+)
 
 // timedLog measures how long the disk takes to store entries.
 type timedLog struct {
@@ -25,15 +29,15 @@ type timedLog struct {
 	stored func(entries int, took time.Duration)
 	slowed chan struct{} // capacity 1: a slow write has ended
 
-	mu           sync.Mutex // guards what follows
-	began, ended time.Time  // of the newest write; began is zero unless it is under way
-	last, slow   time.Duration
+	mu           sync.Mutex    // guards what follows
+	began, ended time.Time     // of the newest write; began is zero unless it is under way
+	mean, slow   time.Duration // see pace
 	delay        time.Duration // sum of the slow writes; each fast one halves it
 }
 
 // pace is how a disk has done lately.
 type pace struct {
-	last time.Duration // the newest write, or the one under way if that has taken longer
+	mean time.Duration // moving average of the writes, with the one under way if that is slow
 	slow time.Duration // the newest slow write; 0 unless the slow writes add up to Timing.Stall
 	wary bool          // a slow write was recent
 }
@@ -51,7 +55,7 @@ func (l *timedLog) StoreLogs(entries []*raft.Log) error {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.began, l.ended, l.last = time.Time{}, began.Add(took), took
+	l.began, l.ended, l.mean = time.Time{}, began.Add(took), l.mean+(took-l.mean)/meanOf
 	if took < l.timing.SlowSync {
 		l.delay /= 2
 		return err
@@ -76,9 +80,9 @@ func (l *timedLog) pace() pace {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	p, delay := pace{last: l.last, slow: l.slow}, l.recentDelay(now)
+	p, delay := pace{mean: l.mean, slow: l.slow}, l.recentDelay(now)
 	if running := now.Sub(l.began); !l.began.IsZero() && running >= l.timing.SlowSync {
-		p.last, p.slow, delay = max(p.last, running), max(p.slow, running), delay+running
+		p.mean, p.slow, delay = p.mean+max(running-p.mean, 0)/meanOf, max(p.slow, running), delay+running
 	}
 	if p.wary = delay >= l.timing.SlowSync; delay < l.timing.Stall {
 		p.slow = 0
@@ -94,7 +98,7 @@ func (n *Node) avoidSlowDisk(ctx context.Context) {
 		var again <-chan time.Time
 		p := n.disk.pace()
 		if p.slow > 0 {
-			faster = n.fasterMajority(ctx, p.slow/fasterBy)
+			faster = n.fasterMajority(ctx, p.mean/fasterBy)
 		}
 		if faster == nil {
 			n.readiness.yield(nil)
@@ -116,7 +120,7 @@ func (n *Node) avoidSlowDisk(ctx context.Context) {
 	}
 }
 
-// fasterMajority returns the other voters that are ready and sync within limit, or nil if they are no majority. Without one, commits
+// fasterMajority returns the other voters that are ready and whose mean sync is within limit, or nil if they are no majority. Without one, commits
 // and elections need a slow disk anyway, and an election there may never end.
 func (n *Node) fasterMajority(ctx context.Context, limit time.Duration) (faster []raft.ServerID) {
 	ctx, cancel := context.WithTimeout(ctx, n.timing.Call)
@@ -144,12 +148,12 @@ func (n *Node) yield(ctx context.Context, faster []raft.ServerID, took time.Dura
 	return false
 }
 
-// syncTime answers a member whose disk is slow. A node that is slow itself or not ready refuses, so that two nodes do not yield to each other.
+// syncTime answers a member whose disk is slow. A node that is slow itself or not ready refuses: it is no better place for clients or the leadership.
 func (s *server) syncTime(reply rpc.Reply) {
 	p := s.node.disk.pace()
 	if p.slow > 0 || s.node.Ready() != nil {
 		reply.Reject("this node is slow or not ready")
 		return
 	}
-	reply.Done(binary.BigEndian.AppendUint64(nil, uint64(p.last)))
+	reply.Done(binary.BigEndian.AppendUint64(nil, uint64(p.mean)))
 }

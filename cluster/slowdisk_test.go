@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -93,10 +94,10 @@ func TestAFollowerWithASlowDiskIsNotReadyUntilTheDiskIsIdle(t *testing.T) {
 func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
 	const sync = 350 * time.Millisecond
 	for name, others := range map[string]func(d *disks, a, b int){
-		"all disks are as slow":     func(d *disks, a, b int) { d.slow(sync, a, b) },
-		"the others are just fast":  func(d *disks, a, b int) { d.slow(sync/2, a, b) },
-		"one other disk is as slow": func(d *disks, a, _ int) { d.slow(sync, a) },
-		"one other node is down":    func(d *disks, a, _ int) { d.Crash(a) },
+		"all disks are as slow":        func(d *disks, a, b int) { d.slow(sync, a, b) },
+		"the others are twice as fast": func(d *disks, a, b int) { d.slow(sync/2, a, b) },
+		"one other disk is as slow":    func(d *disks, a, _ int) { d.slow(sync, a) },
+		"one other node is down":       func(d *disks, a, _ int) { d.Crash(a) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDisks(t, 3, func(t *testing.T, d *disks) {
@@ -113,6 +114,39 @@ func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDisksThatAreSlowAlikeButUnevenKeepTheLeaderAndTheClients(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		leader, term, dice := d.Leader(), d.term(), rand.New(rand.NewPCG(1, 0))
+		for range 200 {
+			for node := 1; node <= 3; node++ {
+				require.NoError(t, d.Node(node).Ready())
+				if d.slow(350*time.Millisecond, node); dice.IntN(10) < 3 {
+					d.slow(20*time.Millisecond, node)
+				}
+			}
+			d.write(leader, time.Millisecond)
+		}
+		assert.Equal(t, term, d.term())
+	})
+}
+
+func TestASlowNodeSendsClientsAwayBeforeItsSecondSyncEnds(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		slow := d.Leader()
+		d.slow(900*time.Millisecond, slow)
+		d.write(slow, time.Millisecond)
+		time.AfterFunc(600*time.Millisecond, func() { assert.ErrorContains(t, d.Node(slow).Ready(), "the disk is slow") })
+		d.write(slow, time.Millisecond)
+	})
+}
+
+func TestTheLimitsOfADiskDoNotGrowWithTheElectionTimeout(t *testing.T) {
+	usual, far := cluster.TimingOf(0), cluster.TimingOf(4*cluster.DefaultElectionTimeout)
+	assert.Equal(t, 4*usual.Call, far.Call)
+	assert.Equal(t, usual.SlowSync, far.SlowSync)
+	assert.Equal(t, usual.Stall, far.Stall)
 }
 
 func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {

@@ -24,7 +24,7 @@ type Timing struct {
 	// SlowSync is the time from which a write of the log is slow.
 	SlowSync time.Duration
 	// Stall is how long one call of a store may hang, or slow writes may last together, before the node gives up clients and leadership.
-	// The next leader then still answers the waiting writes within their deadline.
+	// Most of the waiting writes then still meet their deadline at the next leader.
 	Stall time.Duration
 	// YieldEvery is the least time between two hand-overs by one node because of its disk.
 	YieldEvery time.Duration
@@ -42,7 +42,8 @@ type Timing struct {
 }
 
 // TimingOf returns the limits for an election timeout. A timeout below the default, zero included, gives the default's limits: a fast
-// network makes neither disks nor processors faster.
+// network makes neither disks nor processors faster. The limits of a disk do not grow with the timeout, because the deadline of a write
+// does not.
 func TimingOf(electionTimeout time.Duration) Timing {
 	unit := max(electionTimeout, DefaultElectionTimeout)
 	return Timing{
@@ -51,8 +52,8 @@ func TimingOf(electionTimeout time.Duration) Timing {
 		ReadyFor:   3 * unit,
 		WatchFor:   10 * unit,
 
-		SlowSync:   unit / 2,
-		Stall:      2 * unit,
+		SlowSync:   DefaultElectionTimeout / 2,
+		Stall:      2 * DefaultElectionTimeout,
 		YieldEvery: 20 * unit,
 
 		QueueWait: 2 * unit,
