@@ -86,7 +86,8 @@ func TestStreamsOpenedAndResetAreCheap(t *testing.T) {
 // hasNoWatches waits until no watch is counted: closed watches must free their slots.
 func (d *door) hasNoWatches(t *testing.T) {
 	require.Eventually(t, func() bool {
-		return d.server.Config.Handler.(*server).limits.watches.Load() == 0
+		open, _ := d.limits().watches.Held()
+		return open == 0
 	}, 30*time.Second, 20*time.Millisecond)
 }
 

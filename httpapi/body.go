@@ -1,42 +1,79 @@
 package httpapi
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net/http"
+
+	"github.com/leasehold/leasehold/httpapi/internal/share"
 )
 
-// plausibleBody is the largest Content-Length, in bytes, for which readBody allocates the whole buffer in advance.
-const plausibleBody = 64 << 10
-
-// readBody reads the body if the verb has one.
-func (q *request) readBody(out http.ResponseWriter) error {
+// readBody reads the body if the verb has one, and waits until the request can afford to work on it.
+func (q *request) readBody() error {
 	if !q.writes {
 		return nil
 	}
-	length := q.http.ContentLength
-	if length > maxBody {
+	if q.http.ContentLength > maxBody {
 		return errBodyTooLarge
 	}
-	if q.http.ProtoMajor == 1 && length != 0 {
+	if q.http.ProtoMajor == 1 && q.http.ContentLength != 0 {
 		// WriteTimeout limits only the answer. The server sets the read deadline anew for the connection's next request.
 		if server, ok := q.http.Context().Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
-			_ = http.NewResponseController(out).SetReadDeadline(q.arrived.Add(server.WriteTimeout))
+			_ = http.NewResponseController(q.out).SetReadDeadline(q.arrived.Add(server.WriteTimeout))
 		}
 	}
-	var err error
-	if length >= 0 && length <= plausibleBody {
-		q.body = make([]byte, length)
-		_, err = io.ReadFull(q.http.Body, q.body)
-	} else {
-		q.body, err = io.ReadAll(http.MaxBytesReader(nil, q.http.Body, maxBody))
+	q.place.Idle(slowSender{q})
+	err := q.receive()
+	if kept := q.place.Busy(); !kept || q.large != nil && !q.large.body.Busy() {
+		if q.bodyRead = true; q.http.ProtoMajor == 1 { // the connection's reads have been aborted
+			q.out.Header()["Connection"] = closing
+		}
+		return errTooManyRequests
 	}
 	var tooLarge *http.MaxBytesError
 	switch {
+	case errors.Is(err, errTooManyRequests):
+		return err
 	case errors.As(err, &tooLarge):
 		return errBodyTooLarge
 	case err != nil:
 		return badRequest("reading the request body: %v", err)
 	}
+	q.bodyRead = true
+	return q.affordWrite(bodyWeight(q.body, q.http.Header.Get("Content-Type")))
+}
+
+// receive fills in the body. One of unknown length counts as the largest, once it has turned out not to be small.
+func (q *request) receive() (err error) {
+	if length := q.http.ContentLength; length >= 0 {
+		if err := q.affordBody(length); err != nil {
+			return err
+		}
+		q.body = make([]byte, length)
+		_, err = io.ReadFull(q.http.Body, q.body)
+		return err
+	}
+	body := http.MaxBytesReader(nil, q.http.Body, maxBody)
+	if q.body, err = io.ReadAll(io.LimitReader(body, share.Small+1)); err != nil || len(q.body) <= share.Small {
+		return err
+	}
+	if err := q.affordBody(maxBody); err != nil {
+		return err
+	}
+	q.body, err = io.ReadAll(io.MultiReader(bytes.NewReader(q.body), body))
+	return err
+}
+
+// affordBody waits for the memory of a body.
+func (q *request) affordBody(size int64) error {
+	if size <= share.Small {
+		return nil
+	}
+	memory := &q.costly().body
+	if err := q.take(q.limits.bodies, memory, size); err != nil {
+		return err
+	}
+	memory.Idle(slowSender{q})
 	return nil
 }

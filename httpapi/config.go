@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/follow"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/httpapi/audit"
@@ -53,16 +54,27 @@ type Config struct {
 	// Extra holds the endpoints of this program that are not part of Kubernetes, by path. Users need the right to the path.
 	Extra map[string]Extra
 
-	// MaxInFlight limits the requests being answered at one time, watches not counted. Further requests get 429. 0 means
-	// DefaultMaxInFlight.
+	// QueueWait is how long a request waits for its user's share of one of the limits below before it gets 429. At most half of Deadline
+	// counts. 0 means that of cluster.TimingOf for the default election timeout.
+	QueueWait time.Duration
+
+	// MaxInFlight limits the requests being answered at one time, watches not counted. As many more may wait for a place, and as many for
+	// their 429. 0 means DefaultMaxInFlight.
 	MaxInFlight int
 
 	// MaxWatches bounds the watches open at one time. 0 means DefaultMaxWatches.
 	MaxWatches int
 
-	// MaxListBytes limits the memory of the lists being answered at one time, in bytes, by a rough estimate. Further lists get 429. 0
-	// means DefaultMaxListBytes.
+	// MaxListBytes limits the memory of the lists, large objects and large events being sent at one time, in bytes, by a rough estimate.
+	// One larger list may be sent. 0 means DefaultMaxListBytes.
 	MaxListBytes int64
+
+	// MaxBodyBytes limits the bodies above 4 KiB that are held at one time, in bytes. 0 means DefaultMaxBodyBytes.
+	MaxBodyBytes int64
+
+	// MaxWorkBytes limits those of them that are decoded or proposed at one time, in bytes. One larger body may be, and other users get a
+	// quarter more. The worst body of 512 KiB takes about 150 MB when decoded. 0 means DefaultMaxWorkBytes.
+	MaxWorkBytes int64
 
 	// ShardedListAndWatch enables the parameter shardSelector (KEP-5866) for lists, watches and deletions of collections. Otherwise the
 	// parameter is ignored, whatever its value.
@@ -83,9 +95,12 @@ type Config struct {
 
 // Defaults of Config.
 const (
-	DefaultMaxInFlight = 2000
-	DefaultMaxWatches  = 20000
-	DefaultDeadline    = store.DefaultDeadline
+	DefaultMaxInFlight  = 2000
+	DefaultMaxWatches   = 20000
+	DefaultMaxListBytes = 512 << 20
+	DefaultMaxBodyBytes = 32 << 20
+	DefaultMaxWorkBytes = 1 << 20
+	DefaultDeadline     = store.DefaultDeadline
 )
 
 // maxBody is the largest accepted request body, in bytes.
@@ -102,6 +117,12 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("httpapi: max watches %d is negative", c.MaxWatches)
 	case c.MaxListBytes < 0:
 		return fmt.Errorf("httpapi: max list bytes %d is negative", c.MaxListBytes)
+	case c.MaxBodyBytes < 0:
+		return fmt.Errorf("httpapi: max body bytes %d is negative", c.MaxBodyBytes)
+	case c.MaxWorkBytes < 0:
+		return fmt.Errorf("httpapi: max work bytes %d is negative", c.MaxWorkBytes)
+	case c.QueueWait < 0:
+		return fmt.Errorf("httpapi: queue wait %v is negative", c.QueueWait)
 	case c.Deadline < 0:
 		return fmt.Errorf("httpapi: deadline %v is negative", c.Deadline)
 	}
@@ -126,6 +147,15 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxListBytes == 0 {
 		c.MaxListBytes = DefaultMaxListBytes
+	}
+	if c.MaxBodyBytes == 0 {
+		c.MaxBodyBytes = DefaultMaxBodyBytes
+	}
+	if c.MaxWorkBytes == 0 {
+		c.MaxWorkBytes = DefaultMaxWorkBytes
+	}
+	if c.QueueWait == 0 {
+		c.QueueWait = cluster.TimingOf(0).QueueWait
 	}
 	if c.Deadline == 0 {
 		c.Deadline = DefaultDeadline

@@ -75,6 +75,7 @@ func (s *server) insert(q *request, dryRun bool, decided *decide.Next) (*respons
 	if q.kind.Global && namespace.IsFounding(next.GetName()) {
 		return nil, errExists
 	}
+	q.rise()
 	ctx, key := s.commandContext(q), q.kind.Key(next.GetNamespace(), next.GetName())
 	if dryRun {
 		if err := s.store.Barrier(ctx); err != nil {

@@ -42,16 +42,25 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if selection.Limit == 0 {
 		selection.Limit = collectionPage
 	}
-	objects, meta, err := s.page(ctx, selection)
+	q.costly().work.Release() // the body is decoded, and the deletions may take long
+	if err := q.affordSeries(); err != nil {
+		return nil, err
+	}
+	q.rise()
+	objects, meta, err := s.page(q, selection)
 	if err != nil {
 		return nil, err
 	}
 	if err := q.form.Check(true); err != nil { // before the writes, which could not be taken back
 		return nil, err
 	}
+	q.rise()
 	workers, going := errgroup.WithContext(ctx)
 	workers.SetLimit(collectionWorkers)
 	if options.Preconditions != nil { // in order: objects before the first failed precondition are deleted, later ones are not
+		workers.SetLimit(1)
+	}
+	if estimate(objects...) > freeAnswer*int64(len(objects)) { // large objects would fill the proposer's queue
 		workers.SetLimit(1)
 	}
 	for _, object := range objects {

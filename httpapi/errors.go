@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
+	"github.com/leasehold/leasehold/httpapi/internal/share"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/patch"
 	"github.com/leasehold/leasehold/httpapi/review"
@@ -25,7 +26,7 @@ import (
 // Errors of the pipeline itself. statusOf knows their codes.
 var (
 	errPanicked        = errors.New("this request caused an internal error; see the logs")
-	errTooManyRequests = errors.New("too many requests, please try again later")
+	errTooManyRequests = share.ErrRefused
 	errTooManyWatches  = errors.New("too many watches, please try again later")
 	errBodyTooLarge    = errors.New("limit is 3145728")
 	errUnauthorized    = errors.New("Unauthorized")

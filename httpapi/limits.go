@@ -1,58 +1,71 @@
 package httpapi
 
-import "sync/atomic"
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
 
-// limits counts the requests being answered. Watches are counted apart: they are many and idle.
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/httpapi/internal/share"
+)
+
+// limits holds what the users of a node share. A request takes from the pools in the order of the fields, so no two requests wait for each
+// other. admission.go has the way of a request through them.
 type limits struct {
-	maxInFlight int64
-	maxWatches  int64
-	inFlight    atomic.Int64 // without watches
-	mutating    atomic.Int64 // the part of inFlight that writes
-	watches     atomic.Int64
-	scrapes     atomic.Int64 // requests for metrics
-	leave       func()       // ends a request that only reads and is not a watch; made once, so that a request allocates no closure
-	leaveWrite  func()
-	leaveWatch  func()
-	leaveScrape func()
+	places  *share.Pool // requests in flight
+	watches *share.Pool // open watches, which are many and idle, and take no place
+	bodies  *share.Pool // bytes of large writes, from before the body is read until the answer is sent
+	work    *share.Pool // bytes of large writes that are decoded or proposed; it keeps the proposer's queue short
+	series  *share.Pool // requests that propose more than one command
+	answers *share.Pool // estimated bytes of large answers, until the client has taken them
+
+	// Seats bound the goroutines that compute. None is held while waiting for the cluster, or for long while waiting for a client.
+	costly *share.Pool // for lists and large objects
+	small  *share.Pool // for the small writes of a user with a crowd of requests
+	events *share.Pool // for watches with much to send, and those of a user with a crowd of watches
+
+	report    *share.Report
+	wait      time.Duration // see Config.QueueWait
+	maxPaused int64
+
+	paused   atomic.Int64 // refused requests that wait for their answer
+	reading  atomic.Int64 // requests in flight that only read
+	mutating atomic.Int64
+	scrapes  atomic.Int64 // requests for metrics
 }
 
-// maxScrapes limits the concurrent requests for metrics. It is higher than any usual number of scrapers.
-const maxScrapes = 10
+const (
+	// maxScrapes limits the concurrent requests for metrics. It is higher than any usual number of scrapers.
+	maxScrapes = 10
+	// crowd is the number of requests, and of watches, that a user runs without seats.
+	crowd = 32
+	// maxSeries limits the requests of one user that propose more than one command.
+	maxSeries = 4
+)
 
-func newLimits(maxInFlight, maxWatches int) *limits {
-	l := &limits{maxInFlight: int64(maxInFlight), maxWatches: int64(maxWatches)}
-	l.leave = func() { l.inFlight.Add(-1) }
-	l.leaveWrite = func() { l.mutating.Add(-1); l.inFlight.Add(-1) }
-	l.leaveWatch = func() { l.watches.Add(-1) }
-	l.leaveScrape = func() { l.scrapes.Add(-1) }
+func newLimits(c *Config) *limits {
+	l := &limits{
+		wait: min(c.QueueWait, c.Deadline/2), maxPaused: int64(c.MaxInFlight),
+		report: share.NewReport(prometheus.CounterOpts{
+			Name: "leasehold_held_back_total", Help: "Requests and watches that were refused or ended because their user wanted more than its share, by limit.",
+		}, c.Logger),
+	}
+	pool := func(config share.Config) *share.Pool { return share.NewPool(config, l.report) }
+	queue := max(1, c.MaxInFlight/8) // these claims hold places, and leave most to small requests
+	reclaim, processors := l.wait/8, int64(runtime.GOMAXPROCS(0))
+
+	l.places = pool(share.Config{Name: "requests", Capacity: int64(c.MaxInFlight), MaxWaiting: c.MaxInFlight, ReclaimAfter: reclaim})
+	l.watches = pool(share.Config{Name: "watches", Capacity: int64(c.MaxWatches), MaxWaiting: queue, ReclaimAfter: reclaim})
+	l.bodies = pool(share.Config{Name: "bodies", Capacity: c.MaxBodyBytes, MaxWaiting: queue, ReclaimAfter: reclaim})
+	l.work = pool(share.Config{Name: "large-writes", Capacity: c.MaxWorkBytes, Reserve: c.MaxWorkBytes / 4, MaxWaiting: queue})
+	l.series = pool(share.Config{Name: "repeated-writes", Capacity: maxSeries, Reserve: maxSeries, MaxWaiting: queue})
+	l.answers = pool(share.Config{
+		Name: "answers", Capacity: c.MaxListBytes - c.MaxListBytes/8, Reserve: c.MaxListBytes / 8, MaxWaiting: queue, ReclaimAfter: reclaim,
+	})
+	l.costly = pool(share.Processors("processors", queue))
+	l.small = pool(share.Config{Name: "small-writes", Capacity: processors, Reserve: 1, Seats: true})
+	// A watch spends part of its turn waiting for its connection's goroutine.
+	l.events = pool(share.Config{Name: "events", Capacity: 4 * processors, Reserve: processors, Seats: true})
 	return l
-}
-
-// enter counts a request, or returns an error if there are too many. The caller must call leave when the request is answered. Health
-// checks always pass: otherwise a supervisor would kill a server for being busy. Requests for metrics have a limit of their own, since
-// metrics are needed most when the server is busy.
-func (l *limits) enter(q *request) (leave func(), err error) {
-	if q.verb == "watch" {
-		if l.watches.Add(1) > l.maxWatches {
-			l.watches.Add(-1)
-			return nil, errTooManyWatches
-		}
-		return l.leaveWatch, nil
-	}
-	if q.scrape {
-		if l.scrapes.Add(1) > maxScrapes {
-			l.scrapes.Add(-1)
-			return nil, errTooManyRequests
-		}
-		return l.leaveScrape, nil
-	}
-	if l.inFlight.Add(1) > l.maxInFlight && !q.health {
-		l.inFlight.Add(-1)
-		return nil, errTooManyRequests
-	}
-	if mutates(q.verb) {
-		l.mutating.Add(1)
-		return l.leaveWrite, nil
-	}
-	return l.leave, nil
 }

@@ -3,28 +3,22 @@ package httpapi
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
+func (d *door) limits() *limits { return d.server.Config.Handler.(*server).limits }
+
 func TestScrapesHaveABoundOfTheirOwn(t *testing.T) {
-	l := newLimits(1, 1)
-	leave, err := l.enter(&request{target: target{verb: "get"}})
-	require.NoError(t, err)
-	defer leave()
-	var ends []func()
+	l := openDoor(t).limits()
+	scrape := func() *request { return &request{target: target{scrape: true}, admission: admission{limits: l}} }
+	var last *request
 	for range maxScrapes {
-		leave, err := l.enter(&request{target: target{verb: "get", scrape: true}})
-		require.NoError(t, err)
-		ends = append(ends, leave)
+		last = scrape()
+		require.NoError(t, last.enter())
 	}
-	_, err = l.enter(&request{target: target{verb: "get", scrape: true}})
-	require.ErrorIs(t, err, errTooManyRequests)
-	for _, leave := range ends {
-		leave()
-	}
-	leave, err = l.enter(&request{target: target{verb: "get", scrape: true}})
-	require.NoError(t, err, "who is done leaves a place")
-	leave()
-	assert.EqualValues(t, 1, l.inFlight.Load(), "they are counted apart")
+	refused := scrape()
+	require.ErrorIs(t, refused.enter(), errTooManyRequests)
+	refused.leave()
+	last.leave()
+	require.NoError(t, scrape().enter(), "a scrape that ends leaves its place")
 }

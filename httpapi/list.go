@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -19,11 +18,8 @@ func (s *server) list(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	objects, meta, err := s.page(q.context(), options)
+	objects, meta, err := s.page(q, options)
 	if err != nil {
-		return nil, err
-	}
-	if err := s.listBudget.take(q, estimate(objects)); err != nil {
 		return nil, err
 	}
 	return s.shown(q, objects, meta)
@@ -42,11 +38,24 @@ func (s *server) shown(q *request, objects []*fsm.Object, meta metav1.ListMeta) 
 }
 
 // page returns the objects of a list and its metadata, with the continue token.
-func (s *server) page(ctx context.Context, options *listOptions) ([]*fsm.Object, metav1.ListMeta, error) {
-	state, after, err := s.listed(ctx, options)
+func (s *server) page(q *request, options *listOptions) (objects []*fsm.Object, meta metav1.ListMeta, err error) {
+	state, after, err := s.listed(q, options)
 	if err != nil {
-		return nil, metav1.ListMeta{}, err
+		return nil, meta, err
 	}
+	walk := 1
+	if selector := &options.selector; selector.name == "" || selector.namespace == "" || after != "" {
+		walk = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
+	}
+	objects, err = q.affordList(walk, func() (found []*fsm.Object) {
+		found, meta = s.pageOf(state, after, options)
+		return found
+	})
+	return objects, meta, err
+}
+
+// pageOf is page for a state, and the key after which the list begins.
+func (s *server) pageOf(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
 		limit = 0 // kube-apiserver answers these from its cache, which has no pages
@@ -62,11 +71,11 @@ func (s *server) page(ctx context.Context, options *listOptions) ([]*fsm.Object,
 		if object := state.Get(key); object != nil && selector.covers(key) && selector.selects(object) {
 			objects = append(objects, object)
 		}
-		return objects, meta, nil
+		return objects, meta
 	}
 	if limit <= 0 && selector.everything() && selector.name == "" { // no object needs to be read
 		objects = make([]*fsm.Object, 0, state.Count(selector.kind.Resource.Resource, selector.namespace, after))
-		return slices.AppendSeq(objects, state.Scan(selector.kind.Resource.Resource, selector.namespace, after)), meta, nil
+		return slices.AppendSeq(objects, state.Scan(selector.kind.Resource.Resource, selector.namespace, after)), meta
 	}
 	last := ""
 	for object := range state.Scan(selector.kind.Resource.Resource, selector.namespace, after) {
@@ -86,7 +95,7 @@ func (s *server) page(ctx context.Context, options *listOptions) ([]*fsm.Object,
 			}
 		}
 	}
-	return objects, meta, nil
+	return objects, meta
 }
 
 // listed returns the state that a list reads, and the key after which it begins, "" for the start. The meaning of the resourceVersion
@@ -97,10 +106,10 @@ func (s *server) page(ctx context.Context, options *listOptions) ([]*fsm.Object,
 //	0                   what this node happens to know
 //	NotOlderThan        that version or later; so is a version alone
 //	Exact               that version; so is a version with a limit
-func (s *server) listed(ctx context.Context, options *listOptions) (state *fsm.State, after string, err error) {
+func (s *server) listed(q *request, options *listOptions) (state *fsm.State, after string, err error) {
 	given := options.ResourceVersion
 	if options.Continue != "" {
-		return s.continued(ctx, options)
+		return s.continued(q, options)
 	}
 	revision, err := options.version()
 	if err != nil {
@@ -112,18 +121,18 @@ func (s *server) listed(ctx context.Context, options *listOptions) (state *fsm.S
 	case given == "", exact && revision == 0: // such as "00"; "0" is refused together with Exact
 		state, err = s.newest()
 	case exact:
-		state, err = s.exactly(ctx, revision)
+		state, err = s.exactly(q, revision)
 		if errors.Is(err, fsm.ErrExpired) {
 			err = expired()
 		}
 	default:
-		state, err = s.notOlder(ctx, revision)
+		state, err = s.notOlder(q.context(), revision)
 	}
 	return state, "", err
 }
 
 // continued is listed for a later page.
-func (s *server) continued(ctx context.Context, options *listOptions) (state *fsm.State, after string, err error) {
+func (s *server) continued(q *request, options *listOptions) (state *fsm.State, after string, err error) {
 	if given := options.ResourceVersion; given != "" && given != "0" {
 		return nil, "", badRequest("specifying resource version is not allowed when using continue")
 	}
@@ -136,7 +145,7 @@ func (s *server) continued(ctx context.Context, options *listOptions) (state *fs
 		state, err = s.newest()
 		return state, after, err
 	}
-	state, err = s.exactly(ctx, uint64(revision))
+	state, err = s.exactly(q, uint64(revision))
 	if errors.Is(err, fsm.ErrExpired) {
 		err = expiredPage(after, namespace)
 	}

@@ -22,6 +22,9 @@ const (
 	maxHeader     = 1 << 20          // bytes
 	maxStreams    = 1000             // concurrent requests on one connection: one process may hold hundreds of watches
 
+	// streamWindow is a quarter of an HTTP/2 connection's window, in bytes, so that a body which waits unread leaves room for others.
+	streamWindow = 256 << 10
+
 	// From a request's arrival until its body has been read and its answer written.
 	requestTimeout = time.Minute
 
@@ -56,10 +59,11 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 		WriteTimeout:      requestTimeout, // over HTTP/2 it resets the stream, and with it the body
 		MaxHeaderBytes:    maxHeader,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: maxStreams,
-			SendPingTimeout:      pingAfter,
-			PingTimeout:          pingTimeout,
-			WriteByteTimeout:     stallTimeout,
+			MaxConcurrentStreams:      maxStreams,
+			MaxReceiveBufferPerStream: streamWindow,
+			SendPingTimeout:           pingAfter,
+			PingTimeout:               pingTimeout,
+			WriteByteTimeout:          stallTimeout,
 		},
 		// Failed handshakes are the client's problem, not an operator's.
 		ErrorLog: logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
@@ -67,5 +71,6 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 }
 
 func connContext(ctx context.Context, conn net.Conn) context.Context {
+	ctx = context.WithValue(ctx, connKey{}, conn)
 	return auth.Connection(bulk.WithConn(withPageFiles(ctx), conn), conn)
 }

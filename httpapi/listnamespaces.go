@@ -17,10 +17,23 @@ func (s *server) listNamespaces(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, after, err := s.listed(q.context(), options)
+	state, after, err := s.listed(q, options)
 	if err != nil {
 		return nil, err
 	}
+	var meta metav1.ListMeta
+	objects, err := q.affordList(state.Len(), func() (found []*fsm.Object) {
+		found, meta = s.namespacePage(state, after, options)
+		return found
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.shown(q, objects, meta)
+}
+
+// namespacePage is pageOf for namespaces.
+func (s *server) namespacePage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
 		limit = 0
@@ -48,10 +61,7 @@ func (s *server) listNamespaces(q *request) (*response, error) {
 			objects = append(objects, object)
 		}
 	}
-	if err := s.listBudget.take(q, estimate(objects)); err != nil {
-		return nil, err
-	}
-	return s.shown(q, objects, meta)
+	return objects, meta
 }
 
 // namespaceOptions returns the options of a list or a watch, with the field selectors of namespaces.

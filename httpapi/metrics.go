@@ -41,8 +41,8 @@ func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follo
 		}, count)
 	}
 	mutating := inFlight("mutating", func() float64 { return float64(l.mutating.Load()) })
-	readOnly := inFlight("readOnly", func() float64 { return max(0, float64(l.inFlight.Load()-l.mutating.Load())) })
-	for _, collector := range append(slices.Concat(m.attempts.all, m.requests.collectors()), m.events, m.watches, mutating, readOnly) {
+	readOnly := inFlight("readOnly", func() float64 { return float64(l.reading.Load()) })
+	for _, collector := range append(slices.Concat(m.attempts.all, m.requests.collectors()), m.events, m.watches, mutating, readOnly, l.report) {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
 		}

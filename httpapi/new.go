@@ -20,13 +20,11 @@ func New(config Config, store Store) (http.Handler, error) {
 	}
 	config = config.withDefaults()
 	s := &server{
-		config:     config,
-		store:      store,
-		logger:     config.Logger,
-		listBudget: listBudget{limit: config.MaxListBytes},
-		bodyBudget: newBodyBudget(),
-		limits:     newLimits(config.MaxInFlight, config.MaxWatches),
-		deadlines:  newDeadlines(config.Deadline),
+		config:    config,
+		store:     store,
+		logger:    config.Logger,
+		limits:    newLimits(&config),
+		deadlines: newDeadlines(config.Deadline),
 
 		encodings:  media.Standard,
 		patchTypes: patchTypes,

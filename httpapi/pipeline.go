@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"runtime/debug"
@@ -10,30 +11,25 @@ import (
 	"github.com/leasehold/leasehold/httpapi/audit"
 )
 
-// ServeHTTP is the pipeline: recover, request info, log and metrics, limits, authenticate, impersonate, authorise, verb,
+// ServeHTTP is the pipeline: recover, request info, log and metrics, authenticate, impersonate, authorise, limits, verb,
 // answer.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	deepen()
-	q := &request{http: r, arrived: time.Now(), encodings: s.encodings}
 	out := &writer{ResponseWriter: w}
+	q := &request{http: r, out: out, arrived: time.Now(), encodings: s.encodings, admission: admission{limits: s.limits}}
+	defer q.over.Store(true)
 	defer func() { s.audit(q, audit.ResponseComplete, out.code) }()
 	defer s.observe(q, out)
 	defer q.endSpan(out)
 	defer s.recover(q, out)
 
 	q.target = s.routes.find(r)
-	leave, err := s.limits.enter(q)
-	if err != nil {
-		s.refuse(out, q, err)
-		return
-	}
-	defer func() { leave() }()
-	defer s.listBudget.give(q)
+	defer q.leave()
 
-	answer, err := s.perform(q, out)
-	if q.reached < allowed || q.page { // a client without rights may read its answer slowly, but takes no slot meanwhile
-		leave()
-		leave = func() {}
+	answer, err := s.perform(q)
+	if errors.Is(err, errTooManyRequests) || errors.Is(err, errTooManyWatches) {
+		q.leave()
+		q.pause()
 	}
 	if err != nil {
 		s.refuse(out, q, err)
@@ -46,7 +42,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // perform checks the request and runs its verb.
-func (s *server) perform(q *request, out http.ResponseWriter) (*response, error) {
+func (s *server) perform(q *request) (*response, error) {
 	// Refusals are encoded in the requested form too, so the form comes first. An unacceptable form is reported only after authorization.
 	var unacceptable error
 	q.form, unacceptable = negotiate(q)
@@ -69,7 +65,10 @@ func (s *server) perform(q *request, out http.ResponseWriter) (*response, error)
 	if unacceptable != nil {
 		return nil, unacceptable
 	}
-	if err := q.readBody(out); err != nil {
+	if err := q.enter(); err != nil {
+		return nil, err
+	}
+	if err := q.readBody(); err != nil {
 		return nil, err
 	}
 	if q.verb == "watch" {
@@ -83,7 +82,7 @@ func (s *server) perform(q *request, out http.ResponseWriter) (*response, error)
 			return nil, err
 		}
 	}
-	return s.answerWithinBudget(q)
+	return q.answer(q)
 }
 
 // recover answers 500 when a verb panicked, so that one bad request does not end the process and all others with it.

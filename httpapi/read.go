@@ -66,11 +66,14 @@ func (s *server) notOlder(ctx context.Context, revision uint64) (*fsm.State, err
 }
 
 // exactly returns the state as it was at revision.
-func (s *server) exactly(ctx context.Context, revision uint64) (*fsm.State, error) {
-	if _, err := s.notOlder(ctx, revision); err != nil {
+func (s *server) exactly(q *request, revision uint64) (*fsm.State, error) {
+	if _, err := s.notOlder(q.context(), revision); err != nil {
 		return nil, err
 	}
-	return store.At(ctx, s.store, revision)
+	if err := q.sit(); err != nil { // the history undoes the changes since then
+		return nil, err
+	}
+	return store.At(q.context(), s.store, revision)
 }
 
 // tooLarge is the error for a revision that was not reached in time: this node lags, or the client saw another cluster.

@@ -18,9 +18,10 @@ import (
 )
 
 // request is one HTTP request as the pipeline understood it. One function makes each part whole, and nothing changes it later. Verbs write
-// only trail, held and warnings.
+// only trail, admission and warnings.
 type request struct {
 	http      *http.Request
+	out       *writer
 	arrived   time.Time
 	encodings media.Encodings // for bodies and answers
 
@@ -34,14 +35,14 @@ type request struct {
 	span  trace.Span // by startSpan; nil unless the request is traced
 
 	// body is the whole request body, if the verb has one.
-	body []byte
+	body     []byte
+	bodyRead bool // nothing more of it will be read
 
 	// routed means that the verb runs, or that the request was refused no earlier than in kube-apiserver's handlers. The answer then
 	// carries the kind's warning.
 	routed bool
 
-	// held is the part of listBudget that the request holds, in bytes.
-	held int64
+	admission
 
 	// warnings are sent to the client in Warning headers. Verbs append to them.
 	warnings []string

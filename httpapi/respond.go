@@ -96,6 +96,7 @@ func send(w *writer, q *request, answer *response, contentType string, body payl
 		header["Content-Encoding"], header["Vary"] = []string{"gzip"}, []string{"Accept-Encoding"}
 	}
 	header["Content-Length"] = []string{strconv.Itoa(size)}
+	q.sending()
 	w.WriteHeader(answer.code)
 	bulk.Expect(q.http, size)
 	_ = body.Stream(w) // fails when the client is gone

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/httpapi/discovery"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/media"
 )
 
 // newRoutes registers all paths. API paths may end with a slash. A double slash is accepted only where it is registered. Paths are
@@ -68,6 +69,9 @@ func discover(document *discovery.Document) endpoint {
 				shown = document.ForAggregator()
 			}
 			answer, err := shown.Answer(q.http)
+			if err == nil && len(answer.Body) > media.MaxPlain { // it may be compressed
+				err = q.affordAnswer(int64(len(answer.Body)))
+			}
 			return &response{code: answer.Code, document: answer.Body, documentType: answer.ContentType, header: answer.Header}, err
 		}
 		return t

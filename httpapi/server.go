@@ -26,7 +26,5 @@ type server struct {
 	shardOf    func(text string) (*shard.Selector, error) // parses a query's shardSelector
 
 	renderings renderings
-	listBudget listBudget
-	bodyBudget bodyBudget
 	follower   *follow.Follower
 }

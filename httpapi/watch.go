@@ -49,6 +49,7 @@ func (s *server) watch(q *request) (*response, error) {
 func (s *server) newWatch(q *request, options *listOptions, of follow.Interest) *watch {
 	return &watch{
 		server: s, interest: of, form: q.form, selector: options.selector,
+		pace:      pace{request: q},
 		bookmarks: options.AllowWatchBookmarks,
 		timeout:   watchTimeout(options.TimeoutSeconds),
 		told:      s.metrics.events.WithLabelValues(q.group, q.version, q.key.Resource),
@@ -136,6 +137,9 @@ func (w *watch) run(ctx context.Context, out output, first start) {
 	w.out, w.end = out, time.Now().Add(w.timeout)
 	w.reader = w.server.follower.Read(w.interest, w.after, w.end, out.abort)
 	defer w.reader.Close()
+	w.pace.ctx = ctx
+	defer w.pace.rest()
+	w.pace.request.sending()
 
 	if first.failed != nil {
 		w.fail(first.failed)
@@ -151,6 +155,7 @@ func (w *watch) run(ctx context.Context, out output, first start) {
 		if err := w.catchUp(); err != nil {
 			return
 		}
+		w.pace.rest()
 		select {
 		case <-w.reader.Wait():
 		case now := <-timer.C:
@@ -203,6 +208,9 @@ func (w *watch) catchUp() error {
 			return w.flush()
 		}
 		for i := range events {
+			if err := w.pace.step(); err != nil {
+				return err
+			}
 			if err := w.scene.showEvent(&events[i]); err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -342,6 +343,7 @@ func newWatch(s *server, selected selector, cursor uint64, timeout time.Duration
 		told:   prometheus.NewCounter(prometheus.CounterOpts{Name: "events"}),
 		server: s, selector: selected, after: cursor, timeout: timeout,
 		interest: selected.interest(),
+		pace:     pace{request: &request{http: &http.Request{URL: &url.URL{}}, admission: admission{limits: s.limits}}},
 	}
 	w.scene = objects{w}
 	return w

@@ -14,6 +14,9 @@ type objects struct{ *watch }
 // showState shows all objects of a state as added.
 func (w objects) showState(state *fsm.State) error {
 	show := func(object *fsm.Object) error {
+		if err := w.pace.step(); err != nil {
+			return err
+		}
 		if !w.selector.covers(object.Key) || !w.selector.selects(object) {
 			return nil
 		}
@@ -62,6 +65,12 @@ func (w objects) showEvent(event *fsm.Event) error {
 func (w objects) show(event string, version *fsm.Object) error {
 	if err := w.form.Check(false); err != nil {
 		return err
+	}
+	if len(version.Data) > maxUnwritten {
+		defer w.pace.memory.Release()
+		if err := w.pace.affordFrame(version); err != nil {
+			return err
+		}
 	}
 	if w.form.Encoding == media.Protobuf {
 		buffer, err := w.form.AppendStoredFrame(w.room(), event, w.selector.kind.Stored(version))

@@ -45,8 +45,14 @@ func (h habitat) at(name string, revision uint64) *fsm.Object {
 }
 
 func (w *places) showState(state *fsm.State) error {
+	if err := w.pace.step(); err != nil {
+		return err
+	}
 	w.know(state)
 	for _, name := range w.server.namespacesIn(state) {
+		if err := w.pace.step(); err != nil {
+			return err
+		}
 		object := namespaceIn(state, name)
 		if !w.selector.selectsNamespace(object) {
 			continue

@@ -62,6 +62,12 @@ func (w *watch) emit(buffer []byte) error {
 func (w *watch) write() error {
 	err := w.out.write(w.form.Accepted, w.buffer)
 	w.told.Add(float64(w.frames))
+	if len(w.buffer) >= maxUnwritten {
+		w.pace.wroteMuch()
+	}
+	if cap(w.buffer) > 4*maxUnwritten { // grown for a large object
+		w.buffer = *w.lent
+	}
 	w.buffer, w.frames, w.flushed = w.buffer[:0], 0, false
 	return err
 }

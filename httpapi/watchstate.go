@@ -20,6 +20,7 @@ type watch struct {
 	selector selector
 	scene    scene
 	out      output
+	pace     pace
 	after    uint64 // the watch shows the changes after this revision
 
 	bookmarks bool          // the client asked for bookmarks

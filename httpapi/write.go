@@ -25,8 +25,20 @@ import (
 // write commits what decision makes of the object in the request's path, and returns the answer. decision gets nil if there is no such
 // object. It may run several times, so it must have no effect of its own. A dry run writes nothing.
 func (s *server) write(q *request, dryRun bool, decision func(present *fsm.Object) (decide.Next, error)) (*response, error) {
+	var (
+		proposed bool  // an earlier round made a command, which the log rejected
+		heldBack error // once refused, the request does not wait again
+	)
 	next, version, err := s.commit(s.commandContext(q), q.key, dryRun, func(present *fsm.Object) (decide.Next, error) {
+		if heldBack == nil {
+			heldBack = q.affordRound(present, proposed)
+		}
+		if heldBack != nil {
+			return decide.Next{}, heldBack
+		}
 		next, err := decision(present)
+		q.rise()
+		proposed = err == nil && next.Op != 0 && !dryRun
 		if err == nil && next.Op == fsm.OpCreate {
 			err = s.authorizeCreate(q)
 		}

@@ -13,10 +13,12 @@ type metrics struct {
 	requests  *prometheus.CounterVec
 	durations *prometheus.HistogramVec
 	watches   prometheus.Gauge
+	heldBack  prometheus.Collector
 }
 
-func newMetrics() *metrics {
+func newMetrics(heldBack prometheus.Collector) *metrics {
 	m := &metrics{
+		heldBack: heldBack,
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "leasehold_etcd_requests_total", Help: "Calls and streams that have ended on the etcd port, by gRPC method and code.",
 		}, []string{"method", "code"}),
@@ -49,6 +51,7 @@ func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 	m.requests.Describe(to)
 	m.durations.Describe(to)
 	m.watches.Describe(to)
+	m.heldBack.Describe(to)
 }
 
 // Collect implements prometheus.Collector.
@@ -56,4 +59,5 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	m.requests.Collect(to)
 	m.durations.Collect(to)
 	m.watches.Collect(to)
+	m.heldBack.Collect(to)
 }

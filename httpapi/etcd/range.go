@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,13 +11,15 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/share"
 )
 
 // kvService is etcd's service KV.
 type kvService struct {
 	pb.UnimplementedKVServer
-	node Node
-	keys Keyspace
+	node   Node
+	keys   Keyspace
+	limits *limits
 }
 
 // Range answers a read in one message.
@@ -52,7 +55,7 @@ func (s *kvService) read(ctx context.Context, request *pb.RangeRequest, send fun
 			return nil, err
 		}
 	}
-	response, err := s.list(state, request, send)
+	response, err := s.list(ctx, state, request, send)
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +78,16 @@ func (s *kvService) newest(ctx context.Context, serializable bool) (*fsm.State, 
 }
 
 // list is read for a given state, without the header.
-func (s *kvService) list(state *fsm.State, request *pb.RangeRequest, send func(*pb.RangeResponse) error) (*pb.RangeResponse, error) {
+func (s *kvService) list(ctx context.Context, state *fsm.State, request *pb.RangeRequest, send func(*pb.RangeResponse) error) (*pb.RangeResponse, error) {
 	response := &pb.RangeResponse{}
 	var pairs chunk
 	var listed int64
+	var seat *share.Ticket // nil while the read is small
+	defer func() {
+		if seat != nil {
+			seat.Release()
+		}
+	}()
 	for _, span := range s.keys.spans(request.Key, request.RangeEnd) {
 		objects, count := state.Between(span.resource, span.from, span.to)
 		response.Count += int64(count)
@@ -90,12 +99,20 @@ func (s *kvService) list(state *fsm.State, request *pb.RangeRequest, send func(*
 				response.More = true
 				break
 			}
-			if send != nil && pairs.full() {
+			if send != nil && pairs.full() && seat != nil {
+				seat.ReleaseAfter(share.WritingTurn)
 				if err := send(&pb.RangeResponse{Kvs: response.Kvs}); err != nil {
 					return nil, err
 				}
+				seat.Release()
 				response.Kvs = response.Kvs[:0]
 				pairs.reset()
+			}
+			if begun := seat != nil; begun && !seat.Held() || !begun && pairs.size+len(object.Data) > freeRead {
+				seat = cmp.Or(seat, new(share.Ticket))
+				if err := s.limits.sit(ctx, seat, request, begun); err != nil {
+					return nil, err
+				}
 			}
 			response.Kvs = append(response.Kvs, pairs.pair(span.table, object, !request.KeysOnly))
 			listed++

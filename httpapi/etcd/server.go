@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -41,6 +41,10 @@ type Config struct {
 	Prefix string
 	// MaxInFlight bounds the calls in progress, and apart from them the open streams. Default 2000.
 	MaxInFlight int
+	// MaxBodyBytes bounds the values above 4 KiB of the transactions in progress, in bytes. Default 32 MiB.
+	MaxBodyBytes int64
+	// Logger is told which kind of calls is held back. Nil logs nothing.
+	Logger hclog.Logger
 	// ProgressInterval is the time between two progress notifications to a watch that asked for them. Default 5 s.
 	ProgressInterval time.Duration
 	// ElectionTimeout is the node's. See cluster.TimingOf.
@@ -59,19 +63,25 @@ type Server struct {
 	*metrics
 	config Config
 	node   Node
+	limits *limits
 
 	mu                sync.Mutex      // orders stop and the first running.Add
 	running           sync.WaitGroup  // Serve and its goroutines
 	stopping, aborted context.Context // end when Shutdown begins, and when it waits no longer
 	stop, abort       context.CancelFunc
 
-	calls, streams atomic.Int64 // in progress
+	streams atomic.Int64 // in progress
 }
 
 // New returns a Server for a node. The caller must call Shutdown.
 func New(config Config, node Node) *Server {
 	config.MaxInFlight = cmp.Or(config.MaxInFlight, 2000)
-	s := &Server{metrics: newMetrics(), config: config, node: node}
+	config.MaxBodyBytes = cmp.Or(config.MaxBodyBytes, 32<<20)
+	if config.Logger == nil {
+		config.Logger = hclog.NewNullLogger()
+	}
+	limits := newLimits(&config)
+	s := &Server{metrics: newMetrics(limits.report), config: config, node: node, limits: limits}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.aborted, s.abort = context.WithCancel(context.Background())
 	return s
@@ -100,7 +110,7 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 		keys = opaqueKeyspace()
 	}
 	server := grpc.NewServer(options...)
-	pb.RegisterKVServer(server, &kvService{node: node, keys: keys})
+	pb.RegisterKVServer(server, &kvService{node: node, keys: keys, limits: s.limits})
 	pb.RegisterMaintenanceServer(server, &maintenanceService{node: node})
 	pb.RegisterWatchServer(server, &watchService{
 		node: node, keys: keys, open: s.watches, stopping: stopping,
@@ -111,8 +121,12 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 
 func (s *Server) interceptCall(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {
 	started := time.Now()
-	defer s.calls.Add(-1)
-	if err = s.admit(ctx, s.calls.Add(1)); err == nil {
+	var c call
+	defer c.leave()
+	if err = s.admit(ctx); err == nil {
+		err = s.limits.enter(ctx, &c, request, started)
+	}
+	if err == nil {
 		response, err = s.traceCall(ctx, request, info.FullMethod, handle)
 	}
 	err = etcdError(err)
@@ -122,7 +136,11 @@ func (s *Server) interceptCall(ctx context.Context, request any, info *grpc.Unar
 
 func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) (err error) {
 	defer s.streams.Add(-1)
-	if err = s.admit(stream.Context(), s.streams.Add(1)); err == nil {
+	open := s.streams.Add(1)
+	if err = s.admit(stream.Context()); err == nil && open > int64(s.config.MaxInFlight) {
+		err = errHeldBack
+	}
+	if err == nil {
 		err = handle(service, stream)
 	}
 	err = etcdError(err)
@@ -130,8 +148,8 @@ func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *gr
 	return err
 }
 
-// admit returns an error if the client may not call, or too many calls are in progress.
-func (s *Server) admit(ctx context.Context, inFlight int64) error {
+// admit returns an error if the client may not call.
+func (s *Server) admit(ctx context.Context) error {
 	if s.config.TLS != nil {
 		name, verified := clientName(ctx)
 		if !verified {
@@ -140,9 +158,6 @@ func (s *Server) admit(ctx context.Context, inFlight int64) error {
 		if !slices.Contains(s.config.ClientNames, name) {
 			return status.Errorf(codes.PermissionDenied, "the certificate's common name %q is not among --etcd-client-names", name)
 		}
-	}
-	if inFlight > int64(s.config.MaxInFlight) {
-		return rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	return nil
 }

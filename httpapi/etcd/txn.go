@@ -94,7 +94,7 @@ func (s *kvService) refused(ctx context.Context, request *pb.TxnRequest, command
 	}
 	current := &pb.RangeResponse{}
 	if len(request.Failure) > 0 {
-		if current, err = s.list(state, request.Failure[0].GetRequestRange(), nil); err != nil {
+		if current, err = s.list(ctx, state, request.Failure[0].GetRequestRange(), nil); err != nil {
 			return nil, err
 		}
 	}

@@ -23,7 +23,7 @@ func serveEtcd(listener net.Listener, node etcd.Node, leaving <-chan struct{}, k
 	}
 	server := etcd.New(etcd.Config{
 		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
-		ElectionTimeout: config.ElectionTimeout, Leaving: leaving,
+		ElectionTimeout: config.ElectionTimeout, Leaving: leaving, Logger: logger.Named("etcd"),
 	}, node)
 	ended := make(chan struct{})
 	go func() {

@@ -14,7 +14,7 @@ import (
 
 func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
 	// A list above the budget is allowed only if it is the only one.
-	d := openDoor(t, func(c *Config) { c.MaxListBytes = 1 })
+	d := openDoor(t, func(c *Config) { c.MaxListBytes, c.QueueWait = 1, 100*time.Millisecond })
 	padding := strings.Repeat("x", 200<<10)
 	for i := range 40 { // more than the connection buffers for a client that reads nothing
 		body := fmt.Sprintf(`{"metadata":{"name":"l%d","annotations":{"a":%q}}}`, i, padding)
@@ -32,7 +32,7 @@ func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
 	refused := d.do(t, "GET", leasesPath, "")
 	assert.Equal(t, http.StatusTooManyRequests, refused.StatusCode)
 	assert.Equal(t, "1", refused.Header.Get("Retry-After"))
-	assert.Equal(t, http.StatusOK, d.do(t, "GET", leasesPath+"/l1", "").StatusCode, "other requests are no lists")
+	assert.Equal(t, http.StatusOK, d.do(t, "GET", leasesPath+"?labelSelector=none", "").StatusCode, "a small answer needs no budget")
 
 	reading.Body.Close()
 	stalled.CloseIdleConnections()
