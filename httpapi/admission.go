@@ -27,7 +27,7 @@ type admission struct {
 }
 
 type costlyParts struct {
-	body, work, series, answer, seat share.Ticket
+	header, socket, body, work, series, answer, seat share.Ticket
 
 	paid int64 // the bytes for which work was taken
 }
@@ -44,8 +44,10 @@ func (q *request) enter() error {
 			return errTooManyRequests
 		}
 		return nil
+	case !q.affordHeader():
+		return errLargeHeader
 	case q.verb == "watch":
-		if q.take(l.watches, &q.place, 1) != nil {
+		if q.take(l.watches, &q.place, 1) != nil || q.http.ProtoMajor == 1 && q.take(l.sockets, &q.costly().socket, 1) != nil {
 			return errTooManyWatches
 		}
 		return nil
@@ -58,6 +60,21 @@ func (q *request) enter() error {
 	}
 	q.counted.Add(1)
 	return nil
+}
+
+// freeHeader is how many bytes of a request's target and header need no part of Config.MaxBodyBytes.
+const freeHeader = 16 << 10
+
+// affordHeader tells whether there is memory for the header. It has been read already, so it cannot wait.
+func (q *request) affordHeader() bool {
+	size := len(q.http.RequestURI) - freeHeader
+	for name, values := range q.http.Header {
+		for _, value := range values {
+			size += len(name) + len(value) + 32 // as HTTP/2 counts a field
+		}
+	}
+	return size <= 0 ||
+		q.limits.bodies.Take(q.context(), &q.costly().header, share.Claim{User: q.account(), Weight: int64(size), Until: q.arrived}) == nil
 }
 
 // take waits for a part of a pool, or returns errTooManyRequests.
@@ -122,6 +139,8 @@ func (q *request) sending() {
 		c.work.Release()
 		c.series.Release()
 		c.seat.ReleaseAfter(share.WritingTurn)
+		c.header.Idle(slowReader{q})
+		c.socket.Idle(slowReader{q})
 		c.body.Idle(slowReader{q})
 		c.answer.Idle(slowReader{q})
 	}
@@ -135,6 +154,8 @@ func (q *request) leave() {
 		c.series.Release()
 		c.work.Release()
 		c.body.Release()
+		c.socket.Release()
+		c.header.Release()
 	}
 	if q.counted != nil {
 		q.counted.Add(-1)

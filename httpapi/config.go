@@ -65,14 +65,18 @@ type Config struct {
 	// MaxWatches bounds the watches open at one time. 0 means DefaultMaxWatches.
 	MaxWatches int
 
+	// MaxWatchConnections bounds those of them that come over HTTP/1.1, and so take a connection each. 0 means MaxWatches.
+	MaxWatchConnections int
+
 	// MaxListBytes limits the memory of the lists, large objects and large events being sent at one time, in bytes, by a rough estimate.
 	// One larger list may be sent. 0 means DefaultMaxListBytes.
 	MaxListBytes int64
 
-	// MaxBodyBytes limits the bodies above 4 KiB that are held at one time, in bytes. 0 means DefaultMaxBodyBytes.
+	// MaxBodyBytes limits the bodies above 4 KiB that are held at one time, and what headers have above 16 KiB, in bytes.
+	// 0 means DefaultMaxBodyBytes.
 	MaxBodyBytes int64
 
-	// MaxWorkBytes limits those of them that are decoded or proposed at one time, in bytes. One larger body may be, and other users get a
+	// MaxWorkBytes limits the large bodies that are decoded or proposed at one time, in bytes. One larger body may be, and other users get a
 	// quarter more. The worst body of 512 KiB takes about 150 MB when decoded. 0 means DefaultMaxWorkBytes.
 	MaxWorkBytes int64
 
@@ -115,6 +119,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("httpapi: max in-flight %d is negative", c.MaxInFlight)
 	case c.MaxWatches < 0:
 		return fmt.Errorf("httpapi: max watches %d is negative", c.MaxWatches)
+	case c.MaxWatchConnections < 0:
+		return fmt.Errorf("httpapi: max watch connections %d is negative", c.MaxWatchConnections)
 	case c.MaxListBytes < 0:
 		return fmt.Errorf("httpapi: max list bytes %d is negative", c.MaxListBytes)
 	case c.MaxBodyBytes < 0:
@@ -144,6 +150,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxWatches == 0 {
 		c.MaxWatches = DefaultMaxWatches
+	}
+	if c.MaxWatchConnections == 0 {
+		c.MaxWatchConnections = c.MaxWatches
 	}
 	if c.MaxListBytes == 0 {
 		c.MaxListBytes = DefaultMaxListBytes

@@ -28,6 +28,7 @@ var (
 	errPanicked        = errors.New("this request caused an internal error; see the logs")
 	errTooManyRequests = share.ErrRefused
 	errTooManyWatches  = errors.New("too many watches, please try again later")
+	errLargeHeader     = errors.New("too many requests with large headers, please try again later")
 	errBodyTooLarge    = errors.New("limit is 3145728")
 	errUnauthorized    = errors.New("Unauthorized")
 	errNoSuchPath      = errors.New("the server could not find the requested resource")
@@ -90,7 +91,8 @@ func statusOf(err error) *metav1.Status {
 		return failure(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error(), nil)
 
 	// Nothing was done, and trying again may help: client-go does so by itself when it is given a Retry-After.
-	case errors.Is(err, errTooManyRequests), errors.Is(err, errTooManyWatches), errors.Is(err, cluster.ErrOverloaded):
+	case errors.Is(err, errTooManyRequests), errors.Is(err, errTooManyWatches), errors.Is(err, errLargeHeader),
+		errors.Is(err, cluster.ErrOverloaded):
 		return failure(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(1))
 	case errors.Is(err, cluster.ErrUnavailable), errors.Is(err, cluster.ErrClosed), errors.Is(err, auth.ErrUndecided):
 		return failure(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))

@@ -15,7 +15,8 @@ import (
 type limits struct {
 	places  *share.Pool // requests in flight
 	watches *share.Pool // open watches, which are many and idle, and take no place
-	bodies  *share.Pool // bytes of large writes, from before the body is read until the answer is sent
+	sockets *share.Pool // those of them that take a connection each
+	bodies  *share.Pool // bytes of large headers and writes, from before the body is read until the answer is sent
 	work    *share.Pool // bytes of large writes that are decoded or proposed; it keeps the proposer's queue short
 	series  *share.Pool // requests that propose more than one command
 	answers *share.Pool // estimated bytes of large answers, until the client has taken them
@@ -57,6 +58,7 @@ func newLimits(c *Config) *limits {
 
 	l.places = pool(share.Config{Name: "requests", Capacity: int64(c.MaxInFlight), MaxWaiting: c.MaxInFlight, ReclaimAfter: reclaim})
 	l.watches = pool(share.Config{Name: "watches", Capacity: int64(c.MaxWatches), MaxWaiting: queue, ReclaimAfter: reclaim})
+	l.sockets = pool(share.Config{Name: "connections", Capacity: int64(c.MaxWatchConnections), MaxWaiting: queue, ReclaimAfter: reclaim})
 	l.bodies = pool(share.Config{Name: "bodies", Capacity: c.MaxBodyBytes, MaxWaiting: queue, ReclaimAfter: reclaim})
 	l.work = pool(share.Config{Name: "large-writes", Capacity: c.MaxWorkBytes, Reserve: c.MaxWorkBytes / 4, MaxWaiting: queue})
 	l.series = pool(share.Config{Name: "repeated-writes", Capacity: maxSeries, Reserve: maxSeries, MaxWaiting: queue})

@@ -43,7 +43,7 @@ func (who *identities) addCluster(config Config) error {
 		Rights:     who.rights,
 		AllowedTTL: config.Authorization.AllowedTTL,
 		DeniedTTL:  config.Authorization.DeniedTTL,
-		MaxWaiting: max(1, config.MaxInFlight/4), // each keeps its place among the requests in flight
+		MaxWaiting: max(1, config.MaxInFlight/4), // these wait before they are counted as in flight
 		Failed: func(err error) {
 			seldom.Do(func() {
 				who.logger.Error("cannot ask the cluster of --authorization-kubeconfig; requests that need its answer get 503", "error", err)

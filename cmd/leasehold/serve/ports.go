@@ -24,7 +24,7 @@ func openPorts(config Config, parts *started) (open ports, err error) {
 		parts.add(part, func() { listener.Close() })
 		return listener, nil
 	}
-	most, err := process.MaxConnections(1)
+	apiConnections, etcdConnections, err := connectionLimits(config)
 	if err != nil {
 		return ports{}, err
 	}
@@ -39,9 +39,17 @@ func openPorts(config Config, parts *started) (open ports, err error) {
 		if open.etcd, err = listen("etcd port", "etcd-listen", config.Etcd.Listen); err != nil {
 			return ports{}, err
 		}
-		open.etcd = &greeter{netutil.LimitListener(open.etcd, max(1, most/4)), turns}
-		most -= most / 4
+		open.etcd = &greeter{netutil.LimitListener(open.etcd, etcdConnections), turns}
 	}
-	open.api = &greeter{netutil.LimitListener(open.api, most), turns}
+	open.api = &greeter{netutil.LimitListener(open.api, apiConnections), turns}
 	return open, nil
+}
+
+// connectionLimits returns how many connections the API port and the etcd port may have.
+func connectionLimits(config Config) (api, etcd int, err error) {
+	most, err := process.MaxConnections(1)
+	if config.Etcd.Listen == "" {
+		return most, 0, err
+	}
+	return most - most/4, max(1, most/4), err
 }

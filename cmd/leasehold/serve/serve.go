@@ -206,6 +206,10 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID)},
 	}
 	admin.AddMemberPaths(extra, node)
+	connections, _, err := connectionLimits(config)
+	if err != nil {
+		return nil, err
+	}
 	settings := httpapi.Config{
 		Authenticator: who.authenticator,
 		Rights:        who.allRights,
@@ -217,6 +221,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		Tracer:        tracer,
 		Extra:         extra,
 
+		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),
 		LenientMicroTime:    config.LenientMicroTime,
