@@ -103,6 +103,12 @@ func (n *Node) lead(ctx context.Context) error {
 			return err
 		}
 	}
+	// A new or restored cluster has the machine's default, which large writes would fill before compact first runs.
+	if limit := uint64(n.config.HistoryBytes); n.History().Limit() > limit {
+		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpCompact, HistoryBytes: limit}); err != nil {
+			return err
+		}
+	}
 	n.life.lead(&term{number: entry.Term, ctx: ctx})
 	n.committer.Lead(ctx, entry.Term)
 	n.logger.Info("leading", "term", entry.Term)

@@ -20,6 +20,11 @@ func estimate(objects ...*fsm.Object) (bytes int64) {
 	return bytes
 }
 
+// estimate is the function estimate, or more for a form that takes more.
+func (f form) estimate(objects ...*fsm.Object) int64 {
+	return estimate(objects...) * max(1, f.expansion()/3)
+}
+
 // affordAnswer waits until the request has memory and a seat for an answer with this estimate.
 func (q *request) affordAnswer(bytes int64) error {
 	if bytes <= freeAnswer {
@@ -43,7 +48,7 @@ func (q *request) affordList(walk int, find func() []*fsm.Object) ([]*fsm.Object
 		}
 	}
 	objects := find()
-	bytes := estimate(objects...)
+	bytes := q.form.estimate(objects...)
 	if bytes <= freeAnswer || q.limits.answers.Try(&q.costly().answer, share.Claim{User: q.account(), Weight: bytes}) {
 		return objects, q.affordAnswer(bytes)
 	}

@@ -80,6 +80,13 @@ type Config struct {
 	// quarter more. The worst body of 512 KiB takes about 150 MB when decoded. 0 means DefaultMaxWorkBytes.
 	MaxWorkBytes int64
 
+	// MaxRenderBytes limits the memory of one list in another encoding than protobuf, in bytes. A larger list gets an error that asks for
+	// pages. 0 means no limit.
+	MaxRenderBytes int64
+
+	// MaxCacheBytes limits the cache of objects rendered as JSON, in bytes. 0 means DefaultMaxCacheBytes.
+	MaxCacheBytes int64
+
 	// ShardedListAndWatch enables the parameter shardSelector (KEP-5866) for lists, watches and deletions of collections. Otherwise the
 	// parameter is ignored, whatever its value.
 	ShardedListAndWatch bool
@@ -99,12 +106,13 @@ type Config struct {
 
 // Defaults of Config.
 const (
-	DefaultMaxInFlight  = 2000
-	DefaultMaxWatches   = 20000
-	DefaultMaxListBytes = 512 << 20
-	DefaultMaxBodyBytes = 32 << 20
-	DefaultMaxWorkBytes = 1 << 20
-	DefaultDeadline     = store.DefaultDeadline
+	DefaultMaxInFlight   = 2000
+	DefaultMaxWatches    = 20000
+	DefaultMaxListBytes  = 512 << 20
+	DefaultMaxBodyBytes  = 32 << 20
+	DefaultMaxWorkBytes  = 1 << 20
+	DefaultMaxCacheBytes = 128 << 20
+	DefaultDeadline      = store.DefaultDeadline
 )
 
 // maxBody is the largest accepted request body, in bytes.
@@ -129,6 +137,10 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("httpapi: max work bytes %d is negative", c.MaxWorkBytes)
 	case c.QueueWait < 0:
 		return fmt.Errorf("httpapi: queue wait %v is negative", c.QueueWait)
+	case c.MaxRenderBytes < 0:
+		return fmt.Errorf("httpapi: max render bytes %d is negative", c.MaxRenderBytes)
+	case c.MaxCacheBytes < 0:
+		return fmt.Errorf("httpapi: max cache bytes %d is negative", c.MaxCacheBytes)
 	case c.Deadline < 0:
 		return fmt.Errorf("httpapi: deadline %v is negative", c.Deadline)
 	}
@@ -165,6 +177,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.QueueWait == 0 {
 		c.QueueWait = cluster.TimingOf(0).QueueWait
+	}
+	if c.MaxCacheBytes == 0 {
+		c.MaxCacheBytes = DefaultMaxCacheBytes
 	}
 	if c.Deadline == 0 {
 		c.Deadline = DefaultDeadline

@@ -63,7 +63,7 @@ func BenchmarkFanOut(b *testing.B) {
 				}
 				if !c.http {
 					w := newWatch(s, selected, d.store.State().Revision(), time.Hour)
-					running.Go(func() { w.run(ctx, discard{&bytes}, start{}) })
+					running.Go(func() { w.run(ctx, discard{&bytes}, &start{}) })
 					continue
 				}
 				r, err := http.NewRequestWithContext(ctx, "GET", d.server.URL+leasesPath+query, nil)

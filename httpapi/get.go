@@ -30,7 +30,7 @@ func (s *server) get(q *request) (*response, error) {
 	if object == nil {
 		return nil, q.kind.NotFound(q.key.Name)
 	}
-	if err := q.affordAnswer(estimate(object)); err != nil {
+	if err := q.affordAnswer(q.form.estimate(object)); err != nil {
 		return nil, err
 	}
 	return &response{code: http.StatusOK, object: object}, nil

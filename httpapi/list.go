@@ -30,7 +30,7 @@ func (s *server) shown(q *request, objects []*fsm.Object, meta metav1.ListMeta) 
 	answer := &response{code: http.StatusOK, documentType: q.form.ContentType()}
 	var err error
 	if f := q.form; f.Encoding == media.JSON && f.Shape == media.Whole && !f.Pretty {
-		answer.list, err = s.renderJSONList(q.kind, objects, meta)
+		answer.list, err = s.renderJSONList(q.kind, f, objects, meta)
 	} else {
 		answer.document, err = s.renderList(q.kind, f, objects, meta)
 	}

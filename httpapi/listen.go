@@ -20,6 +20,7 @@ const (
 	headerTimeout = 10 * time.Second // from the connection's first byte to the end of a request's header
 	idleTimeout   = 90 * time.Second // between requests; a client's pool keeps connections about as long
 	maxHeader     = 1 << 20          // bytes
+	maxFrame      = 64 << 10         // bytes; an HTTP/2 connection keeps a buffer for its largest frame
 	maxStreams    = 1000             // concurrent requests on one connection: one process may hold hundreds of watches
 
 	// streamWindow is a quarter of an HTTP/2 connection's window, in bytes, so that a body which waits unread leaves room for others.
@@ -61,6 +62,7 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:      maxStreams,
 			MaxReceiveBufferPerStream: streamWindow,
+			MaxReadFrameSize:          maxFrame,
 			SendPingTimeout:           pingAfter,
 			PingTimeout:               pingTimeout,
 			WriteByteTimeout:          stallTimeout,

@@ -30,7 +30,7 @@ func New(config Config, store Store) (http.Handler, error) {
 		patchTypes: patchTypes,
 		shardOf:    ignoreShard,
 
-		renderings: renderings{limit: func() int { return renderingsLimit(store.State()) }},
+		renderings: renderings{limit: func() int { return renderingsLimit(store.State(), config.MaxCacheBytes) }},
 		follower:   config.Follower,
 	}
 	if s.follower == nil {

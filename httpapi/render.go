@@ -78,8 +78,8 @@ func (f form) table(meta metav1.ListMeta, rows []media.Row) ([]byte, error) {
 }
 
 // renderJSONList renders stored versions as a list that shares their cached JSON.
-func (s *server) renderJSONList(kind *decide.Kind, objects []*fsm.Object, meta metav1.ListMeta) (*media.JSONList, error) {
-	items, err := s.renderings.ofAll(kind, objects)
+func (s *server) renderJSONList(kind *decide.Kind, f form, objects []*fsm.Object, meta metav1.ListMeta) (*media.JSONList, error) {
+	items, err := s.renderItems(kind, f, objects)
 	if err != nil {
 		return nil, err
 	}
@@ -99,20 +99,20 @@ func (s *server) renderList(kind *decide.Kind, f form, objects []*fsm.Object, me
 		}
 		return f.ProtobufList(&meta, items)
 	}
+	items, err := s.renderItems(kind, f, objects)
+	if err != nil {
+		return nil, err
+	}
 	if f.Shape == media.Table {
 		rows := make([]media.Row, len(objects))
 		for i, object := range objects {
-			row, err := s.row(kind, object)
+			decoded, err := kind.Open(object)
 			if err != nil {
 				return nil, err
 			}
-			rows[i] = row
+			rows[i] = kind.Row(decoded, items[i])
 		}
 		return f.table(meta, rows)
-	}
-	items, err := s.renderings.ofAll(kind, objects)
-	if err != nil {
-		return nil, err
 	}
 	if f.Encoding == media.CBOR {
 		return f.CBORList(&meta, items)

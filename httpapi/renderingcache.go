@@ -26,8 +26,10 @@ type renderings struct {
 	bytes int
 }
 
-// renderingsLimit returns how many bytes of JSON a server caches: about two versions of each object, from 4 to 128 MiB.
-func renderingsLimit(state *fsm.State) int { return min(max(1536*state.Len(), 4<<20), 128<<20) }
+// renderingsLimit returns how many bytes of JSON a server caches: about two versions of each object, from 4 MiB to most.
+func renderingsLimit(state *fsm.State, most int64) int {
+	return min(max(1536*state.Len(), 4<<20), int(most))
+}
 
 // rendering is the cache entry of one stored version. It is in the queue exactly while it holds JSON.
 type rendering struct {
@@ -52,17 +54,6 @@ func (r *renderings) of(kind *decide.Kind, version *fsm.Object) (media.Rendered,
 		r.keep(kept, len(rendered.JSON()))
 	}
 	return rendered, nil
-}
-
-func (r *renderings) ofAll(kind *decide.Kind, versions []*fsm.Object) ([]media.Rendered, error) {
-	items := make([]media.Rendered, len(versions))
-	for i, version := range versions {
-		var err error
-		if items[i], err = r.of(kind, version); err != nil {
-			return nil, err
-		}
-	}
-	return items, nil
 }
 
 func (r *renderings) keep(kept *rendering, size int) {

@@ -59,7 +59,7 @@ func TestSeededWatchDrop(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				newWatch(s, selector{}, store.State().Revision(), time.Minute).run(t.Context(), out, start{})
+				newWatch(s, selector{}, store.State().Revision(), time.Minute).run(t.Context(), out, &start{})
 			}()
 			synctest.Wait()
 			store.change(t, fsm.OpCreate, "ns", "a", nil)
@@ -109,7 +109,7 @@ func TestSeededWatchGapAfterSnapshot(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				newWatch(s, selector{}, first, time.Minute).run(t.Context(), out, start{})
+				newWatch(s, selector{}, first, time.Minute).run(t.Context(), out, &start{})
 			}()
 			synctest.Wait()
 

@@ -81,7 +81,7 @@ func (w *watch) begin(q *request, options *listOptions) (*response, error) {
 		initial = *options.SendInitialEvents
 		w.closing = initial
 	}
-	var first start
+	first := new(start)
 	switch {
 	case options.ResourceVersion == "":
 		if first.state, err = s.newest(); err != nil {
@@ -116,7 +116,7 @@ func watchTimeout(seconds *int64) time.Duration {
 }
 
 // serve writes the answer until the watch ends.
-func (w *watch) serve(q *request, out http.ResponseWriter, first start) {
+func (w *watch) serve(q *request, out http.ResponseWriter, first *start) {
 	open := w.server.metrics.watches.WithLabelValues("WATCH", q.group, q.version, q.key.Resource, "", q.scope(), "apiserver")
 	open.Inc()
 	defer open.Dec()
@@ -133,7 +133,7 @@ func (w *watch) serve(q *request, out http.ResponseWriter, first start) {
 
 // run shows the present objects and then the changes, until the context ends, the timeout has passed, the client is gone or this node
 // stops serving.
-func (w *watch) run(ctx context.Context, out output, first start) {
+func (w *watch) run(ctx context.Context, out output, first *start) {
 	w.out, w.end = out, time.Now().Add(w.timeout)
 	w.reader = w.server.follower.Read(w.interest, w.after, w.end, out.abort)
 	defer w.reader.Close()
@@ -145,7 +145,9 @@ func (w *watch) run(ctx context.Context, out output, first start) {
 		w.fail(first.failed)
 		return
 	}
-	if first.state != nil && w.showStart(first.state) != nil || w.flush() != nil {
+	state := first.state
+	first.state = nil // or the watch would keep every object of that state in memory for as long as it lasts
+	if state != nil && w.showStart(state) != nil || w.flush() != nil {
 		return
 	}
 	next := w.nextBookmark(time.Now(), firstBookmark)

@@ -361,7 +361,7 @@ func TestBookmarksComeAfterASecondEachMinuteAndBeforeTheEnd(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			w.run(t.Context(), out, start{})
+			w.run(t.Context(), out, &start{})
 		}()
 		var at []int
 		for second := range 150 {
@@ -402,7 +402,7 @@ func TestAClientThatTakesNothingIsCutOff(t *testing.T) {
 		first := store.change(t, fsm.OpCreate, "ns", "a", nil)
 		out := &record{aborted: make(chan struct{}), block: make(chan struct{})}
 		begin := time.Now()
-		newWatch(s, selector{}, first-1, time.Hour).run(t.Context(), out, start{})
+		newWatch(s, selector{}, first-1, time.Hour).run(t.Context(), out, &start{})
 		assert.GreaterOrEqual(t, time.Since(begin), stallTimeout)
 		assert.LessOrEqual(t, time.Since(begin), stallTimeout+2*stallCheck)
 		synctest.Wait()
@@ -446,7 +446,7 @@ func TestASlowClientsWatchEndsInTime(t *testing.T) {
 					}
 				}()
 				begin := time.Now()
-				w.run(t.Context(), out, start{})
+				w.run(t.Context(), out, &start{})
 				close(ended)
 				assert.Less(t, time.Since(begin), timeout+lastWait+3*stallCheck)
 				assert.Equal(t, c.slow, len(out.events(t)) > 0)
@@ -469,7 +469,7 @@ func TestAStalledStreamCanBeAborted(t *testing.T) {
 				out.WriteHeader(200)
 				client := stream{out, http.NewResponseController(out)}
 				writing <- client
-				w.run(r.Context(), client, start{})
+				w.run(r.Context(), client, &start{})
 			}))
 			server.EnableHTTP2 = h2
 			server.StartTLS()
@@ -566,7 +566,7 @@ func watchesMissNothing(t *testing.T) {
 		from := begin + random.Uint64N(changes/3)
 		w := watching{newWatch(s, selected, from, time.Hour), from, &record{}}
 		all = append(all, w)
-		running.Go(func() { w.run(t.Context(), w.out, start{}) })
+		running.Go(func() { w.run(t.Context(), w.out, &start{}) })
 	}
 	for range 2 * changes / 3 {
 		change()

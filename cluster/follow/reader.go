@@ -29,6 +29,9 @@ type Reader struct {
 	next atomic.Uint64 // revision of the first change of interest since the reader last looked; 0 for none
 	lost atomic.Bool   // the history has lost changes that the reader has not read
 
+	// holds is the revision after which the changes that are being sent begin, at first that of the initial state; 0 while there are none.
+	holds atomic.Uint64
+
 	// rung is the time since when the change in next has been waiting. telling is the same for the changes that the client is being told.
 	// writing is the time when the pending write to the client began. All are in nanoseconds of Follower.now, 0 for none.
 	rung, telling, writing atomic.Int64
@@ -46,6 +49,7 @@ var ErrOver = errors.New("the watch is over")
 // further write. abort makes a write to the client fail that is under way. It is called from another goroutine.
 func (f *Follower) Read(of Interest, after uint64, end time.Time, abort func()) *Reader {
 	r := &Reader{follower: f, interest: of, cursor: after, end: end, abort: abort, serving: f.node.Serving(), wake: make(chan struct{}, 1)}
+	r.holds.Store(after)
 	f.join(r)
 	return r
 }
@@ -78,6 +82,7 @@ func (r *Reader) Next() ([]fsm.Event, error) {
 		r.cursor = history.Oldest() // in a short run, only a snapshot makes versions expire
 		events, _, err = history.After(r.cursor, batch)
 	}
+	r.holds.Store(0)
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +90,7 @@ func (r *Reader) Next() ([]fsm.Event, error) {
 		r.idle = true
 		return nil, nil
 	}
+	r.holds.Store(r.cursor)
 	r.given = events[len(events)-1].Revision
 	return events, nil
 }

@@ -1,55 +1,72 @@
 package serve
 
 import (
-	"errors"
-	"math"
-	"os"
-	"runtime/debug"
+	"context"
+	"net/http"
+	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
+
+	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/memory"
+	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
-// memory is how many bytes the process may use. Its methods divide that among the parts of a node.
-type memory int64
+// budget keeps the API port within the node's memory.
+type budget struct {
+	limit   memory.Limit
+	clients memory.Clients
+	logger  hclog.Logger
 
-// maxQuota is the default quota of a node with ample memory, and etcd's. A kubelet's Lease counts about 1.6 kB.
-const maxQuota = 2 << 30
-
-// limitMemory returns the least of the machine's memory, the limits of the process's control group and its parents, and GOMEMLIMIT.
-// Unless GOMEMLIMIT is set, it tells the collector to stay below that.
-func limitMemory(logger hclog.Logger) memory {
-	limit := uint64(math.MaxInt64)
-	for _, source := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
-		switch bytes, err := source(); {
-		case err == nil:
-			limit = min(limit, bytes)
-		case !errors.Is(err, memlimit.ErrNoLimit) && !errors.Is(err, memlimit.ErrNoCgroup) && !errors.Is(err, memlimit.ErrCgroupsNotSupported):
-			logger.Warn("the memory limit of the control group cannot be read; if there is one, set GOMEMLIMIT", "error", err)
-		}
-	}
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return min(memory(limit), memory(debug.SetMemoryLimit(-1)))
-	}
-	debug.SetMemoryLimit(memory(limit).heap())
-	return memory(limit)
+	// Set by apply.
+	node     follow.Node
+	follower *follow.Follower
 }
 
-// heap is Go's soft limit. The rest is for the binary's pages, the kernel's buffers, and allocations during a collection.
-func (m memory) heap() int64 { return int64(m / 4 * 3) }
+func newBudget(logger hclog.Logger) *budget {
+	return &budget{limit: memory.Adopt(logger), logger: logger}
+}
 
-// quota is the default of --quota-bytes. A node that installs a snapshot holds two states, and each may have grown by half in a full
-// store. Requests, history and log need 256 MiB beside them.
-func (m memory) quota() int64 { return int64(min(max((m-256<<20)/4, m/16), maxQuota)) }
+// apply lowers the limits of the API to what the memory allows. The divisors fit 512 MiB; from 4 GiB on the API's own defaults hold.
+func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
+	b.node, b.follower = node, follow.New(node)
+	settings.Follower = b.follower
+	settings.Authenticator = attributing{settings.Authenticator}
+	settings.MaxWatches = int(b.limit.Share(128<<10, httpapi.DefaultMaxWatches))
+	settings.MaxListBytes = b.limit.Share(8, httpapi.DefaultMaxListBytes)
+	settings.MaxBodyBytes = b.limit.Share(32, httpapi.DefaultMaxBodyBytes)
+	settings.MaxWorkBytes = b.limit.Share(2<<10, httpapi.DefaultMaxWorkBytes)
+	settings.MaxCacheBytes = b.limit.Share(16, httpapi.DefaultMaxCacheBytes)
+	settings.MaxRenderBytes = int64(b.limit / 4)
+}
 
-// garbagePercent is how far the heap grows beyond its live part before a collection. Most of a node's heap is stored objects without
-// pointers, which are cheap to mark, so Go's default of 100 would buy little CPU time with much memory.
-const garbagePercent = 50
+// run frees memory whenever it is nearly used up, until ctx ends. apply must have been called.
+func (b *budget) run(ctx context.Context) {
+	log := rate.Sometimes{Interval: 10 * time.Second}
+	b.limit.Run(ctx, func(live int64) {
+		// If the store is what fills the memory, only a user who holds much loses connections.
+		least := int64(b.limit / 32)
+		if live-b.node.State().Bytes()-int64(b.node.History().Bytes()) > int64(b.limit/2) {
+			least = int64(b.limit / 1024)
+		}
+		watches := b.follower.AbortExpired()
+		user, connections := b.clients.Shed(int64(b.limit/16), least)
+		log.Do(func() {
+			b.logger.Warn("memory is nearly used up: the node ends expired watches, and connections of the user who holds most",
+				"memory", int64(b.limit), "watches", watches, "connections", connections, "user", hclog.Quote(user))
+		})
+	})
+}
 
-// limitGarbage tunes the collector, unless GOGC does, and returns the garbage of the start to the system.
-func limitGarbage() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(garbagePercent)
+// attributing counts each connection towards the user who last authenticated on it.
+type attributing struct{ httpapi.Authenticator }
+
+func (a attributing) Authenticate(r *http.Request) (*auth.User, error) {
+	user, err := a.Authenticator.Authenticate(r)
+	if user != nil {
+		memory.Attribute(r, user.Name)
 	}
-	debug.FreeOSMemory()
+	return user, err
 }

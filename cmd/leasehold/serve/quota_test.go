@@ -70,9 +70,3 @@ func TestAFullStoreRefusesCreatesOnBothPortsAndKeepsItsHolders(t *testing.T) {
 	send(200, "DELETE", "/api/v1/namespaces/team", "")
 	require.Eventually(t, func() bool { return create() == nil }, time.Minute, 50*time.Millisecond)
 }
-
-func TestTheDefaultQuotaFollowsTheMemory(t *testing.T) {
-	for limit, want := range map[memory]int64{128 << 20: 8 << 20, 512 << 20: 64 << 20, 4 << 30: 960 << 20, 64 << 30: 2 << 30} {
-		assert.Equal(t, want, limit.quota(), limit)
-	}
-}

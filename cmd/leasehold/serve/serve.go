@@ -85,8 +85,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts := &started{logger: logger}
 	defer parts.stop()
 
-	memory := limitMemory(logger)
-	config.QuotaBytes = cmp.Or(config.QuotaBytes, memory.quota())
+	room := newBudget(logger)
+	config.QuotaBytes = cmp.Or(config.QuotaBytes, room.limit.Quota())
 
 	// The ports come first: a port in use is a fault of the configuration, and must show before the node takes part in anything.
 	ports, err := openPorts(config, parts)
@@ -130,8 +130,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	}
 	entrance := &doorway{who: who}
 	server := newAPIServer(httpapi.NewHTTPServer(entrance, keeper.API(), logger.Named("http")), ports.api)
+	room.clients.Observe(server.Server)
 	failed := make(chan error, 2) // of the API port and the etcd port
-	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
+	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: room.clients.Listener(ports.api)}, "", "") }()
 	parts.add("API server", func() { server.Close() }) // it answers health checks while the node opens
 
 	self, costs, leaving := newAccount(config, keeper, who), newMeters(), newRemoval()
@@ -166,7 +167,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	etcdMetrics, stopEtcd := serveEtcd(ports.etcd, limited, store.leaving, keeper, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, who})
-	door, err := openDoor(store, node, who, self, events, tracer, collectors, config, logger)
+	door, err := openDoor(store, node, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
 		return err
 	}
@@ -174,9 +175,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.add("requests", func() { drain(store, server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
 	parts.add("identity Lease", process.Background(ctx, publishIdentity))            // its writes need a node that serves
 	parts.add("controllers", process.Background(ctx, runControllers))                // their writes need a node that serves
-	limitGarbage()
+	parts.add("care of memory", process.Background(ctx, room.run))
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
-		"memory", int64(memory), "quota", config.QuotaBytes)
+		"memory", int64(room.limit), "quota", config.QuotaBytes)
 	// The start is complete without a quorum, or the first node of three could not be started.
 	defer process.NotifySystemd(ctx, progressCheck(node.Summary), logger)()
 
@@ -193,7 +194,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 }
 
 // openDoor returns the handler of the API port.
-func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, config Config, logger hclog.Logger) (http.Handler, error) {
+func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, room *budget, config Config, logger hclog.Logger) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	for _, collector := range collectors {
 		if err := registry.Register(collector); err != nil {
@@ -226,6 +227,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		CBOR:                config.FeatureGates.enabled(gateCBOR),
 		LenientMicroTime:    config.LenientMicroTime,
 	}
+	room.apply(&settings, store)
 	if events != nil {
 		settings.Audit = events
 		if err := registry.Register(events); err != nil {

@@ -1,0 +1,142 @@
+package memory
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// Estimates of what a client makes a node hold, in bytes. They only rank users and connections.
+const (
+	connectionBytes = 48 << 10  // buffers of TLS and HTTP, and goroutines
+	requestBytes    = 24 << 10  // a goroutine and its stream
+	unreadBytes     = 256 << 10 // the most of a body that HTTP/2 buffers
+	parsedURIFactor = 16        // selectors are much larger when parsed
+)
+
+// Clients knows the connections of an HTTP server, and estimates how much memory each user's take. Its zero value is ready to use.
+type Clients struct {
+	open sync.Map // *connection by its remote address, which is a pointer
+}
+
+type connection struct {
+	net.Conn
+	clients  *Clients
+	user     atomic.Pointer[string] // of the last authenticated request, nil before the first
+	requests atomic.Int64           // estimate for the requests in progress
+	received atomic.Int64           // bytes since a request last ended
+}
+
+type connectionKey struct{}
+
+// Listener returns a listener whose connections c knows.
+func (c *Clients) Listener(inner net.Listener) net.Listener { return listener{inner, c} }
+
+// Observe makes c count the requests of a server, which must serve a Listener of c.
+func (c *Clients) Observe(server *http.Server) {
+	handler, connContext := server.Handler, server.ConnContext
+	server.ConnContext = func(ctx context.Context, accepted net.Conn) context.Context {
+		if conn, ok := c.open.Load(accepted.RemoteAddr()); ok {
+			ctx = context.WithValue(ctx, connectionKey{}, conn)
+		}
+		if connContext == nil {
+			return ctx
+		}
+		return connContext(ctx, accepted)
+	}
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+			bytes := estimate(r)
+			conn.requests.Add(bytes)
+			defer conn.requests.Add(-bytes)
+			defer conn.received.Store(0)
+		}
+		handler.ServeHTTP(w, r)
+	})
+}
+
+// Attribute counts the connection of a request towards a user.
+func Attribute(r *http.Request, user string) {
+	if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+		if known := conn.user.Load(); known == nil || *known != user {
+			conn.user.Store(new(user))
+		}
+	}
+}
+
+// Shed closes connections of the user who holds most, the largest first, until about so many bytes are free. It closes none if that user
+// holds less than least bytes. Connections without a user count as those of the user "".
+func (c *Clients) Shed(bytes, least int64) (user string, closed int) {
+	type weighed struct {
+		*connection
+		bytes int64
+	}
+	connections, sums := make(map[string][]weighed), make(map[string]int64)
+	for _, value := range c.open.Range {
+		conn, name := value.(*connection), ""
+		if known := conn.user.Load(); known != nil {
+			name = *known
+		}
+		w := weighed{conn, connectionBytes + conn.requests.Load() + conn.received.Load()}
+		connections[name] = append(connections[name], w)
+		if sums[name] += w.bytes; sums[name] > sums[user] {
+			user = name
+		}
+	}
+	if sums[user] < least {
+		return "", 0
+	}
+	slices.SortFunc(connections[user], func(a, b weighed) int { return cmp.Compare(b.bytes, a.bytes) })
+	for _, w := range connections[user] {
+		if bytes <= 0 {
+			break
+		}
+		_ = w.Close()
+		bytes -= w.bytes
+		closed++
+	}
+	return user, closed
+}
+
+func estimate(r *http.Request) int64 {
+	bytes := requestBytes + parsedURIFactor*len(r.RequestURI)
+	for name, values := range r.Header {
+		for _, value := range values {
+			bytes += len(name) + len(value) + 32 // as HTTP/2 counts a field
+		}
+	}
+	if r.ContentLength < 0 {
+		return int64(bytes) + unreadBytes
+	}
+	return int64(bytes) + min(r.ContentLength, unreadBytes)
+}
+
+type listener struct {
+	net.Listener
+	clients *Clients
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	accepted, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	conn := &connection{Conn: accepted, clients: l.clients}
+	l.clients.open.Store(accepted.RemoteAddr(), conn)
+	return conn, nil
+}
+
+func (c *connection) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
+	return n, err
+}
+
+func (c *connection) Close() error {
+	c.clients.open.Delete(c.RemoteAddr())
+	return c.Conn.Close()
+}
