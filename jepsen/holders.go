@@ -50,7 +50,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store: %q is neither leasehold nor etcd", h.Store)
 	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd need each other")
 	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store: etcd needs --kube-apiserver")
-	require(h.FloodBytes >= 0, "--flood-bytes: %d is negative", h.FloodBytes)
+	require(h.FloodBytes >= 0 && h.FloodBytes <= 1e11, "--flood-bytes: %d is not from 0 to 100 GB", h.FloodBytes)
 }
 
 // front returns what stands between the run's clients and its nodes, or nil.
@@ -59,6 +59,14 @@ func (s *Spec) front() *testbed.Front {
 		return nil
 	}
 	return &testbed.Front{APIServer: s.Holders.APIServer, Etcd: s.Holders.Etcd, EtcdNodes: s.Holders.Store == storeEtcd}
+}
+
+// diskBytes returns the size of a node's disk, or 0 for the usual one. Floods need room for the log, and for several snapshots.
+func (s *Spec) diskBytes() int64 {
+	if !s.holds() {
+		return 0
+	}
+	return 3<<30 + 4*s.Holders.FloodBytes
 }
 
 // holders prepares the workload holders, and adds its hooks.

@@ -37,8 +37,8 @@ func (t *Testbed) Fill(name string, full bool) error {
 	})
 }
 
-// diskBytes is the size of a node's disk: so large that only faults fill it. Its file is sparse. Behind a Front, floods need more.
-const diskBytes, floodedDiskBytes = 1 << 30, 16 << 30
+// diskBytes is the size of a node's disk: so large that only faults fill it. Its file is sparse.
+const diskBytes = 1 << 30
 
 // createDisk gives a node its own disk, and copies its data directory to it.
 func (n *node) createDisk(bytes int64) (err error) {

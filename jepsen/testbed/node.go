@@ -60,10 +60,7 @@ func (t *Testbed) addNode(id string) error {
 	if err := os.MkdirAll(n.data(), 0o700); err != nil || t.mode != Root {
 		return err
 	}
-	if t.options.Front != nil {
-		return n.createDisk(floodedDiskBytes)
-	}
-	return n.createDisk(diskBytes)
+	return n.createDisk(cmp.Or(t.options.DiskBytes, diskBytes))
 }
 
 // Start starts a node that is down. It does not wait until the node is ready.

@@ -25,6 +25,7 @@ type Options struct {
 	Etcd   bool     // nodes open their etcd ports
 
 	RoundTrip time.Duration // added between any two nodes
+	DiskBytes int64         // of each node's disk in mode Root; 1 GiB if 0
 	Front     *Front        // what stands between clients and nodes; nil for nothing
 
 	// OnExit is called for each process that ends without the harness having ended it, from its own goroutine, before anything else

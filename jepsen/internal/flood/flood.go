@@ -30,7 +30,7 @@ const (
 	namespace = metav1.NamespaceDefault
 	large     = 200_000 // bytes of a large Lease
 	// choreTime bounds the creation of the Leases before a flood, and their deletion after it.
-	choreTime = 90 * time.Second
+	choreTime = 3 * time.Minute
 	// choreWorkers do those chores at the same time.
 	choreWorkers = 32
 )
