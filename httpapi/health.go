@@ -22,7 +22,7 @@ func (s *server) alive() []check { return []check{{name: "ping"}} }
 // ready says whether this node can serve linearizable reads and writes now. While the node is stopping, the check shutdown fails
 // too, as in kube-apiserver.
 func (s *server) ready() []check {
-	err := s.store.Ready()
+	err := s.readiness()
 	checks := []check{{name: "ping"}, {name: "quorum", err: err}}
 	if errors.Is(err, cluster.ErrClosed) {
 		checks = append(checks, check{name: "shutdown", err: err})
@@ -31,12 +31,21 @@ func (s *server) ready() []check {
 }
 
 // checkQuorum refuses a request that needs a majority at once on a node that has lost it, so that the client has time to ask another
-// node. A node that is stopping still serves.
+// node. A node that is stopping still serves, and one that has not been ready yet lets the request wait for its first quorum.
 func (s *server) checkQuorum() error {
-	if err := s.store.Ready(); err != nil && !errors.Is(err, cluster.ErrClosed) {
+	if err := s.readiness(); err != nil && s.wasReady.Load() && !errors.Is(err, cluster.ErrClosed) {
 		return fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
 	}
 	return nil
+}
+
+// readiness returns the store's readiness, and notes when it is first ready.
+func (s *server) readiness() error {
+	err := s.store.Ready()
+	if err == nil && !s.wasReady.Load() {
+		s.wasReady.Store(true)
+	}
+	return err
 }
 
 // addHealth registers the health paths, and below each of them a path for every single check.

@@ -41,8 +41,15 @@ func TestNodeWithoutQuorumRefusesAtOnceAndClosesTheConnection(t *testing.T) {
 	}
 }
 
+func TestStartingNodeLetsAWriteWaitForItsFirstQuorum(t *testing.T) {
+	d := openDoor(t)
+	d.store.notReady = cluster.ErrUnavailable
+	assert.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)
+}
+
 func TestStoppingNodeSaysSoAndStillServes(t *testing.T) {
 	d := openDoor(t)
+	require.Equal(t, http.StatusOK, d.do(t, "GET", "/readyz", "").StatusCode)
 	d.store.notReady = cluster.ErrClosed
 	assert.Contains(t, d.do(t, "GET", "/readyz", "", "Authorization", "").body, "[-]shutdown failed")
 	assert.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)

@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"sync/atomic"
+
 	"github.com/hashicorp/go-hclog"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -26,5 +28,6 @@ type server struct {
 	shardOf    func(text string) (*shard.Selector, error) // parses a query's shardSelector
 
 	renderings renderings
+	wasReady   atomic.Bool // written by readiness
 	follower   *follow.Follower
 }
