@@ -65,9 +65,9 @@ func newBackends(config Config) *backends {
 			forward: config.forwardAddress(i),
 			open:    map[net.Conn]func(){},
 			client: &http.Client{
-				Timeout: config.Timeout,
 				Transport: &http.Transport{MaxIdleConns: 1, DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-					return (&tls.Dialer{Config: config.TLS()}).DialContext(ctx, network, address)
+					dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: config.Timeout}, Config: config.TLS()} // a dial outlives its request
+					return dialer.DialContext(ctx, network, address)
 				}},
 			},
 		})

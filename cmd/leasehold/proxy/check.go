@@ -16,19 +16,17 @@ const shutdownCheck = "[-]shutdown failed"
 // watch checks a node's health until ctx ends.
 func (s *backends) watch(ctx context.Context, b *backend) {
 	defer b.client.CloseIdleConnections()
-	silent := false // the check before has timed out
+	silent := false // the last reported check has timed out
 	for ctx.Err() == nil {
-		now := time.Now()
-		b.asked.Store(&now)
-		found, why := b.ask(ctx)
-		// A single timeout is ignored: the machine may be busy, and cutting connections would make it busier.
+		found, why := b.ask(ctx, s.config.Timeout)
+		// A single timeout may be the fault of one connection, or of a busy machine. The second try is shorter: a client of HTTP/2 stays
+		// until it is cut, and client-go then waits 1 s before it repeats a read.
 		if why == silence && !silent {
-			silent = true
-			continue
+			found, why = b.ask(ctx, s.config.Timeout/2)
 		}
 		silent = why == silence
 		if found == ready && b.forward != b.address && !b.isReady() {
-			found, why = b.tryForward(ctx)
+			found, why = b.tryForward(ctx, s.config.Timeout)
 		}
 		if ctx.Err() == nil {
 			s.report(b, found, why)
@@ -38,7 +36,11 @@ func (s *backends) watch(ctx context.Context, b *backend) {
 }
 
 // ask requests /readyz once.
-func (b *backend) ask(ctx context.Context) (condition, string) {
+func (b *backend) ask(ctx context.Context, timeout time.Duration) (condition, string) {
+	now := time.Now()
+	b.asked.Store(&now)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.address+"/readyz", nil)
 	if err != nil {
 		return dead, err.Error()
@@ -60,8 +62,8 @@ func (b *backend) ask(ctx context.Context) (condition, string) {
 }
 
 // tryForward connects once to the port that gets the connections, which a ready node may not have opened.
-func (b *backend) tryForward(ctx context.Context) (condition, string) {
-	conn, err := (&net.Dialer{Timeout: b.client.Timeout}).DialContext(ctx, "tcp", b.forward)
+func (b *backend) tryForward(ctx context.Context, timeout time.Duration) (condition, string) {
+	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", b.forward)
 	if err != nil {
 		return b.explainDial(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster"
 )
 
 const (
@@ -39,6 +41,12 @@ func (c *client) Read(buffer []byte) (int, error) {
 
 func (c *client) silence(now time.Time) time.Duration {
 	return now.Sub(c.accepted) - time.Duration(c.spoke.Load())
+}
+
+// idle reports whether the client seems to be no holder of a Lease, which speaks every 2 s. The limit is shorter for a client that has
+// spoken only briefly, as for one watch, so that leaked connections go as fast as they come.
+func (c *client) idle(now time.Time, timing cluster.Timing) bool {
+	return c.silence(now) >= min(max(time.Duration(c.spoke.Load()), timing.CheckTimeout), timing.Patience)
 }
 
 // clients is the set of accepted connections, at most MaxConnections of them.
@@ -111,18 +119,17 @@ func (s *clients) remove(c *client) {
 }
 
 // victim returns the connection to close for a new one from source, or nil: of the address with most connections, the one that has been
-// silent longest. A holder of a Lease speaks every 2 s, so its connection is spared, unless its address has most of all connections and
-// another address needs one.
+// silent longest. A connection that is not idle is spared, unless its address has most of all connections and another address needs one.
 func (s *clients) victim(source string) (best *client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, silent, seen := time.Now(), s.config.timing().Patience, 0
+	now, timing, seen := time.Now(), s.config.timing(), 0
 	for c := range s.all { // in random order
 		if seen++; seen > sample && best != nil {
 			break
 		}
 		held := s.bySource[c.source]
-		if greedy := c.source != source && held > 1 && 2*held > len(s.all); !greedy && c.silence(now) < silent {
+		if greedy := c.source != source && held > 1 && 2*held > len(s.all); !greedy && !c.idle(now, timing) {
 			continue
 		}
 		if best == nil || cmp.Or(cmp.Compare(held, s.bySource[best.source]), cmp.Compare(c.silence(now), best.silence(now))) > 0 {

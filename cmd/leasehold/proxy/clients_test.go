@@ -18,6 +18,8 @@ type talker struct{ net.Conn }
 
 func (talker) Read(buffer []byte) (int, error) { return len(buffer), nil }
 
+func (c *client) speak() { _, _ = c.Read(make([]byte, 1)) }
+
 // room admits named connections, and records which of them were cut.
 type room struct {
 	*clients
@@ -48,7 +50,7 @@ func TestAFullBalancerClosesTheLongestSilentConnectionOfTheLargestSource(t *test
 			r.enter("10.0.0.2", name)
 		}
 		time.Sleep(time.Minute)
-		_, _ = elector.Read(make([]byte, 1))
+		elector.speak()
 		r.enter("10.0.0.2", "new")
 		r.enter("10.0.0.3", "new")
 
@@ -63,12 +65,27 @@ func TestAFullBalancerClosesTheLongestSilentConnectionOfTheLargestSource(t *test
 func TestConnectionsThatSpeakYieldOnlyToAnotherSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoom(t, 2)
-		first := r.enter("10.0.0.1", "busy")
-		r.enter("10.0.0.1", "busy")
+		first, second := r.enter("10.0.0.1", "busy"), r.enter("10.0.0.1", "busy")
+		time.Sleep(time.Minute)
+		first.speak()
+		second.speak()
 		time.AfterFunc(2*time.Second, func() { r.remove(first) })
 		r.enter("10.0.0.1", "busy")
 		assert.Empty(t, r.cut)
 		r.enter("10.0.0.2", "other")
 		assert.Equal(t, []string{"busy"}, r.cut)
+	})
+}
+
+func TestAYoungLeakGoesBeforeAnElectorThatHasBeenSilentLonger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t, 2)
+		elector := r.enter("10.0.0.1", "elector")
+		time.Sleep(time.Minute)
+		elector.speak()
+		time.Sleep(time.Millisecond)
+		r.enter("10.0.0.1", "leak")
+		r.enter("10.0.0.1", "new")
+		assert.Equal(t, []string{"leak"}, r.cut)
 	})
 }

@@ -205,7 +205,7 @@ func TestConnectionsEndWithTheirNodesReadiness(t *testing.T) {
 
 func TestMoreConnectionsThanAllowedWait(t *testing.T) {
 	a := startNode(t, "a")
-	address := startProxy(t, func(c *Config) { c.MaxConnections = 1 }, a, a.address())
+	address := startProxy(t, func(c *Config) { c.MaxConnections, c.ElectionTimeout = 1, time.Hour }, a, a.address())
 	first, err := tls.Dial("tcp", address, a.Client().Transport.(*http.Transport).TLSClientConfig)
 	require.NoError(t, err)
 	answered := make(chan struct{})
