@@ -25,11 +25,11 @@ func TestPageInABrowser(t *testing.T) {
 	s.check(t, c, checks, "page/outages", "page/many")
 }
 
-func TestPageLoadsOverHTTP2(t *testing.T) {
+func TestPageLoadsOverHTTP1(t *testing.T) {
 	s := browserScript(t)
 	c := newCluster(t, t.TempDir(), freePorts(t))
 	c.size = 1
-	c.start("--prefer-http2", unpublished)
+	c.start("--prefer-http2=false", unpublished)
 	s.check(t, c, 1, "page/loading")
 }
 

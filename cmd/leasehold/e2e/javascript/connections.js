@@ -19,12 +19,12 @@ const checks = {
     relay.stop();
   },
 
-  'speaks HTTP/1.1': async () => {
+  'speaks HTTP/2 from version 2 on': async () => {
     const spoken = new Set();
     subscribe('http.client.response.finish', ({ response }) => spoken.add(`http/${response.httpVersion}`));
     subscribe('undici:client:connected', ({ socket }) => spoken.add(socket.alpnProtocol));
     await leases().listNamespacedLease({ namespace });
-    assert.deepEqual([...spoken], ['http/1.1']);
+    assert.deepEqual([...spoken], [first ? 'http/1.1' : 'h2']);
   },
 };
 
