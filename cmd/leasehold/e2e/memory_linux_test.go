@@ -83,12 +83,13 @@ func (f *flooded) withLargeLeases(full bool) {
 func (f *flooded) withConnections() {
 	f.fillWithLarge("x")
 	f.flood("leak watches", 100, func(ctx context.Context, i int64) int { return f.leak(ctx, i, "&fieldSelector=metadata.name%3Dnone") })
+	f.flood("watches that read nothing", 100, func(ctx context.Context, i int64) int { return f.leak(ctx, i, "") })
 	f.flood("idle connections", 50, func(ctx context.Context, i int64) int { return f.connect(ctx, i, "") })
 	header := "GET / HTTP/1.1\r\nHost: a\r\nA: " + strings.Repeat("a", 900_000)
 	f.flood("unfinished headers", 50, func(ctx context.Context, i int64) int { return f.connect(ctx, i, header) })
-	owners := `{"metadata":{"name":"a","ownerReferences":[` + strings.Repeat(`{"a":{},"b":{},"c":{},"d":{},"e":{},"f":{},"g":{}},`, 11_000) + `{}]}}`
+	nested := `{metadata: {name: a}, other: [` + strings.Repeat(`{a: {b: {c: {d: 1}}}}, `, 10_000) + `1]}`
 	f.flood("bodies with many values", 100, func(ctx context.Context, i int64) int {
-		return f.send(ctx, i, "POST", floodedLeases, owners, "Content-Type", "application/yaml")
+		return f.send(ctx, i, "POST", floodedLeases, nested, "Content-Type", "application/yaml")
 	})
 }
 

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"time"
 
@@ -19,6 +20,7 @@ type budget struct {
 	limit   memory.Limit
 	clients memory.Clients
 	logger  hclog.Logger
+	log     rate.Sometimes
 
 	// Set by apply.
 	node     follow.Node
@@ -26,7 +28,7 @@ type budget struct {
 }
 
 func newBudget(logger hclog.Logger) *budget {
-	return &budget{limit: memory.Adopt(logger), logger: logger}
+	return &budget{limit: memory.Adopt(logger), logger: logger, log: rate.Sometimes{Interval: 10 * time.Second}}
 }
 
 // apply lowers the limits of the API to what the memory allows. The divisors fit 512 MiB; from 4 GiB on the API's own defaults hold.
@@ -42,21 +44,29 @@ func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
 	settings.MaxRenderBytes = int64(b.limit / 4)
 }
 
+// listen returns the listener of the API port.
+func (b *budget) listen(port net.Listener) net.Listener {
+	return b.clients.Listener(port, b.limit, func() { b.shed("too many clients do not read", int64(b.limit/1024)) })
+}
+
 // run frees memory whenever it is nearly used up, until ctx ends. apply must have been called.
 func (b *budget) run(ctx context.Context) {
-	log := rate.Sometimes{Interval: 10 * time.Second}
 	b.limit.Run(ctx, func(live int64) {
 		// If the store is what fills the memory, only a user who holds much loses connections.
 		least := int64(b.limit / 32)
 		if live-b.node.State().Bytes()-int64(b.node.History().Bytes()) > int64(b.limit/2) {
 			least = int64(b.limit / 1024)
 		}
-		watches := b.follower.AbortExpired()
-		user, connections := b.clients.Shed(int64(b.limit/16), least)
-		log.Do(func() {
-			b.logger.Warn("memory is nearly used up: the node ends expired watches, and connections of the user who holds most",
-				"memory", int64(b.limit), "watches", watches, "connections", connections, "user", hclog.Quote(user))
-		})
+		b.follower.AbortExpired()
+		b.shed("the heap is near its limit", least)
+	})
+}
+
+// shed closes connections of the user who holds most, if that is at least so many bytes.
+func (b *budget) shed(cause string, least int64) {
+	user, closed := b.clients.Shed(int64(b.limit/16), least)
+	b.log.Do(func() {
+		b.logger.Warn("memory is nearly used up", "cause", cause, "memory", int64(b.limit), "closed_connections", closed, "user", hclog.Quote(user))
 	})
 }
 

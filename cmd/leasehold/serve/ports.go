@@ -14,7 +14,7 @@ type ports struct{ api, peer, etcd net.Listener }
 
 // openPorts opens the ports and adds each to parts. Clients' connections beyond the limit on open files wait until others close. The
 // etcd port has a quarter of that limit to itself, so that the clients of one port cannot lock out those of the other.
-func openPorts(config Config, parts *started) (open ports, err error) {
+func openPorts(config Config, room *budget, parts *started) (open ports, err error) {
 	listen := func(part, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
@@ -41,7 +41,7 @@ func openPorts(config Config, parts *started) (open ports, err error) {
 		}
 		open.etcd = &greeter{netutil.LimitListener(open.etcd, etcdConnections), turns}
 	}
-	open.api = &greeter{netutil.LimitListener(open.api, apiConnections), turns}
+	open.api = &greeter{netutil.LimitListener(room.listen(open.api), apiConnections), turns}
 	return open, nil
 }
 

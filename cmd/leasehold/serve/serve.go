@@ -89,7 +89,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	config.QuotaBytes = cmp.Or(config.QuotaBytes, room.limit.Quota())
 
 	// The ports come first: a port in use is a fault of the configuration, and must show before the node takes part in anything.
-	ports, err := openPorts(config, parts)
+	ports, err := openPorts(config, room, parts)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	server := newAPIServer(httpapi.NewHTTPServer(entrance, keeper.API(), logger.Named("http")), ports.api)
 	room.clients.Observe(server.Server)
 	failed := make(chan error, 2) // of the API port and the etcd port
-	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: room.clients.Listener(ports.api)}, "", "") }()
+	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
 	parts.add("API server", func() { server.Close() }) // it answers health checks while the node opens
 
 	self, costs, leaving := newAccount(config, keeper, who), newMeters(), newRemoval()

@@ -15,26 +15,17 @@ const (
 	connectionBytes = 48 << 10  // buffers of TLS and HTTP, and goroutines
 	requestBytes    = 24 << 10  // a goroutine and its stream
 	unreadBytes     = 256 << 10 // the most of a body that HTTP/2 buffers
+	unsentBytes     = 80 << 10  // in the kernel, of a connection that waits for its client: maxUnsent and one segment
 	parsedURIFactor = 16        // selectors are much larger when parsed
 )
 
 // Clients knows the connections of an HTTP server, and estimates how much memory each user's take. Its zero value is ready to use.
 type Clients struct {
-	open sync.Map // *connection by its remote address, which is a pointer
-}
-
-type connection struct {
-	net.Conn
-	clients  *Clients
-	user     atomic.Pointer[string] // of the last authenticated request, nil before the first
-	requests atomic.Int64           // estimate for the requests in progress
-	received atomic.Int64           // bytes since a request last ended
+	open    sync.Map     // *connection by its remote address, which is a pointer
+	writing atomic.Int64 // connections with a write in progress
 }
 
 type connectionKey struct{}
-
-// Listener returns a listener whose connections c knows.
-func (c *Clients) Listener(inner net.Listener) net.Listener { return listener{inner, c} }
 
 // Observe makes c count the requests of a server, which must serve a Listener of c.
 func (c *Clients) Observe(server *http.Server) {
@@ -82,6 +73,9 @@ func (c *Clients) Shed(bytes, least int64) (user string, closed int) {
 			name = *known
 		}
 		w := weighed{conn, connectionBytes + conn.requests.Load() + conn.received.Load()}
+		if conn.writing.Load() {
+			w.bytes += unsentBytes
+		}
 		connections[name] = append(connections[name], w)
 		if sums[name] += w.bytes; sums[name] > sums[user] {
 			user = name
@@ -95,6 +89,7 @@ func (c *Clients) Shed(bytes, least int64) (user string, closed int) {
 		if bytes <= 0 {
 			break
 		}
+		w.broken.Store(true)
 		_ = w.Close()
 		bytes -= w.bytes
 		closed++
@@ -113,30 +108,4 @@ func estimate(r *http.Request) int64 {
 		return int64(bytes) + unreadBytes
 	}
 	return int64(bytes) + min(r.ContentLength, unreadBytes)
-}
-
-type listener struct {
-	net.Listener
-	clients *Clients
-}
-
-func (l listener) Accept() (net.Conn, error) {
-	accepted, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	conn := &connection{Conn: accepted, clients: l.clients}
-	l.clients.open.Store(accepted.RemoteAddr(), conn)
-	return conn, nil
-}
-
-func (c *connection) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	c.received.Add(int64(n))
-	return n, err
-}
-
-func (c *connection) Close() error {
-	c.clients.open.Delete(c.RemoteAddr())
-	return c.Conn.Close()
 }

@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func TestShedClosesTheLargestConnectionsOfTheUserWhoHoldsMost(t *testing.T) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	}))
-	server.Listener = clients.Listener(server.Listener)
+	server.Listener = clients.Listener(server.Listener, smallLimit, nil)
 	clients.Observe(server.Config)
 	server.Start()
 	t.Cleanup(server.Close)
@@ -75,5 +76,27 @@ func TestShedClosesTheLargestConnectionsOfTheUserWhoHoldsMost(t *testing.T) {
 	require.Equal(t, 1, closed)
 	require.NoError(t, large.SetReadDeadline(time.Now().Add(time.Minute)))
 	_, err := io.ReadAll(large)
-	assert.NoError(t, err)
+	assert.ErrorIs(t, err, syscall.ECONNRESET)
+}
+
+func TestConnectionsThatWaitForTheirClientsAreShed(t *testing.T) {
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer inner.Close()
+	var clients Clients
+	const allowed = 2
+	listener := clients.Listener(inner, allowed*8*unsentBytes, func() { clients.Shed(1, 0) })
+	failed, answer := make(chan error, allowed+1), make([]byte, 32<<20)
+	for range allowed + 1 {
+		client, err := net.Dial("tcp", inner.Addr().String())
+		require.NoError(t, err)
+		defer client.Close()
+		conn, err := listener.Accept()
+		require.NoError(t, err)
+		defer conn.Close()
+		require.NoError(t, conn.SetWriteDeadline(time.Now().Add(time.Minute)))
+		go func() { _, err := conn.Write(answer); failed <- err }()
+	}
+	assert.ErrorIs(t, <-failed, net.ErrClosed)
+	assert.EqualValues(t, allowed, clients.writing.Load())
 }
