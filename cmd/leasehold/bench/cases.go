@@ -27,6 +27,8 @@ var allCases = []suiteCase{
 	{"list", "list of 2000", "echo", Spec{Mode: "list", Workers: 4, Leases: 2000}},
 	{"watch", "watch, 100 watchers", "echo", Spec{Mode: "watch", Workers: 8, Leases: 100, Watchers: 100, Rate: 200}},
 	{"renew-large", "renew of 100000", "echo", Spec{Mode: "renew", Workers: 64, Leases: large}},
+	{"etcd-idle", "idle", "", Spec{Mode: "etcd-renew", Workers: 0, Leases: 1000}},
+	{"etcd-steady", "transaction, 500 a second", "", Spec{Mode: "etcd-renew", Workers: 64, Leases: 1000, Rate: 500}},
 	{"etcd-renew", "transaction, 64 workers", "", Spec{Mode: "etcd-renew", Workers: 64, Leases: 1000}},
 	{"etcd-lone", "transaction, 1 worker", "", Spec{Mode: "etcd-renew", Workers: 1, Leases: 1000}},
 	{"etcd-list", "streamed list of 2000", "", Spec{Mode: "etcd-list", Workers: 4, Leases: 2000}},
@@ -56,10 +58,10 @@ func (s Suite) cases() (api, etcd []suiteCase, err error) {
 		switch {
 		case !c.spec.speaksEtcd():
 			api = append(api, c)
-		case len(s.Etcd.Endpoints) > 0:
+		case len(s.Etcd.Endpoints) > 0 || s.EtcdBinary != "":
 			etcd = append(etcd, c)
 		case named:
-			return nil, nil, fmt.Errorf("--rows: %s needs --etcd-endpoints", c.key)
+			return nil, nil, fmt.Errorf("--rows: %s needs --etcd-endpoints or --etcd-binary", c.key)
 		}
 	}
 	return api, etcd, nil

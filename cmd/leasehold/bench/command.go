@@ -88,10 +88,11 @@ func suiteCommand() *cobra.Command {
 	flags.DurationVar(&suite.Warmup, "warmup", time.Second, "time not measured at the start of each case")
 	flags.DurationVar(&suite.Duration, "duration", 10*time.Second, "time measured for each case")
 	flags.IntVar(&suite.BasePort, "base-port", 9443, "base port of the cluster")
-	flags.BoolVar(&suite.Large, "large", false, "also renew among 100,000 leases and, with --etcd-endpoints, list as many")
+	flags.BoolVar(&suite.Large, "large", false, "also renew among 100,000 leases and, with an etcd, list as many")
 	flags.StringSliceVar(&suite.Rows, "rows", nil, "measure only these of "+strings.Join(caseKeys(), ", "))
 	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to measure in turn; its cluster's base port is 10 higher")
 	flags.IntSliceVar(&suite.EtcdPIDs, "etcd-pids", nil, "etcd's processes on this machine, for their CPU and resident memory (Linux)")
+	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary of which to start three members without TLS, 20 and 30 above the base port, and measure them in turn")
 	addEtcdFlags(command, &suite.Etcd)
 	return command
 }

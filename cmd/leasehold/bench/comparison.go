@@ -25,6 +25,7 @@ func compare(row string, both [2]Measurement) []figure {
 		{row, "p50", pair(a.P50, b.P50), duration},
 		{row, "p99", pair(a.P99, b.P99), duration},
 		{row, "CPU/op", pair(a.CPUPerOp, b.CPUPerOp), duration},
+		{row, "cores", pair(a.cores(), b.cores()), cores},
 		{row, "memory before", pair(a.MemoryBefore, b.MemoryBefore), megabytes},
 		{row, "memory at peak", pair(a.MemoryPeak, b.MemoryPeak), megabytes},
 		{row, "errors", pair(a.Errors, b.Errors), count},
@@ -54,5 +55,7 @@ func printComparison(out io.Writer, sides []string, figures []figure) error {
 }
 
 func pair[T int | ~int64 | float64](a, b T) [2]float64 { return [2]float64{float64(a), float64(b)} }
+
+func cores(used float64) string { return fmt.Sprintf("%.3f", used) }
 
 func megabytes(bytes float64) string { return fmt.Sprintf("%.0fMB", bytes/1e6) }

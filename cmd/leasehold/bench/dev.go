@@ -103,9 +103,12 @@ func targetIn(path string) (Target, error) {
 	return target, nil
 }
 
+// ownGroup keeps an interrupt from the terminal away from a child, so that this process decides when the child ends.
+func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
 // startDev starts a development cluster as a process and returns once it is ready. stop interrupts it and waits.
 func startDev(ctx context.Context, dev *exec.Cmd, log io.Writer) (stop func() error, err error) {
-	dev.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupt from the terminal reaches only this process, which passes it on
+	dev.SysProcAttr = ownGroup()
 	dev.Stderr = log
 	stdout, err := dev.StdoutPipe()
 	if err != nil {

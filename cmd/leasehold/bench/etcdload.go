@@ -50,7 +50,7 @@ func newEtcdLoad(server Etcd, spec Spec) (*etcdLoad, error) {
 	}
 	return &etcdLoad{
 		spec: spec, server: server, connections: connections, namespace: "bench-" + strings.ToLower(rand.Text()[:10]),
-		revisions: make([]int64, spec.Leases), scratch: make([]scratch, spec.Workers),
+		revisions: make([]int64, spec.Leases), scratch: make([]scratch, max(1, spec.Workers)),
 	}, nil
 }
 

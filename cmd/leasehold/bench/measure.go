@@ -84,6 +84,14 @@ type Measurement struct {
 	MemoryPeak   int64 `json:"memoryPeak,omitempty"`
 }
 
+// cores returns how many cores the nodes kept busy, 0 when not known.
+func (m Measurement) cores() float64 {
+	if m.Elapsed <= 0 {
+		return 0
+	}
+	return m.CPU.Seconds() / m.Elapsed.Seconds()
+}
+
 // workload implements one mode.
 type workload interface {
 	// prepare creates the Leases and connections that operate needs.

@@ -26,6 +26,8 @@ type Suite struct {
 	// Etcd, if it has endpoints, is measured in turn with Leasehold's etcd port. EtcdPIDs are its processes.
 	Etcd     Etcd
 	EtcdPIDs []int
+	// EtcdBinary replaces both: the suite starts three members of it.
+	EtcdBinary string
 }
 
 // againstOffset is from the base port to that of the other binary's cluster.
@@ -68,17 +70,21 @@ func (s Suite) check(ctx context.Context) error {
 			return fmt.Errorf("--against: %w", err)
 		}
 	}
+	if s.EtcdBinary != "" {
+		if len(s.Etcd.Endpoints) > 0 || len(s.EtcdPIDs) > 0 {
+			return errors.New("--etcd-binary excludes --etcd-endpoints and --etcd-pids")
+		}
+		if _, err := exec.LookPath(s.EtcdBinary); err != nil {
+			return fmt.Errorf("--etcd-binary: %w", err)
+		}
+	}
 	if len(s.Etcd.Endpoints) == 0 && len(s.EtcdPIDs) == 0 {
 		return nil
 	}
 	if _, _, err := readProcesses(s.EtcdPIDs); err != nil {
 		return fmt.Errorf("--etcd-pids: %w", err)
 	}
-	work, err := newEtcdLoad(s.Etcd, Spec{})
-	if err != nil {
-		return err
-	}
-	return errors.Join(work.reach(ctx), work.close(ctx))
+	return s.Etcd.check(ctx)
 }
 
 // runAPI measures the coordination API of this binary, and of the other one if there is one.
@@ -142,6 +148,14 @@ func (s Suite) runEtcd(ctx context.Context, binary string, cases []suiteCase, ou
 		return err
 	}
 	sides, targets := []string{"Leasehold", "etcd"}, []Target{own.Target, {Etcd: s.Etcd, PIDs: s.EtcdPIDs}}
+	if s.EtcdBinary != "" {
+		var other *etcdCluster
+		if other, err = startEtcd(ctx, s.EtcdBinary, s.BasePort); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, other.close()) }()
+		targets[1] = other.Target
+	}
 	var figures []figure
 	for _, c := range cases {
 		medians, err := s.runEtcdCase(ctx, c, sides, targets, raw)
@@ -181,8 +195,8 @@ func (s Suite) inTurn(cases []suiteCase, sides []string, raw io.Writer, measure 
 					return nil, fmt.Errorf("%s (%s): %w", c.name, sides[side], err)
 				}
 				found[i][side] = append(found[i][side], m)
-				fmt.Fprintf(raw, "  %-24s %-9s %8.0f ops/s  p50 %s  p99 %s  CPU %s/op  errors %d %s\n",
-					c.name, sides[side], m.Rate, short(m.P50), short(m.P99), short(m.CPUPerOp), m.Errors, m.FirstError)
+				fmt.Fprintf(raw, "  %-24s %-9s %8.0f ops/s  p50 %s  p99 %s  CPU %s/op  %s cores  errors %d %s\n",
+					c.name, sides[side], m.Rate, short(m.P50), short(m.P99), short(m.CPUPerOp), cores(m.cores()), m.Errors, m.FirstError)
 			}
 		}
 	}

@@ -16,6 +16,8 @@ func TestTheSuiteRefusesWrongSettingsBeforeItStartsACluster(t *testing.T) {
 		`"lists" is none of echo, renew`:   {Rows: []string{"lists"}},
 		"etcd-list needs --etcd-endpoints": {Rows: []string{"etcd-list"}},
 		"--against: ":                      {Against: filepath.Join(t.TempDir(), "missing")},
+		"--etcd-binary: ":                  {EtcdBinary: filepath.Join(t.TempDir(), "missing"), Rows: []string{"etcd-idle"}},
+		"--etcd-binary excludes":           {EtcdBinary: "etcd", EtcdPIDs: []int{1}},
 		"--etcd-pids: ":                    {EtcdPIDs: []int{-1}},
 		"neither https://HOST:PORT":        {Etcd: Etcd{Endpoints: []string{"x"}}},
 		"--warmup not negative":            {Warmup: -1},
@@ -39,4 +41,11 @@ func TestSidesTakeTurnsOnThePickedRowsAndTheirMediansAreDivided(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, printComparison(&out, sides, compare("list", medians[0])))
 	assert.Equal(t, strings.Fields("case figure this other ratio  list ops/s 4 3 1.333  list errors - 3 -"), strings.Fields(out.String()))
+}
+
+func TestAnIdleCaseComparesCoresAlone(t *testing.T) {
+	idle := [2]Measurement{{CPU: 300 * time.Millisecond, Elapsed: 10 * time.Second}, {CPU: 400 * time.Millisecond, Elapsed: 10 * time.Second}}
+	var out strings.Builder
+	require.NoError(t, printComparison(&out, []string{"this", "other"}, compare("idle", idle)))
+	assert.Equal(t, strings.Fields("case figure this other ratio  idle cores 0.030 0.040 0.750"), strings.Fields(out.String()))
 }
