@@ -9,7 +9,7 @@ import (
 
 const (
 	// removalEvery is how often a node checks whether it may have been removed.
-	removalEvery = 200 * time.Millisecond
+	removalEvery = 500 * time.Millisecond
 	// removalAfter is how long a node knows no leader before it asks the other members, and the pause before it asks again.
 	removalAfter = 3 * time.Second
 )

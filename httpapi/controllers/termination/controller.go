@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// lookEvery is the time between two looks for namespaces that are being deleted.
+	// lookEvery is the least time between two looks for namespaces that are being deleted.
 	lookEvery = 100 * time.Millisecond
 	// heldPause is the time before the controller looks again at a namespace that has to wait.
 	heldPause = time.Second
@@ -62,16 +62,38 @@ func (c *Controller) Run(ctx context.Context) error {
 	held := make(map[string]time.Time) // the held namespaces, and when each was last looked at
 	for {
 		maps.DeleteFunc(held, func(_ string, looked time.Time) bool { return time.Since(looked) >= heldPause })
-		for stored := range c.store.State().Scan(namespace.Resource, "", "") {
+		state, idle := c.store.State(), true
+		for stored := range state.Scan(namespace.Resource, "", "") {
+			if !deleted(stored) {
+				continue
+			}
+			idle = false
 			name := stored.Key.Name
-			if _, pauses := held[name]; !pauses && deleted(stored) && c.end(ctx, name) {
+			if _, pauses := held[name]; !pauses && c.end(ctx, name) {
 				held[name] = time.Now()
 			}
+		}
+		if idle {
+			c.awaitChange(ctx, state.Revision())
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-tick.C:
+		}
+	}
+}
+
+// awaitChange returns once the store has a change after revision, or ctx has ended. It returns at once if the store has no history.
+func (c *Controller) awaitChange(ctx context.Context, revision uint64) {
+	store, ok := c.store.(interface{ History() *fsm.History })
+	if !ok {
+		return
+	}
+	if events, more, err := store.History().After(revision, 1); err == nil && len(events) == 0 {
+		select {
+		case <-more:
+		case <-ctx.Done():
 		}
 	}
 }
