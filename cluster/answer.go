@@ -38,13 +38,15 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	case kindIdentity:
 		reply.Done(encodeJSON(s.node.identity(peer)))
 	case kindPropose:
-		s.node.answerPropose(payload, reply)
+		s.node.answerPropose(peer, payload, reply)
 	case kindReadIndex:
+		s.node.committer.Hurry(peer) // its log catches up during the round
 		s.node.rounds.join(func(index uint64, err error) {
 			if err != nil {
 				reply.Reject(err.Error())
 				return
 			}
+			s.node.committer.Hurry(peer)
 			reply.Done(binary.BigEndian.AppendUint64(nil, index))
 		})
 	case kindHash:

@@ -52,7 +52,7 @@ func (n *Node) publishLeader(r *raft.Raft) {
 	case !n.leaders.Set(string(leader)), string(leader) == n.config.ID:
 	case leader != "":
 		n.logger.Info("following", "leader", leader, "term", r.CurrentTerm())
-	case former.Leader == n.config.ID: // a leader resigns at most one election timeout after its last contact
+	case former.Leader == n.config.ID: // a leader resigns about one election timeout after its last contact
 		n.readiness.loseLeader(time.Now().Add(-n.config.ElectionTimeout))
 	default:
 		n.readiness.loseLeader(r.LastContact())

@@ -28,7 +28,7 @@ type Node struct {
 	machine   *fsm.Machine
 	transport *raftnet.Transport
 	stores    *raftstore.Stores
-	log       *raftstore.BackgroundLog // stores.Log
+	log       *raftstore.BackgroundLog // below stores.Log
 	disk      *timedLog                // below log
 	watchdog  *raftstore.Watchdog
 

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -49,6 +50,11 @@ func TestSlowestVoterIsToldWhenItHasTheEntry(t *testing.T) {
 		log.Reset() // an election logs such lines too
 		mu.Unlock()
 		times[slow.Status().ID].Store(int64(writing))
+		for i := range 10 { // until the leader has found it slow, it may defer its entries or count on it
+			result, err := leader.Propose(patient(t), create(strconv.Itoa(i), "value"))
+			require.NoError(t, err)
+			require.NoError(t, slow.WaitRevision(patient(t), result.Revision))
+		}
 		for range 100 {
 			began := time.Now()
 			result, err := leader.Propose(patient(t), create(began.String(), "value"))

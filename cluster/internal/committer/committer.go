@@ -22,6 +22,7 @@ const maxEntries = 1
 
 // group is a batch of commands that one node sent to the leader, encoded one after the other.
 type group struct {
+	from    raft.ServerID // empty for the leader's own commands
 	payload []byte
 	count   int
 	done    func(index uint64, results []fsm.Result, err error)
@@ -94,7 +95,7 @@ func (c *Committer) Hold() { c.set(holding) }
 func (c *Committer) Lead(ctx context.Context, term uint64) {
 	c.notifier.start(ctx, term)
 	c.set(taking)
-	c.notifier.notify()
+	c.notifier.committed()
 }
 
 // Refuse rejects the groups that wait, and further ones: the node does not lead.
@@ -120,12 +121,26 @@ func (c *Committer) Idle() bool {
 }
 
 // Probe makes every follower answer a request sent after this call.
-func (c *Committer) Probe() { c.notifier.wake(true) }
+func (c *Committer) Probe() { c.notifier.probe() }
 
-// Submit queues count encoded commands for the log. It calls done once, possibly before it returns, with the index of
+// Hurry makes a follower learn at once of all that is committed now.
+func (c *Committer) Hurry(id string) { c.notifier.hurry(raft.ServerID(id)) }
+
+// Notice returns what a follower needs to apply the entry at index, for the answer to its commands. If the follower is not known to
+// hold that entry, a probe follows as soon as it does.
+func (c *Committer) Notice(id string, index uint64) raftnet.Notice {
+	notice := c.notifier.notice(raft.ServerID(id))
+	if notice.Index < index {
+		c.Hurry(id)
+		return raftnet.Notice{}
+	}
+	return notice
+}
+
+// Submit queues count encoded commands of the node from for the log. It calls done once, possibly before it returns, with the index of
 // their entry and their results, or with rpc.ErrNotApplied or rpc.ErrUncertain. done must not block.
-func (c *Committer) Submit(commands []byte, count int, done func(index uint64, results []fsm.Result, err error)) {
-	g := group{payload: commands, count: count, done: done}
+func (c *Committer) Submit(from string, commands []byte, count int, done func(index uint64, results []fsm.Result, err error)) {
+	g := group{from: raft.ServerID(from), payload: commands, count: count, done: done}
 	c.mu.Lock()
 	if c.mode == refusing || c.bytes > c.config.MaxWaiting {
 		c.mu.Unlock()
@@ -215,12 +230,22 @@ func (c *Committer) flush() {
 		c.bytes -= size
 		c.entries++
 		c.mu.Unlock()
+		c.config.Transport.Expect(senders(groups))
 		if seeded.AckEarly {
 			c.dispatchUnawaited(groups)
 			continue
 		}
 		c.dispatch(groups)
 	}
+}
+
+// senders returns the nodes that sent the groups.
+func senders(groups []group) []raft.ServerID {
+	ids := make([]raft.ServerID, len(groups))
+	for i, g := range groups {
+		ids[i] = g.from
+	}
+	return ids
 }
 
 // dispatch passes one log entry with these groups to Raft. The caller has counted the entry in entries. dispatch does
@@ -253,7 +278,7 @@ func (c *Committer) Run() {
 		err := d.future.Error()
 		var results []fsm.Result
 		if err == nil {
-			c.notifier.notify()
+			c.notifier.committed()
 			results, err = resultsOf(d)
 		} else {
 			err = fmt.Errorf("%w: %w", Certainty(err), err)

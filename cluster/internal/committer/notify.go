@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
 )
 
@@ -32,6 +33,11 @@ type follower struct {
 	id      raft.ServerID
 	wake    chan struct{} // capacity 1: a call may be due
 	probing atomic.Bool   // a call is due even if there is no new commit index
+	timer   *time.Timer   // a call may be due
+
+	// The notifier's lock guards these.
+	due   uint64 // a caller there waits for this commit index
+	timed uint64 // timer runs for this commit index; 0 once it has fired
 }
 
 // start has the notifier call followers as the leader of term, until ctx ends.
@@ -41,10 +47,57 @@ func (s *notifier) start(ctx context.Context, term uint64) {
 	s.ctx, s.term, s.followers = ctx, term, make(map[raft.ServerID]*follower)
 }
 
-// notify sends the followers the index up to which entries have been applied here.
-func (s *notifier) notify() { s.wake(false) }
+// committed must be called when the machine has applied an entry. The followers learn of it at once, unless the transport has deferred
+// the entry. The next append is then likely to tell them, and a call follows only if none has after Transport.DeferFor.
+func (s *notifier) committed() {
+	index, _ := s.config.Machine.Applied()
+	transport := s.config.Transport
+	s.each(func(l *follower) {
+		switch told := transport.Told(l.id, s.term); {
+		case told < max(l.due, transport.Undeferred(l.id)):
+			l.ring()
+		case told >= l.timed:
+			l.timed = index
+			l.timer.Reset(transport.DeferFor())
+		}
+	})
+}
 
-func (s *notifier) wake(probing bool) {
+// probe calls all followers.
+func (s *notifier) probe() {
+	s.each(func(l *follower) {
+		l.probing.Store(true)
+		l.ring()
+	})
+}
+
+// hurry sends a follower the log up to the commit index, and that index, without delay.
+func (s *notifier) hurry(id raft.ServerID) {
+	s.each(func(l *follower) {
+		if l.id != id {
+			return
+		}
+		l.due = s.config.Raft().CommitIndex()
+		if s.config.Transport.Told(id, s.term) < l.due {
+			s.config.Transport.Hurry(id, l.due)
+			l.ring()
+		}
+	})
+}
+
+// notice returns what a call would now tell a follower. It does not count as told: older versions ignore it.
+func (s *notifier) notice(id raft.ServerID) raftnet.Notice {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx == nil || s.ctx.Err() != nil {
+		return raftnet.Notice{}
+	}
+	index, indexTerm := s.config.Machine.Applied()
+	return s.config.Transport.Notice(id, s.term, index, indexTerm)
+}
+
+// each calls do with each follower while this node leads, under the lock.
+func (s *notifier) each(do func(*follower)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx == nil || s.ctx.Err() != nil {
@@ -57,18 +110,19 @@ func (s *notifier) wake(probing bool) {
 		}
 		l, ok := s.followers[id]
 		if !ok {
-			l = &follower{id: id, wake: make(chan struct{}, 1)}
+			l = &follower{id: id, wake: make(chan struct{}, 1), timer: time.NewTimer(0)}
 			s.followers[id] = l
 			ctx, term := s.ctx, s.term
 			s.tasks.Go(func() { s.run(ctx, l, term) })
 		}
-		if probing {
-			l.probing.Store(true)
-		}
-		select {
-		case l.wake <- struct{}{}:
-		default:
-		}
+		do(l)
+	}
+}
+
+func (l *follower) ring() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -80,22 +134,25 @@ func (s *notifier) wake(probing bool) {
 // The follower would reject a call that names that entry, and would learn of the commit only with the next entry. So the
 // call follows once the follower has acknowledged the entry.
 func (s *notifier) run(ctx context.Context, l *follower, term uint64) {
-	var sent uint64
+	defer l.timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.wake:
+		case <-l.timer.C:
+			s.mu.Lock()
+			l.timed = 0
+			s.mu.Unlock()
 		}
 		probing := l.probing.Swap(false)
 		index, indexTerm := s.config.Machine.Applied()
 		index, indexTerm = s.config.Transport.Known(l.id, term, index, indexTerm, l.wake)
-		if index <= sent && !probing {
+		if index <= s.config.Transport.Told(l.id, term) && !probing {
 			continue
 		}
 		req := raft.AppendEntriesRequest{Term: term, PrevLogEntry: index, PrevLogTerm: indexTerm, LeaderCommitIndex: index}
 		if err := s.config.Transport.Probe(l.id, req); err == nil {
-			sent = index
 			continue
 		}
 		select { // the follower is away: it must not be called in a tight loop

@@ -26,6 +26,8 @@ func (t *Transport) forward() {
 					continue
 				}
 				call.Command = withoutCovered(req, t.Covered())
+			case *raft.RequestPreVoteRequest:
+				t.rerun.stands(req)
 			case *raft.InstallSnapshotRequest:
 				if t.holdsEndOf(req) {
 					go skipSnapshot(call, req.Term)
@@ -33,6 +35,8 @@ func (t *Transport) forward() {
 				}
 			}
 			t.deliver(call)
+		case req := <-t.notices:
+			t.deliver(raft.RPC{Command: withoutCovered(req, t.Covered()), RespChan: make(chan raft.RPCResponse, 1)})
 		case <-t.closed:
 			return
 		}

@@ -16,6 +16,7 @@ type matches struct {
 type match struct {
 	term             uint64 // in which this node led when it learned this
 	index, indexTerm uint64 // of the last entry known to be there
+	told             uint64 // the highest commit index that it has acknowledged
 	awaited          uint64 // the index at which to signal wake; 0 if none
 	wake             chan struct{}
 }
@@ -28,12 +29,12 @@ func (m *matches) note(id raft.ServerID, term, index, indexTerm uint64) {
 	if term < known.term || term == known.term && index <= known.index {
 		return
 	}
+	if term > known.term {
+		known.told = 0
+	}
 	known.term, known.index, known.indexTerm = term, index, indexTerm
 	if known.awaited > 0 && index >= known.awaited {
-		select {
-		case known.wake <- struct{}{}:
-		default: // it holds a signal already
-		}
+		signal(known.wake)
 		known.awaited = 0
 	}
 	if m.peers == nil {
@@ -52,6 +53,22 @@ func (m *matches) noteAppend(id raft.ServerID, req *raft.AppendEntriesRequest, r
 		index, indexTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
 	}
 	m.note(id, req.Term, index, indexTerm)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if known := m.peers[id]; known.term == req.Term && req.LeaderCommitIndex > known.told {
+		known.told = req.LeaderCommitIndex
+		m.peers[id] = known
+	}
+}
+
+// of returns what the leader of term knows of a peer.
+func (m *matches) of(id raft.ServerID, term uint64) match {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if known := m.peers[id]; known.term == term {
+		return known
+	}
+	return match{}
 }
 
 // upTo returns index and indexTerm if the peer is known to hold that entry. Otherwise it returns the last entry before
@@ -83,14 +100,11 @@ func (t *Transport) Known(id raft.ServerID, term, index, indexTerm uint64, wake 
 
 // HoldsUpTo returns the index up to which a peer's log is known to agree with that of the leader of term.
 func (t *Transport) HoldsUpTo(id raft.ServerID, term uint64) uint64 {
-	t.matches.mu.Lock()
-	defer t.matches.mu.Unlock()
-	known := t.matches.peers[id]
-	if known.term != term {
-		return 0
-	}
-	return known.index
+	return t.matches.of(id, term).index
 }
+
+// Told returns the highest commit index that a peer has acknowledged to the leader of term.
+func (t *Transport) Told(id raft.ServerID, term uint64) uint64 { return t.matches.of(id, term).told }
 
 // Forget drops what is known of a peer that is no member any more, or that joins anew with an empty log under the same
 // ID.
@@ -102,6 +116,7 @@ func (t *Transport) Forget(id raft.ServerID) {
 	delete(t.acks.newest, id)
 	t.acks.mu.Unlock()
 	t.installs.progressed(id)
+	t.deferral.forget(id)
 }
 
 // Holds reports whether a peer is known to hold the log up to index.

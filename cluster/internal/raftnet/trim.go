@@ -22,5 +22,5 @@ func trim(req *raft.AppendEntriesRequest, limit int) {
 			break
 		}
 	}
-	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, end(req))
 }

@@ -8,7 +8,7 @@ var raftDocs = map[string]metricDoc{
 	"raft_apply":                           {"counter", "", "Log entries submitted to Raft on this node."},
 	"raft_barrier":                         {"counter", "", "Barrier entries submitted to Raft on this node."},
 	"raft_candidate_electSelf":             {"summary", "", "Time to start an election, in milliseconds."},
-	"raft_candidate_preElectSelf":          {"summary", "", "Time to start a pre-vote, in milliseconds."},
+	"raft_candidate_preElectSelf":          {"summary", "", "Time to ask one voter for a pre-vote, with the wait after a refusal, in milliseconds."},
 	"raft_commitNumLogs":                   {"gauge", "", "Entries in the leader's last committed batch."},
 	"raft_commitTime":                      {"summary", "", "Time from the leader's dispatch of an entry to its commit, in milliseconds."},
 	"raft_compactLogs":                     {"summary", "", "Time to trim the log after a snapshot, in milliseconds."},

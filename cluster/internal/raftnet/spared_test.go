@@ -1,0 +1,87 @@
+package raftnet
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// answered returns the transport of a node "a" in a bubble, and the number of calls that its peer "b" has answered.
+func answered(t *testing.T, answer func(call int64) any) (*Transport, *atomic.Int64) {
+	_, wire := raft.NewInmemTransport("a")
+	_, peer := raft.NewInmemTransport("b")
+	wire.Connect("b", peer)
+	transport := New(wire, "a", hclog.NewNullLogger())
+	transport.ElectionTimeout = time.Second
+	t.Cleanup(func() { _ = transport.Close() })
+	var calls atomic.Int64
+	go func() {
+		for {
+			select {
+			case call := <-peer.Consumer():
+				call.Respond(answer(calls.Add(1)), nil)
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	return transport, &calls
+}
+
+func TestAHeartbeatIsSparedSoonAfterAnAnswerAndProvesNothingThen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		transport, calls := answered(t, func(int64) any { return &raft.AppendEntriesResponse{Term: 1, Success: true} })
+		beat := func(term uint64) error {
+			return transport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: term}, new(raft.AppendEntriesResponse))
+		}
+		require.NoError(t, beat(1))
+		time.Sleep(transport.ElectionTimeout / 10)
+		require.NoError(t, beat(1))
+		assert.EqualValues(t, 1, calls.Load())
+		assert.False(t, transport.QuorumSince(1, time.Now(), []raft.ServerID{"a", "b"}, "a"))
+
+		time.Sleep(transport.ElectionTimeout / 10)
+		require.NoError(t, beat(1))
+		assert.EqualValues(t, 2, calls.Load())
+		require.NoError(t, beat(2))
+		assert.EqualValues(t, 3, calls.Load(), "an answer counts only in its term")
+		transport.Mute(true)
+		assert.ErrorIs(t, beat(1), errMuted)
+	})
+}
+
+func TestARefusedPreVoteIsAskedAgainWhenThePeerStandsWithAShorterLog(t *testing.T) {
+	for index, granted := range map[uint64]bool{6: true, 7: false, 8: false} {
+		synctest.Test(t, func(t *testing.T) {
+			transport, _ := answered(t, func(call int64) any { return &raft.RequestPreVoteResponse{Term: 1, Granted: call > 1} })
+			time.AfterFunc(transport.ElectionTimeout/2, func() {
+				transport.rerun.stands(&raft.RequestPreVoteRequest{RPCHeader: headerOf("b"), Term: 2, LastLogTerm: 1, LastLogIndex: index})
+			})
+			var resp raft.RequestPreVoteResponse
+			require.NoError(t, transport.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{Term: 2, LastLogTerm: 1, LastLogIndex: 7}, &resp))
+			assert.Equal(t, granted, resp.Granted, "the peer's log ends at %d", index)
+		})
+	}
+}
+
+func TestANoticeNamesOnlyWhatTheFollowerHoldsAndArrivesAsAnEmptyAppend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		transport, _ := answered(t, nil)
+		assert.Empty(t, transport.Notice("b", 3, 9, 3).Append(nil))
+		transport.matches.note("b", 3, 7, 2)
+		assert.Equal(t, Notice{3, 7, 2}, transport.Notice("b", 3, 9, 3))
+		assert.Equal(t, Notice{3, 5, 1}, transport.Notice("b", 3, 5, 1))
+		assert.Zero(t, transport.Notice("b", 4, 5, 1), "the follower's log is known only in the term that learned of it")
+
+		transport.Heed("c", nil) // an older leader sends none
+		transport.Heed("c", Notice{3, 7, 2}.Append(nil))
+		want := &raft.AppendEntriesRequest{RPCHeader: headerOf("c"), Term: 3, PrevLogEntry: 7, PrevLogTerm: 2, LeaderCommitIndex: 7}
+		assert.Equal(t, want, <-transport.notices)
+	})
+}
