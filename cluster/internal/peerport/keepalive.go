@@ -27,6 +27,11 @@ func (p *Port) watch(conn net.Conn) {
 		return
 	}
 	p.running.Go(func() {
+		select { // all connections are checked at whole seconds, with one wake-up
+		case <-p.ctx.Done():
+			return
+		case <-time.After(time.Until(time.Now().Truncate(time.Second).Add(time.Second))):
+		}
 		closeSilent(p.ctx, conn, unansweredLimit, func() {
 			p.config.Logger.Warn("closing a connection: the other machine answers nothing", "address", conn.RemoteAddr(), "for", unansweredLimit)
 		})

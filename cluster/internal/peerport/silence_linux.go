@@ -35,13 +35,14 @@ func closeSilent(ctx context.Context, conn net.Conn, limit time.Duration, tell f
 	_ = raw.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, tcpRTOMaxMS, int(probePause.Milliseconds())) // older kernels notice later
 	})
-	every := limit / 5
+	ticker := time.NewTicker(limit / 5)
+	defer ticker.Stop()
 	heard := silence{since: time.Now()}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(time.Until(time.Now().Truncate(every).Add(every))): // one wake-up serves all connections
+		case <-ticker.C:
 		}
 		var info *unix.TCPInfo
 		var unknown error
