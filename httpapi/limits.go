@@ -67,7 +67,6 @@ func newLimits(c *Config) *limits {
 	})
 	l.costly = pool(share.Processors("processors", queue))
 	l.small = pool(share.Config{Name: "small-writes", Capacity: processors, Reserve: 1, Seats: true})
-	// A watch spends part of its turn waiting for its connection's goroutine.
-	l.events = pool(share.Config{Name: "events", Capacity: 4 * processors, Reserve: processors, Seats: true})
+	l.events = pool(share.Config{Name: "events", Capacity: max(eventSeats*processors, frameSeats), Reserve: frameSeats, Seats: true})
 	return l
 }
