@@ -33,6 +33,8 @@ type Holders struct {
 	Store string `json:"store,omitempty"`
 	// FloodBytes bounds the Leases that the fault flood-creates tries to create.
 	FloodBytes int64 `json:"floodBytes,omitempty"`
+	// PacketLoss is the percentage of packets that a lossy node loses. With 0 each fault draws its own.
+	PacketLoss int `json:"packetLoss,omitempty"`
 }
 
 func (s *Spec) holds() bool { return slices.Contains(s.Workloads, HoldersWorkload) }
@@ -40,7 +42,7 @@ func (s *Spec) holds() bool { return slices.Contains(s.Workloads, HoldersWorkloa
 func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)) {
 	h := s.Holders
 	if !s.holds() {
-		require(h.APIServer+h.Etcd+h.Store == "", "--kube-apiserver, --etcd and --lease-store need --workload holders")
+		require(h.APIServer+h.Etcd+h.Store == "" && h.PacketLoss == 0, "--kube-apiserver, --etcd, --lease-store and --packet-loss need --workload holders")
 		return
 	}
 	require(len(s.Workloads) == 1, "--workload: holders runs alone")
@@ -50,6 +52,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store: %q is neither leasehold nor etcd", h.Store)
 	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd need each other")
 	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store: etcd needs --kube-apiserver")
+	require(h.PacketLoss >= 0 && h.PacketLoss <= 100, "--packet-loss: %d is not from 0 to 100", h.PacketLoss)
 	require(h.FloodBytes >= 0 && h.FloodBytes <= 1e11, "--flood-bytes: %d is not from 0 to 100 GB", h.FloodBytes)
 }
 

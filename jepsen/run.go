@@ -149,7 +149,8 @@ func (r *run) plan() error {
 	if r.cluster.target == nil {
 		return nil
 	}
-	options := nemesis.Options{Nodes: r.spec.Nodes, Duration: r.spec.Duration, Calm: r.spec.Calm, Interval: r.spec.Interval, Overlap: r.spec.Overlap, Target: r.cluster.target, Bursts: true}
+	options := nemesis.Options{Nodes: r.spec.Nodes, Duration: r.spec.Duration, Calm: r.spec.Calm, Interval: r.spec.Interval, Overlap: r.spec.Overlap, Target: r.cluster.target, Bursts: true,
+		Loss: float64(r.spec.Holders.PacketLoss) / 100}
 	for _, pair := range r.spec.Pairs {
 		a, b, _ := strings.Cut(pair, "+")
 		options.Pairs = append(options.Pairs, [2]string{a, b})

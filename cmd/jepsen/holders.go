@@ -18,6 +18,7 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for holders: the electors use this kube-apiserver binary, which keeps its Leases in the nodes; needs --etcd")
 	flags.StringVar(&h.Etcd, "etcd", "", "for holders: the binary of kube-apiserver's main etcd, and of the members of --lease-store etcd")
 	flags.StringVar(&h.Store, "lease-store", "", "for holders: what the nodes behind --kube-apiserver are, leasehold or etcd (default leasehold)")
+	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for holders: the percentage of packets that a lossy node loses (default 10 to 30, drawn for each fault)")
 	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the most that the fault flood-creates stores; each node needs several times as much memory")
 }
 

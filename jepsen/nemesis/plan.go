@@ -25,6 +25,8 @@ type Options struct {
 	Target Target
 	// Bursts means that the workload supports bursts.
 	Bursts bool
+	// Loss, if not 0, is the share of packets that each lossy fault of PlanTurns drops.
+	Loss float64
 }
 
 // shortest is the least duration of a planned fault.

@@ -43,7 +43,7 @@ var turns = slices.Concat(
 		Does:    "A follower and the leader do not reach each other; all other links work.",
 		targets: aFollower, start: cutFromLeader, effect: firstOf(disturbance, dropped)}},
 	inBothRoles(Kind{Name: "lossy", Family: Packets, Needs: []Capability{CanLosePackets},
-		Does:  "loses 10 to 30 % of the packets from and to nodes and clients.",
+		Does:  "loses 10 to 30 % (--packet-loss) of the packets from and to nodes and clients.",
 		start: losePackets, draw: func(r *rand.Rand, c *Choice) { c.Loss = float64(10+r.IntN(21)) / 100 }, effect: dropped}),
 	inBothRoles(Kind{Name: "slow-disk", Family: Disks, Needs: []Capability{CanStallDisk},
 		Does:  "takes 600 to 800 ms for each sync, also after it has lost its role.",
@@ -125,7 +125,11 @@ func PlanTurns(seed uint64, names []string, o Options) (Schedule, error) {
 		if k.Longest > 0 {
 			lasts = min(lasts, k.Longest)
 		}
-		s.Entries = append(s.Entries, Entry{Index: i, Name: name, Kind: k.Name, At: at, For: Span(lasts), Choice: stream{}.choose(source(seed, name), seed, k, o.Nodes)})
+		choice := stream{}.choose(source(seed, name), seed, k, o.Nodes)
+		if choice.Loss > 0 && o.Loss > 0 {
+			choice.Loss = o.Loss
+		}
+		s.Entries = append(s.Entries, Entry{Index: i, Name: name, Kind: k.Name, At: at, For: Span(lasts), Choice: choice})
 		at += Span(lasts)
 	}
 	return s, nil

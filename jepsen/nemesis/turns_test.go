@@ -84,3 +84,9 @@ func TestTurnsEndIfTheClientsDoNotRecover(t *testing.T) {
 	require.ErrorContains(t, x.err, "after leader-frozen-1: no renewals")
 	assert.Len(t, x.history.Windows, 1)
 }
+
+func TestAGivenLossReplacesTheDrawnOne(t *testing.T) {
+	s, err := PlanTurns(1, []string{"leader-killed", "leader-lossy"}, Options{Nodes: 3, Interval: time.Minute, Loss: 0.05})
+	require.NoError(t, err)
+	assert.Equal(t, []float64{0, 0.05}, []float64{s.Entries[0].Loss, s.Entries[1].Loss})
+}
