@@ -66,6 +66,9 @@ func tracerOf(t *testing.T, b *bed) (tracer int) {
 		for line := range strings.Lines(string(status)) {
 			_, _ = fmt.Sscanf(line, "TracerPid: %d", &tracer) // it fails for other lines
 		}
+		if tracer != 0 {
+			break // strace names the directory too, and has no tracer
+		}
 	}
 	return tracer
 }
