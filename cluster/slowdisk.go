@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -48,6 +49,8 @@ func (l *timedLog) StoreLogs(entries []*raft.Log) error {
 	began := time.Now()
 	l.mu.Lock()
 	l.began, l.delay = began, l.recentDelay(began)
+	idle := began.Sub(l.ended).Seconds() / (2 * l.timing.WatchFor).Seconds()
+	l.mean = time.Duration(float64(l.mean) * math.Exp2(-idle)) // old writes say little about the disk
 	l.mu.Unlock()
 	err := l.LogStore.StoreLogs(entries)
 	took := time.Since(began)

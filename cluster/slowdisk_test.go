@@ -149,6 +149,19 @@ func TestTheLimitsOfADiskDoNotGrowWithTheElectionTimeout(t *testing.T) {
 	assert.Equal(t, usual.Stall, far.Stall)
 }
 
+func TestALeaderYieldsSoonThoughAnotherDiskWasSlowLongAgo(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		leader, other := d.Leader(), d.Follower()
+		d.slow(700*time.Millisecond, other)
+		d.write(leader, 30*time.Second)
+		d.slow(0, other)
+		time.Sleep(time.Minute)
+		d.slow(700*time.Millisecond, leader)
+		d.write(other, 4*time.Second)
+		assert.NotEqual(t, leader, d.Leader())
+	})
+}
+
 func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term := d.Leader(), d.term()
