@@ -16,7 +16,7 @@ type condition int
 
 const (
 	dead      condition = iota // does not answer; the first condition of every node
-	closed                     // its host refuses or resets connections, as while the node finishes its last requests
+	closed                     // takes no new connection, as while the node finishes its last requests
 	untrusted                  // answers with a certificate that is not trusted
 	unready                    // answers that it is not ready
 	stopping                   // answers that it is about to stop

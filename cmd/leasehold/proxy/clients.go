@@ -14,6 +14,8 @@ import (
 const (
 	// sample is how many connections a full balancer compares to find one to close, so that its work does not grow with its limit.
 	sample = 256
+	// maxWaiting bounds the connections that wait for room. Further ones are closed: in the backlog they would keep other addresses out.
+	maxWaiting = 32
 	// fullReminder is the least time between two log lines about a full balancer.
 	fullReminder = time.Minute
 )
@@ -54,7 +56,7 @@ type clients struct {
 	config        Config
 	left          chan struct{} // signals that a connection has ended
 	full, evicted atomic.Int64  // connections that found the balancer full; that were closed to make room
-	told          time.Time     // when admit last logged
+	told          time.Time     // when tryAdmit last logged
 
 	mu       sync.Mutex // guards what follows
 	all      map[*client]struct{}
@@ -65,27 +67,41 @@ func newClients(config Config) *clients {
 	return &clients{config: config, left: make(chan struct{}, 1), all: map[*client]struct{}{}, bySource: map[string]int{}}
 }
 
-// admit adds a connection. If the balancer is full, admit closes another one, or waits until one can be closed or ends. It returns false
-// if ctx ends first. Only one goroutine may call it.
-func (s *clients) admit(ctx context.Context, c *client) bool {
+// tryAdmit adds a connection, if there is room or another one can be closed. Only one goroutine may call it.
+func (s *clients) tryAdmit(c *client) bool {
 	if s.add(c) {
 		return true
 	}
 	s.full.Add(1)
 	s.tellFull()
-	for !s.add(c) {
-		if victim := s.victim(c.source); victim != nil {
-			s.evicted.Add(1)
-			victim.cut()
-			s.remove(victim)
-			continue
-		}
+	return s.replace(c)
+}
+
+// await adds a connection once another one can be closed or ends. It returns false if ctx ends first.
+func (s *clients) await(ctx context.Context, c *client) bool {
+	for {
 		select {
 		case <-s.left:
 		case <-time.After(s.config.Interval):
 		case <-ctx.Done():
 			return false
 		}
+		if s.replace(c) {
+			return true
+		}
+	}
+}
+
+// replace adds a connection, and closes others until it fits. It returns false if none can be closed.
+func (s *clients) replace(c *client) bool {
+	for !s.add(c) {
+		victim := s.victim(c.source)
+		if victim == nil {
+			return false
+		}
+		s.evicted.Add(1)
+		victim.cut()
+		s.remove(victim)
 	}
 	return true
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"context"
 	"net"
 	"strings"
 	"testing"
@@ -36,7 +37,7 @@ func newRoom(t *testing.T, limit int) *room {
 
 func (r *room) enter(source, name string) *client {
 	c := &client{Conn: talker{}, source: source, accepted: time.Now(), cut: func() { r.cut = append(r.cut, name) }}
-	require.True(r.t, r.admit(r.t.Context(), c))
+	require.True(r.t, r.tryAdmit(c) || r.await(r.t.Context(), c))
 	return c
 }
 
@@ -87,5 +88,50 @@ func TestAYoungLeakGoesBeforeAnElectorThatHasBeenSilentLonger(t *testing.T) {
 		r.enter("10.0.0.1", "leak")
 		r.enter("10.0.0.1", "new")
 		assert.Equal(t, []string{"leak"}, r.cut)
+	})
+}
+
+// backlog is a listener in memory.
+type backlog chan net.Conn
+
+func (b backlog) Accept() (net.Conn, error) {
+	if conn, open := <-b; open {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+func (b backlog) Close() error   { close(b); return nil }
+func (b backlog) Addr() net.Addr { return nil }
+
+type from struct {
+	talker
+	ip net.IP
+}
+
+func (f from) RemoteAddr() net.Addr { return &net.TCPAddr{IP: f.ip} }
+func (f from) Close() error         { return nil }
+
+func TestAWaitingConnectionOfTheLargestSourceDoesNotKeepOthersOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := Config{MaxConnections: 2, Patience: time.Hour}.withDefaults() // without backends nothing is dialled
+		p := &Proxy{config: config, backends: newBackends(config), clients: newClients(config)}
+		r := &room{t: t, clients: p.clients}
+		first, second := r.enter("10.0.0.1", "busy"), r.enter("10.0.0.1", "busy")
+		listener := make(backlog, 2)
+		listener <- from{ip: net.IPv4(10, 0, 0, 1)}
+		listener <- from{ip: net.IPv4(10, 0, 0, 2)}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() { _ = p.Run(ctx, listener) }()
+		admitted := false
+		for range 30 {
+			time.Sleep(time.Second / 2)
+			p.clients.mu.Lock()
+			admitted = admitted || p.clients.bySource["10.0.0.2"] > 0
+			p.clients.mu.Unlock()
+			first.speak()
+			second.speak()
+		}
+		assert.True(t, admitted, "within 15 s")
 	})
 }

@@ -40,6 +40,7 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 		<-ctx.Done()
 		listener.Close()
 	})
+	waiting := make(chan struct{}, maxWaiting)
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
@@ -56,12 +57,24 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 		open, cut := context.WithCancel(ctx)
 		context.AfterFunc(open, func() { conn.Close() })
 		c := newClient(conn, cut)
-		if !p.clients.admit(ctx, c) {
-			return nil
+		admitted := p.clients.tryAdmit(c)
+		if !admitted {
+			select {
+			case waiting <- struct{}{}:
+			default:
+				cut()
+				continue
+			}
 		}
 		tasks.Go(func() {
 			defer p.clients.remove(c)
 			defer cut()
+			if !admitted {
+				admitted = p.clients.await(open, c)
+				if <-waiting; !admitted {
+					return
+				}
+			}
 			p.carry(open, c)
 		})
 	}
@@ -110,8 +123,8 @@ func (p *Proxy) connect(ctx context.Context, cut func()) (*backend, net.Conn) {
 		case ctx.Err() != nil:
 			return nil, nil
 		default:
-			found, why := b.explainDial(err)
-			p.backends.report(b, found, why)
+			_, why := b.explainDial(err)
+			p.backends.report(b, closed, why) // one lost packet must not cut the node's other clients: the next check decides
 		}
 	}
 }

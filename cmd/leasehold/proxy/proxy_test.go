@@ -132,6 +132,16 @@ func TestConnectErrorFailsOverToAnotherNode(t *testing.T) {
 	}
 }
 
+func TestOneDialThatTimesOutCutsNoOtherClient(t *testing.T) {
+	p, err := New(Config{Backends: []string{startNode(t, "a").address()}, Timeout: time.Nanosecond, Patience: 50 * time.Millisecond})
+	require.NoError(t, err)
+	b := p.backends.all[0]
+	p.backends.report(b, ready, "")
+	_, node := p.connect(t.Context(), func() {})
+	require.Nil(t, node)
+	assert.Positive(t, p.backends.grace(b.condition))
+}
+
 func TestConnectionWaitsForTheFirstReadyNode(t *testing.T) {
 	a := startNode(t, "a")
 	a.ready.Store(false)
