@@ -47,7 +47,7 @@ func (q *request) affordList(walk int, find func() []*fsm.Object) ([]*fsm.Object
 			return nil, err
 		}
 	}
-	objects := find()
+	objects := q.keepingSeat(find)
 	bytes := q.form.estimate(objects...)
 	if bytes <= freeAnswer || q.limits.answers.Try(&q.costly().answer, share.Claim{User: q.account(), Weight: bytes}) {
 		return objects, q.affordAnswer(bytes)
@@ -55,5 +55,14 @@ func (q *request) affordList(walk int, find func() []*fsm.Object) ([]*fsm.Object
 	if err := q.affordAnswer(bytes); err != nil {
 		return nil, err
 	}
-	return find(), nil
+	return q.keepingSeat(find), nil
+}
+
+// keepingSeat runs find, which only computes, and does not let the request's seat lapse meanwhile.
+func (q *request) keepingSeat(find func() []*fsm.Object) []*fsm.Object {
+	if c := q.large; c != nil {
+		c.seat.ReleaseAfter(requestTimeout)
+		defer c.seat.ReleaseAfter(q.limits.wait / 4)
+	}
+	return find()
 }

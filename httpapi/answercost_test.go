@@ -4,12 +4,15 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/fsm"
 )
 
 func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
@@ -38,4 +41,41 @@ func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
 	stalled.CloseIdleConnections()
 	require.Eventually(t, func() bool { return d.do(t, "GET", leasesPath, "").StatusCode == http.StatusOK },
 		time.Minute, 10*time.Millisecond, "the place of a list whose client has gone is free again")
+}
+
+func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
+	d := openDoor(t, briefWait)
+	labels := map[string]string{}
+	for i := range 5000 {
+		labels[fmt.Sprint("l", i)] = ""
+	}
+	for i := range freeWalk {
+		d.store.change(t, fsm.OpCreate, "ns", fmt.Sprint("l", i), labels)
+	}
+	fill(t, d.limits().costly)
+	got := d.do(t, "GET", leasesPath+"?labelSelector="+strings.Repeat("!a,", 1300)+"z", "")
+	assert.Equal(t, 429, got.StatusCode)
+}
+
+func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
+	d := openDoor(t, briefWait)
+	q := &request{admission: admission{limits: d.limits()}, arrived: time.Now()}
+	q.http = httptest.NewRequestWithContext(t.Context(), "GET", leasesPath, nil)
+	defer q.leave()
+	_, err := q.affordList(freeWalk+1, func() []*fsm.Object {
+		assert.Never(t, func() bool { return !q.large.seat.Held() }, 10*d.limits().wait, time.Millisecond)
+		return nil
+	})
+	require.NoError(t, err)
+}
+
+func TestASelectorWithManyRequirementsSelectsAsOneWithFew(t *testing.T) {
+	d := openDoor(t)
+	d.store.change(t, fsm.OpCreate, "ns", "wanted", map[string]string{"team": "a", "tier": "1"})
+	d.store.change(t, fsm.OpCreate, "ns", "unwanted", map[string]string{"team": "b", "tier": "1"})
+	for _, padding := range []int{0, fewRequirements} {
+		got := d.do(t, "GET", leasesPath+"?labelSelector="+strings.Repeat("!absent,", padding)+"tier,team%3Da", "")
+		assert.Contains(t, got.body, `"wanted"`)
+		assert.NotContains(t, got.body, "unwanted")
+	}
 }

@@ -3,13 +3,16 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
@@ -54,7 +57,12 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if err := q.form.Check(true); err != nil { // before the writes, which could not be taken back
 		return nil, err
 	}
+	answer, err := s.shown(q, objects, meta)
+	if err != nil {
+		return nil, err
+	}
 	q.rise()
+	var begun atomic.Bool // an object may have been deleted
 	workers, going := errgroup.WithContext(ctx)
 	workers.SetLimit(collectionWorkers)
 	if options.Preconditions != nil { // in order: objects before the first failed precondition are deleted, later ones are not
@@ -67,15 +75,28 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 		if going.Err() != nil {
 			break
 		}
-		workers.Go(func() error { return s.deleteOne(going, q.kind, object.Key, options) })
+		workers.Go(func() error {
+			err := s.deleteOne(going, q.kind, object.Key, options)
+			if !nothingDone(err) {
+				begun.Store(true)
+			}
+			return err
+		})
 	}
-	if err := workers.Wait(); err != nil {
+	if err := workers.Wait(); nothingDone(err) && begun.Load() {
+		return nil, fmt.Errorf("%w: %v", cluster.ErrUnknownOutcome, err)
+	} else if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return s.shown(q, objects, meta)
+	return answer, nil
+}
+
+// nothingDone tells whether an error of the store becomes 429 or 503.
+func nothingDone(err error) bool {
+	return errors.Is(err, cluster.ErrUnavailable) || errors.Is(err, cluster.ErrOverloaded) || errors.Is(err, cluster.ErrClosed)
 }
 
 // deleteOne deletes one object of a collection.

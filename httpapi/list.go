@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -22,7 +23,15 @@ func (s *server) list(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.shown(q, objects, meta)
+	answer, err := s.shown(q, objects, meta)
+	if large := (*largeListError)(nil); errors.As(err, &large) && options.Limit > 0 { // a client that names a limit follows the token
+		objects = objects[:min(int64(large.fit), options.Limit)]
+		revision, _ := strconv.ParseInt(meta.ResourceVersion, 10, 64)
+		meta.Continue = continueAfter(objects[len(objects)-1].Key.String(), options.selector.namespace, revision)
+		meta.RemainingItemCount = nil
+		return s.shown(q, objects, meta)
+	}
+	return answer, err
 }
 
 // shown returns the response that lists these objects.
@@ -46,6 +55,9 @@ func (s *server) page(q *request, options *listOptions) (objects []*fsm.Object, 
 	walk := 1
 	if selector := &options.selector; selector.name == "" || selector.namespace == "" || after != "" {
 		walk = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
+	}
+	if selector := &options.selector; selector.labels != nil || selector.fields != nil && selector.kind.Selectable != nil {
+		walk += freeWalk // the selector reads the objects, which may be large
 	}
 	objects, err = q.affordList(walk, func() (found []*fsm.Object) {
 		found, meta = s.pageOf(state, after, options)

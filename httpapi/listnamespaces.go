@@ -79,7 +79,7 @@ func (s *selector) selectsNamespace(o *fsm.Object) bool {
 	return (s.name == "" || s.name == o.Key.Name) &&
 		(s.fields == nil || s.fields.Matches(fields.Set{"metadata.name": o.Key.Name, "status.phase": s.phase(o)})) &&
 		(s.shard == nil || s.shard.Selects("", o.UID)) &&
-		(s.labels == nil || s.labels.Matches(s.kind.Stored(o).Labels()))
+		(s.labels == nil || s.selectsLabels(o))
 }
 
 func (s *selector) phase(o *fsm.Object) string {

@@ -110,8 +110,19 @@ func (s *selector) covers(key fsm.Key) bool {
 // selects says whether a version whose key is covered is selected.
 func (s *selector) selects(object *fsm.Object) bool {
 	return (s.shard == nil || s.shard.Selects(object.Key.Namespace, object.UID)) &&
-		(s.labels == nil || s.labels.Matches(s.kind.Stored(object).Labels())) &&
+		(s.labels == nil || s.selectsLabels(object)) &&
 		(s.fields == nil || s.kind.Selectable == nil || s.selectsContent(object))
+}
+
+// fewRequirements is the number of a label selector's requirements up to which the labels are not decoded.
+const fewRequirements = 8
+
+func (s *selector) selectsLabels(object *fsm.Object) bool {
+	labels := s.kind.Stored(object).Labels()
+	if all, _ := s.labels.Requirements(); len(all) > fewRequirements {
+		return s.labels.Matches(labels.Set())
+	}
+	return s.labels.Matches(labels)
 }
 
 // selectsContent applies the field selector to the decoded object. It selects a version that cannot be decoded, so that rendering

@@ -8,6 +8,13 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
+// largeListError says that only the first fit objects of a list are within Config.MaxRenderBytes.
+type largeListError struct{ objects, fit int }
+
+func (e *largeListError) Error() string {
+	return fmt.Sprintf("a list of %d objects needs more memory in this form than the node has for it: ask for protobuf, or for pages with limit=%d", e.objects, e.fit)
+}
+
 // expansion returns about how many bytes a list takes in this form, while it is rendered, for each byte of its objects' JSON.
 func (f form) expansion() int64 {
 	switch {
@@ -32,7 +39,7 @@ func (s *server) renderItems(kind *decide.Kind, f form, objects []*fsm.Object) (
 		}
 		bytes += f.expansion() * int64(len(items[i].JSON()))
 		if most := s.config.MaxRenderBytes; most > 0 && bytes > most && i > 0 {
-			return nil, fmt.Errorf("a list of %d objects needs more memory in this form than the node has for it: ask for protobuf, or for pages with limit=%d", len(objects), i)
+			return nil, &largeListError{objects: len(objects), fit: i}
 		}
 	}
 	return items, nil

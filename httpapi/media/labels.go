@@ -35,33 +35,48 @@ func (l Labels) Get(label string) string {
 
 // Lookup implements labels.Labels.
 func (l Labels) Lookup(label string) (value string, found bool) {
+	l.each(func(name, held []byte) {
+		if string(name) == label {
+			value, found = string(held), true
+		}
+	})
+	return value, found
+}
+
+// Set decodes the labels. Each Lookup reads all of them, so a Set is cheaper for many.
+func (l Labels) Set() labels.Set {
+	set := labels.Set{}
+	l.each(func(name, value []byte) { set[string(name)] = string(value) })
+	return set
+}
+
+func (l Labels) each(visit func(name, value []byte)) {
 	for rest := l.metadata; len(rest) > 0; {
 		tag := rest[0]
 		if tag&7 != 2 {
 			_, n := binary.Uvarint(rest[1:])
 			if tag&7 != 0 || n <= 0 {
-				return value, found // malformed, or of a wire type that ObjectMeta does not use
+				return // malformed, or of a wire type that ObjectMeta does not use
 			}
 			rest = rest[1+n:]
 			continue
 		}
 		content, after, ok := field(rest)
 		if !ok {
-			return value, found
+			return
 		}
 		rest = after
 		if tag != tagLabels {
 			continue
 		}
 		name, tail, ok := field(content)
-		if !ok || content[0] != tagFirst || string(name) != label {
+		if !ok || content[0] != tagFirst {
 			continue
 		}
 		if held, _, ok := field(tail); ok && tail[0] == tagSecond {
-			value, found = string(held), true
+			visit(name, held)
 		}
 	}
-	return value, found
 }
 
 // field reads a length-delimited field whose tag is one byte, and returns its content and the data after it.

@@ -18,7 +18,7 @@ type Config struct {
 	Name string
 	// Capacity bounds the sum of the held weights. A larger weight counts as Capacity.
 	Capacity int64
-	// Reserve is added to Capacity for users who hold nothing, so that they need not wait for long work of another user.
+	// Reserve is added to Capacity for users who hold nothing or at most half of it, so that they need not wait for long work of another user.
 	Reserve int64
 	// MaxWaiting bounds the claims that wait with a deadline. Beyond it, the user with the most of them loses its newest. 0 is no bound.
 	MaxWaiting int
@@ -132,7 +132,8 @@ func (p *Pool) accountOf(user string) *account {
 
 func (p *Pool) fits(t *Ticket) bool {
 	room := p.config.Capacity - p.held
-	return t.weight <= room || t.account.held == 0 && t.weight <= room+p.config.Reserve
+	modest := t.account.held == 0 || t.account.held+t.weight <= p.config.Reserve/2
+	return t.weight <= room || modest && t.weight <= room+p.config.Reserve
 }
 
 func (p *Pool) grant(t *Ticket) {

@@ -213,3 +213,27 @@ func TestAPoolWithRoomAllocatesNothing(t *testing.T) {
 		ticket.Release()
 	}))
 }
+
+func TestAFleetThatHoldsLittleSharesTheReserve(t *testing.T) {
+	play(t, Config{Capacity: 1 << 20, Reserve: 1 << 18}, func(t *testing.T, s *scene) {
+		flood := s.ask("flood", 1<<20)
+		s.ask("flood", 1<<20)
+		first, second := s.ask("fleet", 5<<10), s.ask("fleet", 5<<10)
+		assert.True(t, first.Held())
+		assert.True(t, second.Held(), "beside one large write")
+		flood.release()
+		assert.True(t, second.Held(), "after that write has ended")
+	})
+}
+
+func TestOneIdleTicketThatFillsThePoolIsTakenBack(t *testing.T) {
+	play(t, Config{Capacity: 448, Reserve: 64, ReclaimAfter: time.Second / 8}, func(t *testing.T, s *scene) {
+		unread := s.ask("slow reader", 448)
+		unread.Idle(unread)
+		list, get := s.ask("informer", 100), s.ask("elector", 1)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		assert.True(t, list.Held(), "the list")
+		assert.True(t, get.Held(), "the small claim behind it")
+	})
+}

@@ -10,8 +10,8 @@ func (p *Pool) reclaimLater() {
 	}
 }
 
-// reclaim takes idle tickets from the user who holds most, oldest first, for claims that have waited long enough. That user keeps at least
-// as much as the other one gets, so two users never take from each other in turn.
+// reclaim takes idle tickets from the user who holds most, oldest first, for claims that have waited long enough. That user must hold
+// more than the other one will, so two users never take from each other in turn.
 func (p *Pool) reclaim() {
 	p.mu.Lock()
 	var user string
@@ -24,7 +24,7 @@ func (p *Pool) reclaim() {
 			if poor == rich || time.Since(wish.since) < p.config.ReclaimAfter {
 				break
 			}
-			if rich.held-t.weight >= poor.held+wish.weight && t.state.CompareAndSwap(idle, free) {
+			if rich.held > poor.held+wish.weight && t.state.CompareAndSwap(idle, free) {
 				t.holder.Abort()
 				p.takeBack(t)
 				taken++
