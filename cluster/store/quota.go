@@ -82,7 +82,7 @@ func (q *Quota) proposeWithin(ctx context.Context, command fsm.Command, growth i
 		}
 		defer q.flight.Release(weight)
 	}
-	// pending is read before the state, and a proposal leaves it only once it is in the state: none is missed.
+	// pending is read before the state, and a proposal leaves it once it is in the state: only one that has timed out can be missed.
 	pending := q.pending.Add(growth)
 	defer q.pending.Add(-growth)
 	if q.node.State().Bytes()+pending > q.limit {

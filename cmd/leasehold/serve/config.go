@@ -85,7 +85,7 @@ type Config struct {
 	// the log. One that lacks more needs the whole snapshot.
 	TrailingBytes int64
 	// ElectionTimeout is Raft's heartbeat, election and lease timeout alike: a follower that hears no leader for so long starts an
-	// election, and a leader that reaches no majority for so long steps down. Heartbeats are sent about ten times as often.
+	// election, and a leader that reaches no majority for so long steps down.
 	// Reads are safe at any value, even if the nodes have different ones.
 	ElectionTimeout time.Duration
 	// BackupDir is where the node saves a backup every BackupInterval. It keeps the newest BackupRetain. Empty: no backups.
@@ -94,6 +94,8 @@ type Config struct {
 	BackupRetain   int
 	// MaxInFlight bounds the requests in progress, not counting watches. Further requests get 429.
 	MaxInFlight int
+	// MaxWatches bounds the open watches of the API port. 0 derives it from the memory.
+	MaxWatches int
 	// ShutdownDelay is how long a stopping node reports that it is not ready and still serves, so that balancers stop using it.
 	ShutdownDelay time.Duration
 	// ShutdownGrace bounds how long a stopping node waits for requests in progress, and for the transfer of its leadership.
@@ -179,6 +181,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.DurationVar(&c.BackupInterval, "backup-interval", time.Hour, "time between two backups")
 	flags.IntVar(&c.BackupRetain, "backup-retain", 24, "how many backups of this node are kept")
 	flags.IntVar(&c.MaxInFlight, "max-in-flight", 2000, "maximum of concurrent requests, not counting watches")
+	flags.IntVar(&c.MaxWatches, "max-watches", 0, "maximum of open watches on the API port; 0 is one for each 128 KiB of memory, at most 20000")
 	flags.DurationVar(&c.ShutdownDelay, "shutdown-delay", 0, "how long a stopping node keeps serving while /readyz fails")
 	flags.DurationVar(&c.ShutdownGrace, "shutdown-grace", 20*time.Second, "how long to wait for requests in progress when stopping")
 	flags.Var(&c.FeatureGates, "feature-gates", "feature gates, as in kube-apiserver: "+strings.Join(knownGates, ", "))

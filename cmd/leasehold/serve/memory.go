@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -36,7 +37,7 @@ func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
 	b.node, b.follower = node, follow.New(node)
 	settings.Follower = b.follower
 	settings.Authenticator = attributing{settings.Authenticator}
-	settings.MaxWatches = int(b.limit.Share(128<<10, httpapi.DefaultMaxWatches))
+	settings.MaxWatches = cmp.Or(settings.MaxWatches, int(b.limit.Share(128<<10, httpapi.DefaultMaxWatches)))
 	settings.MaxListBytes = b.limit.Share(8, httpapi.DefaultMaxListBytes)
 	settings.MaxBodyBytes = b.limit.Share(32, httpapi.DefaultMaxBodyBytes)
 	settings.MaxWorkBytes = b.limit.Share(2<<10, httpapi.DefaultMaxWorkBytes)

@@ -218,6 +218,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		Version:       version.Number,
 		Metrics:       registry,
 		MaxInFlight:   config.MaxInFlight,
+		MaxWatches:    config.MaxWatches,
 		QueueWait:     cluster.TimingOf(config.ElectionTimeout).QueueWait,
 		Tracer:        tracer,
 		Extra:         extra,

@@ -178,6 +178,9 @@ func (c *Config) validateLimits(found *faults) {
 	if c.MaxInFlight < 1 {
 		found.add("max-in-flight", "%d is not positive", c.MaxInFlight)
 	}
+	if c.MaxWatches < 0 {
+		found.add("max-watches", "%d is negative", c.MaxWatches)
+	}
 	if c.ShutdownDelay < 0 || c.ShutdownGrace < 0 {
 		found.add("shutdown-grace", "durations cannot be negative")
 	}

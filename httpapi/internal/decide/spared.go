@@ -2,6 +2,7 @@ package decide
 
 import (
 	"bytes"
+	"slices"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	coordinationv1beta1 "k8s.io/api/coordination/v1beta1"
@@ -64,7 +65,11 @@ func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime,
 
 	meta := object.Meta(o)
 	meta.DeletionTimestamp, meta.DeletionGracePeriodSeconds, meta.Generation = nil, nil, 0
-	meta.Finalizers = object.Holders(meta.Finalizers)
+	for _, mark := range []string{metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents} {
+		if i := slices.Index(meta.Finalizers, mark); i >= 0 { // only once: validation allows duplicates
+			meta.Finalizers = slices.Delete(meta.Finalizers, i, i+1)
+		}
+	}
 	var spec coordinationv1.LeaseSpec
 	switch o := o.(type) {
 	case *coordinationv1.Lease:
@@ -77,8 +82,16 @@ func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime,
 	}
 
 	holder := (&coordinationv1.LeaseSpec{HolderIdentity: spec.HolderIdentity, PreferredHolder: spec.PreferredHolder, Strategy: spec.Strategy}).Size()
+	seen := make(map[string]bool)
 	for _, entry := range meta.ManagedFields {
 		other := fieldsBesideSpec(entry.FieldsV1)
+		if other > 0 {
+			if fields := string(entry.FieldsV1.GetRawBytes()[:other]); seen[fields] {
+				other = 0 // a further holder applies the same metadata
+			} else {
+				seen[fields] = true
+			}
+		}
 		holder += entry.Size() - other
 		weight += other
 	}
