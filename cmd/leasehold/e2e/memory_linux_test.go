@@ -38,6 +38,7 @@ func TestNoFloodEndsANodeWithLittleMemory(t *testing.T) {
 			t.Run("large", func(t *testing.T) { newFlooded(t, protocol, lasts).withLargeLeases(full) })
 			if full {
 				t.Run("connections", func(t *testing.T) { newFlooded(t, protocol, lasts).withConnections() })
+				t.Run("snapshot", func(t *testing.T) { newFlooded(t, protocol, lasts, "--trailing-bytes=1").withSnapshot() })
 				t.Run("tiny", func(t *testing.T) { newFlooded(t, protocol, lasts).withTinyLeases() })
 			}
 		})
@@ -50,34 +51,45 @@ func (f *flooded) withLargeLeases(full bool) {
 	} else {
 		f.fillWithLarge("x")
 	}
-	write := func(ctx context.Context, i int64) int {
-		body := `{"metadata":{` + annotations(string(rune('a'+i%23))) + `}}`
-		return f.send(ctx, i, "PATCH", fmt.Sprint(floodedLeases, "/l", i%largeLeases), body, "Content-Type", "application/merge-patch+json")
-	}
 	f.flood("list", 100, f.list)
 	f.flood("write 200 kB beside watches that read nothing", 24, func(ctx context.Context, i int64) int {
 		if i%20 == 0 {
 			return f.leak(ctx, i/20, "")
 		}
-		return write(ctx, i)
+		return f.write(ctx, i)
 	})
 	f.restartWithin(1)
-	if !full {
-		return
+	if full {
+		f.flood("write 200 kB", 500, f.write)
 	}
-	f.flood("write 200 kB", 500, write)
+}
+
+// withSnapshot makes a node install a snapshot beside its full state.
+func (f *flooded) withSnapshot() {
+	f.fillWithLarge("x")
 	_, follower := f.leader()
 	f.signal(follower, syscall.SIGSTOP)
-	f.flood("write 200 kB while a node is frozen", 12, func(ctx context.Context, i int64) int {
+	ctx, cancel := context.WithTimeout(f.t.Context(), 5*patience)
+	defer cancel()
+	var written atomic.Int64
+	f.run(ctx, "write 120 MB while a node is frozen", 12, func(ctx context.Context, i int64) int {
 		if int(i%3)+1 == follower {
-			return 0
+			i++
 		}
-		return write(ctx, i)
+		code := f.write(ctx, i)
+		if code == http.StatusOK && written.Add(1) == 600 {
+			cancel()
+		}
+		return code
 	})
 	f.signal(follower, syscall.SIGCONT)
 	f.flood("list and write while it catches up", 100, func(ctx context.Context, i int64) int {
-		return []func(context.Context, int64) int{write, f.list}[i%2](ctx, i/2)
+		return []func(context.Context, int64) int{f.write, f.list}[i%2](ctx, i/2)
 	})
+	require.Eventually(f.t, func() bool {
+		return strings.Contains(f.file(fmt.Sprint("node-", follower), "log"), "Installed remote snapshot")
+	}, patience, 100*time.Millisecond)
+	f.flood("list after the snapshot", 100, f.list)
 }
 
 func (f *flooded) withConnections() {
@@ -126,10 +138,10 @@ type flooded struct {
 	next      atomic.Int64 // number of the next request of a flood
 }
 
-func newFlooded(t *testing.T, protocol string, lasts time.Duration) *flooded {
+func newFlooded(t *testing.T, protocol string, lasts time.Duration, flags ...string) *flooded {
 	f := &flooded{lasts: lasts}
 	f.own, f.groups = limitedGroups(t, 3, 512<<20)
-	f.cluster = startCluster(t)
+	f.cluster = startCluster(t, flags...)
 	for k := 1; k <= 3; k++ {
 		f.restartWithin(k)
 	}
@@ -222,6 +234,11 @@ func (f *flooded) send(ctx context.Context, i int64, method, path, body string, 
 	defer response.Body.Close()
 	_, _ = io.Copy(io.Discard, response.Body)
 	return response.StatusCode
+}
+
+func (f *flooded) write(ctx context.Context, i int64) int {
+	body := `{"metadata":{` + annotations(string(rune('a'+i%23))) + `}}`
+	return f.send(ctx, i, "PATCH", fmt.Sprint(floodedLeases, "/l", i%largeLeases), body, "Content-Type", "application/merge-patch+json")
 }
 
 func (f *flooded) list(ctx context.Context, i int64) int {

@@ -30,17 +30,20 @@ func (l Limit) Run(ctx context.Context, relieve func(live int64)) {
 	quiet := time.NewTimer(quietAfter)
 	defer quiet.Stop()
 	tunes, percent, relieved := os.Getenv("GOGC") == "", 0, false
+	least := readUsage().live // since memory was last returned; the last collection may have run at the peak of a burst
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-quiet.C:
-			if u := readUsage(); u.held-u.live > idleSlack {
+			if readUsage().held-least > idleSlack {
 				debug.FreeOSMemory()
+				least = readUsage().live
 			}
 		case <-collected:
 			quiet.Reset(quietAfter)
 			u := readUsage()
+			least = min(least, u.live)
 			if next := garbagePercent(u.live); tunes && next != percent {
 				percent = next
 				debug.SetGCPercent(percent)
