@@ -66,7 +66,8 @@ func newLimits(c *Config) *limits {
 		Name: "answers", Capacity: c.MaxListBytes - c.MaxListBytes/8, Reserve: c.MaxListBytes / 8, MaxWaiting: queue, ReclaimAfter: reclaim,
 	})
 	l.costly = pool(share.Processors("processors", queue))
-	l.small = pool(share.Config{Name: "small-writes", Capacity: processors, Reserve: 1, Seats: true})
+	// A holder waits in Go's scheduler before it computes. With few seats, the writes of a fleet would reach the log in small batches.
+	l.small = pool(share.Config{Name: "small-writes", Capacity: crowd * processors, Reserve: 1, Seats: true})
 	l.events = pool(share.Config{Name: "events", Capacity: max(eventSeats*processors, frameSeats), Reserve: frameSeats, Seats: true})
 	return l
 }
