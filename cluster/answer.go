@@ -53,6 +53,8 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 		s.hash(payload, reply)
 	case kindSyncTime:
 		s.syncTime(reply)
+	case kindBlame:
+		s.blame(payload, reply)
 	case kindTransfer:
 		s.tasks.Go(func() { s.transfer(payload, reply) })
 	case kindMember:

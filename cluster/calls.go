@@ -25,6 +25,7 @@ const (
 	kindHash      byte = 8  // asks what the state was at a mark: index (8 bytes); hash (8 bytes)
 	kindQuestion  byte = 9  // asks the program around a member: question; answer
 	kindSyncTime  byte = 10 // asks a member that is ready how long its syncs take on average: nothing; nanoseconds (8 bytes)
+	kindBlame     byte = 11 // asks which leader a member reaches badly: the one that the caller does, if any; last index (8 bytes), ID
 )
 
 // links makes this node's calls to its peers.

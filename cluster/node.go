@@ -40,6 +40,7 @@ type Node struct {
 	barriers   gather // read barriers of this node's callers
 	rounds     gather // read rounds of the leader, for itself and for its followers
 	readiness  *readiness
+	leaderLink leaderLink
 	snapshots  *snapshotter.Snapshotter
 	comparison comparison
 	forming    forming

@@ -79,6 +79,8 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 			return 0, ctx.Err()
 		}
 	}
+	began := time.Now()
+	defer func() { n.leaderLink.called(time.Since(began), n.timing.SlowCall) }()
 	return n.links.readIndex(ctx, leader)
 }
 

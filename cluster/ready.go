@@ -131,10 +131,7 @@ func (r *readiness) loseLeader(contact time.Time) {
 	if end := contact.Add(r.timing.ReadyFor); end.Before(r.until) {
 		r.until = end
 	}
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	signal(r.wake)
 }
 
 // yield makes this node not ready because of its slow disk, until it is called with nil.

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// fasterBy is how many times faster another disk must sync on average to count as faster. Disks that are slow alike differ by less.
+	// fasterBy is how many times faster another disk or link must be on average to count as faster. Those that are slow alike differ by less.
 	fasterBy = 3
-	// meanOf is about how many writes make up that average. Single writes of equal disks differ too much.
+	// meanOf is about how many writes or calls make up that average. Single ones differ too much.
 	meanOf = 16
 )
 
@@ -64,10 +64,7 @@ func (l *timedLog) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 	l.slow, l.delay = took, min(l.delay+took, 4*l.timing.Stall)
-	select {
-	case l.slowed <- struct{}{}:
-	default:
-	}
+	signal(l.slowed)
 	return err
 }
 

@@ -14,6 +14,8 @@ const DefaultElectionTimeout = 500 * time.Millisecond
 type Timing struct {
 	// Call bounds one call to the leader, and one read round there.
 	Call time.Duration
+	// SlowCall is the time from which a call between nodes is slow. By default one retransmission of TCP (200 ms) exceeds it.
+	SlowCall time.Duration
 	// ReadyEvery is the pause between two read barriers with which a node checks that it reaches a majority.
 	ReadyEvery time.Duration
 	// ReadyFor is how long a node stays ready without contact with a majority. It outlasts a usual election.
@@ -48,6 +50,7 @@ func TimingOf(electionTimeout time.Duration) Timing {
 	unit := max(electionTimeout, DefaultElectionTimeout)
 	return Timing{
 		Call:       2 * unit,
+		SlowCall:   3 * unit / 8,
 		ReadyEvery: 2 * unit,
 		ReadyFor:   3 * unit,
 		WatchFor:   10 * unit,
@@ -69,7 +72,7 @@ func TimingOf(electionTimeout time.Duration) Timing {
 func (c *Config) timing() Timing {
 	t := TimingOf(c.ElectionTimeout)
 	for name, limit := range map[string]*time.Duration{
-		"Call": &t.Call, "ReadyEvery": &t.ReadyEvery, "ReadyFor": &t.ReadyFor, "WatchFor": &t.WatchFor,
+		"Call": &t.Call, "SlowCall": &t.SlowCall, "ReadyEvery": &t.ReadyEvery, "ReadyFor": &t.ReadyFor, "WatchFor": &t.WatchFor,
 		"SlowSync": &t.SlowSync, "Stall": &t.Stall, "YieldEvery": &t.YieldEvery,
 	} {
 		*limit = vary.Constant(c.Simulation.Vary, name, *limit, *limit/4)

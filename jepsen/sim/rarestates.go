@@ -31,6 +31,7 @@ const (
 	memberRemoved       rareState = "member removed"
 	allRestarted        rareState = "rolling restart completed"
 	slowLeaderYielded   rareState = "leader with a slow disk yielded"
+	lossyLeaderReplaced rareState = "followers replaced a leader that they reach badly"
 	replicasCompared    rareState = "replicas compared"
 	watchExpired        rareState = "watch expired"
 )
@@ -41,7 +42,7 @@ var dueWithin = map[rareState]int{
 	installOverConflict: 1000, conflictAtEnd: 15_000, installBehind: 10_000, installOfBackup: 1000, snapshotOvertaken: 1000,
 	snapshotTwice: 1000, appendCovered: 1000, compactedUnderRead: 5000, suffixReplaced: 1000, commandRepeated: 1000,
 	crashUnformed: 1000, crashUnwritten: 1000, crashUnsynced: 1000, memberJoined: 1000, memberRemoved: 1000,
-	allRestarted: 2000, replicasCompared: 1000, watchExpired: 1000, slowLeaderYielded: 2000,
+	allRestarted: 2000, replicasCompared: 1000, watchExpired: 1000, slowLeaderYielded: 2000, lossyLeaderReplaced: 15_000,
 }
 
 // countTrials is 1 among the counts of a trial.

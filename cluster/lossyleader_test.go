@@ -1,0 +1,67 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+)
+
+// lossyConn delays every third write, as TCP does after two lost packets.
+type lossyConn struct {
+	net.Conn
+	lossy func() bool
+}
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	if c.lossy() && rand.N(3) == 0 {
+		time.Sleep(600 * time.Millisecond)
+	}
+	return c.Conn.Write(p)
+}
+
+func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.T) {
+	for name, scene := range map[string]struct {
+		size  int
+		lossy func(from, to, leader, follower string) bool
+		terms uint64
+	}{
+		"the leader of three is lossy": {3, func(from, to, leader, _ string) bool { return from == leader || to == leader }, 1},
+		"the leader of five is lossy":  {5, func(from, to, leader, _ string) bool { return from == leader || to == leader }, 1},
+		"a follower is lossy":          {3, func(from, to, _, follower string) bool { return from == follower || to == follower }, 0},
+		"one link is lossy":            {3, func(from, to, leader, follower string) bool { return from == follower && to == leader }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var roles atomic.Pointer[[2]string]
+				c := clustertest.New(t, scene.size, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+					from, dial := config.ID, config.Dial
+					config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
+						conn, err := dial(ctx, to)
+						if err != nil {
+							return nil, err
+						}
+						return lossyConn{conn, func() bool { r := roles.Load(); return r != nil && scene.lossy(from, to, r[0], r[1]) }}, nil
+					}
+				}})
+				c.WaitReady()
+				term := c.Node(c.Leader()).Summary().Term
+				roles.Store(&[2]string{fmt.Sprint("node-", c.Leader()), fmt.Sprint("node-", c.Follower())})
+				time.Sleep(time.Minute)
+				assert.Equal(t, term+scene.terms, c.Node(c.Leader()).Summary().Term)
+				roles.Store(nil)
+				time.Sleep(time.Second)
+				c.Close()
+			})
+		})
+	}
+}
