@@ -148,6 +148,21 @@ func (n *Node) yield(ctx context.Context, faster []raft.ServerID, took time.Dura
 	return false
 }
 
+// muteWhileHung is called when a call of a store begins or ends to hang. If a majority has the whole log without this leader, it asks one
+// of them to lead, which saves the wait for an election timeout.
+func (n *Node) muteWhileHung(hangs bool) {
+	n.transport.Mute(hangs)
+	if !hangs || !n.leadsOthers() {
+		return
+	}
+	r := n.core()
+	voters, term, last := raftnet.Voters(r), r.CurrentTerm(), r.LastIndex()
+	complete := slices.DeleteFunc(slices.Clone(voters), func(id raft.ServerID) bool { return !n.transport.Holds(id, term, last) })
+	if len(complete) > len(voters)/2 {
+		n.transport.AskToLead(complete[0])
+	}
+}
+
 // syncTime answers a member whose disk is slow. A node that is slow itself or not ready refuses: it is no better place for clients or the leadership.
 func (s *server) syncTime(reply rpc.Reply) {
 	p := s.node.disk.pace()

@@ -162,6 +162,19 @@ func TestALeaderYieldsSoonThoughAnotherDiskWasSlowLongAgo(t *testing.T) {
 	})
 }
 
+func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		hung, other, term := d.Leader(), d.Follower(), d.term()
+		d.slow(5*time.Second, hung)
+		time.AfterFunc(cluster.TimingOf(0).Stall+100*time.Millisecond, func() {
+			assert.Equal(t, term+1, d.Node(other).Summary().Term, "no election timeout has passed")
+		})
+		d.write(other, time.Millisecond)
+		d.slow(0, hung)
+		time.Sleep(5 * time.Second)
+	})
+}
+
 func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term := d.Leader(), d.term()
