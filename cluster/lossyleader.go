@@ -20,9 +20,10 @@ type leaderLink struct {
 	mu     sync.Mutex    // guards what follows
 	last   time.Duration // of the newest call for a read index
 	blamed string        // the leader that this node reaches much worse than a majority, or ""
+	urged  time.Time     // when a member's blame last raised doubt
 }
 
-// called notes how long a call to the leader took. A rise by limit raises doubt; mere distance does not.
+// called notes how long a call to the leader took. A rise by limit raises doubt, so a leader at a steady distance is measured once.
 func (l *leaderLink) called(took, limit time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,6 +58,7 @@ func (n *Node) measureLinks(ctx context.Context) {
 	var leader, blamed string
 	delays := make(map[string]time.Duration) // by member: the sum of its slow calls, in which old ones fade
 	for end := time.Now().Add(n.timing.WatchFor); time.Now().Before(end); {
+		own := n.core().LastIndex() // before the others read theirs, so that two do not both stand while the log grows
 		asking, cancel := context.WithTimeout(ctx, n.timing.Call)
 		answers := n.askMembers(asking, kindBlame, []byte(blamed))
 		cancel()
@@ -78,7 +80,7 @@ func (n *Node) measureLinks(ctx context.Context) {
 			blamed = leader
 		}
 		n.leaderLink.blame(blamed)
-		if blamed != "" && blamed == current.Leader && n.isFirstToBlame(blamed, answers) {
+		if blamed != "" && blamed == current.Leader && n.isFirstToBlame(blamed, own, answers) {
 			n.logger.Warn("a majority reaches the leader much worse than each other; standing for election", "leader", blamed)
 			n.transport.Campaign()
 			return
@@ -97,8 +99,7 @@ func (n *Node) measureLinks(ctx context.Context) {
 }
 
 // isFirstToBlame reports whether a majority blames the leader, and this node has the longest log among them, or the lowest ID among equals.
-func (n *Node) isFirstToBlame(leader string, answers map[string]Answer) bool {
-	own := n.core().LastIndex()
+func (n *Node) isFirstToBlame(leader string, own uint64, answers map[string]Answer) bool {
 	return n.isMajorityWith(func(id string) bool {
 		body := answers[id].Body
 		if len(body) < 8 || string(body[8:]) != leader {
@@ -128,10 +129,11 @@ func (s *server) blame(theirs []byte, reply rpc.Reply) {
 		reply.Reject("this node does not take part yet")
 		return
 	}
-	if len(theirs) > 0 {
+	l.mu.Lock()
+	if len(theirs) > 0 && time.Since(l.urged) >= 2*s.node.timing.WatchFor { // otherwise two members would keep each other measuring
+		l.urged = time.Now()
 		signal(l.doubted)
 	}
-	l.mu.Lock()
 	blamed := l.blamed
 	l.mu.Unlock()
 	reply.Done(binary.BigEndian.AppendUint64(nil, r.LastIndex()), []byte(blamed))
