@@ -175,6 +175,17 @@ func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
 	})
 }
 
+func TestTheLeaderStaysWhenAllSyncsOutlastTheElectionTimeout(t *testing.T) {
+	for _, sync := range []time.Duration{600 * time.Millisecond, 800 * time.Millisecond} {
+		withDisks(t, 3, func(t *testing.T, d *disks) {
+			leader, term := d.Leader(), d.term()
+			d.slow(sync, 1, 2, 3)
+			d.write(leader, time.Minute)
+			assert.Equal(t, term, d.term())
+		})
+	}
+}
+
 func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term := d.Leader(), d.term()

@@ -2,6 +2,8 @@ package raftnet
 
 import (
 	"io"
+	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,29 +18,73 @@ func (t *Transport) Consumer() <-chan raft.RPC {
 
 // forward passes the calls of other nodes to Raft, one at a time, until the transport is closed.
 func (t *Transport) forward() {
+	var waiting []waitingCall // arrived while Raft was busy
+	for {
+		if len(waiting) == 0 {
+			select {
+			case call := <-t.inner.Consumer():
+				waiting = append(waiting, waitingCall{RPC: call})
+			case req := <-t.notices:
+				waiting = append(waiting, withoutCaller(req))
+			case <-t.closed:
+				return
+			}
+		}
+		if t.prepare(&waiting[0].RPC) {
+			waiting = t.deliverFirst(waiting)
+		}
+		waiting = slices.Delete(waiting, 0, 1)
+	}
+}
+
+type waitingCall struct {
+	raft.RPC
+	answered bool // nobody waits for Raft's answer
+}
+
+func withoutCaller(command any) waitingCall {
+	return waitingCall{raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}, true}
+}
+
+// prepare makes a call fit for Raft, or answers it and returns false.
+func (t *Transport) prepare(call *raft.RPC) bool {
+	switch req := call.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		if hasPlaceholder(req) {
+			call.Respond(new(raft.AppendEntriesResponse), errPlaceholder)
+			return false
+		}
+		call.Command = withoutCovered(req, t.Covered())
+	case *raft.RequestPreVoteRequest:
+		t.rerun.stands(req)
+	case *raft.InstallSnapshotRequest:
+		if t.holdsEndOf(req) {
+			go skipSnapshot(*call, req.Term)
+			return false
+		}
+	}
+	return true
+}
+
+// deliverFirst returns once Raft has taken the first call, or the transport is closed. It adds the calls that arrive meanwhile.
+func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
+	select {
+	case t.incoming <- waiting[0].RPC:
+		return waiting
+	default:
+	}
+	busy := time.NewTicker(max(t.ElectionTimeout/10, time.Millisecond))
+	defer busy.Stop()
 	for {
 		select {
+		case t.incoming <- waiting[0].RPC:
+			return waiting
 		case call := <-t.inner.Consumer():
-			switch req := call.Command.(type) {
-			case *raft.AppendEntriesRequest:
-				if hasPlaceholder(req) {
-					call.Respond(new(raft.AppendEntriesResponse), errPlaceholder)
-					continue
-				}
-				call.Command = withoutCovered(req, t.Covered())
-			case *raft.RequestPreVoteRequest:
-				t.rerun.stands(req)
-			case *raft.InstallSnapshotRequest:
-				if t.holdsEndOf(req) {
-					go skipSnapshot(call, req.Term)
-					continue
-				}
-			}
-			t.deliver(call)
-		case req := <-t.notices:
-			t.deliver(raft.RPC{Command: withoutCovered(req, t.Covered()), RespChan: make(chan raft.RPCResponse, 1)})
+			waiting = append(waiting, waitingCall{RPC: call})
+		case <-busy.C:
+			t.answerHeartbeats(waiting)
 		case <-t.closed:
-			return
+			return waiting[:1]
 		}
 	}
 }
