@@ -66,14 +66,15 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 	return true
 }
 
-// deliverFirst returns once Raft has taken the first call, or the transport is closed. It adds the calls that arrive meanwhile.
+// deliverFirst returns once Raft has taken the first call, or the transport is closed. It adds the calls that arrive meanwhile, and
+// answers heartbeats for two election timeouts: a node whose Raft is stuck must not count as a follower.
 func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
 	select {
 	case t.incoming <- waiting[0].RPC:
 		return waiting
 	default:
 	}
-	busy := time.NewTicker(max(t.ElectionTimeout/10, time.Millisecond))
+	began, busy := time.Now(), time.NewTicker(max(t.ElectionTimeout/10, time.Millisecond))
 	defer busy.Stop()
 	for {
 		select {
@@ -82,7 +83,11 @@ func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
 		case call := <-t.inner.Consumer():
 			waiting = append(waiting, waitingCall{RPC: call})
 		case <-busy.C:
-			t.answerHeartbeats(waiting)
+			if time.Since(began) > 2*t.ElectionTimeout {
+				busy.Stop()
+			} else {
+				t.answerHeartbeats(waiting)
+			}
 		case <-t.closed:
 			return waiting[:1]
 		}
