@@ -133,8 +133,12 @@ func TestConnectionsLeaveTheBalancerTheFilesThatItNeeds(t *testing.T) {
 	for _, conn := range silent {
 		conn.Close()
 	}
-	last, err := tls.Dial("tcp", at, &tls.Config{InsecureSkipVerify: true}) // accepted after the silent ones
-	require.NoError(t, err)
-	defer last.Close()
+	require.Eventually(t, func() bool { // a full balancer closes it until the silent ones have gone
+		last, err := tls.Dial("tcp", at, &tls.Config{InsecureSkipVerify: true})
+		if err == nil {
+			last.Close()
+		}
+		return err == nil
+	}, patience, 50*time.Millisecond)
 	require.NoError(t, answered(held), "it was cut")
 }

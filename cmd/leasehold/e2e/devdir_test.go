@@ -55,7 +55,7 @@ func TestDevWritesWhatClientsNeed(t *testing.T) {
 			require.NoError(t, err)
 			response.Body.Close()
 			assert.Equal(t, one.want, response.StatusCode, "%s of %s with token %q", one.path, context, one.token)
-			assert.Equal(t, 1, response.ProtoMajor)
+			assert.Equal(t, 2, response.ProtoMajor)
 		}
 	}
 }

@@ -64,8 +64,8 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 	t.Parallel()
 	c, nodes := serveThree(t)
 	data := c.path("n1", "data")
-	out := statusSays(t, []string{"well: all 3 nodes are ready", "n1 ", "n2 ", "n3 "}, "--data-dir", data)
-	assert.Equal(t, 6, strings.Count(out, "\n"), out)
+	out := statusSays(t, []string{"well: all 3 nodes are ready", "n1 ", "n2 ", "n3 ", "stored: "}, "--data-dir", data)
+	assert.Equal(t, 8, strings.Count(out, "\n"), out)
 
 	// Both ways of asking report files that differ or cannot be used.
 	require.NoError(t, os.WriteFile(c.path("n3", "tokens.csv"), []byte("another,somebody,1\n"), 0o600))
