@@ -31,7 +31,7 @@ func TestANodeThatLosesItsLeaderOrItsMajoritySaysSoAfterReadyFor(t *testing.T) {
 				node := c.Node(cut(c))
 				time.Sleep(timing.ReadyFor - 200*time.Millisecond)
 				assert.NoError(t, node.Ready(), "an election may take this long")
-				time.Sleep(300 * time.Millisecond)
+				time.Sleep(450 * time.Millisecond) // a spared heartbeat can count as contact shortly after the cut
 				assert.ErrorIs(t, node.Ready(), cluster.ErrUnavailable)
 				c.Close()
 			})
