@@ -60,7 +60,7 @@ func TestANodeIsReadyAsSoonAsItHasALeaderAgain(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 			config.Simulation.Vary = func(name string, value, _ int64) int64 {
 				if name == "ReadyEvery" {
-					return int64(time.Hour)
+					return int64(100 * time.Second) // longer than the test waits; a failed barrier is repeated after a tenth
 				}
 				return value
 			}
