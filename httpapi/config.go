@@ -54,6 +54,10 @@ type Config struct {
 	// Extra holds the endpoints of this program that are not part of Kubernetes, by path. Users need the right to the path.
 	Extra map[string]Extra
 
+	// Guest reports whether a kube-apiserver stores its Leases here. No namespace can be deleted then: it would live on in that cluster,
+	// whose clients would lose the Leases that they hold. Nil means false.
+	Guest func() bool
+
 	// QueueWait is how long a request waits for its user's share of one of the limits below before it gets 429. At most half of Deadline
 	// counts. 0 means that of cluster.TimingOf for the default election timeout.
 	QueueWait time.Duration

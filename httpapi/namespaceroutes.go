@@ -27,13 +27,23 @@ func (s *server) namespace(k *decide.Kind) endpoint {
 	one := s.one(k)
 	return func(t target, r *http.Request, vars map[string]string) target {
 		t = one(t, r, vars)
-		if t.verb == "delete" && namespace.IsFounding(t.key.Name) {
-			t.answer = func(q *request) (*response, error) {
-				return nil, apierrors.NewForbidden(q.kind.Resource, q.key.Name, errors.New("this namespace may not be deleted"))
-			}
+		if t.verb == "delete" {
+			t.answer = s.deleteNamespace
 		}
 		return t
 	}
+}
+
+// deleteNamespace is delete for the namespaces that may be deleted.
+func (s *server) deleteNamespace(q *request) (*response, error) {
+	switch {
+	case namespace.IsFounding(q.key.Name):
+		return nil, apierrors.NewForbidden(q.kind.Resource, q.key.Name, errors.New("this namespace may not be deleted"))
+	case s.config.Guest != nil && s.config.Guest():
+		return nil, apierrors.NewForbidden(q.kind.Resource, q.key.Name,
+			errors.New("the namespace belongs to the Kubernetes cluster that stores its Leases here (--etcd-listen): delete it through kube-apiserver"))
+	}
+	return s.delete(q)
 }
 
 // namespacePart serves the path of a subresource, which supports only the given methods.

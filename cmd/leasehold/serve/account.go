@@ -24,6 +24,7 @@ import (
 type account struct {
 	url       string
 	quota     int64 // bytes
+	etcdPort  bool
 	keeper    *trust.Keeper
 	who       *identities
 	agreement agreement
@@ -31,7 +32,7 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, keeper: keeper, who: who}
+	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", keeper: keeper, who: who}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -83,12 +84,13 @@ const (
 
 // settings is what all nodes of a cluster should have in common.
 type settings struct {
-	Time   time.Time         `json:"time"`
-	Digest map[string]string `json:"digest"` // of the files in force, by flag
+	Time     time.Time         `json:"time"`
+	Digest   map[string]string `json:"digest"` // of the files in force, by flag
+	EtcdPort bool              `json:"etcdPort,omitempty"`
 }
 
 func (a *account) settings() settings {
-	own := settings{Digest: a.who.inForce()}
+	own := settings{Digest: a.who.inForce(), EtcdPort: a.etcdPort}
 	delete(own.Digest, "authorization-kubeconfig") // each node may have its own credentials and its own kube-apiserver
 	maps.Copy(own.Digest, a.keeper.Digests())
 	own.Time = wallclock.Now()

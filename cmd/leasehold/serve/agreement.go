@@ -25,9 +25,10 @@ const (
 // Members exchange plain digests over the peer port, where each has proved that it is a member. The status names only the members
 // that differ: from a digest, even a salted one, its reader could find short tokens by trying.
 type agreement struct {
-	mu      sync.Mutex          // guards what follows
-	differs map[string][]string // by flag, the members with another digest, in order
-	clocks  map[string]float64  // by member, seconds ahead; see clockAhead
+	mu        sync.Mutex          // guards what follows
+	differs   map[string][]string // by flag, the members with another digest, in order
+	clocks    map[string]float64  // by member, seconds ahead; see clockAhead
+	etcdPorts map[string]bool     // by member, whether it had an etcd port when it last answered
 }
 
 // run compares until ctx ends.
@@ -35,10 +36,7 @@ func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() sett
 	ticker := time.NewTicker(agreementEvery)
 	defer ticker.Stop()
 	for {
-		asking, cancel := context.WithTimeout(ctx, agreementTimeout)
-		answers := node.AskMembers(asking, askSettings)
-		cancel()
-		a.compare(own(), answers)
+		a.ask(ctx, node, own)
 		select {
 		case <-ctx.Done():
 			return
@@ -47,15 +45,27 @@ func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() sett
 	}
 }
 
+// ask compares once.
+func (a *agreement) ask(ctx context.Context, node *cluster.Node, own func() settings) {
+	ctx, cancel := context.WithTimeout(ctx, agreementTimeout)
+	defer cancel()
+	answers := node.AskMembers(ctx, askSettings)
+	a.compare(own(), answers)
+}
+
 // compare replaces the results by those from the members' answers. A member that did not answer counts as equal.
 func (a *agreement) compare(own settings, answers map[string]cluster.Answer) {
-	differs, clocks := make(map[string][]string), make(map[string]float64)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	differs, clocks, etcdPorts := make(map[string][]string), make(map[string]float64), make(map[string]bool)
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
 		answer := answers[id]
 		var theirs settings
 		if answer.Err != nil || json.Unmarshal(answer.Body, &theirs) != nil {
+			etcdPorts[id] = a.etcdPorts[id]
 			continue
 		}
+		etcdPorts[id] = theirs.EtcdPort
 		flags := maps.Clone(own.Digest)
 		maps.Copy(flags, theirs.Digest)
 		for flag := range flags {
@@ -67,9 +77,14 @@ func (a *agreement) compare(own settings, answers map[string]cluster.Answer) {
 			clocks[id] = ahead.Seconds()
 		}
 	}
+	a.differs, a.clocks, a.etcdPorts = differs, clocks, etcdPorts
+}
+
+// anyEtcdPort reports whether another member has an etcd port.
+func (a *agreement) anyEtcdPort() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.differs, a.clocks = differs, clocks
+	return slices.Contains(slices.Collect(maps.Values(a.etcdPorts)), true)
 }
 
 // clockAhead returns the least by which another member's clock is ahead of this node's, negative if it is behind. told is that

@@ -134,7 +134,12 @@ type Config struct {
 
 	// offline makes the node check the files of issuers without contacting an issuer. serve --check sets it.
 	offline bool
+	// flags are those that fill the fields; nil if there are none.
+	flags *pflag.FlagSet
 }
+
+// given reports whether the command line, the environment or the file has set a flag.
+func (c *Config) given(flag string) bool { return c.flags != nil && c.flags.Changed(flag) }
 
 // minElectionTimeout leaves time for two syncs of a slow disk between two heartbeats that count.
 const minElectionTimeout = 100 * time.Millisecond
@@ -149,6 +154,7 @@ func NodeFlags() *pflag.FlagSet {
 
 // register binds every field to a flag and sets the defaults.
 func (c *Config) register(flags *pflag.FlagSet) {
+	c.flags = flags
 	flags.StringVar(&c.ID, "id", "", "name of this node, one of --initial-cluster")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for log and snapshots")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port of the API")
@@ -188,8 +194,8 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.LenientMicroTime, "lenient-microtime", false, "accept times with 0 to 9 fractional digits, as JavaScript, Rust and Python write them, instead of exactly 6")
 	setting.Pairs(flags, &c.CollectExpired, "collect-expired", "delete Leases that expired more than AGE ago: NAMESPACE=AGE, ... (off by default)")
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
-	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true, "elect the holders of Leases from LeaseCandidates, as kube-apiserver does with its gate CoordinatedLeaderElection")
-	flags.BoolVar(&c.PublishIdentity, "publish-identity", true, "keep a Lease in kube-system that identifies this process, as kube-apiserver does")
+	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true, "elect the holders of Leases from LeaseCandidates, as kube-apiserver does with its gate CoordinatedLeaderElection; unless it is set, off while a member has --etcd-listen")
+	flags.BoolVar(&c.PublishIdentity, "publish-identity", true, "keep a Lease in kube-system that identifies this process, as kube-apiserver does; unless it is set, off while a member has --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "", "text from which --publish-identity derives the name of its Lease; each process of a host needs its own (default the host name)")
 	c.RequestHeader.register(flags)
 	c.Authorization.register(flags)

@@ -24,19 +24,23 @@ const (
 
 // newControllers returns a task that runs the server's controllers while this node leads: the deletion of namespaces with their
 // contents, the removal of old Events and, if switched on, coordinated leader election and the deletion of expired Leases.
-func newControllers(leader controllers.Leader, store httpapi.Store, config *Config, logger hclog.Logger) (run func(context.Context), metrics []prometheus.Collector, err error) {
+func newControllers(leader controllers.Leader, store httpapi.Store, g standing, config *Config, logger hclog.Logger) (run func(context.Context), metrics []prometheus.Collector, err error) {
 	namespaces, err := httpapi.NewWriter(store, namespaceManager)
 	if err != nil {
 		return nil, nil, err
 	}
-	tasks := []controllers.Task{termination.New(store, namespaces, logger.Named("namespaces")), retention.New(store, logger.Named("events"))}
+	tasks := []controllers.Task{unlessGuest{g, termination.New(store, namespaces, logger.Named("namespaces"))}, retention.New(store, logger.Named("events"))}
 	if config.CoordinatedLeaderElection {
 		writer, err := httpapi.NewWriter(store, electionManager)
 		if err != nil {
 			return nil, nil, err
 		}
 		elections := coordinated.NewMetrics()
-		tasks = append(tasks, coordinated.New(store, writer, elections, logger.Named("elections")))
+		var elect controllers.Task = coordinated.New(store, writer, elections, logger.Named("elections"))
+		if !config.given("coordinated-leader-election") {
+			elect = unlessGuest{g, elect}
+		}
+		tasks = append(tasks, elect)
 		metrics = append(metrics, elections)
 	}
 	rules, err := collectionRules(config)

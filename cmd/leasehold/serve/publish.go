@@ -16,7 +16,7 @@ import (
 const identityManager = "leasehold"
 
 // newPublisher returns a task that keeps this process's identity Lease. Without --publish-identity the task does nothing.
-func newPublisher(store httpapi.Store, config *Config, logger hclog.Logger) (run func(context.Context), err error) {
+func newPublisher(store httpapi.Store, g standing, config *Config, logger hclog.Logger) (run func(context.Context), err error) {
 	if !config.PublishIdentity {
 		return func(context.Context) {}, nil
 	}
@@ -28,7 +28,11 @@ func newPublisher(store httpapi.Store, config *Config, logger hclog.Logger) (run
 	if err != nil {
 		logger.Warn("host name is unknown; the identity Lease omits it", "error", err)
 	}
-	return identity.New(store, writer, config.Identity, host, logger.Named("identity")).Run, nil
+	publish := identity.New(store, writer, config.Identity, host, logger.Named("identity")).Run
+	if config.given("publish-identity") {
+		return publish, nil
+	}
+	return func(ctx context.Context) { _ = unlessGuest{g, taskFunc(publish)}.Run(ctx) }, nil
 }
 
 // deadIdentities is the rule that deletes the identity Leases of processes that have ended.

@@ -156,11 +156,11 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	disks := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
 
-	runControllers, controllerMetrics, err := newControllers(node, node, &config, logger)
+	runControllers, controllerMetrics, err := newControllers(node, node, self, &config, logger)
 	if err != nil {
 		return err
 	}
-	publishIdentity, err := newPublisher(node, &config, logger)
+	publishIdentity, err := newPublisher(node, self, &config, logger)
 	if err != nil {
 		return err
 	}
@@ -222,6 +222,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		QueueWait:     cluster.TimingOf(config.ElectionTimeout).QueueWait,
 		Tracer:        tracer,
 		Extra:         extra,
+		Guest:         self.isGuest,
 
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
