@@ -47,8 +47,8 @@ func ClusterIDOf(state *fsm.State) ClusterID {
 	return ClusterID{Name: object.UID, Since: object.Created}
 }
 
-// Contents returns the state without the cluster's ID: only the objects that clients stored.
-func Contents(state *fsm.State) *fsm.State { return state.Without(clusterKey) }
+// Contents returns the state without the cluster's ID and the record of a move: only the objects that clients stored.
+func Contents(state *fsm.State) *fsm.State { return state.Without(clusterKey).WithoutMove() }
 
 // renamed returns the state with a new cluster ID, for a new cluster that begins with it at revision.
 func renamed(state *fsm.State, revision uint64) *fsm.State {

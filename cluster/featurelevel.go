@@ -13,12 +13,28 @@ import (
 // levelTimeout is how long a member may take to answer which feature levels it knows.
 const levelTimeout = 2 * time.Second
 
+// RaiseLevel returns once this node's machine is at a feature level. If the cluster is below it, the leader raises it, after which no
+// member can go back to an older version. It works on every node. Errors: ErrRefused (the text names the members that are too old or do
+// not answer), ErrUnavailable, ErrClosed, ErrUnknownOutcome.
+func (n *Node) RaiseLevel(ctx context.Context, level uint64) error {
+	if n.machine.Level() >= level {
+		return nil
+	}
+	if _, err := n.requestMembers(ctx, memberRequest{Op: memberLevel, Level: level}); err != nil {
+		return fmt.Errorf("feature level %d: %w", level, err)
+	}
+	return n.Barrier(ctx)
+}
+
 // raiseLevel raises the cluster to a feature level when the first command needs that. Until then every member can go back to
 // the version before. Every member other than except must confirm that it knows the level; with force, members that do
 // not answer are passed over. Only a leader may call raiseLevel.
 func (n *Node) raiseLevel(ctx context.Context, level uint64, except string, force bool) error {
 	if n.machine.Level() >= level {
 		return nil
+	}
+	if level > fsm.LevelNewest {
+		return fmt.Errorf("%w: the leader runs %s, which does not know feature level %d", ErrRefused, orUnknown(n.config.Version), level)
 	}
 	type answer struct {
 		id     string

@@ -26,7 +26,7 @@ type memberRequest struct {
 	ID          string `json:"id,omitempty"`
 	Address     string `json:"address,omitempty"`
 	Incarnation string `json:"incarnation,omitempty"` // join: of the joining node's data directory
-	Level       uint64 `json:"level,omitempty"`       // join: the highest feature level that the joining node knows
+	Level       uint64 `json:"level,omitempty"`       // join: the highest feature level that the joining node knows; level: the one to reach
 	Nonvoter    bool   `json:"nonvoter,omitempty"`
 	Force       bool   `json:"force,omitempty"`
 }
@@ -37,6 +37,7 @@ const (
 	memberJoin    = "join"
 	memberPromote = "promote"
 	memberRemove  = "remove"
+	memberLevel   = "level"
 )
 
 // memberAnswer is the leader's answer. If Refusal is set, nothing was done, and Code is the key of the reason in
@@ -80,6 +81,8 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 
 	var err error
 	switch request.Op {
+	case memberLevel: // as a change of the members, so that no node of an older version joins meanwhile
+		return memberAnswer{}, n.raiseLevel(ctx, request.Level, "", false)
 	case memberAdd:
 		err = n.announceMember(ctx, request)
 	case memberJoin:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
 )
 
 // roles returns the role of each member, as node n reports it.
@@ -125,4 +126,18 @@ func TestMembersAreNotChangedWhileOneIsAway(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestAFollowerHasTheLevelRaisedOnceAllMembersAnswer(t *testing.T) {
+	c := clustertest.New(t, 3, clustertest.Options{})
+	c.WaitReady()
+	down := c.Follower()
+	c.Stop(down)
+	require.ErrorIs(t, c.Node(c.Follower()).RaiseLevel(patient(t), fsm.LevelMove), cluster.ErrRefused)
+	c.Start(down)
+	c.WaitReady()
+	follower := c.Node(c.Follower())
+	require.ErrorIs(t, follower.RaiseLevel(patient(t), fsm.LevelNewest+1), cluster.ErrRefused, "the leader could not apply it")
+	require.NoError(t, follower.RaiseLevel(patient(t), fsm.LevelMove))
+	assert.EqualValues(t, fsm.LevelMove, follower.Status().Level)
 }

@@ -17,7 +17,8 @@ import (
 type batch struct {
 	next     *view
 	revision uint64
-	edit     edit // of the state's tree; its token is nil until the first change
+	edit     edit  // of the state's tree; its token is nil until the first change
+	phase    Phase // of the move; set with the token
 	sessions *sessions
 	id       []byte // scratch for the id of the present command's key
 }
@@ -103,7 +104,7 @@ func undecodable(log *raft.Log, err error) string {
 // apply applies one command. decodeCommand has rejected every Op that is not known here.
 func (b *batch) apply(command *Command) Result {
 	switch command.Op {
-	case OpCreate, OpUpdate, OpDelete:
+	case OpCreate, OpUpdate, OpDelete, OpMove:
 		return b.applyOnce(command)
 	case OpOpenSession:
 		return b.result(b.sessions.begin(command.Session, command.Node))
@@ -153,6 +154,13 @@ func (b *batch) applyOnce(command *Command) Result {
 func (b *batch) change(command *Command) Outcome {
 	if b.edit.token == nil {
 		b.edit.begin(b.next.state.root)
+		b.phase = b.next.state.Move().Phase
+	}
+	if command.Op == OpMove {
+		return b.move(command)
+	}
+	if b.phase != Own {
+		return Moved
 	}
 	b.id = command.Key.appendID(b.id[:0])
 	id := unsafe.String(unsafe.SliceData(b.id), len(b.id)) // valid until the next command; the tree gets a copy

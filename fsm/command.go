@@ -8,6 +8,7 @@ const (
 	OpCreate Op = 1 // refused with Exists when the key is taken
 	OpUpdate Op = 2 // refused with Missing or Conflict when Expect does not hold
 	OpDelete Op = 3 // refused with Missing or Conflict when Expect does not hold
+	OpMove   Op = 4 // see MoveCommand; refused with Conflict
 
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
 	OpEndSession  Op = 65 // ends the sessions of Node (its removal)
@@ -69,6 +70,7 @@ const (
 	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier copy may have been
 	Stale    Outcome = 6 // Seq is at or below the session's mark: not applied now, but an earlier copy may have been
 	Early    Outcome = 7 // the command belongs to a feature level that the cluster has not reached
+	Moved    Outcome = 8 // create, update, delete: the phase of the move is not Own
 )
 
 // Result is the result of one command. Revision is that of the store after the command, also if the command was

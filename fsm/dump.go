@@ -13,6 +13,9 @@ func Dump(to io.Writer, state *State, revision, index, term uint64) error {
 		index:  index,
 		term:   term,
 	}}
+	if state.Move().Revision != 0 {
+		s.view.level = LevelMove // an earlier version would take writes in every phase
+	}
 	return s.write(to)
 }
 

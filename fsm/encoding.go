@@ -19,7 +19,7 @@ const EntryHeader = 1
 func AppendCommand(dst []byte, command *Command) []byte {
 	dst = append(dst, byte(command.Op))
 	switch command.Op {
-	case OpCreate, OpUpdate, OpDelete:
+	case OpCreate, OpUpdate, OpDelete, OpMove:
 		dst = append(dst, command.Session[:]...)
 		dst = binary.AppendUvarint(dst, command.Seq)
 		dst = binary.AppendUvarint(dst, command.Mark)
@@ -60,7 +60,7 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 	c := cursor{data: data}
 	command.Op = Op(c.byte())
 	switch command.Op {
-	case OpCreate, OpUpdate, OpDelete:
+	case OpCreate, OpUpdate, OpDelete, OpMove:
 		command.Session = c.session()
 		command.Seq = c.uvarint()
 		command.Mark = c.uvarint()
@@ -69,6 +69,9 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 		command.Expect.Revision = c.uvarint()
 		command.Expect.UID = c.string()
 		command.Object = c.bytes()
+		if command.Op == OpMove && !isMove(command.Object) {
+			c.fail()
+		}
 	case OpOpenSession:
 		command.Session = c.session()
 		command.Node = c.string()

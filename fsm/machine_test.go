@@ -102,6 +102,7 @@ func (r *replica) check(t *rapid.T, m *model) {
 	oldest := max(r.since, m.oldest)
 	require.Equal(t, m.revision, state.Revision(), r.name)
 	require.Equal(t, oldest, history.Oldest(), r.name)
+	require.Equal(t, m.move, state.Move(), r.name)
 	compareState(t, m, state)
 	for node, incarnation := range m.incarnations {
 		got, ok := r.machine.Incarnation(node)
@@ -131,7 +132,7 @@ func (r *replica) check(t *rapid.T, m *model) {
 	require.NoError(t, err)
 	require.LessOrEqual(t, len(events), limit)
 	for i, event := range events {
-		require.Equal(t, m.events[revision-FirstRevision+uint64(i)], changeOf(event))
+		require.Equal(t, m.events[len(m.events)-int(m.revision-revision)+i], changeOf(event))
 		require.Equal(t, revision+uint64(i)+1, event.Revision)
 	}
 	select {
@@ -155,7 +156,7 @@ func compareState(t *rapid.T, m *model, state *State) {
 	want := m.listing(state.Revision(), resource, namespace, after)
 	require.Equal(t, want, versions(state, resource, namespace, after))
 	require.Equal(t, len(want), state.Count(resource, namespace, after))
-	require.Equal(t, len(m.states[state.Revision()]), state.Len())
+	require.Equal(t, len(m.states[state.Revision()]), state.WithoutMove().Len())
 	key := drawKey(t)
 	require.Equal(t, m.states[state.Revision()][key], versionOf(state.Get(key)))
 }
@@ -166,6 +167,8 @@ func TestUndecodableEntryPanics(t *testing.T) {
 		"empty":             {},
 		"unknown version":   {EntryHeader + 1, byte(OpReady)},
 		"unknown operation": append(slices.Clone(good), 200),
+		"unknown phase":     entry(1, 1, MoveCommand(0, Move{Phase: Leaving + 1}, nil)).Data,
+		"half a copy":       entry(1, 1, Command{Op: OpMove, Object: append(MoveCommand(0, Move{}, nil).Object, 9)}).Data,
 		"cut short":         entry(1, 1, Command{Op: OpOpenSession, Node: "n"}).Data[:10],
 	} {
 		t.Run(name, func(t *testing.T) {

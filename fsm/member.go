@@ -13,7 +13,8 @@ import (
 const (
 	LevelFirst   = 1 // known to v0.1.0
 	LevelMembers = 2 // OpMember, OpForget
-	LevelNewest  = LevelMembers
+	LevelMove    = 3 // OpMove
+	LevelNewest  = LevelMove
 )
 
 // Member is what the machine knows of a member of the cluster, or of a node that may become one.

@@ -23,6 +23,8 @@ type model struct {
 	sessions     map[SessionID]*run
 	ended        map[SessionID]bool
 	incarnations map[string]string
+	level        uint64
+	move         Move
 }
 
 type version struct {
@@ -58,7 +60,9 @@ func newModel() *model {
 func (m *model) apply(c Command) Result {
 	outcome := Accepted
 	switch c.Op {
-	case OpCreate, OpUpdate, OpDelete:
+	case OpLevel:
+		m.level = max(m.level, c.Level)
+	case OpCreate, OpUpdate, OpDelete, OpMove:
 		session := m.sessions[c.Session]
 		if session == nil {
 			return Result{Ended, m.revision}
@@ -110,7 +114,40 @@ func (m *model) end(node string) {
 	}
 }
 
+// drawnMoves has the arguments of each drawn OpMove by their encoding, so that the model needs no decoder.
+var drawnMoves = map[string]drawnMove{}
+
+type drawnMove struct {
+	next   Move
+	copies []*Object
+}
+
+func (m *model) applyMove(expect uint64, drawn drawnMove) Outcome {
+	switch {
+	case m.level < LevelMove:
+		return Early
+	case drawn.next.Phase == Leaving && expect != m.move.Revision, drawn.next.Phase != Leaving && expect != m.revision:
+		return Conflict
+	}
+	for _, o := range drawn.copies {
+		if m.objects[o.Key] = versionOf(o); o.Revision == 0 {
+			delete(m.objects, o.Key)
+		}
+	}
+	m.revision = max(m.revision+1, drawn.next.Base)
+	m.move, m.oldest, m.events = drawn.next, m.revision, nil
+	m.move.Revision = m.revision
+	m.states[m.revision] = maps.Clone(m.objects)
+	return Accepted
+}
+
 func (m *model) change(c Command) Outcome {
+	if c.Op == OpMove {
+		return m.applyMove(c.Expect.Revision, drawnMoves[string(c.Object)])
+	}
+	if m.move.Phase != Own {
+		return Moved
+	}
 	current, ok := m.objects[c.Key]
 	if c.Op == OpCreate {
 		if ok {
@@ -232,6 +269,8 @@ func drawCommand(t *rapid.T, m *model) Command {
 	case kind < 14:
 		node := rapid.SampledFrom(someNodes).Draw(t, "node")
 		return Command{Op: OpForm, Incarnations: map[string]string{node: "i", "n9": "j"}}
+	case kind < 17:
+		return Command{Op: OpLevel, Level: LevelMove}
 	}
 	session := drawSession(t)
 	if open := slices.SortedFunc(maps.Keys(m.sessions), compareSessions); len(open) > 0 && kind < 95 {
@@ -256,6 +295,28 @@ func drawCommand(t *rapid.T, m *model) Command {
 	} else if current, ok := m.objects[c.Key]; ok {
 		c.Expect = Expect{Revision: current.revision, UID: rapid.SampledFrom([]string{"", "u", current.uid}).Draw(t, "expected uid")}
 	}
+	if m.move.Phase != Own && kind%2 == 0 || kind%10 == 0 {
+		move := drawMove(t, m)
+		move.Session, move.Seq, move.Mark = c.Session, c.Seq, c.Mark
+		return move
+	}
+	return c
+}
+
+func drawMove(t *rapid.T, m *model) Command {
+	drawn := drawnMove{next: Move{
+		Phase: rapid.SampledFrom([]Phase{Own, Own, Relay, Leaving}).Draw(t, "phase"), Candidates: rapid.Bool().Draw(t, "candidates"),
+		Epoch: 1, Cursor: 2, Last: 3, Returned: 4, Skipped: "5",
+		Base: rapid.SampledFrom([]uint64{0, m.revision, m.revision + 1e12}).Draw(t, "base"),
+	}}
+	for range rapid.IntRange(0, 4).Draw(t, "copies") {
+		drawn.copies = append(drawn.copies, &Object{
+			Key: drawKey(t), UID: "copied", Created: 1, Revision: rapid.Uint64Range(0, 3).Draw(t, "copied revision"), Data: []byte("copy"),
+		})
+	}
+	expect := rapid.SampledFrom([]uint64{m.revision, m.revision, m.move.Revision, 0, m.revision - 1}).Draw(t, "expect")
+	c := MoveCommand(expect, drawn.next, drawn.copies)
+	drawnMoves[string(c.Object)] = drawn
 	return c
 }
 

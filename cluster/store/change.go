@@ -13,6 +13,17 @@ import (
 // ErrRefused means that the state which a write was based on has changed. Nothing was written.
 var ErrRefused = errors.New("changed meanwhile")
 
+// ErrMoved means that a move has put the Leases into another store. Nothing was done. It wraps cluster.ErrUnavailable.
+var ErrMoved error = movedError{}
+
+type movedError struct{}
+
+func (movedError) Error() string {
+	return "the Leases are in the Kubernetes cluster's etcd during this part of a move: ask kube-apiserver, or see `leasehold move status`"
+}
+
+func (movedError) Unwrap() error { return cluster.ErrUnavailable }
+
 // maxObject is the largest stored object, in bytes: etcd's limit for one request.
 const maxObject = 3 << 19
 
@@ -41,6 +52,8 @@ func Once(ctx context.Context, node Node, command fsm.Command) (fsm.Result, erro
 		return result, nil
 	case fsm.Exists, fsm.Missing, fsm.Conflict:
 		return result, ErrRefused
+	case fsm.Moved:
+		return fsm.Result{}, ErrMoved
 	default: // Ended, Stale: an earlier copy of this command may have been applied
 		return fsm.Result{}, cluster.ErrUnknownOutcome
 	}
@@ -62,7 +75,11 @@ func Once(ctx context.Context, node Node, command fsm.Command) (fsm.Result, erro
 func Change(ctx context.Context, node Node, decision func(state *fsm.State) (fsm.Command, error)) (fsm.Result, error) {
 	current := false // whether the local state holds all writes acknowledged before the request arrived
 	for {
-		command, err := decision(node.State())
+		var command fsm.Command
+		state, err := Local(node)
+		if err == nil {
+			command, err = decision(state)
+		}
 		if err == nil {
 			err = checkSize(&command)
 		}

@@ -47,6 +47,9 @@ func NewQuota(node Node, limit int64, spared func(current *fsm.Object, command *
 func (q *Quota) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
 	for fresh := false; ; fresh = true {
 		state := q.node.State()
+		if fresh && state.Move().Phase != fsm.Own {
+			return fsm.Result{Outcome: fsm.Moved, Revision: state.Revision()}, nil
+		}
 		current, outcome := predict(state, &command)
 		if fresh && outcome != fsm.Accepted {
 			return fsm.Result{Outcome: outcome, Revision: state.Revision()}, nil // what the log would answer

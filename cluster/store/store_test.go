@@ -153,3 +153,25 @@ func TestAtReturnsAnOldState(t *testing.T) {
 	_, err = At(t.Context(), node, 0)
 	assert.ErrorIs(t, err, fsm.ErrExpired)
 }
+
+func TestACopyOfAnotherStoreIsNeitherReadNorWritten(t *testing.T) {
+	node := newLagging(t)
+	node.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
+	copied := &fsm.Object{Key: key, UID: "u", Revision: 5, Created: 5, Data: []byte("copy")}
+	moved, err := Once(t.Context(), node, fsm.MoveCommand(fsm.FirstRevision, fsm.Move{Phase: fsm.Relay}, []*fsm.Object{copied}))
+	require.NoError(t, err)
+	create := fsm.Command{Op: fsm.OpCreate, Key: key, UID: "v", Object: []byte("mine")}
+
+	_, err = Once(t.Context(), node, create)
+	assert.ErrorIs(t, err, ErrMoved, "at a node that has not heard of the move")
+	_, err = Newest(t.Context(), node)
+	assert.ErrorIs(t, err, ErrMoved)
+	_, err = At(t.Context(), node, moved.Revision)
+	assert.ErrorIs(t, err, ErrMoved)
+	_, err = Change(t.Context(), node, func(*fsm.State) (fsm.Command, error) { return fsm.Command{}, errors.New("decided on the copy") })
+	assert.ErrorIs(t, err, ErrMoved)
+	assert.ErrorIs(t, err, cluster.ErrUnavailable)
+	result, err := NewQuota(node, 1, func(*fsm.Object, *fsm.Command) bool { return false }).Propose(t.Context(), create)
+	require.NoError(t, err)
+	assert.Equal(t, fsm.Moved, result.Outcome, "a full store does not judge by the copy")
+}
