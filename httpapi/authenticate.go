@@ -30,7 +30,7 @@ func (s *server) impersonate(q *request) (*auth.User, error) {
 	if q.proven == nil {
 		return nil, nil
 	}
-	user, err := auth.Impersonate(s.config.Rights, q.proven, q.http.Header, q.action())
+	user, err := auth.Impersonate(s.rights(q), q.proven, q.http.Header, q.action())
 	if err != nil {
 		return q.proven, refused(err)
 	}

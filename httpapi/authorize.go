@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -18,7 +19,7 @@ func (s *server) authorize(q *request) (reached, error) {
 		return allowed, nil
 	}
 	began := time.Now()
-	err := auth.Authorise(s.config.Rights, q.user, q.action())
+	err := auth.Authorise(s.rights(q), q.user, q.action())
 	s.metrics.attempts.authorized(err, time.Since(began))
 	if errors.Is(err, auth.ErrUnauthenticated) {
 		return unknownSender, refused(err)
@@ -39,7 +40,32 @@ func (s *server) authorize(q *request) (reached, error) {
 func (s *server) authorizeCreate(q *request) error {
 	action := q.action()
 	action.Verb = "create"
-	return refused(auth.Authorise(s.config.Rights, q.user, action))
+	return refused(auth.Authorise(s.rights(q), q.user, action))
+}
+
+// rights returns the rights for one request. They wait for a cluster only while the request can use the answer.
+func (s *server) rights(q *request) auth.Rights {
+	if cluster, ok := s.config.Rights.(auth.Cancelable); ok {
+		return &requestRights{cluster, s, q}
+	}
+	return s.config.Rights
+}
+
+type requestRights struct {
+	auth.Cancelable
+	s *server
+	q *request
+}
+
+// Ask implements auth.Delegating.
+func (r *requestRights) Ask(user *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
+	ctx := r.q.context()
+	if r.q.writes {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, r.s.deadline(r.q))
+		defer cancel()
+	}
+	return r.AskContext(ctx, user, action)
 }
 
 // restrictNode returns an error if a node writes a Lease that is not its own, whatever roles it has. The name of a new object is known

@@ -112,7 +112,7 @@ func (s *server) mayI(q *request, sent object.Object, manager string) (object.Ob
 		asked := question.Spec.NonResourceAttributes
 		action = auth.Action{Verb: asked.Verb, OnPath: true, Path: asked.Path}
 	}
-	question.Status.Allowed, question.Status.Reason, err = auth.Review(s.config.Rights, q.user, &action)
+	question.Status.Allowed, question.Status.Reason, err = auth.Review(s.rights(q), q.user, &action)
 	if err != nil {
 		question.Status.EvaluationError = err.Error()
 	}

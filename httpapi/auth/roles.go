@@ -1,5 +1,7 @@
 package auth
 
+import "context"
+
 // Rights decides what users may do. The rights may change between two calls.
 type Rights interface {
 	// Allows reports whether user may act. Every request calls it.
@@ -18,6 +20,14 @@ type Delegating interface {
 
 	// Ask returns the cluster's decision, and may wait some seconds for it. Errors: ErrUndecided.
 	Ask(user *User, action *Action) (allowed bool, reason string, err error)
+}
+
+// Cancelable is Delegating whose wait can end with a request.
+type Cancelable interface {
+	Delegating
+
+	// AskContext is Ask, and returns ErrUndecided when ctx ends.
+	AskContext(ctx context.Context, user *User, action *Action) (allowed bool, reason string, err error)
 }
 
 // ResourceRule allows verbs on resources, PathRule on non-resource paths. They mean the same as in a ClusterRole of Kubernetes: "*"

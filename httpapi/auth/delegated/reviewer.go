@@ -3,6 +3,8 @@ package delegated
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
+	"fmt"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -20,11 +22,19 @@ const (
 	firstRetry    = 500 * time.Millisecond
 )
 
+var errNoAnswer = errors.New("no answer in time")
+
+type (
+	digest = [sha256.Size]byte                         // of a review's spec
+	answer = authorizationv1.SubjectAccessReviewStatus // shared, so read only
+)
+
 // reviewer sends SubjectAccessReviews to one cluster. The webhook authorizer of k8s.io/apiserver would link all Kubernetes types.
 type reviewer struct {
 	client                *webhook.GenericWebhook
-	answers               *cache.LRUExpireCache // statuses, by the SHA-256 of their spec
+	answers               *cache.LRUExpireCache // by digest
 	allowedTTL, deniedTTL time.Duration
+	underWay              flights
 }
 
 func newReviewer(config *rest.Config, allowedTTL, deniedTTL time.Duration) (*reviewer, error) {
@@ -39,28 +49,31 @@ func newReviewer(config *rest.Config, allowedTTL, deniedTTL time.Duration) (*rev
 	if err != nil {
 		return nil, err
 	}
-	return &reviewer{client, cache.NewLRUExpireCache(cachedAnswers), allowedTTL, deniedTTL}, nil
+	return &reviewer{client: client, answers: cache.NewLRUExpireCache(cachedAnswers), allowedTTL: allowedTTL, deniedTTL: deniedTTL}, nil
 }
 
-// review returns the cluster's answer, which the caller must not change.
-func (r *reviewer) review(ctx context.Context, spec authorizationv1.SubjectAccessReviewSpec) (*authorizationv1.SubjectAccessReviewStatus, error) {
-	encoded, err := spec.Marshal()
-	if err != nil {
-		return nil, err
-	}
-	key := sha256.Sum256(encoded)
+// cached returns an answer that is still valid, or nil.
+func (r *reviewer) cached(key digest) *answer {
 	if cached, ok := r.answers.Get(key); ok {
-		return cached.(*authorizationv1.SubjectAccessReviewStatus), nil
+		return cached.(*answer)
 	}
-	var answer authorizationv1.SubjectAccessReview
-	err = r.client.WithExponentialBackoff(ctx, func() rest.Result {
+	return nil
+}
+
+// review asks the cluster and caches its answer.
+func (r *reviewer) review(ctx context.Context, key digest, spec authorizationv1.SubjectAccessReviewSpec) (*answer, error) {
+	var answered authorizationv1.SubjectAccessReview
+	err := r.client.WithExponentialBackoff(ctx, func() rest.Result {
 		return r.client.RestClient.Post().AbsPath("/apis/authorization.k8s.io/v1/subjectaccessreviews").
 			Body(&authorizationv1.SubjectAccessReview{Spec: spec}).Do(ctx)
-	}).Into(&answer)
+	}).Into(&answered)
 	if err != nil {
+		if ctx.Err() != nil {
+			err = fmt.Errorf("%w: %w", errNoAnswer, err)
+		}
 		return nil, err
 	}
-	status, ttl := answer.Status, r.deniedTTL
+	status, ttl := answered.Status, r.deniedTTL
 	if status.Allowed {
 		ttl = r.allowedTTL
 	}

@@ -2,6 +2,8 @@ package delegated
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -12,19 +14,22 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
-// timeout bounds one review with its retries.
-const timeout = 10 * time.Second
+// patience is how long a request must have waited for its end to count as a failure of the cluster. Electors hang up long before
+// a review's timeout.
+const patience = time.Second
 
-// Rights implements auth.Delegating. Set its fields and call SetCluster before the first request.
+// Rights implements auth.Cancelable. Set its fields and call SetCluster before the first request.
 type Rights struct {
 	// Rights are the node's own rules.
 	auth.Rights
 	// AllowedTTL and DeniedTTL are how long the cluster's answers are cached.
 	AllowedTTL, DeniedTTL time.Duration
-	// MaxWaiting bounds the requests that wait for the cluster. Further ones fail at once.
+	// MaxWaiting bounds the requests that wait for the cluster. Further ones fail at once, unless their answer is cached.
 	MaxWaiting int
 	// Failed is told why a review failed. The client is not, since the cause names addresses and accounts.
 	Failed func(error)
+	// Answered, if set, is told of each request that got the cluster's answer, and not one from the cache.
+	Answered func()
 
 	cluster atomic.Pointer[reviewer]
 	waiting atomic.Int64
@@ -42,22 +47,40 @@ func (r *Rights) SetCluster(config *rest.Config) error {
 
 // Ask implements auth.Delegating.
 func (r *Rights) Ask(who *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
-	status, err := r.review(who, action)
-	if err != nil {
-		r.Failed(err)
-		return false, "", auth.ErrUndecided
-	}
-	return status.Allowed && !status.Denied, status.Reason, nil
+	return r.AskContext(context.Background(), who, action)
 }
 
-func (r *Rights) review(who *auth.User, action *auth.Action) (*authorizationv1.SubjectAccessReviewStatus, error) {
+// AskContext implements auth.Cancelable.
+func (r *Rights) AskContext(ctx context.Context, who *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
+	began := time.Now()
+	status, err := r.review(ctx, question(who, action))
+	if err == nil {
+		return status.Allowed && !status.Denied, status.Reason, nil
+	}
+	if hungUp := errors.Is(ctx.Err(), context.Canceled); !hungUp || time.Since(began) >= patience {
+		r.Failed(err)
+	}
+	return false, "", auth.ErrUndecided
+}
+
+func (r *Rights) review(ctx context.Context, spec authorizationv1.SubjectAccessReviewSpec) (*answer, error) {
+	encoded, err := spec.Marshal()
+	if err != nil {
+		return nil, err
+	}
+	cluster, key := r.cluster.Load(), sha256.Sum256(encoded)
+	if cached := cluster.cached(key); cached != nil {
+		return cached, nil
+	}
 	defer r.waiting.Add(-1)
 	if r.waiting.Add(1) > int64(r.MaxWaiting) {
 		return nil, fmt.Errorf("%d requests already wait for the cluster", r.MaxWaiting)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	return r.cluster.Load().review(ctx, question(who, action))
+	status, err := cluster.underWay.await(ctx, key, func(ctx context.Context) (*answer, error) { return cluster.review(ctx, key, spec) })
+	if err == nil && r.Answered != nil {
+		r.Answered()
+	}
+	return status, err
 }
 
 func question(who *auth.User, action *auth.Action) authorizationv1.SubjectAccessReviewSpec {
