@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // apply merges a configuration into an object by the ownership of fields, and creates the object if there is none.
@@ -17,7 +16,7 @@ func (s *server) apply(q *request, options *metav1.PatchOptions, encoding media.
 	if err := configurationFits(q.body, encoding); err != nil {
 		return nil, err
 	}
-	by := decide.By{Manager: options.FieldManager, Now: wallclock.Now()}
+	by := s.by(q, options.FieldManager)
 	sent := decide.Configuration{
 		Body: q.body, Encoding: encoding, Validation: options.FieldValidation, Force: options.Force != nil && *options.Force,
 	}

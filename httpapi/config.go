@@ -32,6 +32,10 @@ type Config struct {
 	// everything; all others may only use discovery and ask about themselves.
 	Rights auth.Rights
 
+	// GarbageCollected reports whether a Kubernetes cluster sees the Leases and LeaseCandidates. The stored finalizers of its garbage
+	// collector then hold an object against all requests, and not only against those of a front proxy. Nil means false.
+	GarbageCollected func() bool
+
 	// Logger gets the changes of state that an operator needs to know. Requests are logged at Debug. Nil logs nothing.
 	Logger hclog.Logger
 

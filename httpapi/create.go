@@ -42,7 +42,7 @@ func (s *server) create(q *request) (*response, error) {
 		if err := s.admit(q, next); err != nil {
 			return nil, err
 		}
-		decided, err := q.kind.Create(next, q.by(options))
+		decided, err := q.kind.Create(next, s.by(q, q.manager(options)))
 		for _, warning := range decided.Warnings {
 			q.warn(warning)
 		}

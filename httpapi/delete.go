@@ -3,7 +3,6 @@ package httpapi
 import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // delete removes an object, or marks it as deleted while finalizers hold it.
@@ -19,6 +18,6 @@ func (s *server) delete(q *request) (*response, error) {
 		if decide.OnlyUnreadable(options) {
 			return decide.Next{}, q.kind.Readable(q.key)
 		}
-		return q.kind.Delete(present, options, wallclock.Now())
+		return q.kind.Delete(present, options, s.by(q, ""))
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // collectionWorkers is the number of concurrent deletions of one request. They share batches in the log.
@@ -76,7 +75,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 			break
 		}
 		workers.Go(func() error {
-			err := s.deleteOne(going, q.kind, object.Key, options)
+			err := s.deleteOne(going, q, object.Key, options)
 			if !nothingDone(err) {
 				begun.Store(true)
 			}
@@ -100,14 +99,14 @@ func nothingDone(err error) bool {
 }
 
 // deleteOne deletes one object of a collection.
-func (s *server) deleteOne(ctx context.Context, kind *decide.Kind, key fsm.Key, options *metav1.DeleteOptions) error {
+func (s *server) deleteOne(ctx context.Context, q *request, key fsm.Key, options *metav1.DeleteOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Deadline)
 	defer cancel()
 	_, _, err := s.commit(ctx, key, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {
 		if present == nil {
-			return decide.Next{}, kind.NotFound(key.Name)
+			return decide.Next{}, q.kind.NotFound(key.Name)
 		}
-		return kind.Delete(present, options, wallclock.Now())
+		return q.kind.Delete(present, options, s.by(q, ""))
 	})
 	if errors.Is(err, context.Canceled) || apierrors.IsNotFound(err) {
 		return nil // canceled because another deletion failed, which returns the error; or the object is already gone

@@ -41,7 +41,7 @@ func (s *server) patch(q *request) (*response, error) {
 		if present == nil {
 			return decide.Next{}, q.kind.NotFound(q.key.Name)
 		}
-		return q.kind.Patch(present, &change, q.by(options))
+		return q.kind.Patch(present, &change, s.by(q, q.manager(options)))
 	})
 }
 

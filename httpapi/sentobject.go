@@ -53,8 +53,15 @@ func decodeDeleteOptions(q *request) (*metav1.DeleteOptions, error) {
 }
 
 // by returns who makes the request's change, and the time.
-func (q *request) by(options *metav1.PatchOptions) decide.By {
-	return decide.By{Manager: q.manager(options), Now: wallclock.Now()}
+func (s *server) by(q *request, manager string) decide.By {
+	by := decide.By{Manager: manager, Now: wallclock.Now()}
+	switch {
+	case q.proven != nil && q.proven.Forwarded:
+		by.Origin = decide.ThroughKubernetes
+	case s.config.GarbageCollected != nil && s.config.GarbageCollected():
+		by.Origin = decide.BesideKubernetes
+	}
+	return by
 }
 
 // manager returns the name of the field manager that owns the fields set by this request.

@@ -39,7 +39,7 @@ func (s *server) update(q *request) (*response, error) {
 			}
 		}
 		if present != nil {
-			return q.kind.Update(present, next, q.by(options))
+			return q.kind.Update(present, next, s.by(q, q.manager(options)))
 		}
 		if err := q.kind.UpdateMissing(next); err != nil {
 			return decide.Next{}, err
@@ -47,6 +47,6 @@ func (s *server) update(q *request) (*response, error) {
 		if err := s.admit(q, next); err != nil {
 			return decide.Next{}, err
 		}
-		return q.kind.Create(next, q.by(options))
+		return q.kind.Create(next, s.by(q, q.manager(options)))
 	})
 }

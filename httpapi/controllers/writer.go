@@ -22,6 +22,9 @@ import (
 // writes through the log, and returns within the deadline of a command. It overwrites only the version that the caller has read. It is
 // safe for concurrent use.
 type Writer struct {
+	// GarbageCollected has the meaning of httpapi.Config.GarbageCollected. Set it before the first write.
+	GarbageCollected func() bool
+
 	node    store.Node
 	kinds   map[reflect.Type]*decide.Kind
 	manager string // owner of the fields that it sets
@@ -76,7 +79,7 @@ func (w *Writer) Update(ctx context.Context, next object.Object) error {
 		return err
 	}
 	decided := decide.Next{Op: fsm.OpDelete}
-	if !k.Released(next, was) { // a deletion may end for an object of any size
+	if !k.Released(next, was, w.by().Origin) { // a deletion may end for an object of any size
 		if err := fieldmanager.Fits(next); err != nil {
 			return err
 		}
@@ -94,7 +97,7 @@ func (w *Writer) Delete(ctx context.Context, seen object.Object) error {
 	if err != nil {
 		return err
 	}
-	decided, err := k.Delete(present, &metav1.DeleteOptions{}, wallclock.Now())
+	decided, err := k.Delete(present, &metav1.DeleteOptions{}, w.by())
 	if err != nil {
 		return err
 	}
@@ -108,7 +111,13 @@ func (w *Writer) kindOf(o object.Object) (*decide.Kind, error) {
 	return nil, fmt.Errorf("%T is of no kind that is stored", o)
 }
 
-func (w *Writer) by() decide.By { return decide.By{Manager: w.manager, Now: wallclock.Now()} }
+func (w *Writer) by() decide.By {
+	by := decide.By{Manager: w.manager, Now: wallclock.Now()}
+	if w.GarbageCollected != nil && w.GarbageCollected() {
+		by.Origin = decide.BesideKubernetes
+	}
+	return by
+}
 
 // present returns the stored version, or store.ErrRefused if seen was not read from it.
 func (w *Writer) present(seen object.Object) (*decide.Kind, *fsm.Object, error) {

@@ -17,6 +17,11 @@ import (
 //
 // After a repeated delete kept equals current, so there is no new version. The grace period has no effect.
 func Delete(current Object, options *metav1.DeleteOptions, now time.Time) (shown, kept Object) {
+	return DeleteAwaiting(current, options, now, nil)
+}
+
+// DeleteAwaiting is Delete beside a garbage collector: those of its finalizers that are in awaited are kept like any other.
+func DeleteAwaiting(current Object, options *metav1.DeleteOptions, now time.Time, awaited []string) (shown, kept Object) {
 	finalizers := FinalizersForDelete(current.GetFinalizers(), options)
 	if len(finalizers) == 0 {
 		return nil, nil
@@ -32,7 +37,7 @@ func Delete(current Object, options *metav1.DeleteOptions, now time.Time) (shown
 		meta.DeletionTimestamp = &moment
 	}
 	meta.DeletionGracePeriodSeconds = new(int64)
-	holding := Holders(finalizers)
+	holding := holders(finalizers, awaited)
 	switch len(holding) {
 	case 0:
 		return shown, nil
@@ -54,10 +59,12 @@ func Released(next, current *metav1.ObjectMeta) bool {
 }
 
 // Holders returns the finalizers that a deletion waits for: all but those of the garbage collector.
-func Holders(finalizers []string) []string {
+func Holders(finalizers []string) []string { return holders(finalizers, nil) }
+
+func holders(finalizers, awaited []string) []string {
 	var holding []string
 	for _, finalizer := range finalizers {
-		if finalizer != metav1.FinalizerOrphanDependents && finalizer != metav1.FinalizerDeleteDependents {
+		if finalizer != metav1.FinalizerOrphanDependents && finalizer != metav1.FinalizerDeleteDependents || slices.Contains(awaited, finalizer) {
 			holding = append(holding, finalizer)
 		}
 	}

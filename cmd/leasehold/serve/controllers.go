@@ -25,13 +25,13 @@ const (
 // newControllers returns a task that runs the server's controllers while this node leads: the deletion of namespaces with their
 // contents, the removal of old Events and, if switched on, coordinated leader election and the deletion of expired Leases.
 func newControllers(leader controllers.Leader, store httpapi.Store, g standing, config *Config, logger hclog.Logger) (run func(context.Context), metrics []prometheus.Collector, err error) {
-	namespaces, err := httpapi.NewWriter(store, namespaceManager)
+	namespaces, err := newWriter(store, g, config, namespaceManager)
 	if err != nil {
 		return nil, nil, err
 	}
 	tasks := []controllers.Task{unlessGuest{g, termination.New(store, namespaces, logger.Named("namespaces"))}, retention.New(store, logger.Named("events"))}
 	if config.CoordinatedLeaderElection {
-		writer, err := httpapi.NewWriter(store, electionManager)
+		writer, err := newWriter(store, g, config, electionManager)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -48,7 +48,7 @@ func newControllers(leader controllers.Leader, store httpapi.Store, g standing, 
 		return nil, nil, err
 	}
 	if len(rules) > 0 {
-		writer, err := httpapi.NewWriter(store, collectionManager)
+		writer, err := newWriter(store, g, config, collectionManager)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -57,6 +57,19 @@ func newControllers(leader controllers.Leader, store httpapi.Store, g standing, 
 		metrics = append(metrics, collected)
 	}
 	return func(ctx context.Context) { controllers.WhileLeading(ctx, leader, tasks...) }, metrics, nil
+}
+
+func newWriter(store httpapi.Store, g standing, config *Config, manager string) (*httpapi.Writer, error) {
+	writer, err := httpapi.NewWriter(store, manager)
+	if err == nil {
+		writer.GarbageCollected = garbageCollected(g, config)
+	}
+	return writer, err
+}
+
+// garbageCollected tells whether a Kubernetes cluster, and so its garbage collector, may see the node's Leases.
+func garbageCollected(g standing, config *Config) func() bool {
+	return func() bool { return config.RequestHeader.ClientCAFile != "" || g.isGuest() }
 }
 
 // collectionRules returns the rules of --collect-expired, and one for the identity Leases that nodes make.

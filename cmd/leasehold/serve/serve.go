@@ -228,6 +228,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),
 		LenientMicroTime:    config.LenientMicroTime,
+		GarbageCollected:    garbageCollected(self, &config),
 	}
 	room.apply(&settings, store)
 	if events != nil {

@@ -191,7 +191,7 @@ func TestDelete(t *testing.T) {
 		{name: "of another object", present: leaseOf("x"), options: metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}, refused: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			next, err := ofLeases(t).Delete(present(t, c.present), &c.options, now)
+			next, err := ofLeases(t).Delete(present(t, c.present), &c.options, by)
 			if c.refused {
 				assert.True(t, apierrors.IsConflict(err), "%v", err)
 				return

@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"time"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -10,7 +8,7 @@ import (
 )
 
 // Delete decides on the deletion of present: at once, or by a mark while finalizers hold the object.
-func (k *Kind) Delete(present *fsm.Object, options *metav1.DeleteOptions, now time.Time) (Next, error) {
+func (k *Kind) Delete(present *fsm.Object, options *metav1.DeleteOptions, by By) (Next, error) {
 	was, err := k.Open(present)
 	if err != nil {
 		return Next{}, err
@@ -22,7 +20,7 @@ func (k *Kind) Delete(present *fsm.Object, options *metav1.DeleteOptions, now ti
 	if err := k.checkPreconditions(was, wanted); err != nil {
 		return Next{}, err
 	}
-	shown, kept := k.Remove(was, options, now)
+	shown, kept := k.remove(was, options, by)
 	switch {
 	case shown == nil:
 		return Next{Op: fsm.OpDelete, Gone: true}, nil

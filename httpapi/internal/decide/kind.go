@@ -59,17 +59,19 @@ type lifecycle struct {
 	held          func(o object.Object) bool // whether anything but finalizers in the metadata delays the deletion
 }
 
-// Remove returns the effect of a delete, in the form of object.Delete.
-func (l *lifecycle) Remove(current object.Object, options *metav1.DeleteOptions, now time.Time) (shown, kept object.Object) {
-	if l.delete != nil {
-		return l.delete(current, options, now)
+// remove returns the effect of a delete, in the form of object.Delete.
+func (k *Kind) remove(current object.Object, options *metav1.DeleteOptions, by By) (shown, kept object.Object) {
+	if k.delete != nil {
+		return k.delete(current, options, by.Now)
 	}
-	return object.Delete(current, options, now)
+	return object.DeleteAwaiting(current, options, by.Now, k.awaited(current, by.Origin))
 }
 
 // Released tells whether writing next over current completes a deletion.
-func (l *lifecycle) Released(next, current object.Object) bool {
-	return object.Released(object.Meta(next), object.Meta(current)) && (l.held == nil || !l.held(next))
+func (k *Kind) Released(next, current object.Object, origin Origin) bool {
+	awaited := func(finalizer string) bool { return slices.Contains(k.awaited(current, origin), finalizer) }
+	return object.Released(object.Meta(next), object.Meta(current)) && (k.held == nil || !k.held(next)) &&
+		!slices.ContainsFunc(next.GetFinalizers(), awaited)
 }
 
 // Prepare fills in the fields of next that a client cannot change, from current.

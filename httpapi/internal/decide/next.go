@@ -29,4 +29,5 @@ type Next struct {
 type By struct {
 	Manager string // owner of the fields that the write sets
 	Now     time.Time
+	Origin  Origin
 }

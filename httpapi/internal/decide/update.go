@@ -53,7 +53,7 @@ func (k *Kind) replace(present *fsm.Object, was, next object.Object, by By) (Nex
 	if found := k.ValidateUpdate(next, was); len(found) > 0 {
 		return Next{}, k.Invalid(present.Key.Name, found)
 	}
-	if k.Released(next, was) { // the client gets next, under the resourceVersion of present; watches get present
+	if k.Released(next, was, by.Origin) { // the client gets next, under the resourceVersion of present; watches get present
 		return Next{Op: fsm.OpDelete, Shown: next}, nil
 	}
 	if k.Equal(next, was) {
