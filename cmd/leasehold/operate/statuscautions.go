@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 )
 
-// caution is a problem that harms no client yet, but will unless an operator acts.
+// caution is a problem of a cluster that serves, on which an operator must act.
 type caution struct {
 	short  string // for the first line
 	detail string // the cause and the remedy
@@ -25,7 +25,7 @@ const (
 // cautions returns the problems that the nodes report, and the expiry of the user's own certificate. Nodes of older versions report
 // none.
 func cautions(nodes []admin.Node, now time.Time) []caution {
-	all := quotaCautions(nodes)
+	all := append(reviewCautions(nodes), quotaCautions(nodes)...)
 	for _, n := range nodes {
 		var flags, details []string
 		for _, file := range n.Unusable {

@@ -36,6 +36,8 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 			nodes[1].Unusable = []admin.UnusableFile{{Flag: "rbac-path", Reason: "roles.yaml: line 3"}}
 		},
 			"a restart of n2 would fail (--rbac-path)", "roles.yaml: line 3"},
+		{func(nodes []admin.Node) { nodes[0].ReviewFailure, nodes[2].ReviewFailure = "refused", "Unauthorized" },
+			"reviews of rights fail on n1, n3", "Unauthorized"},
 		{func(nodes []admin.Node) {
 			nodes[0].Differs = map[string][]string{"token-auth-file": {"n3"}}
 			nodes[2].Differs = map[string][]string{"token-auth-file": {"n1", "n2"}}

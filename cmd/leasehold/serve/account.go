@@ -62,6 +62,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	for _, o := range a.keeper.Overlaps() {
 		status.Overlaps = append(status.Overlaps, admin.Overlap(o))
 	}
+	status.ReviewFailure = a.who.reviews.failure(time.Now())
 	status.Differs, status.Clocks = a.agreement.found()
 	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took
 	return status, nil

@@ -44,7 +44,9 @@ func (who *identities) addCluster(config Config) error {
 		AllowedTTL: config.Authorization.AllowedTTL,
 		DeniedTTL:  config.Authorization.DeniedTTL,
 		MaxWaiting: max(1, config.MaxInFlight/4), // these wait before they are counted as in flight
+		Answered:   who.reviews.succeed,
 		Failed: func(err error) {
+			who.reviews.fail(err)
 			seldom.Do(func() {
 				who.logger.Error("cannot ask the cluster of --authorization-kubeconfig; requests that need its answer get 503", "error", err)
 			})

@@ -3,6 +3,7 @@ package serve
 import (
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	authorizationv1 "k8s.io/api/authorization/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
@@ -55,6 +57,21 @@ func TestClusterDecidesWhatOwnRulesDoNotAllow(t *testing.T) {
 	assert.Equal(t, 503, code("carol"))
 	assert.Equal(t, 200, code("carol", auth.Masters))
 	assert.Contains(t, j.log.String(), "cannot ask the cluster")
+
+	operator := j.client("ca", "admin", auth.Masters)
+	_, status := j.get(operator, admin.StatusPath, "")
+	assert.Regexp(t, `"reviewFailure": ?".*connection refused`, status)
+	_, metrics := j.get(operator, "/metrics", "")
+	assert.Contains(t, metrics, `leasehold_authorization_reviews_total{result="answered"} 2`)
+	assert.Contains(t, metrics, `leasehold_authorization_reviews_total{result="failed"} 1`)
+}
+
+func TestAFailedReviewIsToldForAMinute(t *testing.T) {
+	var r reviews
+	r.fail(errors.New("refused"))
+	r.succeed()
+	assert.Equal(t, "refused", r.failure(r.lastFailure.Add(time.Minute)))
+	assert.Empty(t, r.failure(r.lastFailure.Add(time.Minute+time.Second)))
 }
 
 func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {

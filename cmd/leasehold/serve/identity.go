@@ -20,6 +20,7 @@ type identities struct {
 	authenticator *auth.Authenticator
 	rights        *rbac.Current // the node's own rules
 	allRights     auth.Rights   // with those of --authorization-kubeconfig
+	reviews       reviews
 	issuers       jwt.Holder
 }
 

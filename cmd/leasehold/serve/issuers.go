@@ -76,11 +76,13 @@ var issuerReady = prometheus.NewDesc("leasehold_token_issuer_ready", "Whether th
 func (who *identities) Describe(descs chan<- *prometheus.Desc) {
 	who.reloads.Describe(descs)
 	descs <- issuerReady
+	descs <- reviewsTotal
 }
 
 // Collect implements prometheus.Collector.
 func (who *identities) Collect(metrics chan<- prometheus.Metric) {
 	who.reloads.Collect(metrics)
+	who.reviews.collect(metrics)
 	for url, err := range who.issuers.Health() {
 		ready := 0.0
 		if err == nil {

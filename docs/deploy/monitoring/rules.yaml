@@ -118,6 +118,17 @@ groups:
           description: '{{ $value | humanizePercentage }} of the calls from kube-apiserver to cluster {{ $labels.cluster }} fail.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdetcdrequestsfailing
 
+      - alert: LeaseholdReviewsFailing
+        expr: |
+          sum without (result) (rate(leasehold_authorization_reviews_total{job="leasehold", result="failed"}[5m]))
+          / sum without (result) (rate(leasehold_authorization_reviews_total{job="leasehold"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A node cannot ask its Kubernetes cluster about rights.
+          description: '{{ $value | humanizePercentage }} of the reviews of {{ $labels.instance }} fail.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdreviewsfailing
+
       - alert: LeaseholdWritesSlow
         expr: |
           histogram_quantile(0.99, sum by (cluster, namespace, le) (

@@ -252,6 +252,23 @@ tests:
         eval_time: 7m
         exp_samples: [{labels: '{cluster="a"}', value: 1}]
 
+  - name: LeaseholdReviewsFailing names the node, and ignores one that asks nobody
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="a", instance="a1", result="answered"}', values: '0+90x20'}
+      - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="a", instance="a1", result="failed"}', values: '0+10x20'}
+      - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="a", instance="a2", result="answered"}', values: '0+900x20'}
+      - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="a", instance="a2", result="failed"}', values: '0+1x20'}
+      - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="b", instance="b1", result="answered"}', values: '0x20'}
+      - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="b", instance="b1", result="failed"}', values: '0x20'}
+    promql_expr_test:
+      - expr: &ReviewsFailing sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdReviewsFailing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: *ReviewsFailing
+        eval_time: 7m
+        exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}]
+
   - name: LeaseholdWritesSlow watches both ports and ignores lists
     interval: 1m
     input_series:

@@ -1,0 +1,25 @@
+package operate
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+)
+
+// reviewCautions returns one caution for all nodes that could not ask their Kubernetes cluster about rights.
+func reviewCautions(nodes []admin.Node) []caution {
+	var ids, details []string
+	for _, n := range nodes {
+		if n.ReviewFailure != "" {
+			ids = append(ids, n.ID)
+			details = append(details, fmt.Sprintf("%s could not ask the cluster of --authorization-kubeconfig within the last minute: %s", n.ID, n.ReviewFailure))
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	details = append(details, "requests that need a review get 503: check that the kubeconfig names the balancer of all kube-apiservers, "+
+		"that its credentials are valid, and that its user has the role system:auth-delegator")
+	return []caution{{"reviews of rights fail on " + strings.Join(ids, ", "), strings.Join(details, "\n\n")}}
+}
