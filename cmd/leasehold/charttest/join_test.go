@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -45,6 +46,14 @@ func TestLeasesMoveOnlyToReadyNodes(t *testing.T) {
 		_, err = renderIn(t, cluster, joining)
 		assert.NoError(t, err, "once the Leases have moved, an upgrade may be the repair")
 	}
+}
+
+func TestReviewsOfTheNodesAreExempt(t *testing.T) {
+	all, err := renderIn(t, readyToJoin(), joining)
+	require.NoError(t, err)
+	schema := only[flowcontrolv1.FlowSchema](t, all, "FlowSchema").Spec
+	assert.Equal(t, "exempt", schema.PriorityLevelConfiguration.Name)
+	assert.Equal(t, &flowcontrolv1.ServiceAccountSubject{Namespace: namespace, Name: name}, schema.Rules[0].Subjects[0].ServiceAccount)
 }
 
 func TestAPIServicesAreThoseThatTheCommandPrints(t *testing.T) {

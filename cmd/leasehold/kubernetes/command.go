@@ -25,7 +25,7 @@ func manifestsCommand() *cobra.Command {
 
 The nodes need the --requestheader-* flags, and server certificates with the name SERVICE.NAMESPACE.svc.
 Give kube-apiserver --runtime-config=coordination.k8s.io/v1=false, or it serves Leases from its etcd for a moment at each start.
-The objects move no Lease: see snapshot from-etcd and snapshot to-etcd.`,
+The objects move no Lease: see snapshot from-etcd and snapshot to-etcd. docs/aggregated-api.md has the steps.`,
 		Example: `  leasehold kubernetes manifests --address leases.example.com:7443 --ca-file pki/ca.crt | kubectl apply -f -
   leasehold kubernetes manifests --undo | kubectl apply -f -`,
 		Args: cobra.NoArgs,
@@ -48,7 +48,7 @@ The objects move no Lease: see snapshot from-etcd and snapshot to-etcd.`,
 	flags.StringVar(&api.Service, "service", api.Service, "name of the Service")
 	flags.StringVar(&api.Namespace, "namespace", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
-	flags.StringVar(&api.AuthorizationUser, "authorization-user", "", "user of the nodes' --authorization-kubeconfig, who gets the right to create SubjectAccessReviews")
+	flags.StringVar(&api.AuthorizationUser, "authorization-user", "", "user of the nodes' --authorization-kubeconfig, who gets the right to create SubjectAccessReviews, and priority for them")
 	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve the group itself again")
 	return command
 }

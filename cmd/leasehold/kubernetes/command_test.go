@@ -77,16 +77,27 @@ func TestIPAddressesBecomeAnEndpointSlice(t *testing.T) {
 func TestAuthorizationUserIsBoundBeforeTheSwitch(t *testing.T) {
 	ca, _ := authority(t)
 	all := documents(t, ca, "--address a:1 --authorization-user nodes --lease-candidates=false")
-	require.Len(t, all, 3)
+	require.Len(t, all, 4)
 	var binding rbacv1.ClusterRoleBinding
 	require.NoError(t, yaml.UnmarshalStrict([]byte(all[1]), &binding))
 	assert.Equal(t, "system:auth-delegator", binding.RoleRef.Name)
 	assert.Equal(t, "nodes", binding.Subjects[0].Name)
+	assert.YAMLEq(t, `
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata: {name: leasehold-reviews}
+spec:
+  matchingPrecedence: 90
+  priorityLevelConfiguration: {name: exempt}
+  rules:
+  - subjects: [{kind: User, user: {name: nodes}}]
+    resourceRules: [{verbs: [create], apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], clusterScope: true, namespaces: null}]`, all[2])
 }
 
 func TestUndoReturnsEachVersionToKubeAPIServer(t *testing.T) {
 	all := documents(t, "", "--undo")
 	require.Len(t, all, 3)
+	assert.Contains(t, all[0], "clusterrolebinding/leasehold:auth-delegator flowschema/leasehold-reviews\n")
 	for i, label := range []string{"onstart", `"true"`, `"true"`} {
 		assert.Contains(t, all[i], "automanaged: "+label)
 		assert.Contains(t, all[i], "service: null")

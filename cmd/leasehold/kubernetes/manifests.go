@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 
+	authorizationv1 "k8s.io/api/authorization/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
+	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
@@ -20,6 +22,9 @@ const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 
 // groupPriority is the place that kube-apiserver gives the group in discovery.
 const groupPriority = 16500
+
+// reviewsPrecedence puts the FlowSchema of the reviews before kube-apiserver's limited ones, which begin at 100.
+const reviewsPrecedence = 90
 
 // API describes Leasehold as an aggregated API. Errors name the flags of the command manifests.
 type API struct {
@@ -63,7 +68,7 @@ func (a API) Manifests() ([]byte, error) {
 	}
 	objects := a.serviceObjects(addresses)
 	if a.AuthorizationUser != "" {
-		objects = append(objects, a.delegatorBinding())
+		objects = append(objects, a.delegatorBinding(), a.reviewsSchema())
 	}
 	service := fields{"name": a.Service, "namespace": a.Namespace, "port": addresses[0].port}
 	for _, v := range a.versions() {
@@ -81,7 +86,8 @@ func (a API) undoManifests() ([]byte, error) {
 		// These versions are off by default. With "true", a kube-apiserver that does not serve one deletes its APIService at once.
 		objects = append(objects, v.apiService("true", nil, nil))
 	}
-	return encode(fmt.Sprintf("These leave the Service in place: kubectl delete service %s --namespace %s", a.Service, a.Namespace), objects)
+	return encode(fmt.Sprintf("Then remove the rest: kubectl delete --ignore-not-found --namespace %s service/%s endpointslice/%[2]s clusterrolebinding/%s flowschema/%s",
+		a.Namespace, a.Service, a.bindingName(), a.schemaName()), objects)
 }
 
 // versions returns the versions to forward, that of Leases first.
@@ -111,11 +117,34 @@ func (a API) delegatorBinding() fields {
 	return fields{
 		"apiVersion": rbacv1.SchemeGroupVersion.String(),
 		"kind":       "ClusterRoleBinding",
-		"metadata":   fields{"name": a.Service + ":auth-delegator"},
+		"metadata":   fields{"name": a.bindingName()},
 		"roleRef":    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "system:auth-delegator"},
 		"subjects":   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: a.AuthorizationUser}},
 	}
 }
+
+// reviewsSchema exempts the reviews from kube-apiserver's queues. Each is part of a request that has its seat there already, so in a
+// limited level a leader's renewal would wait behind ordinary users, or for its own seat.
+func (a API) reviewsSchema() fields {
+	return fields{
+		"apiVersion": flowcontrolv1.SchemeGroupVersion.String(),
+		"kind":       "FlowSchema",
+		"metadata":   fields{"name": a.schemaName()},
+		"spec": flowcontrolv1.FlowSchemaSpec{
+			MatchingPrecedence:         reviewsPrecedence,
+			PriorityLevelConfiguration: flowcontrolv1.PriorityLevelConfigurationReference{Name: flowcontrolv1.PriorityLevelConfigurationNameExempt},
+			Rules: []flowcontrolv1.PolicyRulesWithSubjects{{
+				Subjects: []flowcontrolv1.Subject{{Kind: flowcontrolv1.SubjectKindUser, User: &flowcontrolv1.UserSubject{Name: a.AuthorizationUser}}},
+				ResourceRules: []flowcontrolv1.ResourcePolicyRule{{
+					Verbs: []string{"create"}, APIGroups: []string{authorizationv1.GroupName}, Resources: []string{"subjectaccessreviews"}, ClusterScope: true,
+				}},
+			}},
+		},
+	}
+}
+
+func (a API) bindingName() string { return a.Service + ":auth-delegator" }
+func (a API) schemaName() string  { return a.Service + "-reviews" }
 
 // readBundle refuses a file that holds more than certificates, so that a key is never published.
 func readBundle(path string) ([]byte, error) {

@@ -16,6 +16,10 @@ func TestJoined(t *testing.T) {
 		t.Run("BothAPIsShowTheSameCandidate", c.bothAPIsShowTheSameCandidate)
 		t.Run("BothAPIsShareFieldManagers", c.bothAPIsShareFieldManagers)
 		t.Run("ElectorsOfBothAPIsTakeTurns", c.electorsOfBothAPIsTakeTurns)
+		t.Run("CascadesWaitForTheGarbageCollector", c.cascadesWaitForTheGarbageCollector)
+		if c.mode == aggregated {
+			t.Run("ReviewsAreExempt", c.reviewsAreExempt)
+		}
 		t.Run("ThousandKubeletsRenew", c.thousandKubeletsRenew)
 		if c.mode == asEtcd {
 			t.Run("EtcdctlReadsAndWatches", c.etcdctlReadsAndWatches)

@@ -8,6 +8,21 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:auth-delegator"}
 subjects:
 - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
+---
+# A review is part of a request that has its seat in kube-apiserver already, so it must not queue again.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: "{{ .Release.Namespace }}.{{ $name }}-reviews"
+  labels: {{- include "leasehold.labels" . | nindent 4 }}
+spec:
+  matchingPrecedence: 90
+  priorityLevelConfiguration: {name: exempt}
+  rules:
+  - subjects:
+    - {kind: ServiceAccount, serviceAccount: {name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}}
+    resourceRules:
+    - {verbs: [create], apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], clusterScope: true}
 {{- end }}
 
 {{- if .Values.join.apiServices }}
