@@ -33,7 +33,7 @@ func NewKeyspace(prefix string) Keyspace {
 		return &table{prefix: path.Join("/", cmp.Or(prefix, DefaultPrefix), resource) + "/", resource: resource, values: values}
 	}
 	return Keyspace{[]*table{
-		of("leasecandidates", newEnvelope(candidate.Kind(candidate.Versions[0]))),
+		of("leasecandidates", newEnvelope(candidate.Kind("v1beta1"))), // the default of package storedas, whichever version is preferred
 		of("leases", newEnvelope(lease.Kind)),
 	}}
 }
@@ -49,7 +49,8 @@ func (k Keyspace) Prefixes() []string {
 	return prefixes
 }
 
-// Decode returns the object to store for a key and value of kube-apiserver, without revisions. An error names the remedy.
+// Decode returns the object to store for a key and value of kube-apiserver, without revisions. Encode returns the same key and
+// value for it. An error names the remedy.
 func (k Keyspace) Decode(key, value []byte) (*fsm.Object, error) {
 	t, name, err := k.parse(key)
 	if err != nil {

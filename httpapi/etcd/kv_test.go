@@ -90,7 +90,7 @@ func TestCandidatesOfAnyVersionKeepTheirUnknownFields(t *testing.T) {
 	c.write(key, 0, media.AppendEnveloped(nil, "coordination.k8s.io/v1alpha2", "LeaseCandidate", data))
 	response, err := c.Range(t.Context(), &pb.RangeRequest{Key: []byte(key)})
 	require.NoError(t, err)
-	assert.Equal(t, media.AppendEnveloped(nil, "coordination.k8s.io/v1beta1", "LeaseCandidate", data), response.Kvs[0].Value)
+	assert.Equal(t, media.AppendEnveloped(nil, "coordination.k8s.io/v1alpha2", "LeaseCandidate", data), response.Kvs[0].Value)
 }
 
 func TestRefusedTransactionsNameTheCauseAndWriteNothing(t *testing.T) {

@@ -33,6 +33,9 @@ func (s *kvService) Txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnRes
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), store.DefaultDeadline)
 	defer cancel()
+	if err := prepareFor(ctx, s.node, command.Object); err != nil {
+		return nil, err
+	}
 	result, err := store.Once(ctx, s.node, command)
 	if errors.Is(err, store.ErrRefused) {
 		return s.refused(ctx, request, &command, result.Revision)

@@ -2,29 +2,35 @@ package etcd
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
+	"github.com/leasehold/leasehold/httpapi/internal/storedas"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // envelope converts between kube-apiserver's values and stored objects. A value is "k8s\x00" and a runtime.Unknown with
 // the kind and the object in protobuf. The store keeps that object byte for byte, unknown fields included, because
-// kube-apiserver recognizes an update without a change by comparing bytes.
+// kube-apiserver recognizes an update without a change by comparing bytes. Package storedas keeps the version.
 type envelope struct {
 	kind       object.Kind
-	apiVersion string // of all answers; the versions of a kind have the same protobuf form
+	apiVersion string // of the objects that are stored without one
 }
 
 func newEnvelope(kind object.Kind) *envelope {
 	return &envelope{kind: kind, apiVersion: kind.GroupVersion().String()}
 }
 
-// open returns the object in a value. It refuses a value that the HTTP API could not serve under key.
+// open returns the object in a value. It refuses a value that the HTTP API could not serve under key, or that append would not return.
 func (e *envelope) open(key fsm.Key, value []byte) (*fsm.Object, error) {
 	if bytes.HasPrefix(value, []byte("k8s:enc:")) {
 		return nil, fmt.Errorf("%s must not be encrypted: give them the provider identity", key.Resource)
@@ -52,10 +58,43 @@ func (e *envelope) open(key fsm.Key, value []byte) (*fsm.Object, error) {
 		return nil, fmt.Errorf("value of %s has the name %.400q", key, o.GetNamespace()+"/"+o.GetName())
 	case o.GetUID() == "":
 		return nil, fmt.Errorf("value of %s has no uid", key)
+	case !storedas.Allows(unknown.Raw):
+		return nil, fmt.Errorf("value of %s is malformed, or has the reserved protobuf field %d", key, storedas.Field)
 	}
-	return &fsm.Object{Key: key, UID: string(o.GetUID()), Data: unknown.Raw}, nil
+	data := unknown.Raw
+	if unknown.APIVersion != e.apiVersion {
+		data = storedas.Add(data, unknown.GroupVersionKind().Version)
+	}
+	if !bytes.Equal(e.append(make([]byte, 0, len(value)), data), value) {
+		return nil, fmt.Errorf("value of %s would not come back as it is: its envelope must hold a version, a kind and the object, and nothing else", key)
+	}
+	return &fsm.Object{Key: key, UID: string(o.GetUID()), Data: data}, nil
 }
 
 func (e *envelope) append(dst, data []byte) []byte {
-	return media.AppendEnveloped(dst, e.apiVersion, e.kind.Kind, data)
+	apiVersion := e.apiVersion
+	data, version := storedas.Cut(data)
+	if version != "" {
+		apiVersion = e.kind.Group + "/" + version
+	}
+	return media.AppendEnveloped(dst, apiVersion, e.kind.Kind, data)
+}
+
+// leveler is a Node with feature levels. *cluster.Node states the contract.
+type leveler interface {
+	RaiseLevel(ctx context.Context, level uint64) error
+}
+
+// prepareFor returns once every member can store an object. Earlier releases would show its version as a field, and drop it in an update.
+func prepareFor(ctx context.Context, node Node, data []byte) error {
+	_, version := storedas.Cut(data)
+	levels, ok := node.(leveler)
+	if version == "" || !ok {
+		return nil
+	}
+	err := levels.RaiseLevel(ctx, fsm.LevelMove)
+	if errors.Is(err, cluster.ErrRefused) {
+		return status.Errorf(codes.FailedPrecondition, "the first object of version %.40q needs all members of Leasehold upgraded and running: %v", version, err)
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"strconv"
 
+	"github.com/leasehold/leasehold/httpapi/internal/storedas"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
@@ -54,7 +55,7 @@ type versioned struct {
 // cut finds the place of the resourceVersion in data that Marshal wrote: fields are in ascending order, and the resourceVersion is
 // present though empty. It returns false for any other data.
 func (v *versioned) cut(s Stored) bool {
-	data := s.Data
+	data, _ := storedas.Cut(s.Data)
 	if len(data) == 0 || data[0] != tagMetadata {
 		return false
 	}

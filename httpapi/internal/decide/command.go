@@ -1,8 +1,14 @@
 package decide
 
 import (
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/event"
+	"github.com/leasehold/leasehold/httpapi/internal/storedas"
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
@@ -21,7 +27,21 @@ func (n *Next) Command(key fsm.Key, present *fsm.Object) (command fsm.Command, e
 	if n.Written != nil {
 		command.Object, err = encode(event.Stored(n.Written))
 	}
+	if n.Written != nil && present != nil {
+		_, version := storedas.Cut(present.Data)
+		command.Object = storedas.Add(command.Object, version)
+	}
 	return command, err
+}
+
+// rewritable returns an error if a kube-apiserver stored present in a version that is not served here. Its fields may differ from those of
+// the Go type, so encode could damage it.
+func (k *Kind) rewritable(present *fsm.Object) error {
+	if _, version := storedas.Cut(present.Data); version != "" && !slices.Contains(k.Versions, version) {
+		return apierrors.NewForbidden(k.Resource, present.Key.Name,
+			fmt.Errorf("it is stored as version %.40q, which Leasehold cannot write: change it through kube-apiserver", version))
+	}
+	return nil
 }
 
 // encode returns the stored form of an object, without a resourceVersion: the store keeps the revision beside it.

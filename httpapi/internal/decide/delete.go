@@ -24,6 +24,8 @@ func (k *Kind) Delete(present *fsm.Object, options *metav1.DeleteOptions, by By)
 	switch {
 	case shown == nil:
 		return Next{Op: fsm.OpDelete, Gone: true}, nil
+	case kept == nil && k.rewritable(present) != nil: // watches get present
+		return Next{Op: fsm.OpDelete, Shown: shown, Begun: cascades(options)}, nil
 	case kept == nil:
 		return Next{Op: fsm.OpDelete, Written: shown, Begun: cascades(options)}, nil
 	case k.Equal(kept, was):
@@ -33,7 +35,7 @@ func (k *Kind) Delete(present *fsm.Object, options *metav1.DeleteOptions, by By)
 	if kept != shown {
 		next.Shown = shown
 	}
-	return next, nil
+	return next, k.rewritable(present)
 }
 
 // OnlyUnreadable tells whether the options limit a delete to objects that cannot be read from the store.

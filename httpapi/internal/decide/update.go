@@ -59,7 +59,7 @@ func (k *Kind) replace(present *fsm.Object, was, next object.Object, by By) (Nex
 	if k.Equal(next, was) {
 		return Next{}, nil
 	}
-	return Next{Op: fsm.OpUpdate, Written: next}, nil
+	return Next{Op: fsm.OpUpdate, Written: next}, k.rewritable(present)
 }
 
 // madeFrom returns an error unless next was made from the present version.
