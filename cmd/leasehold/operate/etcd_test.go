@@ -2,9 +2,12 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -12,7 +15,9 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -150,14 +155,14 @@ func TestFromEtcdNamesTheCauseAndSavesNothing(t *testing.T) {
 func TestToEtcdWritesTheSameBytesAndPrunesOnlyIfAsked(t *testing.T) {
 	from, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
 	from.createLease("a")
-	from.create("/registry/leasecandidates/ns/c", storedValue(t, "v1beta1", "LeaseCandidate", "c"))
+	from.create("/registry/leasecandidates/ns/c", storedValue(t, "v1alpha1", "LeaseCandidate", "c"))
 	program.MustRun(t, "snapshot", "from-etcd", file)
 
 	to := startEtcd(t)
 	to.create("/registry/leases/ns/a", []byte("stale"))
 	to.create("/registry/pods/ns/a", []byte("pod"))
 	to.createLease("gone")
-	assert.Regexp(t, "wrote 2 .*\nkept 1 .*\n.*restart every client", program.MustRun(t, "snapshot", "to-etcd", file))
+	assert.Regexp(t, "wrote 2 .*\nkept 1 .*\n.*restart every client", program.MustRun(t, "snapshot", "to-etcd", file, "--lease-candidates"))
 	assert.Regexp(t, "wrote 0 .*\ndeleted 1 ", program.MustRun(t, "snapshot", "to-etcd", file, "--prune"))
 	want := from.values()
 	want["/registry/pods/ns/a"] = "pod"
@@ -168,8 +173,86 @@ func TestToEtcdLeavesNamespacesAndEventsOut(t *testing.T) {
 	e := startEtcd(t)
 	state := e.node.State().With(&fsm.Object{Key: fsm.Key{Resource: "namespaces", Name: "ns"}, Data: []byte("ns")})
 	state = state.With(&fsm.Object{Key: fsm.Key{Resource: "events", Namespace: "ns", Name: "a"}, Data: []byte("event")})
-	require.NoError(t, copyToEtcd(t.Context(), t.Output(), e.etcdClient, state, false))
+	require.NoError(t, copyToEtcd(t.Context(), t.Output(), e.etcdClient, state, etcdScope{}))
 	assert.Empty(t, e.values())
+}
+
+func TestToEtcdRefusesAPrefixThatNobodyUses(t *testing.T) {
+	from, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
+	from.createLease("a")
+	program.MustRun(t, "snapshot", "from-etcd", file)
+	startEtcd(t)
+	assert.Contains(t, program.Messages(t, "snapshot", "to-etcd", file), "this etcd is empty")
+
+	to := startEtcd(t)
+	to.create("/tenant/one/namespaces/default", []byte("namespace"))
+	for _, prefix := range []string{"/registry", "/tenant", "/"} {
+		_, err := program.Run(t, "snapshot", "to-etcd", file, "--etcd-prefix", prefix)
+		assert.ErrorContains(t, err, `such as "/tenant/one/namespaces/default": give kube-apiserver's --etcd-prefix`)
+	}
+	assert.Len(t, to.values(), 1)
+	program.MustRun(t, "snapshot", "to-etcd", file, "--etcd-prefix", "tenant/one/")
+	assert.Contains(t, to.values(), "/tenant/one/leases/ns/a")
+	program.MustRun(t, "snapshot", "to-etcd", file, "--force")
+	assert.Contains(t, to.values(), "/registry/leases/ns/a")
+}
+
+func TestToEtcdLeavesLeaseCandidatesThatDidNotMove(t *testing.T) {
+	const candidates = "/registry/leasecandidates/ns/"
+	e, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
+	e.create(candidates+"gone", storedValue(t, "v1beta1", "LeaseCandidate", "gone"))
+	gone := e.node.State().Revision()
+	program.MustRun(t, "snapshot", "from-etcd", file)
+	saved := e.values()
+	require.NoError(t, e.write(t.Context(), etcdChange{key: []byte(candidates + "gone"), revision: int64(gone)}))
+	e.create(candidates+"new", storedValue(t, "v1beta1", "LeaseCandidate", "new"))
+	live := e.values()
+
+	assert.Contains(t, program.MustRun(t, "snapshot", "to-etcd", file, "--prune"), "left 2 LeaseCandidates")
+	assert.Equal(t, live, e.values())
+	program.MustRun(t, "snapshot", "to-etcd", file, "--prune", "--lease-candidates")
+	assert.Equal(t, saved, e.values())
+}
+
+func TestToEtcdWritesLeaseCandidatesThatChangedInLeasehold(t *testing.T) {
+	e, key := startEtcd(t), "/registry/leasecandidates/ns/a"
+	o, err := e.keys.Decode([]byte(key), storedValue(t, "v1beta1", "LeaseCandidate", "a"))
+	require.NoError(t, err)
+	o.Revision = e.node.State().Revision() + 1e9
+	require.NoError(t, copyToEtcd(t.Context(), t.Output(), e.etcdClient, e.node.State().With(o), etcdScope{}))
+	assert.Contains(t, e.values(), key)
+}
+
+func TestToEtcdLeavesOutOnlyTheIdentitiesOfLeaseholdsNodes(t *testing.T) {
+	e := startEtcd(t)
+	state := e.node.State()
+	for _, component := range []string{"leasehold", "kube-apiserver"} {
+		meta := metav1.ObjectMeta{Labels: map[string]string{"apiserver.kubernetes.io/identity": component}}
+		data, err := (&metav1.PartialObjectMetadata{ObjectMeta: meta}).Marshal()
+		require.NoError(t, err)
+		state = state.With(&fsm.Object{Key: fsm.Key{Resource: "leases", Namespace: "kube-system", Name: component}, Data: data})
+	}
+	require.NoError(t, copyToEtcd(t.Context(), t.Output(), e.etcdClient, state, etcdScope{}))
+	assert.Equal(t, []string{"/registry/leases/kube-system/kube-apiserver"}, slices.Collect(maps.Keys(e.values())))
+}
+
+// kineForms refuses transactions as kine does: see isCreate, isUpdate and isDelete in its package server.
+type kineForms struct{ pb.KVClient }
+
+func (k kineForms) Txn(ctx context.Context, r *pb.TxnRequest, options ...grpc.CallOption) (*pb.TxnResponse, error) {
+	if r.Compare[0].GetModRevision() != 0 && (len(r.Failure) != 1 || r.Failure[0].GetRequestRange() == nil) {
+		return nil, errors.New("unsupported operations in txn request")
+	}
+	return k.KVClient.Txn(ctx, r, options...)
+}
+
+func TestUpdatesAndDeletesHaveTheFormsThatKineTakes(t *testing.T) {
+	e := startEtcd(t)
+	e.kv = kineForms{e.kv}
+	e.createLease("a")
+	for _, value := range [][]byte{[]byte("next"), nil} {
+		assert.NoError(t, e.write(t.Context(), etcdChange{[]byte("/registry/leases/ns/a"), value, int64(e.node.State().Revision())}))
+	}
 }
 
 func TestToEtcdStopsAtAnotherWriter(t *testing.T) {

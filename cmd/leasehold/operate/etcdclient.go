@@ -1,11 +1,13 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"path"
 	"strings"
 	"time"
 
@@ -33,6 +35,7 @@ type etcdClient struct {
 	// kv fails with the cause if no endpoint can be used. The calls of clientv3 would wait, and report only their deadline.
 	kv        pb.KVClient
 	keys      etcd.Keyspace
+	prefix    string // kube-apiserver's, with a slash at each end
 	endpoints string
 	timeout   time.Duration
 }
@@ -54,7 +57,8 @@ func openEtcd(f *etcdFlags) (*etcdClient, error) {
 	}
 	return &etcdClient{
 		Closer: client, kv: pb.NewKVClient(client.ActiveConnection()),
-		keys: etcd.NewKeyspace(f.prefix), endpoints: strings.Join(f.endpoints, ","), timeout: f.timeout,
+		keys: etcd.NewKeyspace(f.prefix), prefix: strings.TrimSuffix(path.Join("/", cmp.Or(f.prefix, etcd.DefaultPrefix)), "/") + "/",
+		endpoints: strings.Join(f.endpoints, ","), timeout: f.timeout,
 	}, nil
 }
 
@@ -85,6 +89,17 @@ func (c *etcdClient) list(ctx context.Context, visit func(*mvccpb.KeyValue) erro
 	return request.Revision, nil
 }
 
+// sample returns a key below a prefix, or nil. It passes over the key that kine keeps for itself.
+func (c *etcdClient) sample(ctx context.Context, prefix string) ([]byte, error) {
+	page, err := c.page(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), Limit: 2})
+	for _, kv := range page.GetKvs() {
+		if string(kv.Key) != "/registry/health" {
+			return kv.Key, nil
+		}
+	}
+	return nil, err
+}
+
 func (c *etcdClient) page(ctx context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -110,7 +125,11 @@ func (c *etcdClient) write(ctx context.Context, change etcdChange) error {
 		then.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: change.key}}
 	}
 	unchanged := &pb.Compare{Key: change.key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: change.revision}}
-	response, err := c.kv.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{unchanged}, Success: []*pb.RequestOp{then}})
+	request := &pb.TxnRequest{Compare: []*pb.Compare{unchanged}, Success: []*pb.RequestOp{then}}
+	if change.revision != 0 { // kine takes only the forms of kube-apiserver, whose updates and deletes read the key if they fail
+		request.Failure = []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: change.key}}}}
+	}
+	response, err := c.kv.Txn(ctx, request)
 	if err != nil {
 		return c.explain(err)
 	}
