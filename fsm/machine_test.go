@@ -167,7 +167,7 @@ func TestUndecodableEntryPanics(t *testing.T) {
 		"empty":             {},
 		"unknown version":   {EntryHeader + 1, byte(OpReady)},
 		"unknown operation": append(slices.Clone(good), 200),
-		"unknown phase":     entry(1, 1, MoveCommand(0, Move{Phase: Leaving + 1}, nil)).Data,
+		"unknown phase":     entry(1, 1, MoveCommand(0, Move{Phase: Away + 1}, nil)).Data,
 		"half a copy":       entry(1, 1, Command{Op: OpMove, Object: append(MoveCommand(0, Move{}, nil).Object, 9)}).Data,
 		"cut short":         entry(1, 1, Command{Op: OpOpenSession, Node: "n"}).Data[:10],
 	} {

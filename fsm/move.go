@@ -13,10 +13,11 @@ const (
 	Own     Phase = 0 // this store takes writes
 	Relay   Phase = 1 // the other store does; the objects here are a copy
 	Leaving Phase = 2 // neither does: the last changes are on their way to the other store
+	Away    Phase = 3 // the other store does, and the move has ended; there is no copy
 )
 
 func (p Phase) String() string {
-	if names := [...]string{"Own", "Relay", "Leaving"}; int(p) < len(names) {
+	if names := [...]string{"Own", "Relay", "Leaving", "Away"}; int(p) < len(names) {
 		return names[p]
 	}
 	return "unknown"
@@ -95,7 +96,7 @@ func isMove(data []byte) bool {
 		c.uvarint()
 		c.bytes()
 	}
-	return !c.failed && phase <= Leaving
+	return !c.failed && phase <= Away
 }
 
 // move carries out an OpMove.

@@ -29,6 +29,7 @@ func TestEachPhaseOfAMoveSurvivesASnapshot(t *testing.T) {
 		{Move{Phase: Relay, Epoch: 1, Cursor: copied.Revision}, []*Object{copied}, Moved},
 		{Move{Phase: Own, Epoch: 1, Base: 1e12}, nil, Accepted}, // the copy has kept its revision
 		{Move{Phase: Leaving, Epoch: 1, Base: 1e12}, nil, Moved},
+		{Move{Phase: Away, Epoch: 2}, []*Object{{Key: copied.Key}}, Moved},
 	} {
 		expect := m.State().Revision()
 		if step.next.Phase == Leaving {

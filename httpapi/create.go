@@ -78,10 +78,11 @@ func (s *server) insert(q *request, dryRun bool, decided *decide.Next) (*respons
 	q.rise()
 	ctx, key := s.commandContext(q), q.kind.Key(next.GetNamespace(), next.GetName())
 	if dryRun {
-		if err := s.store.Barrier(ctx); err != nil {
+		state, err := store.Newest(ctx, s.store)
+		if err != nil {
 			return nil, err
 		}
-		if s.store.State().Get(key) != nil {
+		if state.Get(key) != nil {
 			return nil, errExists
 		}
 		return &response{code: http.StatusCreated, value: next}, nil

@@ -48,8 +48,8 @@ func (s *server) newest() (*fsm.State, error) {
 
 // notOlder returns a state at revision or later. It waits up to versionWait for it.
 func (s *server) notOlder(ctx context.Context, revision uint64) (*fsm.State, error) {
-	if state := s.store.State(); state.Revision() >= revision { // most reads, which need no timer
-		return state, nil
+	if state, err := store.Local(s.store); err != nil || state.Revision() >= revision { // most reads, which need no timer
+		return state, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, versionWait)
 	defer cancel()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi/media"
@@ -68,6 +69,9 @@ func (w *watch) begin(q *request, options *listOptions) (*response, error) {
 	case <-s.store.Serving():
 		return nil, fmt.Errorf("%w: %v", cluster.ErrUnavailable, s.store.Ready())
 	default:
+	}
+	if _, err := store.Local(s.store); err != nil {
+		return nil, err
 	}
 	w.after = revision
 	if seeded.WatchDupOnResume && revision > fsm.FirstRevision {

@@ -60,6 +60,7 @@ func rootCommand() *cobra.Command {
 		pki.KubeconfigCommand(),
 		kubernetes.Command(),
 		leases.Command(),
+		operate.MoveCommand(),
 		pki.Command(),
 		proxy.Command(),
 		operate.RecoverCommand(),

@@ -6,5 +6,7 @@
 // and texts, since clients compare both. The package applies no Kubernetes rule: kube-apiserver has authenticated,
 // admitted and validated each write.
 //
-// gRPC owns the goroutines of calls. A watch stream has one more, which receives its requests and ends with the stream.
+// During a move the port relays to the cluster's main etcd instead: see router.go.
+//
+// gRPC owns the goroutines of calls. A watch stream has some more, which end with it.
 package etcd

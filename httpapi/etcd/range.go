@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/share"
 )
 
-// kvService is etcd's service KV.
+// kvService is etcd's service KV for this store. A router stands before it.
 type kvService struct {
 	pb.UnimplementedKVServer
 	node   Node
@@ -22,26 +22,8 @@ type kvService struct {
 	limits *limits
 }
 
-// Range answers a read in one message.
-func (s *kvService) Range(ctx context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
-	return s.read(ctx, request, nil)
-}
-
-// RangeStream answers a read in chunks, and holds one at a time. Only the last has header, count and more.
-func (s *kvService) RangeStream(request *pb.RangeRequest, stream pb.KV_RangeStreamServer) error {
-	send := func(part *pb.RangeResponse) error { return stream.Send(&pb.RangeStreamResponse{RangeResponse: part}) }
-	last, err := s.read(stream.Context(), request, send)
-	if err != nil {
-		return err
-	}
-	return send(last)
-}
-
 // read answers a read. It passes full chunks to send, unless that is nil, and returns the rest.
 func (s *kvService) read(ctx context.Context, request *pb.RangeRequest, send func(*pb.RangeResponse) error) (*pb.RangeResponse, error) {
-	if err := checkRange(request); err != nil {
-		return nil, err
-	}
 	newest, err := s.newest(ctx, request.Serializable)
 	if err != nil {
 		return nil, err
@@ -53,6 +35,9 @@ func (s *kvService) read(ctx context.Context, request *pb.RangeRequest, send fun
 	if request.Revision > 0 {
 		if state, err = s.node.History().At(uint64(request.Revision)); err != nil {
 			return nil, err
+		}
+		if state.Move().Phase != fsm.Own { // the phase has changed since the barrier
+			return nil, store.ErrMoved
 		}
 	}
 	response, err := s.list(ctx, state, request, send)
@@ -67,7 +52,7 @@ func (s *kvService) read(ctx context.Context, request *pb.RangeRequest, send fun
 // newest returns a state with all acknowledged writes or, if the client accepts that, this node's own.
 func (s *kvService) newest(ctx context.Context, serializable bool) (*fsm.State, error) {
 	if serializable {
-		return s.node.State(), nil
+		return store.Local(s.node)
 	}
 	if err := checkQuorum(s.node); err != nil {
 		return nil, err

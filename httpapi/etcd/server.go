@@ -54,6 +54,8 @@ type Config struct {
 	Leaving <-chan struct{}
 	// Tracer makes the spans of unary calls. Nil makes none.
 	Tracer trace.Tracer
+	// Main is the etcd to which the port relays during a move, nil for none.
+	Main *Main
 	// Opaque stores any value under any key as it comes, where the HTTP API does not see it. It is for tests alone.
 	Opaque bool
 }
@@ -71,6 +73,7 @@ type Server struct {
 	stop, abort       context.CancelFunc
 
 	streams atomic.Int64 // in progress
+	caches  atomic.Int64 // see WatchCaches
 }
 
 // New returns a Server for a node. The caller must call Shutdown.
@@ -110,12 +113,13 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 		keys = opaqueKeyspace()
 	}
 	server := grpc.NewServer(options...)
-	pb.RegisterKVServer(server, &kvService{node: node, keys: keys, limits: s.limits})
-	pb.RegisterMaintenanceServer(server, &maintenanceService{node: node})
-	pb.RegisterWatchServer(server, &watchService{
-		node: node, keys: keys, open: s.watches, stopping: stopping,
+	calls := &router{main: config.Main, kvService: &kvService{node: node, keys: keys, limits: s.limits}, watches: &watchService{
+		node: node, keys: keys, open: s.watches, caches: &s.caches, stopping: stopping,
 		progressInterval: cmp.Or(config.ProgressInterval, 5*time.Second),
-	})
+	}}
+	pb.RegisterKVServer(server, calls)
+	pb.RegisterWatchServer(server, calls)
+	pb.RegisterMaintenanceServer(server, &maintenanceService{node: node})
 	return server
 }
 

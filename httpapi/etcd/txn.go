@@ -16,11 +16,8 @@ import (
 var errTxnForm = status.Error(codes.Unimplemented,
 	"Leasehold takes only the transactions of kube-apiserver: if a key has a mod_revision, put or delete that key without options, else get it")
 
-// Txn creates, updates or deletes one object if it has the revision that the client names.
-func (s *kvService) Txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if !isAboutOneKey(request) {
-		return nil, errTxnForm
-	}
+// txn does a transaction that is about one key.
+func (s *kvService) txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if err := checkQuorum(s.node); err != nil {
 		return nil, err
 	}

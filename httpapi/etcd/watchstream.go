@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,13 +22,13 @@ const (
 	maxWatches = 10_000
 )
 
-// watchService is etcd's service Watch.
+// watchService is etcd's service Watch for this store. A router stands before it.
 type watchService struct {
-	pb.UnimplementedWatchServer
 	node             Node
 	keys             Keyspace
 	progressInterval time.Duration
 	open             prometheus.Gauge
+	caches           *atomic.Int64
 	stopping         <-chan struct{}
 }
 
@@ -37,15 +38,20 @@ type watchStream struct {
 	stream   pb.Watch_WatchServer
 	watches  map[int64]*watch
 	nextID   int64
-	revision uint64 // after catchUp, every watch has been sent all its events up to here, and no later one
+	move     fsm.Move // when the stream began
+	revision uint64   // after catchUp, every watch has been sent all its events up to here, and no later one
 	pairs    chunk
 }
 
-// Watch serves one stream until the client ends it, or the node stops or loses its quorum. The error is then "server
+// serve serves one stream until the client ends it, the node stops or loses its quorum, or the Leases move. The error is then "server
 // stopped", after which etcd's client resumes at another node. "no leader" would make kube-apiserver list anew.
-func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
-	w := &watchStream{watchService: s, stream: stream, watches: make(map[int64]*watch)}
-	defer func() { s.open.Sub(float64(len(w.watches))) }()
+func (s *watchService) serve(stream pb.Watch_WatchServer) error {
+	w := &watchStream{watchService: s, stream: stream, watches: make(map[int64]*watch), move: s.node.State().Move()}
+	defer func() {
+		for _, watch := range w.watches {
+			w.count(watch, -1)
+		}
+	}()
 	serving := s.node.Serving()
 	if s.node.Ready() != nil {
 		return rpctypes.ErrGRPCStopped
@@ -102,7 +108,9 @@ func receive(stream pb.Watch_WatchServer, requests chan<- *pb.WatchRequest, brok
 func (w *watchStream) catchUp() (changed <-chan struct{}, err error) {
 	history := w.node.History()
 	_, next, _ := history.After(^uint64(0), 0) // before the revision is read, so that no change falls between
-	w.revision = w.node.State().Revision()
+	if w.revision, err = w.present(); err != nil {
+		return nil, err
+	}
 	if seeded.ProgressAhead && len(w.watches) > 0 {
 		_ = w.stream.Send(&pb.WatchResponse{Header: header(w.revision), WatchId: allWatches})
 	}
@@ -115,6 +123,23 @@ func (w *watchStream) catchUp() (changed <-chan struct{}, err error) {
 		}
 	}
 	return changed, nil
+}
+
+// present returns the node's revision, or the error that ends the stream once the Leases have moved.
+func (w *watchStream) present() (uint64, error) {
+	state := w.node.State()
+	if m := state.Move(); m.Phase != fsm.Own || m.Revision != w.move.Revision {
+		return 0, rpctypes.ErrGRPCStopped
+	}
+	return state.Revision(), nil
+}
+
+// count adds a watch to the numbers of open ones, or with -1 takes it out.
+func (w *watchStream) count(watch *watch, n int64) {
+	w.open.Add(float64(n))
+	if watch.progressNotify && len(watch.spans) > 0 {
+		w.caches.Add(n)
+	}
 }
 
 // sendEvents moves a watch up to w.revision, or cancels it if the history has lost its next event.
@@ -149,7 +174,10 @@ func (w *watchStream) answer(request *pb.WatchRequest) error {
 }
 
 func (w *watchStream) create(request *pb.WatchCreateRequest) error {
-	revision := w.node.State().Revision()
+	revision, err := w.present()
+	if err != nil {
+		return err
+	}
 	if reason := w.refusal(request); reason != "" {
 		return w.stream.Send(&pb.WatchResponse{Header: header(revision), WatchId: allWatches, Created: true, Canceled: true, CancelReason: reason})
 	}
@@ -161,8 +189,12 @@ func (w *watchStream) create(request *pb.WatchCreateRequest) error {
 		id = w.nextID
 		w.nextID++
 	}
-	w.watches[id] = newWatch(id, request, w.keys, revision)
-	w.open.Inc()
+	watch := newWatch(id, request, w.keys, revision)
+	if m := w.move; m.Base > 0 && m.Last <= watch.cursor && watch.cursor <= m.Cursor {
+		watch.cursor = m.Base // its client has had all that the main etcd took before the cut, and nothing later
+	}
+	w.watches[id] = watch
+	w.count(watch, 1)
 	return w.stream.Send(&pb.WatchResponse{Header: header(revision), WatchId: id, Created: true})
 }
 
@@ -186,8 +218,8 @@ func (w *watchStream) cancel(id int64, compactRevision uint64) error {
 	if w.watches[id] == nil {
 		return nil
 	}
+	w.count(w.watches[id], -1)
 	delete(w.watches, id)
-	w.open.Dec()
 	return w.stream.Send(&pb.WatchResponse{Header: header(w.revision), WatchId: id, Canceled: true, CompactRevision: int64(compactRevision)})
 }
 

@@ -34,6 +34,7 @@ type etcdClient struct {
 	io.Closer
 	// kv fails with the cause if no endpoint can be used. The calls of clientv3 would wait, and report only their deadline.
 	kv        pb.KVClient
+	main      *etcd.Main // for the gate and the seal
 	keys      etcd.Keyspace
 	prefix    string // kube-apiserver's, with a slash at each end
 	endpoints string
@@ -56,7 +57,7 @@ func openEtcd(f *etcdFlags) (*etcdClient, error) {
 		return nil, fmt.Errorf("--endpoints: %w", err)
 	}
 	return &etcdClient{
-		Closer: client, kv: pb.NewKVClient(client.ActiveConnection()),
+		Closer: client, kv: pb.NewKVClient(client.ActiveConnection()), main: etcd.NewMain(client.ActiveConnection(), client.ActiveConnection(), f.prefix),
 		keys: etcd.NewKeyspace(f.prefix), prefix: strings.TrimSuffix(path.Join("/", cmp.Or(f.prefix, etcd.DefaultPrefix)), "/") + "/",
 		endpoints: strings.Join(f.endpoints, ","), timeout: f.timeout,
 	}, nil

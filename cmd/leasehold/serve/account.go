@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
+	"github.com/leasehold/leasehold/httpapi/etcd"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
@@ -29,6 +30,7 @@ type account struct {
 	who       *identities
 	agreement agreement
 	node      atomic.Pointer[cluster.Node] // nil while the data directory is being opened
+	mover     atomic.Pointer[etcd.Mover]   // nil until the etcd port is open
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
@@ -63,6 +65,9 @@ func (a *account) status() (admin.NodeStatus, error) {
 		status.Overlaps = append(status.Overlaps, admin.Overlap(o))
 	}
 	status.ReviewFailure = a.who.reviews.failure(time.Now())
+	if mover := a.mover.Load(); mover != nil {
+		status.MoveAlarms = mover.Alarms()
+	}
 	status.Differs, status.Clocks = a.agreement.found()
 	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took
 	return status, nil
@@ -72,6 +77,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 var certificateFlags = map[string]string{
 	"server": "tls-cert-file", "peer": "peer-cert-file", "client-ca": "client-ca-file",
 	"etcd": "etcd-cert-file", "etcd-client-ca": "etcd-client-ca-file", "requestheader-client-ca": "requestheader-client-ca-file",
+	"move-etcd": "move-etcd-cert", "move-etcd-ca": "move-etcd-cacert",
 }
 
 // tell handles requests at admin.StatusPath.
@@ -99,7 +105,7 @@ func (a *account) settings() settings {
 }
 
 // answer handles a question from another member.
-func (a *account) answer(_ context.Context, question string) ([]byte, error) {
+func (a *account) answer(ctx context.Context, question string) ([]byte, error) {
 	switch question {
 	case askSettings:
 		return json.Marshal(a.settings())
@@ -109,6 +115,13 @@ func (a *account) answer(_ context.Context, question string) ([]byte, error) {
 			return nil, err
 		}
 		return json.Marshal(status)
+	}
+	mover := a.mover.Load()
+	if mover == nil {
+		return nil, errOpening
+	}
+	if answer, known := mover.Answer(ctx, question); known {
+		return answer, nil
 	}
 	return nil, fmt.Errorf("question %q: %w", question, cluster.ErrNotTold)
 }

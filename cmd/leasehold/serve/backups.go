@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
@@ -78,9 +79,9 @@ const retryBackup = time.Minute
 // clusterIDTimeout bounds the wait for the cluster's ID, which is stored before the first backup.
 const clusterIDTimeout = 10 * time.Second
 
-// ready reports whether a backup can be saved: the node does not lag behind, and knows its cluster.
+// ready reports whether a backup can be saved: the node does not lag behind, has more than a move's copy, and knows its cluster.
 func (b *backups) ready(ctx context.Context) bool {
-	if b.store.Ready() != nil {
+	if b.store.Ready() != nil || b.store.State().Move().Phase != fsm.Own {
 		return false
 	}
 	if b.cluster.Name == "" {
@@ -156,7 +157,11 @@ func (b *backups) save(now time.Time) error {
 	if err := b.removeUnfinished(); err != nil {
 		return err
 	}
-	state := cluster.Contents(b.store.State())
+	state := b.store.State()
+	if state.Move().Phase != fsm.Own {
+		return store.ErrMoved
+	}
+	state = cluster.Contents(state)
 	name := backupName(b.node, now, state.Revision(), b.cluster)
 	manifest, err := backup.Save(filepath.Join(b.dir, name), func(w io.Writer) error {
 		_, err := backup.Write(w, state, backup.Manifest{Version: version.Number, Saved: now, Node: b.node, Cluster: b.cluster.Name})

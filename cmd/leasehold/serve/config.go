@@ -55,6 +55,8 @@ type Config struct {
 
 	// Etcd is the port for etcd's protocol. Optional.
 	Etcd EtcdConfig
+	// Move is the way to the main etcd of a Kubernetes cluster whose Leases move. Optional.
+	Move MoveConfig
 
 	// PeerListen is the host:port for the other nodes.
 	PeerListen string
@@ -200,6 +202,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	c.RequestHeader.register(flags)
 	c.Authorization.register(flags)
 	c.Etcd.register(flags)
+	c.Move.register(flags)
 	c.Audit.register(flags)
 	flags.StringVar(&c.LogLevel, "log-level", "info", "trace, debug, info, warn or error")
 	flags.StringVar(&c.LogFormat, "log-format", "text", "text or json")
@@ -214,6 +217,7 @@ func (c *Config) files() map[string]string {
 		"peer-cert-file": c.PeerCertFile, "peer-key-file": c.PeerKeyFile, "peer-ca-file": c.PeerCAFile,
 		"token-auth-file": c.TokenAuthFile, "authentication-config": c.AuthenticationConfig, "rbac-path": c.RBACPath,
 		"etcd-cert-file": c.Etcd.CertFile, "etcd-key-file": c.Etcd.KeyFile, "etcd-client-ca-file": c.Etcd.ClientCAFile,
+		"move-etcd-cacert": c.Move.CACert, "move-etcd-cert": c.Move.Cert, "move-etcd-key": c.Move.Key,
 		"requestheader-client-ca-file": c.RequestHeader.ClientCAFile, "authorization-kubeconfig": c.Authorization.Kubeconfig,
 	}
 }

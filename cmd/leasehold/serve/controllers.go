@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/controllers/coordinated"
@@ -55,6 +56,9 @@ func newControllers(leader controllers.Leader, store httpapi.Store, g standing, 
 		collected := expired.NewMetrics()
 		tasks = append(tasks, expired.New(store, writer, rules, collected, logger.Named("expired")))
 		metrics = append(metrics, collected)
+	}
+	for i, task := range tasks { // during a move the objects are a copy
+		tasks[i] = onlyWhile{func() bool { return store.State().Move().Phase == fsm.Own }, task}
 	}
 	return func(ctx context.Context) { controllers.WhileLeading(ctx, leader, tasks...) }, metrics, nil
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-// guestEvery is the time between two looks at whether the cluster is a guest.
-const guestEvery = 100 * time.Millisecond
+// conditionEvery is the time between two looks at the condition of a task.
+const conditionEvery = 250 * time.Millisecond
 
 // standing tells whether the cluster is a guest: whether any member has an etcd port. The Leases are then those of a Kubernetes
 // cluster, which has its own controllers and namespaces. *account implements it.
@@ -33,18 +33,29 @@ type unlessGuest struct {
 // Run implements controllers.Task.
 func (u unlessGuest) Run(ctx context.Context) error {
 	u.askMembers(ctx) // a node that has just started knows nothing of the others
-	for u.await(ctx, false) {
-		stop := process.Background(ctx, func(ctx context.Context) { _ = u.task.Run(ctx) }) // each task logs its own errors
-		u.await(ctx, true)
+	return onlyWhile{func() bool { return !u.isGuest() }, u.task}.Run(ctx)
+}
+
+// onlyWhile runs a task only while a condition holds.
+type onlyWhile struct {
+	holds func() bool
+	task  controllers.Task
+}
+
+// Run implements controllers.Task.
+func (o onlyWhile) Run(ctx context.Context) error {
+	for o.await(ctx, true) {
+		stop := process.Background(ctx, func(ctx context.Context) { _ = o.task.Run(ctx) }) // each task logs its own errors
+		o.await(ctx, false)
 		stop()
 	}
 	return ctx.Err()
 }
 
-// await returns true once isGuest returns want, and false once ctx has ended.
-func (u unlessGuest) await(ctx context.Context, want bool) bool {
-	for ctx.Err() == nil && u.isGuest() != want {
-		controllers.Pause(ctx, guestEvery)
+// await returns true once holds returns want, and false once ctx has ended.
+func (o onlyWhile) await(ctx context.Context, want bool) bool {
+	for ctx.Err() == nil && o.holds() != want {
+		controllers.Pause(ctx, conditionEvery)
 	}
 	return ctx.Err() == nil
 }

@@ -82,6 +82,7 @@ func metricReference(t *testing.T) string {
 		metricTable("The node and its log", "A gauge that says \"whether\" is 0 or 1.", describeMetrics(t, node)) +
 		metricTable("Requests, objects and watches", "Names without the prefix `leasehold_` are kube-apiserver's.", describeMetrics(t, api)) +
 		metricTable("The etcd port", "These need `--etcd-listen`.", describeMetrics(t, etcdPort)) +
+		metricTable("The live move", "These need `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
 		metricTable("Files, clocks, backups and the audit log", "Metrics of backups need `--backup-dir`, those of the audit log `--audit-log-path`.",
 			describeMetrics(t, append(saved.collectors(), &account{}, &identities{}, &trust.Keeper{}, newDiskMetrics("data", nil), audit.NewLog(nil, nil))...)) +
 		metricTable("Controllers", "The leader runs [coordinated elections](../coordinated-leader-election.md) and deletes [expired Leases](../operations/configure.md#expired-leases).",

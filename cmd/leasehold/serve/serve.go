@@ -27,6 +27,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/audit"
 	"github.com/leasehold/leasehold/httpapi/bulk"
+	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
 // Command returns the command serve.
@@ -164,8 +165,15 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	etcdMetrics, stopEtcd := serveEtcd(ports.etcd, limited, store.leaving, keeper, tracer, config, failed, logger)
+	mainEtcd, err := openMainEtcd(&config, keeper, parts)
+	if err != nil {
+		return err
+	}
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, store.leaving, keeper, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
+	mover, etcdMetrics := newMover(node, mainEtcd, etcdPort, &config, logger)
+	self.mover.Store(mover)
+	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, who})
 	door, err := openDoor(store, node, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
@@ -203,6 +211,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 	}
 	extra := map[string]httpapi.Extra{
 		admin.StatusPath:   {Method: http.MethodGet, Answer: self.tell},
+		admin.MovePath:     admin.Move(self.mover.Load()),
 		admin.TransferPath: {Method: http.MethodPost, Answer: admin.TransferLeader(node)},
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID)},
 	}

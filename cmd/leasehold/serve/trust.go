@@ -36,6 +36,9 @@ func openTrust(config Config, logger hclog.Logger) (*trust.Keeper, error) {
 		EtcdCert:        trust.File{Flag: "etcd-cert-file", Path: config.Etcd.CertFile},
 		EtcdKey:         trust.File{Flag: "etcd-key-file", Path: config.Etcd.KeyFile},
 		EtcdClientCA:    trust.File{Flag: "etcd-client-ca-file", Path: config.Etcd.ClientCAFile},
+		MainEtcdCert:    trust.File{Flag: "move-etcd-cert", Path: config.Move.Cert},
+		MainEtcdKey:     trust.File{Flag: "move-etcd-key", Path: config.Move.Key},
+		MainEtcdCA:      trust.File{Flag: "move-etcd-cacert", Path: config.Move.CACert},
 		FrontProxyCA:    trust.File{Flag: "requestheader-client-ca-file", Path: config.RequestHeader.ClientCAFile},
 		FrontProxyNamed: len(config.RequestHeader.Names) > 0,
 	})

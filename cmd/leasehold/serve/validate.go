@@ -52,6 +52,7 @@ func (c *Config) Validate() error {
 	c.RequestHeader.validate(&found)
 	c.Authorization.validate(&found)
 	c.Etcd.validate(&found)
+	c.Move.validate(&c.Etcd, &found)
 	c.Audit.validate(found.add)
 	c.validateLog(&found)
 	c.Tracing.validate(&found)

@@ -16,3 +16,12 @@ func (k *Keeper) Etcd() *tls.Config {
 		}, nil
 	}}
 }
+
+// MainEtcd returns the TLS configuration for one connection to a Kubernetes cluster's main etcd.
+func (k *Keeper) MainEtcd() *tls.Config {
+	config := &tls.Config{MinVersion: k.config.MinVersion, RootCAs: poolOf(k.mainCA)}
+	if pair := k.mainClient.value(); pair != nil {
+		config.Certificates = []tls.Certificate{*pair}
+	}
+	return config
+}

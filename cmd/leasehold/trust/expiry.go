@@ -29,6 +29,9 @@ func (k *Keeper) expiries() []expiry {
 	if k.etcd != nil {
 		all = append(all, expiry{k.etcd.name, k.config.EtcdCert, soonest(certificates(k.etcd.value()))})
 	}
+	if k.mainClient != nil {
+		all = append(all, expiry{k.mainClient.name, k.config.MainEtcdCert, soonest(certificates(k.mainClient.value()))})
+	}
 	for _, s := range k.clientSources() {
 		all = append(all, expiry{s.name, s.files[0], soonest(s.value().certificates)})
 	}

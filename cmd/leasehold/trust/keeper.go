@@ -27,9 +27,10 @@ type Config struct {
 	MinVersion                uint16
 	PreferHTTP2               bool // on the API port
 
-	EtcdCert, EtcdKey, EtcdClientCA File // for the etcd port; read only if all have a path
-	FrontProxyCA                    File // authorities of front proxies
-	FrontProxyNamed                 bool // only listed names are front proxies, so users may have the same authority
+	EtcdCert, EtcdKey, EtcdClientCA       File // for the etcd port; read only if all have a path
+	MainEtcdCert, MainEtcdKey, MainEtcdCA File // for the client of a move; each is optional, but the key belongs to the certificate
+	FrontProxyCA                          File // authorities of front proxies
+	FrontProxyNamed                       bool // only listed names are front proxies, so users may have the same authority
 
 	Logger hclog.Logger
 }
@@ -43,6 +44,8 @@ type Keeper struct {
 
 	etcd       *source[tls.Certificate] // nil without an etcd port
 	etcdClient *source[Authorities]     // likewise
+	mainClient *source[tls.Certificate] // nil without a certificate for the main etcd
+	mainCA     *source[Authorities]     // nil if the system's authorities are used
 	frontProxy *source[Authorities]     // nil without a front proxy
 	sources    []anySource              // all that are not nil
 
@@ -75,6 +78,10 @@ func Open(config Config) (*Keeper, error) {
 		k.etcd = k.addPair("etcd", config.EtcdCert, config.EtcdKey)
 		k.etcdClient = k.addAuthorities("etcd-client-ca", config.EtcdClientCA, func(*Authorities) error { return nil })
 	}
+	if config.MainEtcdCert.Path != "" && config.MainEtcdKey.Path != "" {
+		k.mainClient = k.addPair("move-etcd", config.MainEtcdCert, config.MainEtcdKey)
+	}
+	k.mainCA = k.addAuthorities("move-etcd-ca", config.MainEtcdCA, func(*Authorities) error { return nil })
 	var faults []error
 	for _, s := range k.sources {
 		faults = append(faults, s.open())

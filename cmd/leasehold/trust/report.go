@@ -10,7 +10,7 @@ import (
 
 // Unusable is a set of files whose present content cannot be used. Their old content is in use; a restart would fail.
 type Unusable struct {
-	Certificate string // server, peer, client-ca, requestheader-client-ca, etcd or etcd-client-ca
+	Certificate string // server, peer, client-ca, requestheader-client-ca, etcd, etcd-client-ca, move-etcd or move-etcd-ca
 	Reason      string
 }
 

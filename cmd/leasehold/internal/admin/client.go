@@ -42,11 +42,22 @@ func Request(ctx context.Context, file, method, path string, body, into any) err
 			continue
 		}
 		if answer.code != http.StatusOK {
-			return fmt.Errorf("%s answers %d: %s", at.Name, answer.code, answer.message())
+			return &AnswerError{at.Name, answer.code, answer.message()}
 		}
 		return json.Unmarshal(answer.body, into)
 	}
 	return fmt.Errorf("no node answered: %w", errors.Join(silent...))
+}
+
+// AnswerError is a node's answer other than 200.
+type AnswerError struct {
+	Node    string
+	Code    int
+	Message string
+}
+
+func (e *AnswerError) Error() string {
+	return fmt.Sprintf("%s answers %d: %s", e.Node, e.Code, e.Message)
 }
 
 // readyFirst moves the first node that reports that it is ready to the front. Operators run these commands when a node is dead,

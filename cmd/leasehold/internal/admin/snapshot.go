@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm/backup"
 	"github.com/leasehold/leasehold/httpapi"
@@ -22,17 +23,17 @@ const SnapshotPath = "/leasehold/v1/snapshot"
 const streamsAtOnce = 2
 
 // StreamSnapshot streams the state of a node's store. Writers do not wait for it.
-func StreamSnapshot(store httpapi.Store, id string) func(*http.Request) (func(io.Writer) error, error) {
+func StreamSnapshot(node httpapi.Store, id string) func(*http.Request) (func(io.Writer) error, error) {
 	var under atomic.Int32
 	return func(r *http.Request) (func(io.Writer) error, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), Timeout) // without a quorum only this ends the barrier
 		defer cancel()
-		if err := store.Barrier(ctx); err != nil {
+		state, err := store.Newest(ctx, node) // during a move it refuses: a cluster that began with the copy would serve old Leases
+		if err != nil {
 			return nil, err
 		}
 		return func(w io.Writer) error {
 			defer under.Add(-1)
-			state := store.State()
 			_, err := backup.Write(w, cluster.Contents(state), backup.Manifest{
 				Version: version.Number, Saved: time.Now(), Node: id, Cluster: cluster.ClusterIDOf(state).Name,
 			})

@@ -43,7 +43,8 @@ type NodeStatus struct {
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
 	// ReviewFailure is why the cluster of --authorization-kubeconfig last gave no answer, if that was within a minute.
-	ReviewFailure string `json:"reviewFailure,omitempty"`
+	ReviewFailure string   `json:"reviewFailure,omitempty"`
+	MoveAlarms    []string `json:"moveAlarms,omitempty"` // of the leader
 	// Differs maps a flag to the members whose files for it differ from this node's.
 	Differs map[string][]string `json:"differs,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.

@@ -1,0 +1,238 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/backup"
+	"github.com/leasehold/leasehold/httpapi/etcd"
+)
+
+// sealNode is the node that the manifest of a seal's backup names. Its cluster is the gate.
+const sealNode = "seal"
+
+// sealing is the command move seal.
+type sealing struct {
+	kubeconfig string
+	etcd       etcdFlags
+	target     backupTarget
+	dryRun     bool
+}
+
+func moveSealCommand() *cobra.Command {
+	var s sealing
+	command := &cobra.Command{
+		Use:   "seal FILE --endpoints URL,...",
+		Short: "Save the old Leases in the main etcd to FILE, then make them unreadable",
+		Long: `Save the old Leases in the main etcd to FILE, then overwrite them with a value that kube-apiserver cannot decode.
+
+A kube-apiserver that loses its override then fails, where it would otherwise elect a second leader. Leases that are created after the
+cut are not protected. The kube-apiservers' identity Leases stay readable, so that such a server raises the alarm. move unseal undoes this.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s.target.file = args[0]
+			return s.run(cmd)
+		},
+	}
+	addMoveKubeconfig(command, &s.kubeconfig)
+	s.etcd.register(command.Flags())
+	s.target.register(command.Flags())
+	command.Flags().BoolVar(&s.dryRun, "dry-run", false, "only say what would be overwritten")
+	return command
+}
+
+func (s *sealing) run(cmd *cobra.Command) error {
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
+	if kind := filekind.Of(s.target.file); s.target.file == standardStream || kind == filekind.Special {
+		return errors.New("FILE must be a regular file: the undo needs it")
+	}
+	if err := s.target.check(); err != nil {
+		return err
+	}
+	status, err := s.status(ctx)
+	if err != nil {
+		return err
+	}
+	client, err := openEtcd(&s.etcd)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	found, err := client.main.Look(ctx)
+	if err != nil {
+		return client.explain(err)
+	}
+	if string(found.Gate) != status.Gate {
+		return fmt.Errorf("refused: etcd at %s has %q at %s, and Leasehold expects %q: check --endpoints and --etcd-prefix",
+			client.endpoints, found.Gate, client.main.GateKey(), status.Gate)
+	}
+	readable, sealed, err := client.main.Survey(ctx, status.Candidates, found.Now)
+	if err != nil {
+		return client.explain(err)
+	}
+	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects of %s; %d are sealed already\n", client.endpoints, len(readable), sealedRange(client, status), len(sealed))
+	if s.dryRun {
+		return nil
+	}
+	if len(readable) > 0 || !found.Sealed {
+		if err := s.seal(cmd, client, status); err != nil {
+			return err
+		}
+	}
+	if status, err = s.status(ctx); err != nil {
+		return err
+	}
+	return tellNext(out, status)
+}
+
+func sealedRange(client *etcdClient, status etcd.MoveStatus) string {
+	if status.Candidates {
+		return client.main.Prefix("leasecandidates") + " and " + client.main.Prefix("leases")
+	}
+	return client.main.Prefix("leases")
+}
+
+// status returns Leasehold's status if it has taken over by a cut.
+func (s *sealing) status(ctx context.Context) (status etcd.MoveStatus, err error) {
+	switch err = askMove(ctx, s.kubeconfig, http.MethodGet, nil, &status); {
+	case err != nil:
+	case status.Phase != fsm.Own.String() || !etcd.Gate(status.Gate).IsClosed():
+		err = fmt.Errorf("refused: Leasehold sees no closed gate of its own in the main etcd. The Leases are in %s; next: %s", status.Store, status.Next)
+	}
+	return status, err
+}
+
+// seal saves and overwrites the objects. Its claim stops a way back that is under way, and the next claim of one stops the seal.
+func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveStatus) error {
+	ctx := cmd.Context()
+	claim, err := client.main.Claim(ctx, etcd.Gate(status.Gate))
+	if err != nil {
+		return fmt.Errorf("nothing was overwritten: %w", client.explain(err))
+	}
+	readable, sealed, err := client.main.Survey(ctx, status.Candidates, int64(claim))
+	if err != nil {
+		return fmt.Errorf("nothing was overwritten: %w", client.explain(err))
+	}
+	if len(readable) > 0 {
+		if err := s.save(cmd, client, status.Gate, uint64(claim), readable, sealed); err != nil {
+			return fmt.Errorf("nothing was overwritten: %w", err)
+		}
+	}
+	shown := &progress{to: cmd.ErrOrStderr()}
+	if err := client.main.Seal(ctx, claim, readable, shown.count(len(readable), "sealed")); err != nil {
+		return fmt.Errorf("%w; some objects may be sealed: run the command again with the same file", client.explain(err))
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, also without Leasehold\n", len(readable), s.target.file)
+	return nil
+}
+
+// save saves the readable objects, and keeps those of the sealed ones that an earlier run has saved to the same file.
+func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revision uint64, readable, sealed []*mvccpb.KeyValue) error {
+	state := fsm.New(fsm.Options{}).State()
+	var earlier []*mvccpb.KeyValue
+	if filekind.Of(s.target.file) == filekind.Backup {
+		manifest, saved, err := backup.Read(s.target.file)
+		if !s.target.force && (err != nil || manifest.Node != sealNode) {
+			return fmt.Errorf("%s is another backup: name a new file, or give --force", s.target.file)
+		}
+		if err == nil && manifest.Node == sealNode {
+			earlier = savedValues(client, saved, sealed)
+		}
+	}
+	if lacking := len(sealed) - len(earlier); lacking > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed with another file, which their undo needs\n", lacking)
+	}
+	for _, kv := range append(earlier, readable...) {
+		object, err := client.keys.Decode(kv.Key, kv.Value)
+		if err != nil {
+			return fmt.Errorf("%q cannot be saved: %w; delete it from the main etcd", kv.Key, err)
+		}
+		object.Revision, object.Created = uint64(kv.ModRevision), uint64(kv.CreateRevision)
+		state = state.With(object)
+	}
+	manifest, tell, err := s.target.save(cmd, func(w io.Writer) error {
+		_, err := backup.WriteAt(w, state, max(revision, state.Revision()), backup.Manifest{Version: version.Number, Saved: time.Now(), Node: sealNode, Cluster: gate})
+		return err
+	})
+	if err == nil {
+		fmt.Fprintf(tell, "saved %s: %d objects\n", s.target.name(), manifest.Objects)
+	}
+	return err
+}
+
+// savedValues returns those of the sealed objects that a backup has, with its values.
+func savedValues(client *etcdClient, saved *fsm.State, sealed []*mvccpb.KeyValue) (found []*mvccpb.KeyValue) {
+	for _, kv := range sealed {
+		key, _ := client.main.Parse(kv.Key, []string{"leasecandidates", "leases"})
+		if o := saved.Get(key); o != nil {
+			_, value, _ := client.keys.Encode(o)
+			found = append(found, &mvccpb.KeyValue{Key: kv.Key, Value: value, ModRevision: int64(o.Revision), CreateRevision: int64(o.Created)})
+		}
+	}
+	return found
+}
+
+func moveUnsealCommand() *cobra.Command {
+	var flags etcdFlags
+	command := &cobra.Command{
+		Use:   "unseal FILE --endpoints URL,...",
+		Short: "Undo move seal: give the sealed Leases in the main etcd the values in FILE; needs no Leasehold",
+		Long: `Give the Leases that are still sealed in the main etcd the values that move seal saved in FILE. This needs no running Leasehold.
+
+The values are those of the cut. To give etcd newer ones, use move back or, with a backup of Leasehold, snapshot to-etcd.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			manifest, saved, err := readBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if manifest.Node != sealNode {
+				return fmt.Errorf("%s was not saved by move seal: `leasehold snapshot to-etcd` writes any backup to etcd", args[0])
+			}
+			client, err := openEtcd(&flags)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			return unseal(cmd, client, saved)
+		},
+	}
+	flags.register(command.Flags())
+	return command
+}
+
+func unseal(cmd *cobra.Command, client *etcdClient, saved *fsm.State) error {
+	ctx := cmd.Context()
+	found, err := client.main.Look(ctx)
+	if err != nil {
+		return client.explain(err)
+	}
+	readable, sealed, err := client.main.Survey(ctx, true, found.Now)
+	if err != nil {
+		return client.explain(err)
+	}
+	if found.Gate == "" && len(readable)+len(sealed) == 0 {
+		return fmt.Errorf("etcd at %s has no gate and no key below %s: check --endpoints and --etcd-prefix", client.endpoints, client.main.Prefix("leases"))
+	}
+	values, shown := savedValues(client, saved, sealed), &progress{to: cmd.ErrOrStderr()}
+	if len(values) > 0 {
+		if err := client.main.Unseal(ctx, values, shown.count(len(values), "unsealed")); err != nil {
+			return fmt.Errorf("%w; run the command again", client.explain(err))
+		}
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "unsealed %d objects\n", len(values))
+	if lacking := len(sealed) - len(values); lacking > 0 {
+		return fmt.Errorf("%d objects are still sealed, because the file lacks them: run the command with the file of their seal, or delete them", lacking)
+	}
+	return nil
+}

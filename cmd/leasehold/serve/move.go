@@ -1,0 +1,134 @@
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/pflag"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/setting"
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
+	"github.com/leasehold/leasehold/httpapi/etcd"
+)
+
+// MoveConfig says how the node reaches the Kubernetes cluster's main etcd during a live move.
+type MoveConfig struct {
+	// Endpoints are the URLs of etcd's members. Empty: the node takes no part in a move.
+	Endpoints []string
+	// CACert has the authorities of etcd's certificates. Cert and Key are the node's client certificate.
+	CACert, Cert, Key string
+}
+
+func (c *MoveConfig) register(flags *pflag.FlagSet) {
+	setting.List(flags, &c.Endpoints, "move-etcd-endpoints", "URLs of the members of the Kubernetes cluster's main etcd, for leasehold move")
+	flags.StringVar(&c.CACert, "move-etcd-cacert", "", "authorities of the main etcd's certificates, PEM (default the system's)")
+	flags.StringVar(&c.Cert, "move-etcd-cert", "", "client certificate for the main etcd, PEM")
+	flags.StringVar(&c.Key, "move-etcd-key", "", "key of --move-etcd-cert, PEM")
+}
+
+func (c *MoveConfig) validate(port *EtcdConfig, found *faults) {
+	if len(c.Endpoints) > 0 && port.Listen == "" {
+		found.add("move-etcd-endpoints", "means nothing without --etcd-listen")
+	}
+	for _, endpoint := range c.Endpoints {
+		if _, ok := c.address(endpoint); !ok {
+			found.add("move-etcd-endpoints", "%q is not %shost:port; all members need the same scheme, https:// or http://", endpoint, c.scheme())
+		}
+	}
+	for flag, path := range map[string]string{"move-etcd-cacert": c.CACert, "move-etcd-cert": c.Cert, "move-etcd-key": c.Key} {
+		if path != "" && (len(c.Endpoints) == 0 || c.scheme() == "http://") {
+			found.add(flag, "means nothing without https:// in --move-etcd-endpoints")
+		}
+	}
+	if (c.Cert == "") != (c.Key == "") {
+		found.add("move-etcd-cert", "and --move-etcd-key belong together: give both or none")
+	}
+}
+
+func (c *MoveConfig) scheme() string {
+	if slices.ContainsFunc(c.Endpoints, func(url string) bool { return strings.HasPrefix(url, "http://") }) {
+		return "http://"
+	}
+	return "https://"
+}
+
+func (c *MoveConfig) address(endpoint string) (_ resolver.Address, ok bool) {
+	address, ok := strings.CutPrefix(strings.TrimSuffix(endpoint, "/"), c.scheme())
+	host, port, err := net.SplitHostPort(address)
+	return resolver.Address{Addr: address, ServerName: address}, ok && err == nil && host != "" && port != "" && !strings.Contains(port, "/")
+}
+
+// openMainEtcd returns the client of the main etcd, nil if there is none. It connects at the first call.
+func openMainEtcd(config *Config, keeper *trust.Keeper, parts *started) (*etcd.Main, error) {
+	if len(config.Move.Endpoints) == 0 {
+		return nil, nil
+	}
+	var connections [2]*grpc.ClientConn
+	for i := range connections {
+		connection, err := config.Move.dial(keeper)
+		if err != nil {
+			return nil, fmt.Errorf("--move-etcd-endpoints: %w", err)
+		}
+		connections[i] = connection
+		parts.add("connection to the main etcd", func() { _ = connection.Close() })
+	}
+	return etcd.NewMain(connections[0], connections[1], config.Etcd.Prefix), nil
+}
+
+// dial returns a connection that spreads its calls over the members that it reaches, as etcd's client does, but repeats none.
+func (c *MoveConfig) dial(keeper *trust.Keeper) (*grpc.ClientConn, error) {
+	var members resolver.State
+	for _, endpoint := range c.Endpoints {
+		address, _ := c.address(endpoint)
+		members.Addresses = append(members.Addresses, address)
+	}
+	names := manual.NewBuilderWithScheme("main-etcd")
+	names.InitialState(members)
+	secure := insecure.NewCredentials()
+	if c.scheme() == "https://" {
+		secure = reloadedTLS{credentials.NewTLS(nil), keeper.MainEtcd}
+	}
+	soon := backoff.DefaultConfig
+	soon.BaseDelay, soon.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own would keep Leases down for two minutes after etcd's return
+	return grpc.NewClient("main-etcd:///etcd", grpc.WithResolvers(names), grpc.WithTransportCredentials(secure), grpc.WithNoProxy(),
+		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: 5 * time.Second}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second})) // gRPC's shortest interval
+}
+
+// reloadedTLS makes each handshake with the certificates that are in use at that time.
+type reloadedTLS struct {
+	credentials.TransportCredentials
+	config func() *tls.Config
+}
+
+func (r reloadedTLS) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return credentials.NewTLS(r.config()).ClientHandshake(ctx, authority, conn)
+}
+
+func (r reloadedTLS) Clone() credentials.TransportCredentials { return r }
+
+// newMover returns the node's part in a move, and the metrics of the etcd port. port is nil if there is none.
+func newMover(node etcd.MoveNode, main *etcd.Main, port *etcd.Server, config *Config, logger hclog.Logger) (*etcd.Mover, []prometheus.Collector) {
+	settings := etcd.MoveConfig{Node: node, Etcd: main, Keys: etcd.NewKeyspace(config.Etcd.Prefix), Quota: config.QuotaBytes, Logger: logger.Named("move")}
+	if port == nil {
+		return etcd.NewMover(settings), nil
+	}
+	settings.WatchCaches = port.WatchCaches
+	mover := etcd.NewMover(settings)
+	return mover, []prometheus.Collector{port, mover}
+}

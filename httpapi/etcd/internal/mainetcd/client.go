@@ -1,0 +1,173 @@
+package mainetcd
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"path"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// The resources that can move.
+const (
+	Leases     = "leases"
+	Candidates = "leasecandidates"
+)
+
+// Resources returns the resources that move, in the order of their keys.
+func Resources(candidates bool) []string {
+	if candidates {
+		return []string{Candidates, Leases}
+	}
+	return []string{Leases}
+}
+
+// MaxValue is the size of the largest value that moves, in bytes: the limit of package store.
+const MaxValue = 3 << 19
+
+const (
+	// etcd counts all remaining keys for each page, so the pages of a long list grow until there are about maxPages.
+	firstPage   = 2000
+	maxPages    = 25
+	pageTimeout = 30 * time.Second
+
+	// A batch of writes stays below etcd's default limits for a transaction: 128 operations and 1.5 MiB.
+	batchOps   = 100
+	batchBytes = 512 << 10
+)
+
+var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
+
+// Client calls the main etcd. It never repeats a call.
+type Client struct {
+	calls, bulk pb.KVClient
+	watches     pb.WatchClient
+	prefix      string
+}
+
+// New returns a Client for kube-apiserver's --etcd-prefix. Lists and watches use bulk, so that writes on calls do not queue behind them.
+func New(calls, bulk grpc.ClientConnInterface, prefix string) *Client {
+	return &Client{calls: pb.NewKVClient(calls), bulk: pb.NewKVClient(bulk), watches: pb.NewWatchClient(bulk), prefix: prefix}
+}
+
+// Prefix returns the prefix of a resource's keys.
+func (c *Client) Prefix(resource string) string { return path.Join("/", c.prefix, resource) + "/" }
+
+// End returns the first key after all those with a prefix that ends in a slash.
+func End(prefix string) string { return strings.TrimSuffix(prefix, "/") + "0" }
+
+// Key returns the key of an object.
+func (c *Client) Key(key fsm.Key) string { return c.Prefix(key.Resource) + key.String() }
+
+// Parse returns the name of the object under a key. ok is false if the key belongs to none of resources.
+func (c *Client) Parse(key []byte, resources []string) (_ fsm.Key, ok bool) {
+	for _, resource := range resources {
+		if rest, found := strings.CutPrefix(string(key), c.Prefix(resource)); found {
+			namespace, name, _ := strings.Cut(rest, "/")
+			return fsm.Key{Resource: resource, Namespace: namespace, Name: name}, true
+		}
+	}
+	return fsm.Key{}, false
+}
+
+// Range reads without a look at the gate: a past revision, or keys that no client gets.
+func (c *Client) Range(ctx context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	return c.bulk.Range(ctx, request, anySize)
+}
+
+// List passes the objects of resources at a revision to visit, in pages. A page's Count includes the later pages of its resource.
+func (c *Client) List(ctx context.Context, resources []string, revision int64, visit func(page *pb.RangeResponse) error) error {
+	for _, resource := range resources {
+		prefix := c.Prefix(resource)
+		if err := c.Pages(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(End(prefix)), Revision: revision}, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Pages passes a range to visit in pages. The request must name a revision.
+func (c *Client) Pages(ctx context.Context, request *pb.RangeRequest, visit func(page *pb.RangeResponse) error) error {
+	request = proto.CloneOf(request)
+	for request.Limit = firstPage; ; {
+		page, err := c.Range(ctx, request)
+		if err != nil {
+			return err
+		}
+		if err := visit(page); err != nil || !page.More || len(page.Kvs) == 0 {
+			return err
+		}
+		request.Key = fmt.Appendf(nil, "%s\x00", page.Kvs[len(page.Kvs)-1].Key)
+		request.Limit = max(request.Limit, page.Count/maxPages)
+	}
+}
+
+// Watch opens a stream of watches. It ends if its member of etcd loses the leader, where it would otherwise fall silent.
+func (c *Client) Watch(ctx context.Context) (pb.Watch_WatchClient, error) {
+	return c.watches.Watch(metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader), anySize)
+}
+
+// Write does ops in stamped batches while a claim holds. After each it calls done with the number so far, and stops at done's error.
+// After any error the caller needs a new claim: a batch whose outcome is unknown could still arrive.
+func (c *Client) Write(ctx context.Context, claim Claim, ops []*pb.RequestOp, done func(int) error) error {
+	return inBatches(ops, done, func(batch []*pb.RequestOp) error {
+		_, err := c.write(ctx, c.holds(claim), append(batch, c.stamp())...)
+		return err
+	})
+}
+
+func inBatches(ops []*pb.RequestOp, done func(int) error, write func(batch []*pb.RequestOp) error) error {
+	for from := 0; from < len(ops); {
+		to, size := from+1, proto.Size(ops[from])
+		for ; to < len(ops) && to-from < batchOps; to++ {
+			if size += proto.Size(ops[to]); size > batchBytes {
+				break
+			}
+		}
+		if err := write(ops[from:to:to]); err != nil {
+			return err
+		}
+		if err := done(to); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
+}
+
+// IsDelete reports whether the key and value of an event are those of a deletion.
+func IsDelete(kv *mvccpb.KeyValue) bool { return kv.Version == 0 }
+
+// Put returns the operation that writes a key.
+func Put(key string, value []byte) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: value}}}
+}
+
+// Delete returns the operation that deletes a key.
+func Delete(key string) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(key)}}}
+}
+
+func get(request *pb.RangeRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: request}}
+}
+
+func nested(request *pb.TxnRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: request}}
+}
+
+func hasValue(key, value string) *pb.Compare {
+	return &pb.Compare{Key: []byte(key), Target: pb.Compare_VALUE, TargetUnion: &pb.Compare_Value{Value: []byte(value)}}
+}

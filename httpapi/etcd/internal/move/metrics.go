@@ -1,0 +1,40 @@
+package move
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+var (
+	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "1 for the phase of the move that this node is in: Own, Relay, Leaving or Away.", []string{"phase"}, nil)
+	alarmMetric = prometheus.NewDesc("leasehold_move_alarm",
+		"1 on the leader while an alarm of the move is on, by cause: direct-write, gate or skipped-value.", []string{"cause"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (v *Mover) Describe(to chan<- *prometheus.Desc) {
+	to <- phaseMetric
+	to <- alarmMetric
+	v.seen.direct.Describe(to)
+}
+
+// Collect implements prometheus.Collector.
+func (v *Mover) Collect(to chan<- prometheus.Metric) {
+	gauge := func(metric *prometheus.Desc, label string, on bool) {
+		value := 0.0
+		if on {
+			value = 1
+		}
+		to <- prometheus.MustNewConstMetric(metric, prometheus.GaugeValue, value, label)
+	}
+	present := v.Node.State().Move().Phase
+	for phase := range fsm.Away + 1 {
+		gauge(phaseMetric, phase.String(), phase == present)
+	}
+	_, alarms := v.seen.observations()
+	for _, cause := range []string{directAlarm, gateAlarm, skipAlarm} {
+		gauge(alarmMetric, cause, alarms[cause] != "")
+	}
+	v.seen.direct.Collect(to)
+}

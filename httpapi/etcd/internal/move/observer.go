@@ -1,0 +1,294 @@
+package move
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
+)
+
+// The causes of alarms, as the metric's label names them.
+const (
+	directAlarm = "direct-write"
+	gateAlarm   = "gate"
+	skipAlarm   = "skipped-value"
+)
+
+// wishLasts is how long the leader goes on with the way back after the command last asked for it.
+const wishLasts = 10 * time.Second
+
+// never is the age of what has not happened.
+const never = time.Duration(1 << 62)
+
+// observations is what the leader has seen in the present phase. Ages are durations, so the members' clocks need not agree.
+type observations struct {
+	Phase fsm.Phase
+	Epoch uint64
+
+	Watched      time.Duration // how long its watch of etcd has been open, 0 if it is not
+	Lag          time.Duration // of the copy; never until it is known
+	SinceDirect  time.Duration
+	SinceRelayed time.Duration
+	Writers      map[string]writer // by the name of a kube-apiserver's identity Lease
+	LastDirect   string            // namespace/name
+
+	Alarms   []string
+	Progress string // of a long step
+	Problem  string // the last error, unless a later attempt succeeded
+
+	GaveUp      string // why the last way back was given up
+	SinceGaveUp time.Duration
+	Pause       time.Duration // of the last way back, if this leader saw all of it
+}
+
+// writer is the last renewal of a kube-apiserver's identity Lease.
+type writer struct {
+	Host    string
+	Relayed bool
+	at      time.Time
+}
+
+// observer gathers the leader's observations.
+type observer struct {
+	logger hclog.Logger
+	quiet  time.Duration
+	direct prometheus.Counter
+
+	mu      sync.Mutex // guards all below
+	leading bool
+	phaseNotes
+	gaveUp   error
+	gaveUpAt time.Time
+	pause    time.Duration
+}
+
+// phaseNotes are forgotten when the phase or the leader changes.
+type phaseNotes struct {
+	move                fsm.Move
+	watchedAt, relayAt  time.Time
+	directAt, deletedAt time.Time // of the last changes without the stamp; deletions count apart only after the cut
+	lastDirect          fsm.Key
+	writers             map[string]writer
+	alarms              map[string]string
+	step, problem       string
+
+	cursor, awaited int64 // revisions: up to which the copy is stored, and of the heartbeat on its way
+	sentAt          time.Time
+	lag             time.Duration
+
+	wishedAt   time.Time
+	candidates bool // of the wish
+}
+
+func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
+	return &observer{logger: logger, quiet: quiet, direct: prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "leasehold_move_direct_writes_total",
+		Help: "Writes of Leases to the main etcd that this node saw as the leader after the cut. Each came from a kube-apiserver without its override.",
+	})}
+}
+
+// note runs change with the lock held.
+func (o *observer) note(change func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	change()
+}
+
+func (o *observer) lead(leading bool) {
+	o.note(func() { o.leading, o.phaseNotes, o.pause = leading, phaseNotes{}, 0 })
+}
+
+func (o *observer) enter(m fsm.Move) {
+	o.note(func() {
+		if o.writers == nil || !samePhase(o.move, m) {
+			o.phaseNotes = phaseNotes{move: m, writers: map[string]writer{}, alarms: map[string]string{}, lag: never}
+		}
+	})
+}
+
+func (o *observer) watching(open bool) {
+	o.note(func() {
+		if o.watchedAt, o.cursor, o.awaited, o.lag = (time.Time{}), 0, 0, never; open {
+			o.watchedAt = time.Now()
+		}
+	})
+}
+
+// write notes a change of an object in etcd.
+func (o *observer) write(key fsm.Key, kv *mvccpb.KeyValue, stamped bool) {
+	o.note(func() {
+		now, own := time.Now(), o.move.Phase == fsm.Own
+		if mainetcd.IsIdentity(key) && !mainetcd.IsDelete(kv) && !(own && stamped) {
+			o.writers[key.Name] = writer{Host: hostIn(kv.Value), Relayed: stamped, at: now}
+		}
+		switch {
+		case stamped:
+			o.relayAt = now
+		case own && mainetcd.IsDelete(kv): // an operator removes old Leases; a kube-apiserver shows by its renewals
+			o.deletedAt = now
+		case own:
+			if age(o.directAt) >= o.quiet {
+				o.logger.Error("a kube-apiserver without its override writes Leases to the main etcd; two clients can hold one Lease", "lease", key.String())
+			}
+			o.direct.Inc()
+			fallthrough
+		default:
+			o.directAt, o.lastDirect = now, key
+		}
+	})
+}
+
+// hostIn returns the host that the value of an identity Lease names, or "".
+func hostIn(value []byte) string {
+	var envelope runtime.Unknown
+	if len(value) < 4 || envelope.Unmarshal(value[4:]) != nil { // after "k8s\x00"
+		return ""
+	}
+	return hostOf(envelope.Raw)
+}
+
+func hostOf(data []byte) string {
+	var lease coordinationv1.Lease
+	_ = lease.Unmarshal(data) // without a host the Lease's name must do
+	return lease.Labels["kubernetes.io/hostname"]
+}
+
+// await notes a heartbeat, unless an earlier one is still on its way.
+func (o *observer) await(revision int64, sent time.Time) {
+	o.note(func() {
+		if o.awaited == 0 {
+			o.awaited, o.sentAt = revision, sent
+			o.measureLag()
+		}
+	})
+}
+
+func (o *observer) copied(revision int64) {
+	o.note(func() {
+		o.cursor = revision
+		o.measureLag()
+	})
+}
+
+func (o *observer) measureLag() {
+	if o.awaited != 0 && o.cursor >= o.awaited {
+		o.awaited, o.lag = 0, time.Since(o.sentAt)
+	}
+}
+
+// alarm turns an alarm on, or off if text is empty.
+func (o *observer) alarm(cause, text string) {
+	o.note(func() {
+		if text != "" && o.alarms[cause] != text {
+			o.logger.Error("the move needs an operator", "alarm", text)
+		}
+		if o.alarms[cause] = text; text == "" {
+			delete(o.alarms, cause)
+		}
+	})
+}
+
+// progress notes how far a long step is. An empty what means that there is none.
+func (o *observer) progress(what string, done, total int) {
+	o.note(func() {
+		if o.step = ""; what != "" {
+			o.step = fmt.Sprintf("%d of %d objects %s", done, total, what)
+		}
+	})
+}
+
+// fail notes the outcome of an attempt. It logs the first of several failures in a row.
+func (o *observer) fail(err error) {
+	o.note(func() {
+		if err != nil && o.problem == "" {
+			o.logger.Warn("a step of the move failed", "error", err)
+		}
+		if o.problem = ""; err != nil {
+			o.problem = err.Error()
+		}
+	})
+}
+
+// wish notes that an operator asks for the way back, and reports whether to begin. The command that sees a failure may ask once more.
+func (o *observer) wish(candidates bool) (begin bool) {
+	o.note(func() {
+		if begin = o.leading && o.move.Phase == fsm.Own && age(o.gaveUpAt) > 2*askTimeout; begin {
+			o.wishedAt, o.candidates = time.Now(), candidates
+		}
+	})
+	return begin
+}
+
+func (o *observer) wanted() (wanted, candidates bool) {
+	o.note(func() { wanted, candidates = age(o.wishedAt) < wishLasts, o.candidates })
+	return wanted, candidates
+}
+
+func (o *observer) giveUp(err error) {
+	o.note(func() { o.gaveUp, o.gaveUpAt, o.wishedAt = err, time.Now(), time.Time{} })
+}
+
+func (o *observer) paused(pause time.Duration) { o.note(func() { o.pause = pause }) }
+
+func (o *observer) unstampedSince(t time.Time) (written bool) {
+	o.note(func() { written = o.directAt.After(t) || o.deletedAt.After(t) })
+	return written
+}
+
+// observations returns nil unless this node leads, and the alarms by their causes.
+func (o *observer) observations() (seen *observations, alarms map[string]string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.leading || o.writers == nil {
+		return nil, nil
+	}
+	seen = &observations{
+		Phase: o.move.Phase, Epoch: o.move.Epoch, Lag: o.lag, SinceDirect: age(o.directAt), SinceRelayed: age(o.relayAt),
+		Writers: maps.Clone(o.writers), LastDirect: o.lastDirect.String(), Progress: o.step, Problem: o.problem,
+		SinceGaveUp: age(o.gaveUpAt), Pause: o.pause,
+	}
+	if !o.watchedAt.IsZero() {
+		seen.Watched = time.Since(o.watchedAt)
+	}
+	if o.awaited != 0 {
+		seen.Lag = max(o.lag, time.Since(o.sentAt))
+	}
+	if o.gaveUp != nil {
+		seen.GaveUp = o.gaveUp.Error()
+	}
+	alarms = maps.Clone(o.alarms)
+	if o.move.Phase == fsm.Own {
+		maps.DeleteFunc(seen.Writers, func(_ string, w writer) bool { return age(w.at) >= o.quiet })
+		if seen.SinceDirect < o.quiet {
+			alarms[directAlarm] = directText(seen)
+		}
+	}
+	seen.Alarms = slices.Sorted(maps.Values(alarms))
+	return seen, alarms
+}
+
+func directText(seen *observations) string {
+	who := "a kube-apiserver"
+	for _, name := range slices.Sorted(maps.Keys(seen.Writers)) {
+		who += " " + Server{Name: name, Host: seen.Writers[name].Host}.String()
+	}
+	return fmt.Sprintf("%s writes Leases to the main etcd, last %.300q, so two clients can hold one Lease. Stop it, and give it its override again",
+		who, seen.LastDirect)
+}
+
+func age(t time.Time) time.Duration {
+	if t.IsZero() {
+		return never
+	}
+	return time.Since(t)
+}

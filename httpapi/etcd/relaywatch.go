@@ -1,0 +1,144 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
+	"github.com/leasehold/leasehold/httpapi/etcd/internal/move"
+)
+
+const (
+	// gateInterval is the time between two looks at the gate. A node that lags learns of the cut only by them.
+	gateInterval = time.Second
+	// lastEventsWait is how long a stream waits after the cut for etcd's last events, without which its watches would have to list anew.
+	lastEventsWait = 250 * time.Millisecond
+)
+
+// relayedStream joins a client's stream of watches to one of the main etcd.
+type relayedStream struct {
+	relay
+	client pb.Watch_WatchServer
+	etcd   pb.Watch_WatchClient
+	// refusals has an entry for each watch that etcd has yet to confirm: the response that ends it, or nil. etcd confirms them in order.
+	refusals chan *pb.WatchResponse
+	sent     atomic.Int64 // the revision of the last event that the client got
+}
+
+// watch relays a stream until the phase changes, or the node or etcd fails. It returns a GateError only before it has used the stream.
+func (r relay) watch(client pb.Watch_WatchServer, stopping <-chan struct{}) error {
+	serving := r.own.node.Serving()
+	if _, err := r.main.Check(client.Context(), r.gate); err != nil {
+		if _, refused := errors.AsType[*mainetcd.GateError](err); refused {
+			return err
+		}
+		return rpctypes.ErrGRPCStopped
+	}
+	group, ctx := errgroup.WithContext(client.Context())
+	s := &relayedStream{relay: r, client: client, refusals: make(chan *pb.WatchResponse, 128)}
+	var err error
+	if s.etcd, err = r.main.Watch(ctx); err == nil {
+		group.Go(func() error { return s.passRequests(ctx, serving, stopping) })
+		group.Go(func() error { return s.passResponses(ctx) })
+		group.Go(func() error { return s.awaitEnd(ctx) })
+	}
+	_ = group.Wait() // whatever the cause, the client resumes its watches
+	return rpctypes.ErrGRPCStopped
+}
+
+func (s *relayedStream) passRequests(ctx context.Context, serving, stopping <-chan struct{}) (err error) {
+	requests, broken := make(chan *pb.WatchRequest), make(chan error, 1)
+	go receive(s.client, requests, broken)
+	ticker := time.NewTicker(gateInterval)
+	defer ticker.Stop()
+	for err == nil {
+		select {
+		case request := <-requests:
+			if create := request.GetCreateRequest(); create != nil {
+				err = s.admit(ctx, create)
+			}
+			if err == nil {
+				err = s.etcd.Send(request)
+			}
+		case <-ticker.C:
+			_, err = s.main.Check(ctx, s.gate)
+		case err = <-broken:
+		case <-serving:
+			err = rpctypes.ErrGRPCStopped
+		case <-stopping:
+			err = rpctypes.ErrGRPCStopped
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	return err
+}
+
+// admit narrows a new watch. One that is refused still goes to etcd, for a key without events, so that etcd alone hands out the IDs.
+func (s *relayedStream) admit(ctx context.Context, create *pb.WatchCreateRequest) error {
+	gate, err := s.main.Check(ctx, s.gate)
+	if err != nil {
+		return err
+	}
+	var refusal *pb.WatchResponse
+	create.Key, create.RangeEnd, err = s.narrow(create.Key, create.RangeEnd)
+	if start := create.StartRevision; err != nil || start > 0 && (start < gate.Since || start > gate.Now+1) {
+		// As in read. The client of a watch that narrow refuses lists anew, and gets the reason then.
+		refusal = &pb.WatchResponse{Canceled: true, CompactRevision: gate.Now}
+		create.Key, create.RangeEnd, create.StartRevision = s.noKey(), nil, 0
+	}
+	select {
+	case s.refusals <- refusal:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *relayedStream) passResponses(ctx context.Context) error {
+	for {
+		response, err := s.etcd.Recv()
+		if err != nil {
+			return err
+		}
+		// A client resumes after the revision of such a response. After the cut it can only do so from one before the gate closed.
+		if len(response.Events) == 0 && !response.Canceled {
+			if _, err := s.main.Check(ctx, s.gate); err != nil {
+				return err
+			}
+		}
+		if err := s.client.Send(response); err != nil {
+			return err
+		}
+		if n := len(response.Events); n > 0 {
+			s.sent.Store(response.Events[n-1].Kv.ModRevision)
+		}
+		if response.Created {
+			if refusal := <-s.refusals; refusal != nil && !response.Canceled { // the client then cancels the watch in etcd
+				refusal.Header, refusal.WatchId = response.Header, response.WatchId
+				if err := s.client.Send(refusal); err != nil {
+					return err
+				}
+			}
+		}
+	}
+}
+
+// awaitEnd returns an error once the phase has changed.
+func (s *relayedStream) awaitEnd(ctx context.Context) error {
+	if err := move.AwaitPhase(ctx, s.own.node, s.move); err != nil {
+		return err
+	}
+	m, until := s.own.node.State().Move(), time.Now().Add(lastEventsWait)
+	for m.Phase == fsm.Own && uint64(s.sent.Load()) < m.Last && time.Now().Before(until) && ctx.Err() == nil {
+		time.Sleep(5 * time.Millisecond)
+	}
+	return rpctypes.ErrGRPCStopped
+}
