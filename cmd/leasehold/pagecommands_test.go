@@ -15,7 +15,7 @@ import (
 // Package e2e also runs those that install a cluster and change its authorities.
 func TestPagesShowValidCommandLines(t *testing.T) {
 	shellBlock := regexp.MustCompile("(?ms)^ *```sh\n(.*?)^ *```$")
-	call := regexp.MustCompile(`(?m)^ *(?:sudo -u \w+ )?leasehold ([^#|&\n]+)`)
+	call := regexp.MustCompile(`(?m)^ *(?:sudo -u \w+ )?leasehold ([^#|&>\n]+)`)
 	plain := strings.NewReplacer("\\\n", "", " ...", "")
 	pages, err := filepath.Glob(filepath.Join(repository, "docs", "operations", "*.md"))
 	require.NoError(t, err)

@@ -12,7 +12,7 @@ func Command() *cobra.Command {
 		Use:   "kubernetes",
 		Short: "Connect Leasehold to a Kubernetes cluster",
 	}
-	command.AddCommand(manifestsCommand())
+	command.AddCommand(manifestsCommand(), patchCommand())
 	return command
 }
 

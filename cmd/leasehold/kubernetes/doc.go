@@ -1,4 +1,5 @@
-// Package kubernetes has the command kubernetes, which prints the objects that make Leasehold an aggregated API of a cluster.
+// Package kubernetes has the command kubernetes, which prints what connects a cluster to Leasehold: kube-apiserver's flags and probes for
+// the etcd port, or the objects of an aggregated API.
 //
-// It connects to nothing: kubectl applies what it prints.
+// It connects to nothing: kubectl and kubeadm apply what it prints.
 package kubernetes

@@ -1,0 +1,100 @@
+package kubernetes
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/yaml"
+)
+
+var errNoKubeadmConfig = errors.New("the input has no ClusterConfiguration; pipe in the output of: kubectl -n kube-system get configmap kubeadm-config -o yaml")
+
+// editKubeadmConfig returns the ConfigMap kubeadm-config with these flags of kube-apiserver. The resourceVersion stays, so kubectl replace
+// fails if somebody else has changed the ConfigMap since.
+func editKubeadmConfig(input io.Reader, flags []listFlag) (string, error) {
+	text, err := io.ReadAll(input)
+	if err != nil {
+		return "", err
+	}
+	var configMap, config map[string]any
+	if err := utilyaml.Unmarshal(text, &configMap); err != nil {
+		return "", fmt.Errorf("%w: %w", errNoKubeadmConfig, err)
+	}
+	inner, _, _ := unstructured.NestedString(configMap, "data", "ClusterConfiguration")
+	if err := utilyaml.Unmarshal([]byte(inner), &config); err != nil {
+		return "", fmt.Errorf("ClusterConfiguration: %w", err)
+	}
+	if config["kind"] != "ClusterConfiguration" {
+		return "", errNoKubeadmConfig
+	}
+	if err := setFlags(config, flags); err != nil {
+		return "", fmt.Errorf("ClusterConfiguration: %w", err)
+	}
+	if text, err = yaml.Marshal(config); err != nil {
+		return "", err
+	}
+	if err := unstructured.SetNestedField(configMap, string(text), "data", "ClusterConfiguration"); err != nil {
+		return "", err
+	}
+	text, err = yaml.Marshal(configMap)
+	return string(text), err
+}
+
+// setFlags edits apiServer.extraArgs, which is a map in v1beta3 and a list since v1beta4.
+func setFlags(config map[string]any, flags []listFlag) error {
+	if config["apiServer"] == nil {
+		config["apiServer"] = map[string]any{}
+	}
+	apiServer, ok := config["apiServer"].(map[string]any)
+	if !ok {
+		return errors.New("apiServer is no object")
+	}
+	args := apiServer["extraArgs"]
+	asMap, isMap := args.(map[string]any)
+	asList, isList := args.([]any)
+	switch old := config["apiVersion"] == "kubeadm.k8s.io/v1beta3"; {
+	case old && (isMap || args == nil):
+		apiServer["extraArgs"] = setInMap(asMap, flags)
+	case !old && (isList || args == nil):
+		apiServer["extraArgs"] = setInList(asList, flags)
+	default:
+		return fmt.Errorf("apiServer.extraArgs does not have the form of %v", config["apiVersion"])
+	}
+	return nil
+}
+
+func setInMap(args map[string]any, flags []listFlag) map[string]any {
+	if args == nil {
+		args = map[string]any{}
+	}
+	for _, flag := range flags {
+		current, _ := args[flag.name].(string)
+		if args[flag.name] = flag.merge([]string{current}); args[flag.name] == "" {
+			delete(args, flag.name)
+		}
+	}
+	return args
+}
+
+// setInList joins the values of a flag that is repeated, as kube-apiserver does.
+func setInList(args []any, flags []listFlag) []any {
+	for _, flag := range flags {
+		next, current := []any{}, []string{}
+		for _, arg := range args {
+			if fields, _ := arg.(map[string]any); fields["name"] == flag.name {
+				value, _ := fields["value"].(string)
+				current = append(current, value)
+			} else {
+				next = append(next, arg)
+			}
+		}
+		if value := flag.merge(current); value != "" {
+			next = append(next, map[string]any{"name": flag.name, "value": value})
+		}
+		args = next
+	}
+	return args
+}

@@ -1,0 +1,153 @@
+package kubernetes
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/setting"
+)
+
+// balancer is where the package's leasehold-etcd-proxy.service listens.
+const balancer = "https://127.0.0.1:7642"
+
+// probesPatch is a strategic merge patch. It names no flag, since such a patch would replace the container's whole command.
+// kube-apiserver numbers the checks in the order of its overrides, and Leasehold's is the first.
+const probesPatch = `# The kubelet must not restart kube-apiserver, or take it out of service, while Leasehold is down.
+spec:
+  containers:
+  - name: kube-apiserver
+    livenessProbe:
+      httpGet:
+        path: /livez?exclude=etcd-override-0
+    readinessProbe:
+      httpGet:
+        path: /readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0
+    startupProbe:
+      httpGet:
+        path: /livez?exclude=etcd-override-0
+`
+
+// override says where a kube-apiserver keeps its Leases.
+type override struct {
+	addresses  []string
+	candidates bool
+	watchCache bool
+	undo       bool
+}
+
+// listFlag is a flag of kube-apiserver that takes a list, with Leasehold's entries.
+type listFlag struct {
+	name    string
+	entries []string
+	owns    func(entry string) bool
+}
+
+func patchCommand() *cobra.Command {
+	var o override
+	command := &cobra.Command{
+		Use:   "patch {config | probes | flags}",
+		Short: "Print the changes that make kube-apiserver keep its Leases in Leasehold's etcd port",
+		Long: `Print the changes that make kube-apiserver keep its Leases in Leasehold's etcd port.
+
+  config   reads the ConfigMap kubeadm-config, and prints it with the flags in its ClusterConfiguration
+  probes   prints a patch for kubeadm's --patches, by which kube-apiserver's probes ignore Leasehold
+  flags    prints the flags, one a line, for a kube-apiserver that kubeadm does not manage
+
+config keeps other overrides, behind Leasehold's. It replaces what an earlier call has added, so give all options each time.
+The changes move no Lease: see the command move.`,
+		Example: `  kubectl -n kube-system get configmap kubeadm-config -o yaml | leasehold kubernetes patch config | kubectl replace -f -
+  leasehold kubernetes patch probes > /etc/kubernetes/patches/kube-apiserver-leasehold.yaml
+  leasehold kubernetes patch flags --watch-cache=false`,
+		ValidArgs: []string{"config", "probes", "flags"},
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
+				return errors.New("name what to print: config, probes or flags")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			text, err := o.render(args[0], cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			_, err = io.WriteString(cmd.OutOrStdout(), text)
+			return err
+		},
+	}
+	flags := command.Flags()
+	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches the etcd ports (default the balancer, "+balancer+")")
+	flags.BoolVar(&o.candidates, "lease-candidates", false, "keep LeaseCandidates in Leasehold too")
+	flags.BoolVar(&o.watchCache, "watch-cache", true, "let kube-apiserver cache Leases; move back needs false")
+	flags.BoolVar(&o.undo, "undo", false, "with config, remove the flags")
+	return command
+}
+
+func (o override) render(what string, input io.Reader) (string, error) {
+	flags, err := o.flags()
+	switch {
+	case err != nil:
+		return "", err
+	case what == "config":
+		return editKubeadmConfig(input, flags)
+	case o.undo:
+		return "", errors.New("--undo works only with config; the probes can stay, and the flags are removed by hand")
+	case what == "probes":
+		return probesPatch, nil
+	}
+	var text strings.Builder
+	for _, flag := range flags {
+		if len(flag.entries) > 0 {
+			fmt.Fprintf(&text, "--%s=%s\n", flag.name, strings.Join(flag.entries, ","))
+		}
+	}
+	return text.String(), nil
+}
+
+// flags returns both flags, also one that gets no entry.
+func (o override) flags() ([]listFlag, error) {
+	servers, err := o.servers()
+	if err != nil {
+		return nil, err
+	}
+	overrides := listFlag{name: "etcd-servers-overrides", owns: func(entry string) bool { return strings.HasPrefix(entry, "coordination.k8s.io/") }}
+	caches := listFlag{name: "watch-cache-sizes", owns: func(entry string) bool { return strings.Contains(entry, ".coordination.k8s.io#") }}
+	if o.undo {
+		return []listFlag{overrides, caches}, nil
+	}
+	overrides.entries = []string{"coordination.k8s.io/leases#" + servers}
+	uncached := []string{"leases.coordination.k8s.io#0"}
+	if o.candidates {
+		overrides.entries = []string{"coordination.k8s.io/*#" + servers}
+		uncached = append(uncached, "leasecandidates.coordination.k8s.io#0")
+	}
+	if !o.watchCache {
+		caches.entries = uncached
+	}
+	return []listFlag{overrides, caches}, nil
+}
+
+func (o override) servers() (string, error) {
+	if len(o.addresses) == 0 {
+		return balancer, nil
+	}
+	for _, address := range o.addresses {
+		u, err := url.Parse(address)
+		if err != nil || u.Hostname() == "" || u.Port() == "" || strings.ContainsAny(address, ";,") ||
+			(address != "https://"+u.Host && address != "http://"+u.Host) {
+			return "", fmt.Errorf("--address %q: want https://HOST:PORT", address)
+		}
+	}
+	return strings.Join(o.addresses, ";"), nil
+}
+
+// merge returns the flag's value: Leasehold's entries first, then those of current that are about other resources.
+func (f listFlag) merge(current []string) string {
+	others := slices.DeleteFunc(strings.Split(strings.Join(current, ","), ","), func(entry string) bool { return entry == "" || f.owns(entry) })
+	return strings.Join(slices.Concat(f.entries, others), ",")
+}
