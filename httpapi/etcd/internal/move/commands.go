@@ -290,6 +290,8 @@ func (r *round) back(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Relay && gate == r.closed():
 		return r.awaitLeader("a cut is under way")
+	case r.Phase == fsm.Relay && r.leader == nil && r.waited() > 0:
+		return r.awaitLeader("the leader has not reported the pause yet")
 	case r.Phase == fsm.Relay || r.Phase == fsm.Away:
 		if r.leader != nil {
 			r.pause = r.leader.Pause
