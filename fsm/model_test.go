@@ -306,7 +306,7 @@ func drawCommand(t *rapid.T, m *model) Command {
 func drawMove(t *rapid.T, m *model) Command {
 	drawn := drawnMove{next: Move{
 		Phase: rapid.SampledFrom([]Phase{Own, Own, Own, Relay, Leaving, Away}).Draw(t, "phase"), Candidates: rapid.Bool().Draw(t, "candidates"),
-		Epoch: 1, Cursor: 2, Last: 3, Returned: 4, Skipped: "5",
+		Epoch: 1, Cursor: 2, Last: 3, Returned: 4, Skipped: "5", LastCandidate: 6,
 		Base: rapid.SampledFrom([]uint64{0, m.revision, m.revision + 1e12}).Draw(t, "base"),
 	}}
 	for range rapid.IntRange(0, 4).Draw(t, "copies") {

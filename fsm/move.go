@@ -28,12 +28,13 @@ type Move struct {
 	Phase  Phase
 	Epoch  uint64 // rises each time the other store begins to take writes
 	Cursor uint64 // the copy equals the other store at this revision of that store; 0 while the copy is incomplete
-	Last   uint64 // the other store changed no copied object after this revision, up to Cursor
+	Last   uint64 // the other store changed no Lease after this revision, up to Cursor
 	Base   uint64 // the revision at which this store took over, 0 if it has not; the machine raises its revision to it
 
-	Candidates bool   // LeaseCandidates move too
-	Returned   uint64 // Unix time in seconds at which the other store took over again, 0 if this store never had the Leases
-	Skipped    string // a key of the other store whose value could not be copied
+	Candidates    bool   // LeaseCandidates move too
+	LastCandidate uint64 // as Last, for them
+	Returned      uint64 // Unix time in seconds at which the other store took over again, 0 if this store never had the Leases
+	Skipped       string // a key of the other store whose value could not be copied
 
 	Revision uint64 // of the record, 0 if there is none; MoveCommand ignores it
 }
@@ -72,7 +73,7 @@ func MoveCommand(expect uint64, next Move, copies []*Object) Command {
 
 func (m *Move) appendTo(dst []byte) []byte {
 	dst = append(dst, byte(m.Phase), flag(m.Candidates))
-	for _, number := range []uint64{m.Epoch, m.Cursor, m.Last, m.Base, m.Returned} {
+	for _, number := range []uint64{m.Epoch, m.Cursor, m.Last, m.LastCandidate, m.Base, m.Returned} {
 		dst = binary.AppendUvarint(dst, number)
 	}
 	return field(dst, m.Skipped)
@@ -81,7 +82,8 @@ func (m *Move) appendTo(dst []byte) []byte {
 func (c *cursor) move() Move {
 	return Move{
 		Phase: Phase(c.byte()), Candidates: c.boolean(),
-		Epoch: c.uvarint(), Cursor: c.uvarint(), Last: c.uvarint(), Base: c.uvarint(), Returned: c.uvarint(), Skipped: c.string(),
+		Epoch: c.uvarint(), Cursor: c.uvarint(), Last: c.uvarint(), LastCandidate: c.uvarint(),
+		Base: c.uvarint(), Returned: c.uvarint(), Skipped: c.string(),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/move"
 )
@@ -69,6 +70,9 @@ func (s *relayedStream) passRequests(ctx context.Context, serving, stopping <-ch
 			}
 		case <-ticker.C:
 			_, err = s.main.Check(ctx, s.gate)
+			if _, closed := errors.AsType[*mainetcd.GateError](err); closed {
+				controllers.Pause(ctx, lastEventsWait)
+			}
 		case err = <-broken:
 		case <-serving:
 			err = rpctypes.ErrGRPCStopped
@@ -137,7 +141,7 @@ func (s *relayedStream) awaitEnd(ctx context.Context) error {
 		return err
 	}
 	m, until := s.own.node.State().Move(), time.Now().Add(lastEventsWait)
-	for m.Phase == fsm.Own && uint64(s.sent.Load()) < m.Last && time.Now().Before(until) && ctx.Err() == nil {
+	for m.Phase == fsm.Own && uint64(s.sent.Load()) < max(m.Last, m.LastCandidate) && time.Now().Before(until) && ctx.Err() == nil {
 		time.Sleep(5 * time.Millisecond)
 	}
 	return rpctypes.ErrGRPCStopped

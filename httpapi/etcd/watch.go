@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
 
 // watch is a cursor into the history, with what its client wants to see.
@@ -31,6 +32,18 @@ func newWatch(id int64, request *pb.WatchCreateRequest, keys Keyspace, current u
 		w.cursor = uint64(request.StartRevision) - 1
 	}
 	return w
+}
+
+// reachedCut reports whether the client has had all events of the watch that the main etcd took before the cut, and nothing later.
+// Each resource counts alone: the cursor of a watch does not rise with the other's events.
+func (w *watch) reachedCut(m fsm.Move) bool {
+	missed := func(s span) bool {
+		if s.resource == mainetcd.Candidates {
+			return w.cursor < m.LastCandidate
+		}
+		return w.cursor < m.Last
+	}
+	return m.Base > 0 && w.cursor <= m.Cursor && !slices.ContainsFunc(w.spans, missed)
 }
 
 // next moves the cursor towards revision, and returns the watch's events on the way, one chunk of them at most.

@@ -190,8 +190,8 @@ func (w *watchStream) create(request *pb.WatchCreateRequest) error {
 		w.nextID++
 	}
 	watch := newWatch(id, request, w.keys, revision)
-	if m := w.move; m.Base > 0 && m.Last <= watch.cursor && watch.cursor <= m.Cursor {
-		watch.cursor = m.Base // its client has had all that the main etcd took before the cut, and nothing later
+	if watch.reachedCut(w.move) {
+		watch.cursor = w.move.Base
 	}
 	w.watches[id] = watch
 	w.count(watch, 1)

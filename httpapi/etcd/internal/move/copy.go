@@ -64,7 +64,7 @@ func (p *place) taken(m fsm.Move) fsm.Move {
 func (v *Mover) copyAt(ctx context.Context, p *place, revision int64) error {
 	defer v.seen.progress("", 0, 0)
 	next, resources := p.Move, mainetcd.Resources(p.Candidates)
-	next.Cursor, next.Last, next.Skipped = uint64(revision), uint64(revision), ""
+	next.Cursor, next.Last, next.LastCandidate, next.Skipped = uint64(revision), uint64(revision), uint64(revision), ""
 	state, there := v.Node.State(), make(map[fsm.Key]bool) // the first commit fails unless state is that of p.expect
 	var copies []*fsm.Object
 	err := v.Etcd.List(ctx, resources, revision, func(page *pb.RangeResponse) error {
@@ -114,7 +114,12 @@ func (v *Mover) follow(ctx context.Context, p *place) error {
 		for _, event := range events {
 			next.Cursor = uint64(event.Kv.ModRevision)
 			if key, moves := v.Etcd.Parse(event.Kv.Key, resources); moves {
-				copies, next.Last = append(copies, v.copyOf(key, event.Kv, &next)), next.Cursor
+				copies = append(copies, v.copyOf(key, event.Kv, &next))
+				if key.Resource == mainetcd.Candidates {
+					next.LastCandidate = next.Cursor
+				} else {
+					next.Last = next.Cursor
+				}
 			} else if string(event.Kv.Key) == v.Etcd.GateKey() {
 				if mainetcd.Gate(event.Kv.Value) != p.closed() {
 					return true, nil
