@@ -67,7 +67,7 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 			PingTimeout:               pingTimeout,
 			WriteByteTimeout:          stallTimeout,
 		},
-		// Failed handshakes are the client's problem, not an operator's.
+		// Any client can cause these lines, at any rate.
 		ErrorLog: logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 }

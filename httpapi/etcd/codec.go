@@ -26,6 +26,10 @@ func newCodec() codec { return codec{encoding.GetCodecV2(grpcproto.Name)} }
 
 // Unmarshal leaves such a transaction empty, so that Txn refuses it for its form.
 func (c codec) Unmarshal(data mem.BufferSlice, into any) error {
+	switch into.(type) {
+	case *pb.MemberAddRequest, *pb.MemberUpdateRequest: // lists of strings, in calls that are not served
+		return nil
+	}
 	txn, isTxn := into.(*pb.TxnRequest)
 	if !isTxn || data.Len() <= smallTxn {
 		return c.CodecV2.Unmarshal(data, into)

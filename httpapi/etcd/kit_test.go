@@ -81,6 +81,7 @@ type client struct {
 	pb.MaintenanceClient
 	t      testingT
 	server *etcd.Server
+	conn   *grpc.ClientConn
 }
 
 func serve(t testingT, config etcd.Config, node etcd.Node, options ...grpc.DialOption) *client {
@@ -95,7 +96,7 @@ func serve(t testingT, config etcd.Config, node etcd.Node, options ...grpc.DialO
 		server.Shutdown(context.Background())
 		assert.NoError(t, <-served)
 	})
-	return &client{pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewMaintenanceClient(conn), t, server}
+	return &client{pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewMaintenanceClient(conn), t, server, conn}
 }
 
 // leaseValue returns a Lease as kube-apiserver stores it. path is namespace/name.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,8 @@ const (
 type Config struct {
 	// TLS must require and verify client certificates. Nil serves plain text to every client, for tests.
 	TLS *tls.Config
+	// HandshakeFailed is told of each TLS handshake that fails, from many goroutines. It may be nil.
+	HandshakeFailed func(from net.Addr, err error)
 	// ClientNames are the common names of the certificates that may call. Each may read and write all objects.
 	ClientNames []string
 	// Prefix is kube-apiserver's --etcd-prefix. Default DefaultPrefix.
@@ -106,7 +109,7 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 		grpc.NumStreamWorkers(callWorkers),
 	}
 	if config.TLS != nil {
-		options = append(options, grpc.Creds(credentials.NewTLS(config.TLS)))
+		options = append(options, grpc.Creds(observedTLS{credentials.NewTLS(config.TLS), config.HandshakeFailed}))
 	}
 	keys := NewKeyspace(config.Prefix)
 	if config.Opaque {
@@ -120,6 +123,7 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 	pb.RegisterKVServer(server, calls)
 	pb.RegisterWatchServer(server, calls)
 	pb.RegisterMaintenanceServer(server, &maintenanceService{node: node})
+	registerUnserved(server)
 	return server
 }
 
@@ -133,7 +137,7 @@ func (s *Server) interceptCall(ctx context.Context, request any, info *grpc.Unar
 	if err == nil {
 		response, err = s.traceCall(ctx, request, info.FullMethod, handle)
 	}
-	err = etcdError(err)
+	err = explainUnserved(info.FullMethod, etcdError(err))
 	s.countCall(info.FullMethod, err, time.Since(started))
 	return response, err
 }
@@ -147,9 +151,23 @@ func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *gr
 	if err == nil {
 		err = handle(service, stream)
 	}
-	err = etcdError(err)
+	err = explainUnserved(info.FullMethod, etcdError(err))
 	s.count(info.FullMethod, err)
 	return err
+}
+
+// observedTLS reports the handshakes that fail, of which gRPC tells nobody.
+type observedTLS struct {
+	credentials.TransportCredentials
+	failed func(from net.Addr, err error) // may be nil
+}
+
+func (o observedTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := o.TransportCredentials.ServerHandshake(raw)
+	if err != nil && o.failed != nil {
+		o.failed(raw.RemoteAddr(), err)
+	}
+	return conn, info, err
 }
 
 // admit returns an error if the client may not call.

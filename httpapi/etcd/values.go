@@ -85,6 +85,8 @@ type leveler interface {
 	RaiseLevel(ctx context.Context, level uint64) error
 }
 
+var _ leveler = (*cluster.Node)(nil)
+
 // prepareFor returns once every member can store an object. Earlier releases would show its version as a field, and drop it in an update.
 func prepareFor(ctx context.Context, node Node, data []byte) error {
 	_, version := storedas.Cut(data)

@@ -16,13 +16,13 @@ import (
 // it sends one error to failed.
 //
 // It takes the node and not the leavingStore: calls must succeed until shutdown. When leaving is closed, the clients reconnect.
-func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, leaving <-chan struct{}, keeper *trust.Keeper, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
+func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, leaving <-chan struct{}, keeper *trust.Keeper, handshakes *handshakes, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
 	if listener == nil {
 		return nil, func() {}
 	}
 	server := etcd.New(etcd.Config{
 		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
-		ElectionTimeout: config.ElectionTimeout, Leaving: leaving, Main: main, Logger: logger.Named("etcd"),
+		ElectionTimeout: config.ElectionTimeout, Leaving: leaving, HandshakeFailed: handshakes.ofEtcd, Main: main, Logger: logger.Named("etcd"),
 	}, node)
 	ended := make(chan struct{})
 	go func() {

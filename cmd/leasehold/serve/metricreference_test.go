@@ -70,7 +70,7 @@ func metricReference(t *testing.T) string {
 	api, node := prometheus.NewRegistry(), prometheus.NewRegistry()
 	_, err := httpapi.New(httpapi.Config{Authenticator: &auth.Authenticator{}, Metrics: api}, emptyStore{machine: fsm.New(fsm.Options{})})
 	require.NoError(t, err)
-	node.MustRegister(nodeMetrics{fixedStatus{}}, newMeters(), version.Collector())
+	node.MustRegister(nodeMetrics{fixedStatus{}}, newMeters(), newHandshakes(nil), version.Collector())
 	node.MustRegister(quotaMetrics(fsm.New(fsm.Options{}), 0)...)
 	etcdPort := etcd.New(etcd.Config{}, nil)
 	defer etcdPort.Shutdown(t.Context())

@@ -131,6 +131,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	}
 	entrance := &doorway{who: who}
 	server := newAPIServer(httpapi.NewHTTPServer(entrance, keeper.API(), logger.Named("http")), ports.api)
+	handshakes := newHandshakes(logger.Named("tls"))
+	server.ErrorLog = handshakes.ofAPI(server.ErrorLog)
 	room.clients.Observe(server.Server)
 	failed := make(chan error, 2) // of the API port and the etcd port
 	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
@@ -169,12 +171,12 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, store.leaving, keeper, tracer, config, failed, logger)
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, store.leaving, keeper, handshakes, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
 	mover, etcdMetrics := newMover(node, mainEtcd, etcdPort, &config, logger)
 	self.mover.Store(mover)
 	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
-	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, who})
+	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who})
 	door, err := openDoor(store, node, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
 		return err

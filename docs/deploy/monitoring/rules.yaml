@@ -129,6 +129,15 @@ groups:
           description: '{{ $value | humanizePercentage }} of the reviews of {{ $labels.instance }} fail.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdreviewsfailing
 
+      - alert: LeaseholdEtcdHandshakesFailing
+        expr: rate(leasehold_tls_handshake_failures_total{job="leasehold", port="etcd"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: TLS handshakes on the etcd port fail.
+          description: 'A client of the etcd port of {{ $labels.instance }} in cluster {{ $labels.cluster }} cannot connect.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdetcdhandshakesfailing
+
       - alert: LeaseholdWritesSlow
         expr: |
           histogram_quantile(0.99, sum by (cluster, namespace, le) (

@@ -269,6 +269,20 @@ tests:
         eval_time: 7m
         exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}]
 
+  - name: LeaseholdEtcdHandshakesFailing ignores the API port and a single failure
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_tls_handshake_failures_total{job="leasehold", cluster="a", instance="a1", port="etcd"}', values: '0+1x20'}
+      - {series: 'leasehold_tls_handshake_failures_total{job="leasehold", cluster="a", instance="a2", port="etcd"}', values: '0 1x20'}
+      - {series: 'leasehold_tls_handshake_failures_total{job="leasehold", cluster="a", instance="a3", port="api"}', values: '0+9x20'}
+    promql_expr_test:
+      - expr: &EtcdHandshakesFailing sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdEtcdHandshakesFailing"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: *EtcdHandshakesFailing
+        eval_time: 12m
+        exp_samples: [{labels: '{cluster="a", instance="a1", port="etcd"}', value: 1}]
+
   - name: LeaseholdWritesSlow watches both ports and ignores lists
     interval: 1m
     input_series:
