@@ -21,6 +21,7 @@ func (t *Testbed) etcdFlags(node string) []string {
 		"--etcd-key-file", own + ".key",
 		"--etcd-client-ca-file", filepath.Join(t.secrets(), caFile),
 		"--etcd-client-names", etcdClientName,
+		"--publish-identity=true", "--coordinated-leader-election=true", // an etcd port turns their defaults off; later flags win
 	}
 }
 

@@ -82,7 +82,7 @@ func startWatchedCluster(t *testing.T) *cluster {
 	mountInMemory(t, c.dir, "2g", 0)
 	c.size = 2
 	etcdAt := func(address string) []string {
-		return []string{"--etcd-listen", address, "--etcd-client-ca-file", c.path("ca.crt"), "--etcd-client-names", "apiserver",
+		return []string{"--etcd-listen", address, "--etcd-client-ca-file", c.path("ca.crt"), "--etcd-client-names", "apiserver", "--coordinated-leader-election",
 			"--etcd-cert-file", c.path("node-1", "server.crt"), "--etcd-key-file", c.path("node-1", "server.key")}
 	}
 	c.start(etcdAt("127.0.0.1:0")...) // or the nodes' configurations would differ

@@ -67,6 +67,6 @@ func TestAFullStoreRefusesCreatesOnBothPortsAndKeepsItsHolders(t *testing.T) {
 	}
 	assert.Equal(t, rpctypes.ErrNoSpace, rpctypes.Error(create()))
 
-	send(200, "DELETE", "/api/v1/namespaces/team", "")
+	send(200, "DELETE", leases+"/a", "")
 	require.Eventually(t, func() bool { return create() == nil }, time.Minute, 50*time.Millisecond)
 }
