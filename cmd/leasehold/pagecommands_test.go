@@ -20,7 +20,7 @@ func TestPagesShowValidCommandLines(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(repository, "docs", "operations", "*.md"))
 	require.NoError(t, err)
 	seen := 0
-	for _, page := range append(pages, filepath.Join(repository, "docs", "kubernetes.md"), filepath.Join(repository, "docs", "move-by-backup.md")) {
+	for _, page := range append(pages, filepath.Join(repository, "docs", "kubernetes.md"), filepath.Join(repository, "docs", "move-by-backup.md"), filepath.Join(repository, "docs", "aggregated-api.md")) {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		for _, block := range shellBlock.FindAllStringSubmatch(string(text), -1) {
