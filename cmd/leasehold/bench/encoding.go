@@ -107,7 +107,7 @@ func appendLease(dst []byte, lease *coordination.Lease) []byte {
 		panic(err) // of a value made here, marshalling cannot fail
 	}
 	dst = append(append(dst, protobufMagic...), typeMeta...)
-	return appendBytesField(dst, 2, raw)
+	return append(appendBytesField(dst, 2, raw), "\x1a\x00\x22\x00"...) // contentEncoding and contentType, empty
 }
 
 func (protobufEncoding) version(answer []byte) (string, error) {
