@@ -14,6 +14,10 @@ IMAGE   ?= leasehold
 ARCH    ?= $(shell $(GO) env GOARCH)
 # All but uses of what is deprecated: the wire has fields that no client should set any more, and raft's has one too.
 CHECKS  := -checks inherit,-SA1019
+NODES   ?= 5000
+OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
+# The oldest Kubernetes that is tested. A rule below installs it.
+OLDEST  := bin/kubernetes-1.29.4/bin
 E2E     := cmd/leasehold/e2e
 KUBE    := cmd/leasehold/kubetest
 RELEASE := cmd/leasehold/release
@@ -88,12 +92,19 @@ install-test: ## Install from git, and as root the .deb and .rpm into a root of 
 chart-test: ## Render the Helm chart and validate it; as root, run its pods as processes
 	cd $(CHART) && $(GO) test -v -count=1 -parallel 8 .
 
+bin/kubernetes-%/bin/kube-apiserver:
+	micromamba create -q -y -p $(CURDIR)/bin/kubernetes-$* -c conda-forge kubernetes-server=$*
+
+.PHONY: gain
+gain: ## Measure the main etcd's load, and a stall of it, before and after a move of the Leases to Leasehold (NODES)
+	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GO) test -count=1 -v -timeout 30m -run '^TestGain$$' .
+
 kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time
 	cd $(KUBE) && $(GO) test -short -parallel 8 ./storage
 
-kubernetes: ## Run all storage tests, then build a kube-apiserver and test Leasehold behind it (KUBEFLAGS=-short: no idle test)
+kubernetes: $(OTHER:%=%/kube-apiserver) ## Run all storage tests, then build a kube-apiserver and test Leasehold behind it (KUBEFLAGS=-short: no idle test; OTHER=DIR: a second version)
 	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./storage
-	cd $(KUBE) && $(GO) test -count=1 -v -timeout 60m $(KUBEFLAGS) .
+	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) $(GO) test -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
 sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)
 	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS)
@@ -135,5 +146,5 @@ nightly: ## Repeat what finds rare faults: kills, races, 30,000 trials, long fuz
 	JEPSEN_CHECK_HISTORIES=3000 $(GO) test -count=1 -timeout 60m ./jepsen/check
 	cd $(RELEASE) && $(GO) test -count=1 -timeout 90m .
 	$(MAKE) sim SEEDS=30000 SEED=$$(date -u +%Y%m%d)00000
-	$(MAKE) kubernetes
+	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))
 	$(MAKE) fuzz FUZZTIME=200000x

@@ -18,6 +18,7 @@ type apiserver struct {
 	*process
 	*kubernetes.Clientset // an administrator's
 	config                *rest.Config
+	command               []string // the program, and its arguments before the flags
 	flags                 []string // beside those that leasehold dev writes
 }
 
@@ -27,7 +28,7 @@ func newAPIServer(t *testing.T, kubeconfig, etcdURL string) *apiserver {
 	config, err := clientcmd.BuildConfigFromFlags("https://"+loopback(port), kubeconfig)
 	require.NoError(t, err)
 	config.QPS = -1
-	return &apiserver{Clientset: kubernetes.NewForConfigOrDie(config), config: config, flags: []string{
+	return &apiserver{Clientset: kubernetes.NewForConfigOrDie(config), config: config, command: []string{"kube-apiserver"}, flags: []string{
 		"--secure-port=" + strconv.Itoa(port), "--etcd-servers=" + etcdURL, "--etcd-compaction-interval=30s",
 		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction",
 		"--runtime-config=coordination.k8s.io/v1beta1=true",                           // LeaseCandidates, without the controllers that would change them
@@ -37,8 +38,16 @@ func newAPIServer(t *testing.T, kubeconfig, etcdURL string) *apiserver {
 
 // start runs kube-apiserver with further flags, and waits until it is ready.
 func (a *apiserver) start(t *testing.T, flags []string) {
-	a.process = start(t, "kube-apiserver", slices.Concat(a.flags, flags)...)
-	a.await(t, func() error { return a.RESTClient().Get().AbsPath("/readyz").Do(t.Context()).Error() })
+	a.launch(t, flags)
+	a.awaitPath(t, "/readyz")
+}
+
+func (a *apiserver) launch(t *testing.T, flags []string) {
+	a.process = start(t, a.command[0], slices.Concat(a.command[1:], a.flags, flags)...)
+}
+
+func (a *apiserver) awaitPath(t *testing.T, path string) {
+	a.await(t, func() error { return a.RESTClient().Get().AbsPath(path).Do(t.Context()).Error() })
 }
 
 // namespace creates a new namespace, and returns its name.

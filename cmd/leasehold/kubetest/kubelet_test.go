@@ -13,6 +13,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -21,10 +22,11 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Each kubelet is kubelet's own lease controller, with its intervals and its user. An informer follows them, as the node
-// lifecycle controller does.
+const kubeletInterval = 10 * time.Second
+
+// An informer follows the kubelets, as the node lifecycle controller does.
 func (c *cluster) thousandKubeletsRenew(t *testing.T) {
-	const kubelets, renewals, interval = 1000, 2, 10 * time.Second
+	const kubelets, renewals = 1000, 2
 	heartbeats := startInformer(t, c.kube.CoordinationV1().Leases(corev1.NamespaceNodeLease))
 	var renewed atomic.Int64
 	counts := map[string]int{}
@@ -36,26 +38,36 @@ func (c *cluster) thousandKubeletsRenew(t *testing.T) {
 	}})
 	require.NoError(t, err)
 
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer stop()
-	pace := time.Tick(interval / kubelets)
-	for i := range kubelets {
-		name := fmt.Sprint("worker-", i)
-		config := rest.CopyConfig(c.kube.config)
-		config.Impersonate = rest.ImpersonationConfig{UserName: "system:node:" + name, Groups: []string{"system:nodes"}}
-		setOwner := func(l *coordinationv1.Lease) error {
-			l.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: name, UID: types.UID(name)}}
-			return nil
-		}
-		controller := lease.NewController(clock.RealClock{}, kubernetes.NewForConfigOrDie(config), name, 40, nil, interval, name, corev1.NamespaceNodeLease, setOwner)
-		running.Go(func() { controller.Run(ctx) })
-		<-pace
-	}
+	stop := startKubelets(t, c.kube.config, kubelets, kubeletInterval)
 	require.EventuallyWithT(t, func(c *assert.CollectT) { assert.EqualValues(c, kubelets, renewed.Load()) }, patience, poll)
 	stop()
 	heartbeats.awaitCurrent(t)
 	direct := c.leasehold.client(t, 3).CoordinationV1().Leases(corev1.NamespaceNodeLease)
 	assert.Len(t, names(list(t, direct, metav1.ListOptions{})), kubelets)
 }
+
+// startKubelets runs kubelet's own lease controller for so many nodes, each with its user. It spreads their starts over one interval.
+func startKubelets(t *testing.T, admin *rest.Config, kubelets int, interval time.Duration) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	stop = func() { cancel(); running.Wait() }
+	t.Cleanup(stop)
+	began := time.Now()
+	for i := range kubelets {
+		name := workerName(i)
+		config := rest.CopyConfig(admin)
+		config.Timeout = kubeletInterval
+		config.ContentType = runtime.ContentTypeProtobuf
+		config.Impersonate = rest.ImpersonationConfig{UserName: "system:node:" + name, Groups: []string{"system:nodes"}}
+		setOwner := func(l *coordinationv1.Lease) error {
+			l.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: name, UID: types.UID(name)}}
+			return nil
+		}
+		controller := lease.NewController(clock.RealClock{}, kubernetes.NewForConfigOrDie(config), name, 40, nil, interval, name, corev1.NamespaceNodeLease, setOwner)
+		time.Sleep(time.Until(began.Add(interval * time.Duration(i) / time.Duration(kubelets))))
+		running.Go(func() { controller.Run(ctx) })
+	}
+	return stop
+}
+
+func workerName(i int) string { return fmt.Sprint("worker-", i) }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,8 +24,9 @@ const (
 // leasehold is a leasehold dev --kubernetes. Its nodes are counted from 1.
 type leasehold struct {
 	*process
-	dir  string
-	port int
+	dir        string
+	port       int
+	serveFlags []string // for every node, beside those of leasehold dev
 }
 
 func newLeasehold(t *testing.T) *leasehold {
@@ -32,7 +34,8 @@ func newLeasehold(t *testing.T) *leasehold {
 }
 
 func (l *leasehold) start(t *testing.T) {
-	l.process = start(t, "leasehold", "dev", "--kubernetes", "--dir", l.dir, "--base-port", strconv.Itoa(l.port))
+	dev := []string{"dev", "--kubernetes", "--dir", l.dir, "--base-port", strconv.Itoa(l.port), "--"}
+	l.process = start(t, "leasehold", append(dev, l.serveFlags...)...)
 	t.Cleanup(func() {
 		for k := 1; k <= nodes && t.Failed(); k++ {
 			logTail(t, l.path(nodeID(k), "log"))
@@ -53,14 +56,31 @@ func (l *leasehold) restore(t *testing.T, backup string) {
 }
 
 func (l *leasehold) kill(t *testing.T, k int) {
-	pid, err := strconv.Atoi(readFile(t, l.path(nodeID(k), "pid")))
+	require.NoError(t, syscall.Kill(l.pid(t, nodeID(k)), syscall.SIGKILL))
+}
+
+// pid returns the process of a node or a balancer, which is named as its directory.
+func (l *leasehold) pid(t *testing.T, name string) int {
+	pid, err := strconv.Atoi(readFile(t, l.path(name, "pid")))
 	require.NoError(t, err)
-	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
+	return pid
 }
 
 // restart stops a node gracefully if it runs, starts it, and waits until it serves.
 func (l *leasehold) restart(t *testing.T, k int) {
 	run(t, "leasehold", "dev", "restart", strconv.Itoa(k), "--dir", l.dir)
+}
+
+// move runs a subcommand of leasehold move, logs its output and returns it.
+func (l *leasehold) move(t *testing.T, args ...string) string {
+	t.Helper()
+	out := run(t, "leasehold", l.moveArgs(args...)...)
+	t.Logf("leasehold move %s:\n%s", args[0], out)
+	return out
+}
+
+func (l *leasehold) moveArgs(args ...string) []string {
+	return slices.Concat([]string{"move"}, args, []string{"--kubeconfig", l.path("kubeconfig")})
 }
 
 // client returns an administrator's client of one node's own API.

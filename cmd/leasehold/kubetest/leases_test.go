@@ -96,10 +96,19 @@ type informer struct {
 }
 
 func startInformer(t *testing.T, leases leaseClient) informer {
-	i := informer{leases: leases, SharedInformer: cache.NewSharedInformer(&cache.ListWatch{
+	return startInformerOfKind(t, leases, false)
+}
+
+// pagedLists, if true, makes an informer list as older clients do. Otherwise it tries a streaming list first.
+type pagedLists bool
+
+func (p pagedLists) IsWatchListSemanticsUnSupported() bool { return bool(p) }
+
+func startInformerOfKind(t *testing.T, leases leaseClient, kind pagedLists) informer {
+	i := informer{leases: leases, SharedInformer: cache.NewSharedInformer(cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
 		ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return leases.List(ctx, o) },
 		WatchFuncWithContext: leases.Watch,
-	}, &coordinationv1.Lease{}, 0)}
+	}, kind), &coordinationv1.Lease{}, 0)}
 	var running sync.WaitGroup
 	running.Go(func() { i.RunWithContext(t.Context()) })
 	t.Cleanup(running.Wait)

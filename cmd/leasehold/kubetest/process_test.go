@@ -89,13 +89,18 @@ func (p *process) stop() {
 // run requires a program to succeed, and returns its output.
 func run(t *testing.T, program string, args ...string) string {
 	t.Helper()
+	out, err := try(t, program, args...)
+	require.NoError(t, err, "%s %s\n%s", program, args, out)
+	return out
+}
+
+func try(t *testing.T, program string, args ...string) (output string, err error) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, programs[program], args...)
 	cmd.Env = []string{} // the user's variables may name a real cluster
 	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s %s\n%s", program, args, out)
-	return string(out)
+	return string(out), err
 }
 
 func readFile(t *testing.T, file string) string {
