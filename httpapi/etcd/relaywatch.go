@@ -36,10 +36,9 @@ type relayedStream struct {
 // watch relays a stream until the phase changes, or the node or etcd fails. It returns a GateError only before it has used the stream.
 func (r relay) watch(client pb.Watch_WatchServer, stopping <-chan struct{}) error {
 	serving := r.own.node.Serving()
-	if _, err := r.main.Check(client.Context(), r.gate); err != nil {
-		if _, refused := errors.AsType[*mainetcd.GateError](err); refused {
-			return err
-		}
+	if _, err := r.main.Check(client.Context(), r.gate); isRefusal(err) {
+		return err
+	} else if err != nil {
 		return rpctypes.ErrGRPCStopped
 	}
 	group, ctx := errgroup.WithContext(client.Context())
@@ -70,9 +69,6 @@ func (s *relayedStream) passRequests(ctx context.Context, serving, stopping <-ch
 			}
 		case <-ticker.C:
 			_, err = s.main.Check(ctx, s.gate)
-			if _, closed := errors.AsType[*mainetcd.GateError](err); closed {
-				controllers.Pause(ctx, lastEventsWait)
-			}
 		case err = <-broken:
 		case <-serving:
 			err = rpctypes.ErrGRPCStopped
@@ -81,6 +77,9 @@ func (s *relayedStream) passRequests(ctx context.Context, serving, stopping <-ch
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
+	}
+	if isRefusal(err) {
+		controllers.Pause(ctx, lastEventsWait)
 	}
 	return err
 }
@@ -114,7 +113,9 @@ func (s *relayedStream) passResponses(ctx context.Context) error {
 		}
 		// A client resumes after the revision of such a response. After the cut it can only do so from one before the gate closed.
 		if len(response.Events) == 0 && !response.Canceled {
-			if _, err := s.main.Check(ctx, s.gate); err != nil {
+			if _, err := s.main.Check(ctx, s.gate); isRefusal(err) && !response.Created {
+				continue
+			} else if err != nil {
 				return err
 			}
 		}
@@ -145,4 +146,9 @@ func (s *relayedStream) awaitEnd(ctx context.Context) error {
 		time.Sleep(5 * time.Millisecond)
 	}
 	return rpctypes.ErrGRPCStopped
+}
+
+func isRefusal(err error) bool {
+	_, refused := errors.AsType[*mainetcd.GateError](err)
+	return refused
 }

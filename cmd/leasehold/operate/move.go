@@ -19,8 +19,8 @@ import (
 const (
 	// moveRound is the pause between two rounds of a command.
 	moveRound = 250 * time.Millisecond
-	// movePatience is how long a command that has begun goes on while Leasehold or etcd does not answer.
-	movePatience = time.Minute
+	// A command goes on for firstPatience while Leasehold or etcd is unavailable, and once it has begun for movePatience.
+	firstPatience, movePatience = 10 * time.Second, time.Minute
 	// progressEvery is the least time between two lines of progress.
 	progressEvery = 3 * time.Second
 )
@@ -51,8 +51,6 @@ move status names the next step. Each command can be interrupted and repeated.`,
 type moveStep struct {
 	kubeconfig string
 	request    etcd.MoveRequest
-	// accepted, unless nil, is called once when the first round has left something to wait for.
-	accepted func()
 }
 
 // command returns a command that runs the step, and then done.
@@ -78,7 +76,8 @@ func addMoveKubeconfig(command *cobra.Command, file *string) {
 
 // run repeats the request until nothing is left to wait for. It returns the last status, with the pause of whichever round saw it.
 func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, error) {
-	var began, answered time.Time
+	var began time.Time // of the first answer
+	giveUp := time.Now().Add(firstPatience)
 	for pause := 0.0; ; controllers.Pause(ctx, moveRound) {
 		if !began.IsZero() {
 			s.request.WaitedSeconds = time.Since(began).Seconds()
@@ -90,20 +89,18 @@ func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, e
 		case err == nil:
 		case isAnswer && refused.Code == http.StatusConflict:
 			return status, errors.New("refused: " + refused.Message)
-		case ctx.Err() != nil, isAnswer && refused.Code < http.StatusServiceUnavailable, time.Since(answered) > movePatience:
+		case ctx.Err() != nil, time.Now().After(giveUp), isAnswer && refused.Code < http.StatusServiceUnavailable, !isAnswer && began.IsZero():
 			return status, err
 		default:
 			shown.show(err.Error())
 			continue
 		}
-		answered, pause = time.Now(), max(pause, status.PauseSeconds)
+		giveUp, pause = time.Now().Add(movePatience), max(pause, status.PauseSeconds)
 		if status.PauseSeconds = pause; status.Waiting == "" {
 			return status, nil
 		}
 		if began.IsZero() {
-			if began = answered; s.accepted != nil {
-				s.accepted()
-			}
+			began = time.Now()
 		}
 		shown.show(status.Waiting)
 	}
@@ -171,7 +168,7 @@ func moveCutCommand() *cobra.Command {
 	var step moveStep
 	command := step.command("cut", "Make Leasehold the store of the Leases, once all kube-apiservers write through it", tellDone)
 	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "host or identity Lease of a kube-apiserver that is retired for good")
-	command.Flags().BoolVar(&step.request.Force, "force", false, "go on although a node of Leasehold does not answer")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "go on although a node of Leasehold does not answer, or cannot read the main etcd")
 	return command
 }
 
@@ -191,9 +188,19 @@ func moveBackCommand() *cobra.Command {
 		}
 		return tellNext(cmd.OutOrStdout(), status)
 	})
-	step.accepted = func() { fmt.Fprint(command.ErrOrStderr(), backWarning) }
+	run := command.RunE
+	command.RunE = func(cmd *cobra.Command, args []string) error {
+		fmt.Fprint(cmd.ErrOrStderr(), backWarning)
+		err := run(cmd, args)
+		if cmd.Context().Err() != nil { // without this the leader would go on for some seconds
+			ctx, cancel := context.WithTimeout(context.Background(), admin.Timeout)
+			defer cancel()
+			_ = askMove(ctx, step.kubeconfig, http.MethodPost, etcd.MoveRequest{Command: "stay"}, new(etcd.MoveStatus))
+		}
+		return err
+	}
 	command.Long = command.Short + ".\n\n" + backWarning
-	command.Flags().BoolVar(&step.request.Force, "force", false, "go on although a node of Leasehold does not answer")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "go on although a node of Leasehold does not answer, or cannot read the main etcd")
 	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "move LeaseCandidates back too, even if none was written to Leasehold")
 	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "time to wait afterwards, in which informers list anew")
 	return command

@@ -169,6 +169,9 @@ resourceVersion of before has expired in the new cluster: clients list anew. Not
 			if err != nil {
 				return err
 			}
+			if manifest.Node == sealNode {
+				return fmt.Errorf("%s has the old Leases that `leasehold move seal` saved, and no state of Leasehold: it is for `leasehold move unseal`", args[0])
+			}
 			return f.restore(cmd.OutOrStdout(), state, manifest)
 		},
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
 	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
 // backupStore is what backups need of a node.
@@ -99,29 +100,34 @@ func (b *backups) ready(ctx context.Context) bool {
 
 // run saves backups until ctx ends. The first is due when the newest in the directory is as old as the interval.
 func (b *backups) run(ctx context.Context) {
-	failing := false
+	failing, base := false, b.base()
 	for {
-		wait := min(retryBackup, b.interval)
+		wait, now := min(retryBackup, b.interval), b.base()
 		if !b.ready(ctx) {
 			wait = min(time.Second, wait)
 		} else {
 			due, err := b.due(time.Now())
 			switch {
-			case err == nil && due > 0:
+			case err == nil && due > 0 && now == base:
 				wait = due
 			case err == nil:
-				err = b.save(time.Now())
+				if err = b.save(time.Now()); err == nil {
+					base = now
+				}
 			}
 			b.tell(err, failing, wait)
 			failing = err != nil
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
+		for until := time.Now().Add(wait); time.Now().Before(until) && b.base() == now; {
+			if controllers.Pause(ctx, min(time.Until(until), time.Second)); ctx.Err() != nil {
+				return
+			}
 		}
 	}
 }
+
+// base changes at each cut of a move. A backup is then due at once: all earlier ones lack the cluster's Leases, or have revisions far below.
+func (b *backups) base() uint64 { return b.store.State().Move().Base }
 
 // tell counts each failure. Of several in a row it logs the first, and later that backups are saved again.
 func (b *backups) tell(err error, failing bool, wait time.Duration) {

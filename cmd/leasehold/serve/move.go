@@ -14,12 +14,16 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
+	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/etcd"
@@ -105,9 +109,20 @@ func (c *MoveConfig) dial(keeper *trust.Keeper) (*grpc.ClientConn, error) {
 	soon := backoff.DefaultConfig
 	soon.BaseDelay, soon.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own would keep Leases down for two minutes after etcd's return
 	return grpc.NewClient("main-etcd:///etcd", grpc.WithResolvers(names), grpc.WithTransportCredentials(secure), grpc.WithNoProxy(),
+		grpc.WithUnaryInterceptor(markUnsent),
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: 5 * time.Second}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second})) // gRPC's shortest interval
+}
+
+// markUnsent turns the error of a call that found no connection into cluster.ErrUnavailable, after which kube-apiserver repeats even a write.
+func markUnsent(ctx context.Context, method string, request, response any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	var member peer.Peer // gRPC sets it once the call has a stream
+	err := invoke(ctx, method, request, response, conn, append(options, grpc.Peer(&member))...)
+	if status.Code(err) == codes.Unavailable && member.Addr == nil {
+		return fmt.Errorf("%w: %s", cluster.ErrUnavailable, status.Convert(err).Message())
+	}
+	return err
 }
 
 // reloadedTLS makes each handshake with the certificates that are in use at that time.

@@ -138,6 +138,17 @@ groups:
           description: 'A client of the etcd port of {{ $labels.instance }} in cluster {{ $labels.cluster }} cannot connect.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdetcdhandshakesfailing
 
+      # The counter keeps the alert on through a change of leader.
+      - alert: LeaseholdMoveAlarm
+        expr: |
+          max by (cluster, namespace, cause) (leasehold_move_alarm{job="leasehold"} == 1)
+          or label_replace(sum by (cluster, namespace) (increase(leasehold_move_direct_writes_total{job="leasehold"}[5m])) > 0, "cause", "direct-write", "", "")
+        labels: {severity: critical}
+        annotations:
+          summary: Leasehold and the main etcd disagree about the Leases.
+          description: 'The move of cluster {{ $labels.cluster }} has the alarm {{ $labels.cause }}.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmovealarm
+
       - alert: LeaseholdWritesSlow
         expr: |
           histogram_quantile(0.99, sum by (cluster, namespace, le) (

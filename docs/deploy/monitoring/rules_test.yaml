@@ -283,6 +283,23 @@ tests:
         eval_time: 12m
         exp_samples: [{labels: '{cluster="a", instance="a1", port="etcd"}', value: 1}]
 
+  - name: LeaseholdMoveAlarm fires for an alarm, and for direct writes that a former leader saw
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_move_alarm{job="leasehold", cluster="a", instance="a1", cause="gate"}', values: '0 0 1x10'}
+      - {series: 'leasehold_move_alarm{job="leasehold", cluster="b", instance="b1", cause="direct-write"}', values: '0x12'}
+      - {series: 'leasehold_move_direct_writes_total{job="leasehold", cluster="b", instance="b1"}', values: '0 0 3x10'}
+    promql_expr_test:
+      - expr: &MoveAlarm sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdMoveAlarm"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: *MoveAlarm
+        eval_time: 3m
+        exp_samples: [{labels: '{cluster="a", cause="gate"}', value: 1}, {labels: '{cluster="b", cause="direct-write"}', value: 1}]
+      - expr: *MoveAlarm
+        eval_time: 10m
+        exp_samples: [{labels: '{cluster="a", cause="gate"}', value: 1}]
+
   - name: LeaseholdWritesSlow watches both ports and ignores lists
     interval: 1m
     input_series:

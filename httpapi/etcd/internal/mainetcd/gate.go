@@ -41,6 +41,7 @@ type Found struct {
 	Since  int64 // the revision of the gate's last write, 0 if it is missing
 	Now    int64 // etcd's revision
 	Sealed bool
+	Etcd   uint64 // the ID of the etcd cluster
 }
 
 // GateError means that a comparison with the gate failed. Nothing was done.
@@ -100,17 +101,15 @@ func (c *Client) Read(ctx context.Context, gate Gate, request *pb.RangeRequest) 
 	return read, c.found(response), nil
 }
 
-// Txn does a client's transaction if the gate has a value, and stamps its changes. Errors: GateError, etcd's.
+// Txn does a client's transaction if the gate has a value, and stamps it. The stamp stands at the top, where etcd's quota sees it.
+// Errors: GateError, etcd's.
 func (c *Client) Txn(ctx context.Context, gate Gate, request *pb.TxnRequest) (*pb.TxnResponse, error) {
-	stamped := &pb.TxnRequest{Compare: request.Compare, Success: append([]*pb.RequestOp{c.stamp()}, request.Success...), Failure: request.Failure}
-	outer, err := c.txn(ctx, c.calls, c.is(gate), nested(stamped))
+	outer, err := c.txn(ctx, c.calls, c.is(gate), nested(request), c.stamp())
 	if err != nil {
 		return nil, err
 	}
 	response := outer.Responses[0].GetResponseTxn()
-	if response.Header = outer.Header; response.Succeeded {
-		response.Responses = response.Responses[1:]
-	}
+	response.Header = outer.Header
 	return response, nil
 }
 
@@ -181,7 +180,7 @@ func (c *Client) getGate() *pb.RequestOp {
 
 // found reads a response that begins with the answer to getGate.
 func (c *Client) found(response *pb.TxnResponse) Found {
-	found := Found{Now: response.Header.GetRevision()}
+	found := Found{Now: response.Header.GetRevision(), Etcd: response.Header.GetClusterId()}
 	for _, kv := range response.Responses[0].GetResponseRange().GetKvs() {
 		switch string(kv.Key) {
 		case c.GateKey():

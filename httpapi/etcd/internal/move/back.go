@@ -15,12 +15,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
 
-const (
-	// shortRound is the time of a round of writes after which the next may be the last, during which calls wait.
-	shortRound = 200 * time.Millisecond
-	// maxSlowRounds is how many rounds in a row may be no shorter than the shortest before.
-	maxSlowRounds = 10
-)
+// maxSlowRounds is how many rounds in a row may be no shorter than the shortest before.
+const maxSlowRounds = 10
 
 var errUnwanted = errors.New("the way back has stopped, because `leasehold move back` no longer asks for it")
 
@@ -36,16 +32,17 @@ func (v *Mover) goBack(ctx context.Context, p *place) error {
 		return err
 	}
 	v.seen.giveUp(err)
-	if p.Phase == fsm.Leaving {
-		// The gate decides between this write and one that opens it, which a deposed leader may still send.
-		return errors.Join(err, v.Etcd.Turn(ctx, p.closed(), p.nextClosed()))
+	// The gate decides between this change and one that opens it, which a deposed leader may still send. A full etcd takes only deletes.
+	if p.Phase == fsm.Leaving && v.Etcd.Turn(ctx, p.closed(), p.nextClosed()) != nil {
+		return errors.Join(err, v.Etcd.Remove(ctx, p.closed()))
 	}
 	return err
 }
 
-// errSlow and errStray end a way back before its pause.
+// These errors end a way back before its pause.
 var (
 	errSlow  = errors.New("the Leases change faster than the main etcd takes them")
+	errCache = errors.New("a kube-apiserver has begun to use its watch cache meanwhile")
 	errStray = errors.New("another client has changed Leases in the main etcd meanwhile")
 )
 
@@ -57,7 +54,7 @@ func isLasting(err error) bool {
 	case codes.ResourceExhausted: // a full etcd, or a message above gRPC's limit; also "too many requests", which passes
 		return status.Convert(err).Message() != "etcdserver: too many requests"
 	}
-	return errors.Is(err, errSlow) || errors.Is(err, errStray)
+	return errors.Is(err, errSlow) || errors.Is(err, errStray) || errors.Is(err, errCache)
 }
 
 func (v *Mover) export(ctx context.Context, p *place) error {
@@ -80,6 +77,12 @@ func (v *Mover) export(ctx context.Context, p *place) error {
 	var paused time.Time
 	if p.Phase == fsm.Own {
 		if err := e.catchUp(ctx, p); err != nil {
+			return err
+		}
+		if v.servesWatchCache(ctx) {
+			return errCache
+		}
+		if err := e.catchUp(ctx, p); err != nil { // the question took time
 			return err
 		}
 		if v.seen.unstampedSince(began) {
@@ -107,6 +110,14 @@ func (v *Mover) export(ctx context.Context, p *place) error {
 	return nil
 }
 
+func (v *Mover) servesWatchCache(ctx context.Context) bool {
+	own, _ := v.report(ctx)
+	for _, theirs := range v.reports(ctx) {
+		own.WatchCaches += theirs.WatchCaches
+	}
+	return own.WatchCaches > 0
+}
+
 // wroteCandidates reports whether a LeaseCandidate was written to this store, and not only copied to it.
 func wroteCandidates(p *place) bool {
 	since := max(p.Base, cluster.ClusterIDOf(p.state).Since)
@@ -118,9 +129,13 @@ func wroteCandidates(p *place) bool {
 	return false
 }
 
-// relayAgain ends the pause once the gate is open.
+// relayAgain ends the pause once the gate is open for the next epoch.
 func (v *Mover) relayAgain(ctx context.Context, p *place) error {
-	return v.commit(ctx, p, fsm.Move{Phase: fsm.Relay, Epoch: p.Epoch + 1, Candidates: p.Candidates, Returned: uint64(time.Now().Unix())}, nil)
+	next := fsm.Move{Phase: fsm.Relay, Epoch: p.Epoch + 1, Candidates: p.Candidates, Returned: p.Returned}
+	if p.Phase == fsm.Leaving {
+		next.Returned = uint64(time.Now().Unix())
+	}
+	return v.commit(ctx, p, next, nil)
 }
 
 // stay ends the pause of a way back that etcd has refused.
@@ -172,14 +187,14 @@ func (e *exporter) catchUp(ctx context.Context, p *place) error {
 			return err
 		}
 		took := time.Since(began)
-		if took < shortRound {
+		if took < e.ShortRound {
 			return goOn()
 		}
 		if took < shortest {
 			shortest, slow = took, -1
 		}
 	}
-	return fmt.Errorf("%w: the shortest round of writes took %s, and the pause must begin after one below %s", errSlow, shortest.Round(time.Millisecond), shortRound)
+	return fmt.Errorf("%w: the shortest round of writes took %s, and the pause must begin after one below %s", errSlow, shortest.Round(time.Millisecond), e.ShortRound)
 }
 
 // round makes etcd equal to a state. After an error the exporter is useless.

@@ -19,6 +19,8 @@ import (
 const (
 	// maxLag is how far the copy may be behind at the cut. Calls wait for about that long.
 	maxLag = 500 * time.Millisecond
+	// renewal is the time between two renewals of a kube-apiserver's identity Lease.
+	renewal = 10 * time.Second
 	// minDistance must lie between the revisions of the two stores on the way back. Clients hold versions of Leasehold's, and etcd must not
 	// hand out the same ones while they do.
 	minDistance = 10_000_000
@@ -26,7 +28,7 @@ const (
 
 // Request is one round of an operator's command. The caller repeats it while the answer has Waiting.
 type Request struct {
-	Command    string   `json:"command"`                   // status, start, cut, back or finish
+	Command    string   `json:"command"`                   // status, start, cut, back or finish; stay withdraws a back
 	Candidates bool     `json:"leaseCandidates,omitempty"` // start, back: LeaseCandidates move too
 	Gone       []string `json:"gone,omitempty"`            // cut: hosts or identity Leases of kube-apiservers that will not return
 	Force      bool     `json:"force,omitempty"`           // cut, back: pass over members that cannot relay
@@ -64,6 +66,10 @@ type round struct {
 func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 	commands := map[string]func(*round, context.Context) error{"start": (*round).start, "cut": (*round).cut, "back": (*round).back, "finish": (*round).finish}
 	command := commands[request.Command]
+	if request.Command == "stay" {
+		v.tell(ctx, wishStay)
+		return Status{}, nil
+	}
 	if command == nil && request.Command != "status" {
 		return Status{}, refuse("%.100q is no command of a move", request.Command)
 	}
@@ -75,8 +81,6 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 		return v.describe(s), nil
 	case v.Etcd == nil:
 		return Status{}, Refusal(s.blind.Error())
-	case s.blind != nil && request.waited() == 0:
-		return Status{}, Refusal(s.blind.Error())
 	case s.blind != nil:
 		return Status{}, fmt.Errorf("%w: %w", cluster.ErrUnavailable, s.blind)
 	}
@@ -84,6 +88,9 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 	r := &round{Mover: v, survey: s, Request: request}
 	err = command(r, ctx)
 	described.PauseSeconds = r.pause.Seconds()
+	if _, refused := errors.AsType[Refusal](err); refused && request.Command == "back" {
+		v.tell(ctx, wishStay)
+	}
 	if errors.Is(err, cluster.ErrRefused) {
 		return Status{}, Refusal(err.Error())
 	}
@@ -111,20 +118,27 @@ func (r *round) start(ctx context.Context) error {
 		return nil // the move is past this step
 	case gate == r.ended():
 		return refuse("the last move is not finished: run `leasehold move finish` first")
-	case gate == r.open() && (r.Move.Candidates || !r.Request.Candidates):
+	case gate == r.open() && r.Request.Candidates && !r.Move.Candidates:
+		r.tell(ctx, wishCandidates)
+		return r.awaitLeader("copying LeaseCandidates")
+	case gate == r.open() || gate == r.nextOpen():
 		return r.awaitCopy()
-	case gate != r.open() && gate != r.nextOpen() && gate != "":
+	case gate != "":
 		return Refusal(r.misfit(r.place, gate))
+	default: // an operator has deleted a gate that did not fit; the leader does the rest
+		if err := cmp.Or(r.checkMembers(), r.checkPrefix(ctx)); err != nil {
+			return err
+		}
 	}
-	// A new epoch also stops a leader that follows the old one, so that it does not compete for the record.
 	if gate != r.nextOpen() {
 		if err := r.Etcd.Turn(ctx, gate, r.nextOpen()); err != nil {
 			return err
 		}
 	}
-	next := fsm.Move{Phase: fsm.Relay, Epoch: r.Epoch + 1, Candidates: r.Move.Candidates || r.Request.Candidates, Returned: r.Returned}
-	if err := r.commit(ctx, r.place, next, nil); err != nil {
-		return err
+	if first {
+		if err := r.commit(ctx, r.place, fsm.Move{Phase: fsm.Relay, Epoch: r.Epoch + 1, Candidates: r.Request.Candidates}, nil); err != nil {
+			return err
+		}
 	}
 	return wait("the copy has begun")
 }
@@ -190,8 +204,8 @@ func (r *round) checkPrefix(ctx context.Context) error {
 
 func (r *round) awaitCopy() error {
 	switch {
-	case r.copied() && r.Skipped != "" && len(r.leader.Alarms) > 0:
-		return Refusal(r.leader.Alarms[0])
+	case r.copied() && r.leader.Alarms[skipAlarm] != "" && r.waited() > 3*tick: // the leader has looked again since the command began
+		return Refusal(r.leader.Alarms[skipAlarm])
 	case r.copied() && r.Skipped == "":
 		return nil
 	}
@@ -216,7 +230,7 @@ func (r *round) awaitLeader(what string) error {
 func (r *round) cut(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Own && r.Base > 0 && gate == "":
-		return r.Etcd.Turn(ctx, "", r.closed())
+		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("the gate is in place"))
 	case r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
 	case r.Phase == fsm.Own && !Unstarted(r.state):
@@ -227,6 +241,8 @@ func (r *round) cut(ctx context.Context) error {
 		return refuse("no move is under way: run `leasehold move start` first")
 	case gate == r.closed():
 		return r.awaitLeader("the gate is closed, and the leader copies the last changes")
+	case gate == r.nextOpen():
+		return r.awaitLeader("copying")
 	}
 	if err := r.mayCut(); err != nil {
 		return err
@@ -270,7 +286,9 @@ func (r *round) mayCut() error {
 	case behind != "":
 		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start it with the override. "+
 			"If it is retired for good, name it with --gone", behind)
-	case seen.SinceRelayed > r.Quiet:
+	case seen.SinceRelayed > r.Quiet && r.waited() < renewal:
+		return wait("no kube-apiserver has written through Leasehold yet")
+	case seen.SinceRelayed > max(r.Quiet, r.waited()):
 		return refuse("no kube-apiserver has written through Leasehold for %s: restart them with the override", r.Quiet)
 	case seen.Lag > maxLag:
 		return wait("the copy is %s behind, and the cut needs less than %s", seen.Lag.Round(time.Millisecond), maxLag)
@@ -292,24 +310,24 @@ func (r *round) back(ctx context.Context) error {
 		return r.awaitLeader("a cut is under way")
 	case r.Phase == fsm.Relay && r.leader == nil && r.waited() > 0:
 		return r.awaitLeader("the leader has not reported the pause yet")
+	case r.Phase != fsm.Own && r.misfit(r.place, gate) != "":
+		return Refusal(r.misfit(r.place, gate))
 	case r.Phase == fsm.Relay || r.Phase == fsm.Away:
 		if r.leader != nil {
 			r.pause = r.leader.Pause
 		}
 		return nil
 	case Unstarted(r.state):
-		return refuse("Leasehold has no Leases")
-	case r.Phase == fsm.Leaving && r.misfit(r.place, gate) == "":
+		return refuse("Leasehold has no Leases of a Kubernetes cluster")
+	case r.Phase == fsm.Leaving:
 		return r.awaitLeader("the last changes are on their way to the main etcd")
-	case gate != "" && gate != r.closed() && r.Base == 0:
-		return r.foreignGate("back")
-	case gate != "" && gate != r.closed():
+	case gate != "" && r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
+	case gate != "" && gate != r.closed():
+		return r.foreignGate("back")
 	}
-	if r.Phase == fsm.Own {
-		if err := r.mayGoBack(); err != nil {
-			return err
-		}
+	if err := r.mayGoBack(); err != nil {
+		return err
 	}
 	if r.gate.Gate == "" { // the Leases came by a backup, or an operator has deleted a gate that did not fit
 		if err := r.checkPrefix(ctx); err != nil {
@@ -323,14 +341,16 @@ func (r *round) back(ctx context.Context) error {
 		}
 		return wait("the gate is in place")
 	}
-	question := askBack
-	if r.Request.Candidates {
-		question = askBackCandidates
+	// A backup does not say whether LeaseCandidates have moved, but a sealed one does.
+	prefix := r.Etcd.Prefix(mainetcd.Candidates)
+	some, err := r.Etcd.Range(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(mainetcd.End(prefix)), Limit: 100})
+	if err != nil {
+		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	r.Answer(ctx, question)
-	r.Node.AskMembers(ctx, question)
+	if r.Request.Candidates || slices.ContainsFunc(some.Kvs, mainetcd.IsSealed) {
+		r.tell(ctx, wishCandidates)
+	}
+	r.tell(ctx, wishBack)
 	return r.awaitLeader("writing to the main etcd")
 }
 
@@ -352,10 +372,10 @@ func (r *round) mayGoBack() error {
 		return r.awaitLeader("the leader has not reported yet")
 	case seen.SinceGaveUp < r.waited():
 		return refuse("the Leases stay in Leasehold: %s", seen.GaveUp)
-	case seen.SinceDirect < r.Quiet:
-		return Refusal(directText(seen))
-	case r.Skipped != "" && len(seen.Alarms) > 0 && r.gate.Gate != "":
-		return Refusal(seen.Alarms[0])
+	case seen.Alarms[directAlarm] != "":
+		return Refusal(seen.Alarms[directAlarm])
+	case seen.Alarms[skipAlarm] != "":
+		return Refusal(seen.Alarms[skipAlarm])
 	case seen.Watched < r.Quiet:
 		return r.awaitLeader(fmt.Sprintf("no direct write to the main etcd for %d of %.0f s", seen.Watched/time.Second, r.Quiet.Seconds()))
 	}
@@ -377,6 +397,8 @@ func (r *round) finish(ctx context.Context) error {
 		return refuse("Leasehold holds the Leases: run `leasehold move back` first")
 	case gate == r.ended():
 		return r.awaitLeader("deleting the copy")
+	case gate == r.nextOpen():
+		return r.awaitLeader("copying")
 	case gate != r.open() && gate != "":
 		return Refusal(r.misfit(r.place, gate))
 	case gate == r.open():

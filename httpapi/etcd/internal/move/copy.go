@@ -26,9 +26,12 @@ var errOutlasted = errors.New("etcd compacted its history before the copy was co
 
 // copyAndFollow makes the copy equal to etcd, and keeps it so. It does not trust an earlier copy: etcd may have been restored since.
 func (v *Mover) copyAndFollow(ctx context.Context, p *place, gate mainetcd.Found) error {
+	_, candidates := v.seen.wanted()
+	p.Candidates = p.Candidates || candidates
 	if err := v.copyAt(ctx, p, gate.Now); err != nil {
 		return err
 	}
+	v.seen.fail(ofStep, nil)
 	return v.follow(ctx, p)
 }
 
@@ -151,6 +154,9 @@ func (v *Mover) heartbeat(ctx context.Context, open mainetcd.Gate) (int64, error
 	v.seen.await(revision, sent)
 	if v.checkSkipped(ctx) {
 		return 0, errReopen // other keys may have been skipped before that one
+	}
+	if _, candidates := v.seen.wanted(); candidates && !v.Node.State().Move().Candidates {
+		return 0, errReopen
 	}
 	return revision, nil
 }

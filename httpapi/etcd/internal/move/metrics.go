@@ -32,9 +32,9 @@ func (v *Mover) Collect(to chan<- prometheus.Metric) {
 	for phase := range fsm.Away + 1 {
 		gauge(phaseMetric, phase.String(), phase == present)
 	}
-	_, alarms := v.seen.observations()
+	seen := v.seen.observations()
 	for _, cause := range []string{directAlarm, gateAlarm, skipAlarm} {
-		gauge(alarmMetric, cause, alarms[cause] != "")
+		gauge(alarmMetric, cause, seen != nil && seen.Alarms[cause] != "")
 	}
 	v.seen.direct.Collect(to)
 }

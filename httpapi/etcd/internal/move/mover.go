@@ -12,6 +12,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +41,7 @@ type Node interface {
 	Summary() cluster.Status
 	ClusterID(ctx context.Context) (cluster.ClusterID, error)
 	RaiseLevel(ctx context.Context, level uint64) error
+	TransferLeadership(ctx context.Context, to string) (leader string, err error)
 	AskMembers(ctx context.Context, question string) map[string]cluster.Answer
 }
 
@@ -60,6 +63,8 @@ type Config struct {
 	Quota int64
 	// Quiet is how long no kube-apiserver may have written the wrong way before a step. Default 30 s: three renewals of its identity.
 	Quiet time.Duration
+	// ShortRound is the time of a round of writes to etcd after which the next may be the last, during which calls wait. Default 200 ms.
+	ShortRound time.Duration
 	// Logger is told each change of phase, and each alarm. Nil logs nothing.
 	Logger hclog.Logger
 }
@@ -75,6 +80,7 @@ type Mover struct {
 // New returns a Mover. The caller runs it while its node leads, and passes other members' questions to Answer.
 func New(config Config) *Mover {
 	config.Quiet = cmp.Or(config.Quiet, 30*time.Second)
+	config.ShortRound = cmp.Or(config.ShortRound, 200*time.Millisecond)
 	if config.Logger == nil {
 		config.Logger = hclog.NewNullLogger()
 	}
@@ -101,9 +107,24 @@ func placeOf(state *fsm.State) *place {
 	return &place{Move: state.Move(), state: state, cluster: cluster.ClusterIDOf(state).Name, expect: state.Revision()}
 }
 
-// Unstarted reports whether a store has neither begun a move nor got Leases in another way.
+// Unstarted reports whether a store has neither begun a move nor got a Kubernetes cluster's Leases in another way: by a backup, or from
+// the first start of its kube-apiservers. Other Leases do not count.
 func Unstarted(state *fsm.State) bool {
-	return state.Move().Revision == 0 && state.Count(mainetcd.Leases, "", "") == 0
+	if state.Move().Revision != 0 || cluster.ClusterIDOf(state).Since > 0 && state.Count(mainetcd.Leases, "", "") > 0 {
+		return false
+	}
+	for o := range identities(state) {
+		if labelsOf(o.Data)["apiserver.kubernetes.io/identity"] == "kube-apiserver" {
+			return false
+		}
+	}
+	return true
+}
+
+// identities yields the Leases for which mainetcd.IsIdentity holds.
+func identities(state *fsm.State) iter.Seq[*fsm.Object] {
+	objects, _ := state.Between(mainetcd.Leases, "kube-system/apiserver-", "kube-system/apiserver.")
+	return objects
 }
 
 // AwaitPhase returns nil once the node's phase or epoch differs from that of m.
@@ -123,6 +144,9 @@ func samePhase(a, b fsm.Move) bool { return a.Phase == b.Phase && a.Epoch == b.E
 
 // Run does the leader's part until ctx ends. It implements controllers.Task.
 func (v *Mover) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { v.resignIfBlind(ctx) })
 	if v.Etcd == nil {
 		return nil
 	}
@@ -135,17 +159,56 @@ func (v *Mover) Run(ctx context.Context) error {
 			retry = minRetry
 		}
 		if err == nil || ctx.Err() != nil {
+			v.seen.fail(ofStep, nil)
 			continue
 		}
-		v.seen.fail(err)
+		v.seen.fail(ofStep, err)
 		if errors.Is(err, errOutlasted) {
 			retry = min(max(2*retry, time.Since(began)), maxCopyRetry)
+			v.pauseWhileOpen(ctx, retry)
 		} else {
 			retry = min(2*retry, maxRetry)
+			controllers.Pause(ctx, retry)
 		}
-		controllers.Pause(ctx, retry)
 	}
 	return nil
+}
+
+// pauseWhileOpen waits for d, but no longer than the gate is open.
+func (v *Mover) pauseWhileOpen(ctx context.Context, d time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	for err := error(nil); err == nil; _, err = v.Etcd.Check(ctx, placeOf(v.Node.State()).open()) {
+		controllers.Pause(ctx, tick)
+	}
+}
+
+// resignIfBlind hands the leadership to a member that can read the main etcd while this node cannot. Only the leader ends a pause, or
+// sees a direct writer.
+func (v *Mover) resignIfBlind(ctx context.Context) {
+	for blind := 0; ctx.Err() == nil; controllers.Pause(ctx, tick) {
+		state := v.Node.State()
+		if phase := state.Move().Phase; phase == fsm.Away || phase == fsm.Own && (v.Etcd == nil || Unstarted(state)) {
+			blind = 0
+		} else if own, _ := v.report(ctx); own.Problem == "" {
+			blind = 0
+		} else if blind++; blind >= 3 {
+			v.resign(ctx, own.Problem)
+		}
+	}
+}
+
+func (v *Mover) resign(ctx context.Context, why string) {
+	for id, theirs := range v.reports(ctx) {
+		if theirs.Problem == "" {
+			v.Logger.Warn("handing over the leadership for the sake of the move", "to", id, "reason", why)
+			handing, cancel := context.WithTimeout(ctx, logTimeout)
+			_, err := v.Node.TransferLeadership(handing, id)
+			if cancel(); err == nil {
+				return
+			}
+		}
+	}
 }
 
 // step does what the record and the gate ask for, and returns when one of them has changed.
@@ -177,9 +240,9 @@ func (v *Mover) step(ctx context.Context) error {
 		return v.forget(ctx, p)
 	case leaving && gate.Gate == p.closed():
 		return v.goBack(ctx, p)
-	case leaving && gate.Gate == p.nextOpen():
+	case (relay || leaving) && gate.Gate == p.nextOpen():
 		return v.relayAgain(ctx, p)
-	case leaving && gate.Gate == p.nextClosed():
+	case leaving && (gate.Gate == p.nextClosed() || gate.Gate == ""):
 		return v.stay(ctx, p)
 	}
 	controllers.Pause(ctx, tick/4)
@@ -192,19 +255,24 @@ func (v *Mover) misfit(p *place, gate mainetcd.Gate) string {
 	command := "back"
 	switch p.Phase {
 	case fsm.Own:
-		fits, command = p.Base == 0 || gate == p.closed(), "cut"
+		if fits = gate == p.closed(); p.Base > 0 {
+			command = "cut"
+		} else { // a backup has no record
+			fits = gate == "" || gate.IsClosed() || Unstarted(p.state)
+		}
 	case fsm.Relay:
-		fits, command = gate == p.open() || gate == p.closed() || gate == p.ended(), "start"
+		fits, command = gate == p.open() || gate == p.closed() || gate == p.ended() || gate == p.nextOpen(), "start"
 	case fsm.Leaving:
-		fits = gate == p.closed() || gate == p.nextOpen() || gate == p.nextClosed()
+		fits = gate == p.closed() || gate == p.nextOpen() || gate == p.nextClosed() || gate == ""
 	case fsm.Away:
 		fits = true
 	}
 	if fits {
 		return ""
 	}
-	return fmt.Sprintf("the gate in the main etcd is %q, but cluster %s is in phase %s of epoch %d: one of the two stores was restored. "+
-		"To go on with this cluster's phase, %s", gate, p.cluster, p.Phase, p.Epoch, v.replaceGate(gate, command))
+	return fmt.Sprintf("the gate in the main etcd is %q, but cluster %s is in phase %s of epoch %d: one of the two stores was restored, "+
+		"or the gate was deleted. If Leasehold was restored, read \"After a restore\" in docs/move.md first. Otherwise %s",
+		gate, p.cluster, p.Phase, p.Epoch, v.replaceGate(gate, command))
 }
 
 // replaceGate returns the steps that make a command write a new gate. No command overwrites a gate that it does not expect.

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,7 +25,7 @@ const (
 	skipAlarm   = "skipped-value"
 )
 
-// wishLasts is how long the leader goes on with the way back after the command last asked for it.
+// wishLasts is how long the leader heeds a wish after a command last sent it.
 const wishLasts = 10 * time.Second
 
 // never is the age of what has not happened.
@@ -42,9 +43,9 @@ type observations struct {
 	Writers      map[string]writer // by the name of a kube-apiserver's identity Lease
 	LastDirect   string            // namespace/name
 
-	Alarms   []string
-	Progress string // of a long step
-	Problem  string // the last error, unless a later attempt succeeded
+	Alarms   map[string]string // by cause
+	Progress string            // of a long step
+	Problem  string            // the last error, unless a later attempt succeeded
 
 	GaveUp      string // why the last way back was given up
 	SinceGaveUp time.Duration
@@ -80,14 +81,14 @@ type phaseNotes struct {
 	lastDirect          fsm.Key
 	writers             map[string]writer
 	alarms              map[string]string
-	step, problem       string
+	step                string
+	problems            [2]string // by source
 
 	cursor, awaited int64 // revisions: up to which the copy is stored, and of the heartbeat on its way
 	sentAt          time.Time
 	lag             time.Duration
 
-	wishedAt   time.Time
-	candidates bool // of the wish
+	backAt, candidatesAt time.Time // of the last wishes
 }
 
 func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
@@ -157,10 +158,13 @@ func hostIn(value []byte) string {
 	return hostOf(envelope.Raw)
 }
 
-func hostOf(data []byte) string {
+func hostOf(data []byte) string { return labelsOf(data)["kubernetes.io/hostname"] }
+
+// labelsOf returns the labels of a Lease, none if it cannot be decoded.
+func labelsOf(data []byte) map[string]string {
 	var lease coordinationv1.Lease
-	_ = lease.Unmarshal(data) // without a host the Lease's name must do
-	return lease.Labels["kubernetes.io/hostname"]
+	_ = lease.Unmarshal(data)
+	return lease.Labels
 }
 
 // await notes a heartbeat, unless an earlier one is still on its way.
@@ -207,35 +211,48 @@ func (o *observer) progress(what string, done, total int) {
 	})
 }
 
+// The sources of errors.
+const (
+	ofStep = iota
+	ofWatch
+)
+
 // fail notes the outcome of an attempt. It logs the first of several failures in a row.
-func (o *observer) fail(err error) {
+func (o *observer) fail(source int, err error) {
 	o.note(func() {
-		if err != nil && o.problem == "" {
+		if err != nil && o.problems[source] == "" {
 			o.logger.Warn("a step of the move failed", "error", err)
 		}
-		if o.problem = ""; err != nil {
-			o.problem = err.Error()
+		if o.problems[source] = ""; err != nil {
+			o.problems[source] = err.Error()
 		}
 	})
 }
 
-// wish notes that an operator asks for the way back, and reports whether to begin. The command that sees a failure may ask once more.
-func (o *observer) wish(candidates bool) (begin bool) {
+// wish notes an operator's wish, and reports whether the leader heeds it. A command that is about to see a failure may ask once more.
+func (o *observer) wish(wish string) (heeded bool) {
 	o.note(func() {
-		if begin = o.leading && o.move.Phase == fsm.Own && age(o.gaveUpAt) > 2*askTimeout; begin {
-			o.wishedAt, o.candidates = time.Now(), candidates
+		switch heeded = o.leading; {
+		case wish == wishStay:
+			o.backAt, o.candidatesAt = time.Time{}, time.Time{}
+		case wish == wishCandidates:
+			o.candidatesAt = time.Now()
+		case age(o.gaveUpAt) > 2*askTimeout:
+			o.backAt = time.Now()
+		default:
+			heeded = false
 		}
 	})
-	return begin
+	return heeded
 }
 
-func (o *observer) wanted() (wanted, candidates bool) {
-	o.note(func() { wanted, candidates = age(o.wishedAt) < wishLasts, o.candidates })
-	return wanted, candidates
+func (o *observer) wanted() (back, candidates bool) {
+	o.note(func() { back, candidates = age(o.backAt) < wishLasts, age(o.candidatesAt) < wishLasts })
+	return back, candidates
 }
 
 func (o *observer) giveUp(err error) {
-	o.note(func() { o.gaveUp, o.gaveUpAt, o.wishedAt = err, time.Now(), time.Time{} })
+	o.note(func() { o.gaveUp, o.gaveUpAt, o.backAt = err, time.Now(), time.Time{} })
 }
 
 func (o *observer) paused(pause time.Duration) { o.note(func() { o.pause = pause }) }
@@ -245,16 +262,16 @@ func (o *observer) unstampedSince(t time.Time) (written bool) {
 	return written
 }
 
-// observations returns nil unless this node leads, and the alarms by their causes.
-func (o *observer) observations() (seen *observations, alarms map[string]string) {
+// observations returns nil unless this node leads.
+func (o *observer) observations() *observations {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.leading || o.writers == nil {
-		return nil, nil
+		return nil
 	}
-	seen = &observations{
+	seen := &observations{
 		Phase: o.move.Phase, Epoch: o.move.Epoch, Lag: o.lag, SinceDirect: age(o.directAt), SinceRelayed: age(o.relayAt),
-		Writers: maps.Clone(o.writers), LastDirect: o.lastDirect.String(), Progress: o.step, Problem: o.problem,
+		Writers: maps.Clone(o.writers), LastDirect: o.lastDirect.String(), Progress: o.step, Problem: cmp.Or(o.problems[:]...),
 		SinceGaveUp: age(o.gaveUpAt), Pause: o.pause,
 	}
 	if !o.watchedAt.IsZero() {
@@ -266,15 +283,14 @@ func (o *observer) observations() (seen *observations, alarms map[string]string)
 	if o.gaveUp != nil {
 		seen.GaveUp = o.gaveUp.Error()
 	}
-	alarms = maps.Clone(o.alarms)
+	seen.Alarms = maps.Clone(o.alarms)
 	if o.move.Phase == fsm.Own {
 		maps.DeleteFunc(seen.Writers, func(_ string, w writer) bool { return age(w.at) >= o.quiet })
 		if seen.SinceDirect < o.quiet {
-			alarms[directAlarm] = directText(seen)
+			seen.Alarms[directAlarm] = directText(seen)
 		}
 	}
-	seen.Alarms = slices.Sorted(maps.Values(alarms))
-	return seen, alarms
+	return seen
 }
 
 func directText(seen *observations) string {
@@ -282,8 +298,11 @@ func directText(seen *observations) string {
 	for _, name := range slices.Sorted(maps.Keys(seen.Writers)) {
 		who += " " + Server{Name: name, Host: seen.Writers[name].Host}.String()
 	}
-	return fmt.Sprintf("%s writes Leases to the main etcd, last %.300q, so two clients can hold one Lease. Stop it, and give it its override again",
-		who, seen.LastDirect)
+	text := fmt.Sprintf("%s writes Leases to the main etcd, last %.300q, so two clients can hold one Lease", who, seen.LastDirect)
+	if seen.Alarms[gateAlarm] != "" {
+		return text // it may be the one that is right
+	}
+	return text + ". Stop it, and give it its override again"
 }
 
 func age(t time.Time) time.Duration {

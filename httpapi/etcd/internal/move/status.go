@@ -75,8 +75,10 @@ type Member struct {
 
 // Alarms returns the alarms that are on. Only the leader has any.
 func (v *Mover) Alarms() []string {
-	_, alarms := v.seen.observations()
-	return slices.Sorted(maps.Values(alarms))
+	if seen := v.seen.observations(); seen != nil {
+		return slices.Sorted(maps.Values(seen.Alarms))
+	}
+	return nil
 }
 
 func (v *Mover) describe(s *survey) Status {
@@ -91,7 +93,7 @@ func (v *Mover) describe(s *survey) Status {
 		status.Gate, status.Sealed = string(s.gate.Gate), s.gate.Sealed
 	}
 	if seen := s.leader; seen != nil {
-		status.Alarms, status.Progress, status.Problem = seen.Alarms, seen.Progress, seen.Problem
+		status.Alarms, status.Progress, status.Problem = slices.Sorted(maps.Values(seen.Alarms)), seen.Progress, seen.Problem
 		if status.Copied = s.copied(); status.Copied {
 			status.LagSeconds = seen.Lag.Seconds()
 		}
@@ -124,10 +126,7 @@ func (s *survey) servers() (all []Server) {
 	if s.Phase != fsm.Relay {
 		return nil
 	}
-	for o := range s.state.Scan(mainetcd.Leases, "kube-system", "") {
-		if !mainetcd.IsIdentity(o.Key) {
-			continue
-		}
+	for o := range identities(s.state) {
 		server := Server{Name: o.Key.Name, Host: hostOf(o.Data), Writes: unseen}
 		if s.leader != nil {
 			if w, seen := s.leader.Writers[server.Name]; seen && w.Relayed {
@@ -203,7 +202,7 @@ func (s *survey) next(status *Status) string {
 	case status.Sealed || s.Base == 0:
 		return "nothing. To go back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
-	return "run `leasehold move seal FILE`"
+	return "run `leasehold move seal FILE`, with the flags or variables that etcdctl needs for the main etcd"
 }
 
 func (s *survey) nextInRelay(status *Status) string {

@@ -13,11 +13,12 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
 
-// Questions that members ask one another. A report answers each.
+// What members ask one another. A report answers the first. The others are wishes of an operator.
 const (
-	askReport         = "move"
-	askBack           = "move back"
-	askBackCandidates = "move back with candidates"
+	askReport      = "move"
+	wishCandidates = "move candidates" // LeaseCandidates move too
+	wishBack       = "move back"
+	wishStay       = "move stay" // withdraws the others
 )
 
 // askTimeout bounds the wait for the other members' reports.
@@ -28,6 +29,7 @@ const unconfigured = "it lacks --move-etcd-endpoints"
 // report is what a node tells about its part in the move.
 type report struct {
 	Problem     string // why it cannot relay
+	Gate        string // where its gate is
 	WatchCaches int
 	Leader      *observations
 }
@@ -38,8 +40,10 @@ func (v *Mover) Answer(ctx context.Context, question string) (answer []byte, kno
 	case askReport:
 		own, _ := v.report(ctx)
 		answer, _ = json.Marshal(own) // it has no value that could fail
-	case askBack, askBackCandidates:
-		if v.seen.wish(question == askBackCandidates) {
+	case wishCandidates, wishStay:
+		v.seen.wish(question)
+	case wishBack:
+		if v.seen.wish(question) {
 			select {
 			case v.wished <- struct{}{}:
 			default: // the leader has been woken already
@@ -60,13 +64,13 @@ func (v *Mover) report(ctx context.Context) (own report, gate mainetcd.Found) {
 		if gate, err = v.Etcd.Look(ctx); err != nil {
 			own.Problem = "it cannot read the main etcd: " + status.Convert(err).Message()
 		} else {
-			own.Problem = ""
+			own.Problem, own.Gate = "", fmt.Sprintf("%s in the etcd cluster %x", v.Etcd.GateKey(), gate.Etcd)
 		}
 	}
 	if v.WatchCaches != nil {
 		own.WatchCaches = v.WatchCaches()
 	}
-	own.Leader, _ = v.seen.observations()
+	own.Leader = v.seen.observations()
 	return own, gate
 }
 
@@ -79,10 +83,33 @@ type survey struct {
 	leader  *observations // nil if the leader has not reported about this phase
 }
 
-func (v *Mover) survey(ctx context.Context) (*survey, error) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+// reports asks the other members.
+func (v *Mover) reports(ctx context.Context) map[string]report {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers := v.Node.AskMembers(asking, askReport)
+	reports := make(map[string]report)
+	for id, answer := range v.Node.AskMembers(ctx, askReport) {
+		var theirs report
+		if answer.Err != nil {
+			theirs.Problem = "it does not answer: " + answer.Err.Error()
+		} else if err := json.Unmarshal(answer.Body, &theirs); err != nil {
+			theirs.Problem = "its answer cannot be read: " + err.Error()
+		}
+		reports[id] = theirs
+	}
+	return reports
+}
+
+// tell sends a wish to all members, of which the leader heeds it.
+func (v *Mover) tell(ctx context.Context, wish string) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	v.Answer(ctx, wish)
+	v.Node.AskMembers(ctx, wish)
+}
+
+func (v *Mover) survey(ctx context.Context) (*survey, error) {
+	reports := v.reports(ctx)
 	for {
 		before, err := v.newest(ctx)
 		if err != nil {
@@ -97,24 +124,20 @@ func (v *Mover) survey(ctx context.Context) (*survey, error) {
 			continue // the gate may belong to either
 		}
 		node := v.Node.Summary()
-		if own.Problem != "" {
+		if reports[node.ID] = own; own.Problem != "" {
 			s.blind = fmt.Errorf("%s: %s", node.ID, own.Problem)
 		}
-		reports := map[string]report{node.ID: own}
-		for id, answer := range answers {
-			var theirs report
-			if answer.Err != nil {
-				theirs.Problem = "it does not answer: " + answer.Err.Error()
-			} else if err := json.Unmarshal(answer.Body, &theirs); err != nil {
-				theirs.Problem = "its answer cannot be read: " + err.Error()
-			}
-			reports[id] = theirs
-		}
 		for _, id := range slices.Sorted(maps.Keys(reports)) {
-			s.members = append(s.members, Member{ID: id, Problem: reports[id].Problem, WatchCaches: reports[id].WatchCaches})
+			theirs := reports[id]
+			if s.blind == nil && theirs.Problem == "" && theirs.Gate != own.Gate {
+				theirs.Problem = fmt.Sprintf("it uses %s, and %s uses %s", theirs.Gate, node.ID, own.Gate)
+			}
+			s.members = append(s.members, Member{ID: id, Problem: theirs.Problem, WatchCaches: theirs.WatchCaches})
 		}
 		if seen := reports[node.Leader].Leader; seen != nil && seen.Phase == s.Phase && seen.Epoch == s.Epoch {
-			s.leader = seen
+			if s.leader = seen; s.blind == nil && v.misfit(s.place, gate.Gate) == "" {
+				delete(seen.Alarms, gateAlarm) // the leader's look is older
+			}
 		}
 		return s, nil
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	errReopen = errors.New("the main etcd has changed in a way that needs a new copy")
+	errReopen = errors.New("a new copy is needed")
 	errSilent = errors.New("the watch of the main etcd has fallen silent")
 )
 
@@ -106,7 +106,7 @@ func (v *Mover) expectEvents(ctx context.Context, look func(context.Context) (in
 			return errReopen
 		}
 		if ctx.Err() == nil {
-			v.seen.fail(err)
+			v.seen.fail(ofWatch, err)
 		}
 		due = max(due, revision)
 	}
@@ -138,7 +138,7 @@ func (v *Mover) guard(ctx context.Context, p *place) error {
 	running.Go(func() {
 		for ; ctx.Err() == nil; controllers.Pause(ctx, tick) {
 			if err := v.watchWriters(ctx, &guarded); ctx.Err() == nil {
-				v.seen.fail(err)
+				v.seen.fail(ofWatch, err)
 			}
 		}
 	})
@@ -151,7 +151,7 @@ func (v *Mover) guard(ctx context.Context, p *place) error {
 		case <-ticker.C:
 		case <-v.wished:
 			if err := v.goBack(ctx, placeOf(v.Node.State())); ctx.Err() == nil {
-				v.seen.fail(err)
+				v.seen.fail(ofStep, err)
 			}
 		}
 	}

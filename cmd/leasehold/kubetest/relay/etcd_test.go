@@ -1,0 +1,117 @@
+package relay
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
+)
+
+// mainEtcd is a real etcd.
+type mainEtcd struct {
+	members []*embed.Etcd
+	stops   []func()
+	urls    []string
+}
+
+var lastPort atomic.Int32
+
+// freeAddress returns an address below the kernel's ephemeral ports, which no outgoing connection takes before it is bound.
+func freeAddress(t *testing.T) string {
+	for range 1000 {
+		address := fmt.Sprint("127.0.0.1:", 12000+os.Getpid()%8*1000+int(lastPort.Add(1)%1000))
+		if listener, err := net.Listen("tcp", address); err == nil {
+			require.NoError(t, listener.Close())
+			return address
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
+}
+
+func startEtcd(t *testing.T, size int, maxRequestBytes uint) *mainEtcd {
+	var configs []*embed.Config
+	var initial []string
+	e := &mainEtcd{}
+	for i := range size {
+		c := embed.NewConfig()
+		c.Name, c.Dir, c.UnsafeNoFsync, c.ZapLoggerBuilder = fmt.Sprint("e", i), t.TempDir(), true, embed.NewZapLoggerBuilder(zap.NewNop())
+		c.EnableGRPCGateway = false
+		if maxRequestBytes > 0 {
+			c.MaxRequestBytes = maxRequestBytes
+		}
+		c.ListenClientUrls, c.ListenPeerUrls = []url.URL{{Scheme: "http", Host: freeAddress(t)}}, []url.URL{{Scheme: "http", Host: freeAddress(t)}}
+		c.AdvertiseClientUrls, c.AdvertisePeerUrls = c.ListenClientUrls, c.ListenPeerUrls
+		configs, initial = append(configs, c), append(initial, c.Name+"="+c.ListenPeerUrls[0].String())
+		e.urls = append(e.urls, c.ListenClientUrls[0].String())
+	}
+	for _, c := range configs {
+		c.InitialCluster = strings.Join(initial, ",")
+		member, err := embed.StartEtcd(c)
+		require.NoError(t, err)
+		stop := sync.OnceFunc(member.Close)
+		t.Cleanup(stop)
+		e.members, e.stops = append(e.members, member), append(e.stops, stop)
+	}
+	for _, member := range e.members {
+		<-member.Server.ReadyNotify()
+	}
+	return e
+}
+
+// killLeader ends etcd's leader without a transfer of its leadership.
+func (e *mainEtcd) killLeader() {
+	for i, member := range e.members {
+		if member.Server.Leader() == member.Server.MemberID() {
+			member.Server.HardStop()
+			e.stops[i]()
+			return
+		}
+	}
+}
+
+func dial(t *testing.T, endpoints []string) *clientv3.Client {
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+func (w *world) put(key, value string) {
+	_, err := w.direct.Put(w.t.Context(), key, value)
+	require.NoError(w.t, err)
+}
+
+func (w *world) delete(key string) {
+	_, err := w.direct.Delete(w.t.Context(), key)
+	require.NoError(w.t, err)
+}
+
+// stored returns the values in the main etcd below a prefix, by their keys without it.
+func (w *world) stored(prefix string) map[string]string { return w.values(w.direct, prefix) }
+
+func (w *world) values(client *clientv3.Client, prefix string) map[string]string {
+	list, err := client.Get(w.t.Context(), prefix, clientv3.WithPrefix())
+	require.NoError(w.t, err)
+	values := map[string]string{}
+	for _, kv := range list.Kvs {
+		values[strings.TrimPrefix(string(kv.Key), prefix)] = string(kv.Value)
+	}
+	return values
+}
+
+func (w *world) compact() {
+	now, err := w.direct.Put(w.t.Context(), "/registry/pods/a", "a write of another resource")
+	require.NoError(w.t, err)
+	_, err = w.direct.Compact(w.t.Context(), now.Header.Revision)
+	require.NoError(w.t, err)
+}
