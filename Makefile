@@ -99,11 +99,13 @@ bin/kubernetes-%/bin/kube-apiserver:
 gain: ## Measure the main etcd's load, and a stall of it, before and after a move of the Leases to Leasehold (NODES)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GO) test -count=1 -v -timeout 30m -run '^TestGain$$' .
 
-kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time
+kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd
 	cd $(KUBE) && $(GO) test -short -parallel 8 ./storage
+	cd $(KUBE) && $(GO) test -parallel 8 ./relay
 
 kubernetes: $(OTHER:%=%/kube-apiserver) ## Run all storage tests, then build a kube-apiserver and test Leasehold behind it (KUBEFLAGS=-short: no idle test; OTHER=DIR: a second version)
 	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./storage
+	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./relay
 	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) $(GO) test -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
 sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)

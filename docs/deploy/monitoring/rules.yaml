@@ -143,6 +143,7 @@ groups:
         expr: |
           max by (cluster, namespace, cause) (leasehold_move_alarm{job="leasehold"} == 1)
           or label_replace(sum by (cluster, namespace) (increase(leasehold_move_direct_writes_total{job="leasehold"}[5m])) > 0, "cause", "direct-write", "", "")
+        for: 15s
         labels: {severity: critical}
         annotations:
           summary: Leasehold and the main etcd disagree about the Leases.
