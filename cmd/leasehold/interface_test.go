@@ -200,7 +200,8 @@ func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
 		command.Stderr = &messages
 		changes, err := command.Output()
 		require.NoError(t, err, messages.String())
-		assert.Empty(t, string(changes), file)
+		// fsm.LevelNewest names the newest feature level, so its value rises with each.
+		assert.Empty(t, regexp.MustCompile(`(?m)^- LevelNewest: value changed .*\n`).ReplaceAllString(string(changes), ""), file)
 	}
 }
 

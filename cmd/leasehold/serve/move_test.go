@@ -1,0 +1,107 @@
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/auth"
+)
+
+func TestMoveFlagsThatCannotWorkAreNamed(t *testing.T) {
+	for fault, move := range map[string]MoveConfig{
+		`"host1:2379" is not https://host:port`:        {Endpoints: []string{"host1:2379"}},
+		`"https://host1" is not https://host:port`:     {Endpoints: []string{"https://host1"}},
+		"all members need the same scheme":             {Endpoints: []string{"https://a:1", "http://b:1"}},
+		"--move-etcd-cacert: means nothing without":    {Endpoints: []string{"http://a:1"}, CACert: "file"},
+		"--move-etcd-key belong together":              {Endpoints: []string{"https://a:1"}, Cert: "file"},
+		"endpoints: means nothing without --etcd-list": {Endpoints: []string{"https://a:1/"}},
+	} {
+		config := alone(t)
+		config.Move = move
+		assert.ErrorContains(t, config.Validate(), fault)
+	}
+}
+
+// lostAnswers is an etcd that fails each transaction after it has arrived.
+type lostAnswers struct{ pb.UnimplementedKVServer }
+
+func (lostAnswers) Txn(context.Context, *pb.TxnRequest) (*pb.TxnResponse, error) {
+	return nil, status.Error(codes.Unavailable, "etcdserver: request timed out")
+}
+
+func TestOnlyACallThatNeverLeftForTheMainEtcdMayBeRepeated(t *testing.T) {
+	j := newJoined(t)
+	pair, _, err := trust.ReadPair(j.TLSCertFile, j.TLSKeyFile)
+	require.NoError(t, err)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	main := grpc.NewServer(grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{*pair}, ClientAuth: tls.RequireAnyClientCert})))
+	pb.RegisterKVServer(main, lostAnswers{})
+	go func() { _ = main.Serve(listener) }()
+	defer main.Stop()
+	call := func(authorities string) error {
+		j.Move = MoveConfig{Endpoints: []string{"https://" + listener.Addr().String()}, CACert: j.path(authorities), Cert: j.TLSCertFile, Key: j.TLSKeyFile}
+		keeper, err := openTrust(j.Config, j.log.logger())
+		require.NoError(t, err)
+		conn, err := j.Move.dial(keeper)
+		require.NoError(t, err)
+		defer conn.Close()
+		_, err = pb.NewKVClient(conn).Txn(t.Context(), &pb.TxnRequest{})
+		return err
+	}
+	arrived := call("ca.crt")
+	assert.ErrorContains(t, arrived, "request timed out")
+	assert.NotErrorIs(t, arrived, cluster.ErrUnavailable)
+	unsent := call("etcd-ca.crt")
+	assert.ErrorContains(t, unsent, "unknown authority")
+	assert.ErrorIs(t, unsent, cluster.ErrUnavailable)
+
+	j.start()
+	code, body := j.get(j.client("ca", "admin", auth.Masters), "/metrics", "")
+	assert.Equal(t, 200, code)
+	assert.Contains(t, body, `leasehold_certificate_days_left{certificate="move-etcd"}`)
+	assert.Contains(t, body, `leasehold_move_phase{phase="Own"} 1`)
+}
+
+func TestNoBackupIsSavedOfACopyAndOneAtOnceAfterTheCut(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		store, index := &shelf{machine: fsm.New(fsm.Options{})}, uint64(0)
+		apply := func(command fsm.Command) {
+			index++
+			command.Session, command.Seq = fsm.SessionID{1}, index
+			store.machine.Apply(&raft.Log{Index: index, Data: fsm.AppendCommand([]byte{fsm.EntryHeader}, &command)})
+		}
+		apply(fsm.Command{Op: fsm.OpOpenSession, Node: "n1"})
+		apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
+		b := scheduledBackups(t, dir, store)
+		savedAfter := func(next fsm.Move, d time.Duration) int {
+			synctest.Wait()
+			apply(fsm.MoveCommand(store.State().Revision(), next, nil))
+			time.Sleep(d)
+			all, err := b.kept(time.Now())
+			require.NoError(t, err)
+			return len(all)
+		}
+		assert.Equal(t, 1, savedAfter(fsm.Move{Phase: fsm.Relay}, time.Minute))
+		assert.Equal(t, 2, savedAfter(fsm.Move{Base: 1e12}, time.Minute))
+		assert.Equal(t, 2, savedAfter(fsm.Move{Phase: fsm.Relay}, 3*time.Hour))
+		assert.Zero(t, valueOf(t, b.failures))
+	})
+}
