@@ -9,6 +9,7 @@ SEEDS   ?= 1000
 SEED    ?= 1
 FAULTS  ?= one-node,flood
 LIMIT   ?= 1s
+PARTS   ?= .*
 ENGINE  ?= podman
 IMAGE   ?= leasehold
 ARCH    ?= $(shell $(GO) env GOARCH)
@@ -34,7 +35,7 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes bench fuzz nightly sim jepsen holders holders-kubernetes jepsen-night
+.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim jepsen holders holders-kubernetes jepsen-night
 
 help: ## Show what can be made
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -108,6 +109,12 @@ kubernetes: $(OTHER:%=%/kube-apiserver) ## Run all storage tests, then build a k
 	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./relay
 	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) $(GO) test -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
+kubeadm: ## Run docs/kubernetes.md on a kubeadm cluster in namespaces, as root (PARTS, such as Prepare|There; KEEP=DIR; KUBE_BIN=DIR)
+	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
+	$(MAKE) release PLATFORMS=linux/$(ARCH)
+	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
+		$(GO) test -count=1 -v -timeout 90m $(KUBEFLAGS) -run 'TestKubeadm/^($(PARTS))$$' ./kubeadm
+
 sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)
 	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS)
 
@@ -150,3 +157,4 @@ nightly: ## Repeat what finds rare faults: kills, races, 30,000 trials, long fuz
 	$(MAKE) sim SEEDS=30000 SEED=$$(date -u +%Y%m%d)00000
 	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))
 	$(MAKE) fuzz FUZZTIME=200000x
+	$(MAKE) kubeadm
