@@ -35,7 +35,7 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim jepsen holders holders-kubernetes jepsen-night
+.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim sim-move jepsen holders holders-kubernetes jepsen-night
 
 help: ## Show what can be made
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -64,7 +64,7 @@ conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, tell
 	$(GO) test -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/conformance
 
 seeded: ## Test that each seeded fault breaks what it says, in binaries for the chaos harness alone
-	$(GO) test -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold
+	$(GO) test -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
 race: ## Test fsm and cluster under the race detector (needs a C compiler)
 	$(GO) test -race -skip $(DAMAGE) ./fsm/... ./cluster/...
@@ -77,8 +77,8 @@ lint: ## Check format, vet, staticcheck, and the direction of imports
 	cd $(RELEASE) && $(GO) vet ./...
 	cd $(CHART) && $(GO) vet ./...
 	$(GO) tool staticcheck $(CHECKS) ./...
-	$(GO) vet -tags $(SEEDED) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/...
-	$(GO) tool staticcheck -tags $(SEEDED) $(CHECKS) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/...
+	$(GO) vet -tags $(SEEDED) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
+	$(GO) tool staticcheck -tags $(SEEDED) $(CHECKS) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
 	$(GO) test -count=1 -run '^TestLayout' ./cmd/leasehold
 
 clients: ## Install the clients, browser, Prometheus and package tools that tests use (as root)
@@ -118,6 +118,9 @@ kubeadm: ## Run docs/kubernetes.md on a kubeadm cluster in namespaces, as root (
 sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)
 	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS)
 
+sim-move: build ## Do the same with trials of the live move, against a model of etcd (SEEDS, from SEED on)
+	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS)
+
 jepsen: build ## Break a cluster for five minutes and judge it; the pictures are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
@@ -149,12 +152,13 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: kills, races, 30,000 trials, long fuzzing
+nightly: ## Repeat what finds rare faults: kills, races, 35,000 trials, long fuzzing
 	$(GO) test -race -count=3 -timeout 60m ./...
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GO) test -count=1 -timeout 120m ./...
 	JEPSEN_CHECK_HISTORIES=3000 $(GO) test -count=1 -timeout 60m ./jepsen/check
 	cd $(RELEASE) && $(GO) test -count=1 -timeout 90m .
 	$(MAKE) sim SEEDS=30000 SEED=$$(date -u +%Y%m%d)00000
+	$(MAKE) sim-move SEEDS=5000 SEED=$$(date -u +%Y%m%d)00000
 	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))
 	$(MAKE) fuzz FUZZTIME=200000x
 	$(MAKE) kubeadm

@@ -39,7 +39,8 @@ func simCommand() *cobra.Command {
 			"Simulated time is cut into bubbles of an hour. A bubble that fails prints its seed:\n" +
 			"jepsen sim --seed N --hours 1 repeats its faults.\n\n" +
 			"With --seeds, run short trials of the core instead: some seconds of dense faults each, without HTTP, some on real files.\n" +
-			"A trial that fails prints its seed and keeps its trace: jepsen sim --seed N --seeds 1 repeats its plan.",
+			"A trial that fails prints its seed and keeps its trace: jepsen sim --seed N --seeds 1 repeats its plan.\n" +
+			"With --move too, an operator moves Leases from a model of etcd to the cluster and back in each trial.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkLedger(ledgerPath); err != nil {
@@ -79,6 +80,7 @@ func simCommand() *cobra.Command {
 	flags.StringVar(&ledgerPath, "ledger", "", "ledger.jsonl to which the simulation is added; its page LEDGER.md is made beside it")
 	flags.BoolVar(&histories, "histories", false, "keep history and logs of every bubble, not of failures alone")
 	flags.IntVar(&o.Seeds, "seeds", 0, "run this many short trials, with the seeds from --seed on, in place of --hours")
+	flags.BoolVar(&o.Move, "move", false, "with --seeds: run trials of the live move between a model of etcd and the cluster")
 	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "processes that run trials at the same time")
 	flags.StringVar(&scratch, "worker", "", "run as one of those processes, in this directory")
 	flags.Lookup("worker").Hidden = true

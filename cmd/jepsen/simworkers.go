@@ -105,7 +105,7 @@ func (p *workerPool) worker(ctx context.Context, first uint64, count int) (done 
 	}
 	defer os.RemoveAll(scratch)
 	child := exec.CommandContext(ctx, self, "sim", "--worker="+scratch, "--out="+p.out, fmt.Sprint("--histories=", p.histories),
-		fmt.Sprint("--seed=", first), fmt.Sprint("--seeds=", count), fmt.Sprint("--nodes=", p.options.Nodes))
+		fmt.Sprint("--seed=", first), fmt.Sprint("--seeds=", count), fmt.Sprint("--nodes=", p.options.Nodes), fmt.Sprint("--move=", p.options.Move))
 	child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupt from the terminal is for this process alone
 	var said bytes.Buffer
 	child.Stderr = &said

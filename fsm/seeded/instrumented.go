@@ -39,6 +39,10 @@ var (
 	FSMClock              bool
 	ElectNewest           bool
 	ElectUnasked          bool
+	MoveUngatedWrite      bool
+	MoveUngatedRead       bool
+	MoveNoClaim           bool
+	MoveWatchGap          bool
 )
 
 var names = map[string]*bool{
@@ -61,6 +65,10 @@ var names = map[string]*bool{
 	"fsm-clock":                &FSMClock,
 	"elect-newest":             &ElectNewest,
 	"elect-unasked":            &ElectUnasked,
+	"move-ungated-write":       &MoveUngatedWrite,
+	"move-ungated-read":        &MoveUngatedRead,
+	"move-no-claim":            &MoveNoClaim,
+	"move-watch-gap":           &MoveWatchGap,
 }
 
 // A process that does not know the fault that it is asked for must end at once. Otherwise the harness would conclude

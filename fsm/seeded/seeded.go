@@ -58,4 +58,13 @@ const (
 	ElectNewest = false
 	// ElectUnasked: a candidate gets a Lease without having answered a ping.
 	ElectUnasked = false
+	// MoveUngatedWrite: a relayed write does not compare the gate. A node that lags writes to the main etcd after the cut, and the
+	// write is lost.
+	MoveUngatedWrite = false
+	// MoveUngatedRead: a relayed read does not compare the gate. A node that lags reads old Leases after the cut.
+	MoveUngatedRead = false
+	// MoveNoClaim: a write on the way back needs only a closed gate. A late one of a former attempt overwrites newer Leases.
+	MoveNoClaim = false
+	// MoveWatchGap: a watch continues after the cut although it lacks the main etcd's last changes.
+	MoveWatchGap = false
 )

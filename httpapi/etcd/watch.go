@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
 
@@ -43,7 +44,7 @@ func (w *watch) reachedCut(m fsm.Move) bool {
 		}
 		return w.cursor < m.Last
 	}
-	return m.Base > 0 && w.cursor <= m.Cursor && !slices.ContainsFunc(w.spans, missed)
+	return m.Base > 0 && w.cursor <= m.Cursor && (seeded.MoveWatchGap || !slices.ContainsFunc(w.spans, missed))
 }
 
 // next moves the cursor towards revision, and returns the watch's events on the way, one chunk of them at most.

@@ -2,7 +2,8 @@
 // bubble of testing/synctest, where only waiting takes time. A simulated hour takes about six seconds of one core.
 //
 // It has two kinds of bubbles, on one testbed. An hour (plan.go) has the harness's workloads, faults and checkers. A trial (trial.go) is some
-// seconds of dense faults at the level of package cluster, judged by an oracle, and may use real files.
+// seconds of dense faults at the level of package cluster, judged by an oracle, and may use real files. A trial of the move
+// (move.go) adds the etcd ports, the movers and a model of the main etcd.
 //
 // In an hour, from the client's request to the event of a watch, all code is the product's: httpapi's handler, cluster's node with Raft and its
 // transport, and fsm. The layers below are simulated: the network as streams of bytes with delays and cuts, disks as stores in memory, and

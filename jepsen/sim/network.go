@@ -201,6 +201,7 @@ const (
 	serviceRaft  = "raft"
 	serviceCalls = "calls"
 	serviceJoin  = "join"
+	serviceEtcd  = "etcd"
 )
 
 // conn is one end of a connection.

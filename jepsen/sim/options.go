@@ -17,6 +17,8 @@ type Options struct {
 
 	// Seeds, if above 0, runs that many trials, from Seed on, in place of Hours. Bubble and Rate do not apply to them.
 	Seeds int
+	// Move makes them trials of the move between a Kubernetes cluster's etcd and Leasehold.
+	Move bool
 	// Scratch is where trials make their data directories, best in memory. "" is the directory for temporary files.
 	Scratch string
 	// Trace, unless nil, gets each line of a trial's trace at once, so that the trace outlives a panic.
@@ -69,6 +71,8 @@ func (o Options) validate() error {
 	switch {
 	case o.Seeds < 0:
 		return errors.New("seeds must not be below 0")
+	case o.Move && o.Seeds == 0:
+		return errors.New("trials of the move need a number of seeds")
 	case o.Hours <= 0 && o.Seeds == 0:
 		return errors.New("hours of simulated time must be above 0")
 	case o.Nodes < 0 || o.Nodes == 1 || o.Nodes == 2:

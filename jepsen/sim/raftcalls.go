@@ -45,6 +45,10 @@ func (m siteMachine) Snapshot() (raft.FSMSnapshot, error) {
 func (m siteMachine) Restore(from io.ReadCloser) error {
 	defer m.node.around("Restore")()
 	defer m.compare()
+	defer func() {
+		record := m.machine.State().Move()
+		m.node.reachIf(record.Revision > 0, snapshotRestored(record.Phase))
+	}()
 	return m.BatchingFSM.Restore(from)
 }
 
@@ -53,6 +57,9 @@ func (m siteMachine) compare() {
 		index, hash := m.machine.Hash()
 		m.node.progress.applied.Store(index)
 		m.node.check(m.node.trial.oracle.agree(fact{what: "the state's hash at entry", number: index}, hash))
+		if move := m.node.trial.move; move != nil {
+			move.applied(m.machine.State().Move())
+		}
 	}
 }
 

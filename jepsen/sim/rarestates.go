@@ -49,13 +49,16 @@ var dueWithin = map[rareState]int{
 const countTrials = "trials"
 
 func (r *Result) addReached(counts map[string]int) {
-	if counts[countTrials] == 0 {
+	due := dueWithin
+	if counts[countMoves] > 0 {
+		due = moveDueWithin
+	} else if counts[countTrials] == 0 {
 		return
 	}
 	if r.Reached == nil {
 		r.Reached = make(map[string]int)
 	}
-	for state := range dueWithin {
+	for state := range due {
 		r.Reached[string(state)] += min(counts[string(state)], 1)
 	}
 }
@@ -63,7 +66,7 @@ func (r *Result) addReached(counts map[string]int) {
 // missed returns the states that were due and not reached.
 func (r *Result) missed() (states []string) {
 	for state, trials := range r.Reached {
-		if trials == 0 && r.Bubbles >= dueWithin[rareState(state)] {
+		if trials == 0 && r.Bubbles >= max(dueWithin[rareState(state)], moveDueWithin[rareState(state)]) {
 			states = append(states, state)
 		}
 	}
@@ -153,6 +156,9 @@ func (t *trial) reachByCrash(n *trialNode, power bool) {
 		return
 	}
 	leader := t.oracle.lastLeader()
+	if t.move != nil {
+		n.reachIf(leader == n.id, leaderCrashed(t.move.where.state()))
+	}
 	n.reachIf(leader == "", crashUnformed)
 	n.reachIf(leader == n.id && len(n.unwritten) > 0, crashUnwritten)
 	n.reachIf(power && n.appending.Load(), crashUnsynced)

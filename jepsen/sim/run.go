@@ -78,8 +78,12 @@ func hours(ctx context.Context, t *testing.T, o Options) iter.Seq2[Bubble, error
 // trials yields a trial for each of Options.Seeds.
 func trials(ctx context.Context, t *testing.T, o Options) iter.Seq2[Bubble, error] {
 	return func(yield func(Bubble, error) bool) {
+		draw := newTrial
+		if o.Move {
+			draw = newMoveTrial
+		}
 		for i := range uint64(o.Seeds) {
-			if ctx.Err() != nil || !yield(newTrial(o.Seed+i, o).bubble(t, o)) {
+			if ctx.Err() != nil || !yield(draw(o.Seed+i, o).bubble(t, o)) {
 				return
 			}
 		}

@@ -27,6 +27,7 @@ type trial struct {
 	rand   *rand.Rand // of the main goroutine
 	oracle *oracle
 	tamper func(*cluster.Config) // only tests set it
+	move   *moveTrial            // nil in a trial of the core
 
 	bed     *testbed
 	scratch string
@@ -100,6 +101,18 @@ func (t *trial) run() time.Duration {
 	for _, id := range joining {
 		delete(s.Initial, id)
 	}
+	if t.move != nil {
+		t.move.run()
+	} else {
+		t.runRounds(members, joining)
+	}
+	took := time.Since(t.began)
+	t.close()
+	return took
+}
+
+// runRounds runs the rounds of a trial of the core.
+func (t *trial) runRounds(members, joining []string) {
 	for _, id := range members {
 		t.tasks.Go(func() { t.supervise(id) })
 	}
@@ -120,31 +133,32 @@ func (t *trial) run() time.Duration {
 			members = slices.DeleteFunc(members, func(member string) bool { return member == id })
 			t.sometimeIn(round, func() { t.removeMember(round, id) })
 		}
-		t.disturb(round)
+		t.disturb(round, t.callNodes)
 		cancel()
 		// Reads come first: a write may lead to a new snapshot, and that may free a node that is stuck.
 		t.awaitAll(members, t.read, t.writeWatched, t.read, t.knowsMembers)
 	}
-	took := time.Since(t.began)
-	t.close()
-	return took
 }
 
 // disturb runs clients and faults until the round ends.
-func (t *trial) disturb(round context.Context) {
+func (t *trial) disturb(round context.Context, clients func(context.Context)) {
 	t.round.Store(&round)
-	t.tasks.Go(func() { t.callNodes(round) })
+	t.tasks.Go(func() { clients(round) })
 	for sleep(round, time.Duration(t.rand.ExpFloat64()*float64(t.plan.FaultEvery))) {
-		kind, id := pick(t.rand, t.plan.Faults...), pick(t.rand, t.bed.nodes...)
-		if leader := t.oracle.lastLeader(); t.rand.IntN(2) == 0 && leader != "" {
-			id = leader
-		}
-		if n := t.node(id); n != nil {
-			t.cause(round, kind, n)
-		}
+		t.strike(round, pick(t.rand, t.plan.Faults...), pick(t.rand, t.bed.nodes...), t.rand.IntN(2) == 0)
 	}
 	t.round.Store(nil)
 	t.note("all", "healed")
+}
+
+// strike causes a fault at a node, or at the leader if that is preferred and there is one.
+func (t *trial) strike(round context.Context, kind fault, id string, preferLeader bool) {
+	if leader := t.oracle.lastLeader(); preferLeader && leader != "" {
+		id = leader
+	}
+	if n := t.node(id); n != nil && round.Err() == nil {
+		t.cause(round, kind, n)
+	}
 }
 
 func (t *trial) sometimeIn(round context.Context, do func()) {
@@ -189,6 +203,9 @@ func (t *trial) supervise(id string) {
 	for ; t.ctx.Err() == nil; sleep(t.ctx, spread(rand.Float64(), 10*ms, t.plan.Downtime)) {
 		t.fail(t.bed.Start(t.ctx, id, nemesis.StartOptions{}))
 		if n := t.node(id); n != nil && n.node != nil {
+			if t.move != nil {
+				t.move.serve(n)
+			}
 			select {
 			case <-n.node.Removed():
 				t.note(id, "was removed")

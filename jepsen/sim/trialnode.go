@@ -68,6 +68,9 @@ func (t *trial) instrument(p *process, config *cluster.Config) {
 	if t.plan.Restored && p.id == t.bed.nodes[0] {
 		config.Seed = t.backup()
 	}
+	if t.move != nil {
+		config.Answer = func(ctx context.Context, question string) ([]byte, error) { return t.move.answer(ctx, p, question) }
+	}
 	if t.tamper != nil {
 		t.tamper(config)
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
 // The resources that can move.
@@ -122,8 +123,12 @@ func (c *Client) Watch(ctx context.Context) (pb.Watch_WatchClient, error) {
 // Write does ops in stamped batches while a claim holds. After each it calls done with the number so far, and stops at done's error.
 // After any error the caller needs a new claim: a batch whose outcome is unknown could still arrive.
 func (c *Client) Write(ctx context.Context, claim Claim, ops []*pb.RequestOp, done func(int) error) error {
+	compare := c.holds(claim)
+	if seeded.MoveNoClaim {
+		compare = c.sortsBefore(anyClosedGate)
+	}
 	return inBatches(ops, done, func(batch []*pb.RequestOp) error {
-		_, err := c.write(ctx, c.holds(claim), append(batch, c.stamp())...)
+		_, err := c.write(ctx, compare, append(batch, c.stamp())...)
 		return err
 	})
 }

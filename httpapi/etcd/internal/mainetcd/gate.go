@@ -16,6 +16,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
 // Gate is a value of the gate: a state, the epoch, and the ID of the Leasehold cluster. It is empty if the key is missing.
@@ -92,7 +94,11 @@ func (c *Client) Read(ctx context.Context, gate Gate, request *pb.RangeRequest) 
 	if len(request.RangeEnd) > 0 {
 		kv = c.bulk
 	}
-	response, err := c.txn(ctx, kv, c.is(gate), c.getGate(), get(request))
+	compare := c.is(gate)
+	if seeded.MoveUngatedRead {
+		compare = c.sortsBefore(anyGate)
+	}
+	response, err := c.txn(ctx, kv, compare, c.getGate(), get(request))
 	if err != nil {
 		return nil, Found{}, err
 	}
@@ -104,7 +110,11 @@ func (c *Client) Read(ctx context.Context, gate Gate, request *pb.RangeRequest) 
 // Txn does a client's transaction if the gate has a value, and stamps it. The stamp stands at the top, where etcd's quota sees it.
 // Errors: GateError, etcd's.
 func (c *Client) Txn(ctx context.Context, gate Gate, request *pb.TxnRequest) (*pb.TxnResponse, error) {
-	outer, err := c.txn(ctx, c.calls, c.is(gate), nested(request), c.stamp())
+	compare := c.is(gate)
+	if seeded.MoveUngatedWrite {
+		compare = c.sortsBefore(anyGate)
+	}
+	outer, err := c.txn(ctx, c.calls, compare, nested(request), c.stamp())
 	if err != nil {
 		return nil, err
 	}
