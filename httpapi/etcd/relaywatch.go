@@ -3,10 +3,12 @@ package etcd
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/errgroup"
 
@@ -30,20 +32,21 @@ type relayedStream struct {
 	etcd   pb.Watch_WatchClient
 	// refusals has an entry for each watch that etcd has yet to confirm: the response that ends it, or nil. etcd confirms them in order.
 	refusals chan *pb.WatchResponse
-	sent     atomic.Int64 // the revision of the last event that the client got
+	sent     atomic.Int64   // the revision of the last event that the client got
+	open     mainetcd.Found // the last look of passResponses that found the gate open
 }
 
 // watch relays a stream until the phase changes, or the node or etcd fails. It returns a GateError only before it has used the stream.
 func (r relay) watch(client pb.Watch_WatchServer, stopping <-chan struct{}) error {
 	serving := r.own.node.Serving()
-	if _, err := r.main.Check(client.Context(), r.gate); isRefusal(err) {
+	open, err := r.main.Check(client.Context(), r.gate)
+	if isRefusal(err) {
 		return err
 	} else if err != nil {
 		return rpctypes.ErrGRPCStopped
 	}
 	group, ctx := errgroup.WithContext(client.Context())
-	s := &relayedStream{relay: r, client: client, refusals: make(chan *pb.WatchResponse, 128)}
-	var err error
+	s := &relayedStream{relay: r, client: client, refusals: make(chan *pb.WatchResponse, 128), open: open}
 	if s.etcd, err = r.main.Watch(ctx); err == nil {
 		group.Go(func() error { return s.passRequests(ctx, serving, stopping) })
 		group.Go(func() error { return s.passResponses(ctx) })
@@ -119,8 +122,15 @@ func (s *relayedStream) passResponses(ctx context.Context) error {
 				return err
 			}
 		}
+		complete, err := s.trim(ctx, response)
+		if err != nil {
+			return err
+		}
 		if err := s.client.Send(response); err != nil {
 			return err
+		}
+		if !complete {
+			return rpctypes.ErrGRPCStopped
 		}
 		if n := len(response.Events); n > 0 {
 			s.sent.Store(response.Events[n-1].Kv.ModRevision)
@@ -134,6 +144,25 @@ func (s *relayedStream) passResponses(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// trim removes the events from after the gate closed, and returns an error if none is left. They come from the seal, the way back or a
+// direct writer, and reach a node that has not learnt of the cut. One look at the gate covers all events up to then.
+func (s *relayedStream) trim(ctx context.Context, response *pb.WatchResponse) (complete bool, err error) {
+	events := response.Events
+	if len(events) == 0 || events[len(events)-1].Kv.ModRevision <= s.open.Now {
+		return true, nil
+	}
+	found, err := s.main.Check(ctx, s.gate)
+	if err == nil {
+		s.open = found
+		return true, nil
+	}
+	if !isRefusal(err) || !found.JustClosed(s.open) || events[0].Kv.ModRevision > found.Since {
+		return false, err
+	}
+	response.Events = slices.DeleteFunc(events, func(e *mvccpb.Event) bool { return e.Kv.ModRevision > found.Since })
+	return len(response.Events) == len(events), nil
 }
 
 // awaitEnd returns an error once the phase has changed.

@@ -42,8 +42,14 @@ type Found struct {
 	Gate   Gate
 	Since  int64 // the revision of the gate's last write, 0 if it is missing
 	Now    int64 // etcd's revision
+	Writes int64 // of the gate since it was last missing
 	Sealed bool
 	Etcd   uint64 // the ID of the etcd cluster
+}
+
+// JustClosed reports whether the gate's only write since an earlier look, which found it open, has closed it.
+func (f Found) JustClosed(open Found) bool {
+	return f.Writes == open.Writes+1 && f.Gate == "closed"+open.Gate[len("open"):]
 }
 
 // GateError means that a comparison with the gate failed. Nothing was done.
@@ -194,7 +200,7 @@ func (c *Client) found(response *pb.TxnResponse) Found {
 	for _, kv := range response.Responses[0].GetResponseRange().GetKvs() {
 		switch string(kv.Key) {
 		case c.GateKey():
-			found.Gate, found.Since = Gate(kv.Value), kv.ModRevision
+			found.Gate, found.Since, found.Writes = Gate(kv.Value), kv.ModRevision, kv.Version
 		case c.sealedKey():
 			found.Sealed = true
 		}
