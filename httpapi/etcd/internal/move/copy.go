@@ -216,6 +216,10 @@ func (v *Mover) checkSkipped(ctx context.Context) (stale bool) {
 
 // store commits copies. Only the last command has the new record, so a successor repeats what is incomplete.
 func (v *Mover) store(ctx context.Context, p *place, next fsm.Move, copies []*fsm.Object) error {
+	step := "stored in Leasehold"
+	if next.Phase == fsm.Away {
+		step = "of the copy deleted"
+	}
 	for from := 0; ; {
 		to, size := from, 0
 		for ; to < len(copies) && to-from < commandCopies && (to == from || size+len(copies[to].Data) <= commandBytes); to++ {
@@ -227,7 +231,7 @@ func (v *Mover) store(ctx context.Context, p *place, next fsm.Move, copies []*fs
 			}
 			return v.commit(ctx, p, next, copies[from:])
 		}
-		v.seen.progress("stored in Leasehold", from, len(copies))
+		v.seen.progress(step, from, len(copies))
 		if err := v.commit(ctx, p, p.Move, copies[from:to]); err != nil {
 			return err
 		}
