@@ -15,7 +15,7 @@ IMAGE   ?= leasehold
 ARCH    ?= $(shell $(GO) env GOARCH)
 # All but uses of what is deprecated: the wire has fields that no client should set any more, and raft's has one too.
 CHECKS  := -checks inherit,-SA1019
-NODES   ?= 5000
+NODES   ?= 3000
 OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
 # The oldest Kubernetes that is tested. A rule below installs it.
 OLDEST  := bin/kubernetes-1.29.4/bin

@@ -38,11 +38,12 @@ type backend struct {
 
 // tally counts requests other than watches.
 type tally struct {
-	requests  int
-	slowest   time.Duration
-	failures  []string
-	outdated  int            // lists from a version that the store does not have; an informer then asks without one
-	conflicts map[string]int // of updates, by the name of the Lease
+	requests       int
+	slowest        time.Duration
+	slowestRequest string
+	failures       []string
+	outdated       int            // lists from a version that the store does not have; an informer then asks without one
+	conflicts      map[string]int // of updates, by the name of the Lease
 }
 
 func startBalancer(t *testing.T) *balancer {
@@ -118,7 +119,9 @@ func (b *balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *tally) count(r *http.Request, a *answer, took time.Duration) {
 	s.requests++
-	s.slowest = max(s.slowest, took)
+	if took > s.slowest {
+		s.slowest, s.slowestRequest = took, r.Method+" "+r.URL.Path
+	}
 	tooLarge := a.code == http.StatusGatewayTimeout && strings.Contains(a.refusal.String(), "Too large resource version")
 	switch {
 	case a.whole && a.code < http.StatusBadRequest:

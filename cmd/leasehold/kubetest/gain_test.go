@@ -21,7 +21,7 @@ const (
 	stallTime     = 30 * time.Second
 )
 
-// TestGain prints what a cluster costs its main etcd, and how it bears a stall of it, before and after the move. It judges no figure.
+// TestGain prints what a cluster costs its main etcd, and how it bears a stall of it, before and after the move.
 func TestGain(t *testing.T) {
 	kubelets := number(t, "LEASEHOLD_KUBETEST_NODES", 0)
 	if kubelets == 0 {
@@ -62,7 +62,9 @@ func (p *controlPlane) measure(t *testing.T, kubelets int) []figure {
 		return (last[counter] - first[counter]) / (last["seconds"] - first["seconds"])
 	}
 	_, deposed := electors.results()
-	require.Empty(t, deposed, "this machine does not carry %d nodes", kubelets)
+	if due := float64(kubelets) / kubeletInterval.Seconds(); len(deposed) > 0 || rate("renewals") < 0.9*due {
+		t.Fatalf("this machine does not carry %d nodes: %.0f of %.0f renewals a second, and %d leaderships lost without a stall", kubelets, rate("renewals"), due, len(deposed))
+	}
 
 	renewals := kube.renewals(t)
 	p.etcd.signal(t, syscall.SIGSTOP)

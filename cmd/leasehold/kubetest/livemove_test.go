@@ -107,8 +107,8 @@ func (c *busyCluster) step(t *testing.T, name string) {
 	t.Helper()
 	seen, allowed := c.balancer.take(), 0
 	delete(seen.conflicts, contested)
-	t.Logf("%s: %d of %d requests failed, %d holders had a conflict, %d lists had an outdated version, the slowest took %s",
-		name, len(seen.failures), seen.requests, len(seen.conflicts), seen.outdated, seen.slowest.Round(time.Millisecond))
+	t.Logf("%s: %d of %d requests failed, %d holders had a conflict, %d lists had an outdated version, the slowest took %s (%s)",
+		name, len(seen.failures), seen.requests, len(seen.conflicts), seen.outdated, seen.slowest.Round(time.Millisecond), seen.slowestRequest)
 	if len(seen.failures) > 0 {
 		t.Errorf("%s: the first failures:\n%s", name, strings.Join(seen.failures[:min(10, len(seen.failures))], "\n"))
 	}
