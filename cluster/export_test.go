@@ -40,3 +40,9 @@ func NotDiffering(dir string) error { return datadir.NotDiffering(dir) }
 
 // Session returns the ID of the session in which this node proposes, or is about to.
 func (n *Node) Session() fsm.SessionID { return n.proposer.Session() }
+
+// AdmitAtLevel has this leader admit a node that asks to join, and that knows the feature levels up to level.
+func (n *Node) AdmitAtLevel(ctx context.Context, id string, level uint64) error {
+	_, err := n.changeMembers(ctx, memberRequest{Op: memberJoin, ID: id, Incarnation: "of " + id, Level: level})
+	return err
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -112,8 +113,8 @@ func (n *Node) announceMember(ctx context.Context, request memberRequest) error 
 
 // joinMember makes a node that asked to join a non-voter. The node's certificate has proved that it is request.ID.
 func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
-	if needed := max(n.machine.Level(), fsm.LevelMembers); request.Level < needed {
-		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version knows no more than %d", ErrRefused, needed, request.Level)
+	if err := n.checkLevel(request.Level); err != nil {
+		return err
 	}
 	known, announced := n.machine.Member(request.ID)
 	switch {
@@ -126,8 +127,9 @@ func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
 		return err
 	}
 	member := fsm.Member{Incarnation: request.Incarnation, Address: request.Address, Nonvoter: request.Nonvoter}
-	if member != known {
-		if err := n.record(ctx, request.ID, member); err != nil {
+	// The record also waits for an OpLevel whose request has ended before its commit.
+	if member != known || request.Level < fsm.LevelNewest && !n.configured(request.ID) {
+		if err := cmp.Or(n.record(ctx, request.ID, member), n.checkLevel(request.Level)); err != nil {
 			return err
 		}
 	}
@@ -142,6 +144,14 @@ func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
 		n.logger.Info("member joined as non-voter", "member", request.ID, "address", request.Address)
 	}
 	return err
+}
+
+// checkLevel refuses a node that knows only feature levels up to known, if the cluster needs more.
+func (n *Node) checkLevel(known uint64) error {
+	if needed := max(n.machine.Level(), fsm.LevelMembers); known < needed {
+		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version knows no more than %d", ErrRefused, needed, known)
+	}
+	return nil
 }
 
 // promoteMember makes a non-voter a voter, now or once it has caught up.

@@ -13,16 +13,18 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
 )
 
-// gatedLogs blocks the write of a configuration until the gate, if there is one, is closed.
+// gatedLogs blocks the write of one type of entries until the gate, if there is one, is closed.
 type gatedLogs struct {
 	raft.LogStore
 	gate *atomic.Pointer[chan struct{}]
+	of   raft.LogType
 }
 
 func (l gatedLogs) StoreLogs(entries []*raft.Log) error {
-	if gate := l.gate.Load(); gate != nil && entries[0].Type == raft.LogConfiguration {
+	if gate := l.gate.Load(); gate != nil && entries[0].Type == l.of {
 		<-*gate
 	}
 	return l.LogStore.StoreLogs(entries)
@@ -34,7 +36,7 @@ func TestAMemberIsNotRemovedByAViewFromBeforeAnotherRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gate atomic.Pointer[chan struct{}]
 		c := clustertest.New(t, 4, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
-			config.Logs = gatedLogs{config.Logs, &gate}
+			config.Logs = gatedLogs{config.Logs, &gate, raft.LogConfiguration}
 		}})
 		c.WaitReady()
 		leader := c.Leader()
@@ -58,6 +60,29 @@ func TestAMemberIsNotRemovedByAViewFromBeforeAnotherRemoval(t *testing.T) {
 		require.Equal(t, "awaited", roles(t, c.Node(leader))[first], "Raft has removed it; asking again has the cluster forget it")
 		_, err = c.Node(leader).Propose(patient(t), create("still", "served"))
 		require.NoError(t, err)
+		c.Close()
+	})
+}
+
+// The caller that asked for the level gives up while the disk writes.
+func TestAnOlderNodeDoesNotJoinBehindALevelThatIsOnItsWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate atomic.Pointer[chan struct{}]
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			config.Logs = gatedLogs{config.Logs, &gate, raft.LogCommand}
+		}})
+		c.WaitReady()
+		leader := c.Node(c.Leader())
+		_, err := leader.AddMember(patient(t), "node-4", "", false)
+		require.NoError(t, err)
+
+		closed := make(chan struct{})
+		gate.Store(&closed)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		require.Error(t, leader.RaiseLevel(ctx, fsm.LevelMove))
+		time.AfterFunc(50*time.Millisecond, func() { close(closed) })
+		require.ErrorContains(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelMembers), "the cluster is at feature level 3")
 		c.Close()
 	})
 }

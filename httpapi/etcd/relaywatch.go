@@ -21,6 +21,8 @@ import (
 const (
 	// gateInterval is the time between two looks at the gate. A node that lags learns of the cut only by them.
 	gateInterval = time.Second
+	// lookSpacing is the least time between two looks for the sake of events. It bounds the reads that a busy stream costs etcd.
+	lookSpacing = 10 * time.Millisecond
 	// lastEventsWait is how long a stream waits after the cut for etcd's last events, without which its watches would have to list anew.
 	lastEventsWait = 250 * time.Millisecond
 )
@@ -34,6 +36,7 @@ type relayedStream struct {
 	refusals chan *pb.WatchResponse
 	sent     atomic.Int64   // the revision of the last event that the client got
 	open     mainetcd.Found // the last look of passResponses that found the gate open
+	lookedAt time.Time
 }
 
 // watch relays a stream until the phase changes, or the node or etcd fails. It returns a GateError only before it has used the stream.
@@ -153,6 +156,8 @@ func (s *relayedStream) trim(ctx context.Context, response *pb.WatchResponse) (c
 	if len(events) == 0 || events[len(events)-1].Kv.ModRevision <= s.open.Now {
 		return true, nil
 	}
+	time.Sleep(time.Until(s.lookedAt.Add(lookSpacing)))
+	s.lookedAt = time.Now()
 	found, err := s.main.Check(ctx, s.gate)
 	if err == nil {
 		s.open = found

@@ -177,6 +177,17 @@ func TestToEtcdLeavesNamespacesAndEventsOut(t *testing.T) {
 	assert.Empty(t, e.values())
 }
 
+func TestToEtcdDoesNotPruneByABackupWithoutLeases(t *testing.T) {
+	e, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
+	program.MustRun(t, "snapshot", "from-etcd", file)
+	e.createLease("a")
+	_, err := program.Run(t, "snapshot", "to-etcd", file, "--prune")
+	assert.ErrorContains(t, err, "the backup has no Lease")
+	assert.Len(t, e.values(), 1)
+	program.MustRun(t, "snapshot", "to-etcd", file, "--prune", "--force")
+	assert.Empty(t, e.values())
+}
+
 func TestToEtcdRefusesAPrefixThatNobodyUses(t *testing.T) {
 	from, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
 	from.createLease("a")

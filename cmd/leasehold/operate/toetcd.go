@@ -3,6 +3,7 @@ package operate
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -45,6 +46,9 @@ restart every client that watches Leases: it would wait for a revision that does
 			}
 			defer client.Close()
 			if !force {
+				if scope.prune && state.Count("leases", "", "")+state.Count("leasecandidates", "", "") == 0 {
+					return errors.New("nothing was changed: the backup has no Lease, so --prune would delete all of etcd's; if that is right, add --force")
+				}
 				if err := checkPrefix(cmd.Context(), cmd.ErrOrStderr(), client); err != nil {
 					return fmt.Errorf("nothing was changed: %w", err)
 				}
@@ -55,7 +59,7 @@ restart every client that watches Leases: it would wait for a revision that does
 	flags.register(command.Flags())
 	command.Flags().BoolVar(&scope.prune, "prune", false, "also delete the etcd's Leases that the backup lacks")
 	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "write and prune LeaseCandidates like Leases")
-	command.Flags().BoolVar(&force, "force", false, "write even if the etcd has neither a namespace nor a Lease below --etcd-prefix")
+	command.Flags().BoolVar(&force, "force", false, "write even if the etcd has neither a namespace nor a Lease below --etcd-prefix, or --prune deletes all Leases")
 	return command
 }
 

@@ -273,3 +273,16 @@ func TestACallOfUnknownOutcomeIsNotRepeated(t *testing.T) {
 	assert.EqualValues(t, 1, sent.Load())
 	assert.Contains(t, w.stored(leases), "default/a")
 }
+
+func TestALeaderThatLooksAtAnotherGateHandsOver(t *testing.T) {
+	w := relaying(t, options{})
+	w.options.otherPrefix = w.Leader()
+	w.unserve(w.options.otherPrefix)
+	w.serve(w.options.otherPrefix)
+	w.Eventually(func() error {
+		if w.Leader() == w.options.otherPrefix {
+			return errors.New("it still leads")
+		}
+		return nil
+	})
+}

@@ -122,6 +122,24 @@ func TestBackRefusesAWatchCacheAndADirectWriter(t *testing.T) {
 	assert.NotContains(t, w.stored(leases), "kube-system/apiserver-stray")
 }
 
+func TestBackRefusesALeaderWithoutTheMainEtcd(t *testing.T) {
+	w := owning(t, options{})
+	w.options.unconfigured = 3
+	w.unserve(3)
+	w.serve(3)
+	w.Eventually(func() error { _, err := w.Node(1).TransferLeadership(t.Context(), "node-3"); return err })
+	w.refused("the leader node-3 lacks --move-etcd-endpoints", "back", "--force")
+}
+
+func TestCutWritesNoNewGateWhileAKubeAPIServerUsesTheMainEtcd(t *testing.T) {
+	w := owning(t, options{})
+	w.delete(gateKey)
+	w.apiServer("one", w.direct)
+	assert.Error(t, w.awaitStatus("two clients can hold one Lease"))
+	w.refused("two clients can hold one Lease", "cut")
+	assert.Empty(t, w.stored(gateKey))
+}
+
 func TestLeasesThatCameByABackupGoBackLive(t *testing.T) {
 	w := newWorld(t, options{seed: restored(t, 1e9)})
 	w.refused("Leases or LeaseCandidates of its own", "start")

@@ -146,7 +146,7 @@ func (r *round) start(ctx context.Context) error {
 func (r *round) mayStart(ctx context.Context) error {
 	for _, o := range deletions(r.state, nil) {
 		return refuse("Leasehold has Leases or LeaseCandidates of its own, such as %q, and a move does not merge them: "+
-			"delete them, or start all nodes with empty data directories", o.Key.String())
+			"if no kube-apiserver uses them, delete them, or start all nodes with empty data directories", o.Key.String())
 	}
 	if unable := r.unable(); unable != "" {
 		return refuse("every node must be able to relay: %s", unable)
@@ -229,6 +229,8 @@ func (r *round) awaitLeader(what string) error {
 // cut closes the gate. Whoever leads does the rest.
 func (r *round) cut(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
+	case r.Phase == fsm.Own && gate == "" && r.leader != nil && r.leader.Alarms[directAlarm] != "":
+		return Refusal(r.leader.Alarms[directAlarm]) // the Leases may have gone back since this state
 	case r.Phase == fsm.Own && r.Base > 0 && gate == "":
 		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("the gate is in place"))
 	case r.misfit(r.place, gate) != "":
@@ -368,6 +370,8 @@ func (r *round) mayGoBack() error {
 	}
 	seen := r.leader
 	switch {
+	case slices.Contains(r.members, Member{ID: r.leaderID, Problem: unconfigured}):
+		return refuse("the leader %s lacks --move-etcd-endpoints: add that, or run `leasehold cluster transfer-leader`", r.leaderID)
 	case seen == nil:
 		return r.awaitLeader("the leader has not reported yet")
 	case seen.SinceGaveUp < r.waited():

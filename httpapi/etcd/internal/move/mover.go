@@ -183,34 +183,6 @@ func (v *Mover) pauseWhileOpen(ctx context.Context, d time.Duration) {
 	}
 }
 
-// resignIfBlind hands the leadership to a member that can read the main etcd while this node cannot. Only the leader ends a pause, or
-// sees a direct writer.
-func (v *Mover) resignIfBlind(ctx context.Context) {
-	for blind := 0; ctx.Err() == nil; controllers.Pause(ctx, tick) {
-		state := v.Node.State()
-		if phase := state.Move().Phase; phase == fsm.Away || phase == fsm.Own && (v.Etcd == nil || Unstarted(state)) {
-			blind = 0
-		} else if own, _ := v.report(ctx); own.Problem == "" {
-			blind = 0
-		} else if blind++; blind >= 3 {
-			v.resign(ctx, own.Problem)
-		}
-	}
-}
-
-func (v *Mover) resign(ctx context.Context, why string) {
-	for id, theirs := range v.reports(ctx) {
-		if theirs.Problem == "" {
-			v.Logger.Warn("handing over the leadership for the sake of the move", "to", id, "reason", why)
-			handing, cancel := context.WithTimeout(ctx, logTimeout)
-			_, err := v.Node.TransferLeadership(handing, id)
-			if cancel(); err == nil {
-				return
-			}
-		}
-	}
-}
-
 // step does what the record and the gate ask for, and returns when one of them has changed.
 func (v *Mover) step(ctx context.Context) error {
 	if state := v.Node.State(); Unstarted(state) || state.Move().Phase == fsm.Away {

@@ -287,20 +287,24 @@ func (o *observer) observations() *observations {
 	if o.move.Phase == fsm.Own {
 		maps.DeleteFunc(seen.Writers, func(_ string, w writer) bool { return age(w.at) >= o.quiet })
 		if seen.SinceDirect < o.quiet {
-			seen.Alarms[directAlarm] = directText(seen)
+			seen.Alarms[directAlarm] = directText(seen, o.move.Base > 0)
 		}
 	}
 	return seen
 }
 
-func directText(seen *observations) string {
+// directText returns the alarm. Without a cut in the record, this store may hold a backup from before a way back.
+func directText(seen *observations, cut bool) string {
 	who := "a kube-apiserver"
 	for _, name := range slices.Sorted(maps.Keys(seen.Writers)) {
 		who += " " + Server{Name: name, Host: seen.Writers[name].Host}.String()
 	}
 	text := fmt.Sprintf("%s writes Leases to the main etcd, last %.300q, so two clients can hold one Lease", who, seen.LastDirect)
-	if seen.Alarms[gateAlarm] != "" {
+	switch {
+	case seen.Alarms[gateAlarm] != "":
 		return text // it may be the one that is right
+	case !cut:
+		return text + `. If Leasehold was restored, read "After a restore" in docs/move.md first. Otherwise stop it, and give it its override again`
 	}
 	return text + ". Stop it, and give it its override again"
 }

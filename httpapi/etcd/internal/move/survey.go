@@ -30,6 +30,7 @@ const unconfigured = "it lacks --move-etcd-endpoints"
 type report struct {
 	Problem     string // why it cannot relay
 	Gate        string // where its gate is
+	Found       bool   // the gate exists there
 	WatchCaches int
 	Leader      *observations
 }
@@ -65,6 +66,7 @@ func (v *Mover) report(ctx context.Context) (own report, gate mainetcd.Found) {
 			own.Problem = "it cannot read the main etcd: " + status.Convert(err).Message()
 		} else {
 			own.Problem, own.Gate = "", fmt.Sprintf("%s in the etcd cluster %x", v.Etcd.GateKey(), gate.Etcd)
+			own.Found = gate.Gate != ""
 		}
 	}
 	if v.WatchCaches != nil {
@@ -77,10 +79,11 @@ func (v *Mover) report(ctx context.Context) (own report, gate mainetcd.Found) {
 // survey is the state of the move in the whole cluster, as one node has gathered it.
 type survey struct {
 	*place
-	gate    mainetcd.Found // valid unless blind is set
-	blind   error          // why this node has not read the gate
-	members []Member
-	leader  *observations // nil if the leader has not reported about this phase
+	gate     mainetcd.Found // valid unless blind is set
+	blind    error          // why this node has not read the gate
+	members  []Member
+	leaderID string
+	leader   *observations // nil if the leader has not reported about this phase
 }
 
 // reports asks the other members.
@@ -134,6 +137,7 @@ func (v *Mover) survey(ctx context.Context) (*survey, error) {
 			}
 			s.members = append(s.members, Member{ID: id, Problem: theirs.Problem, WatchCaches: theirs.WatchCaches})
 		}
+		s.leaderID = node.Leader
 		if seen := reports[node.Leader].Leader; seen != nil && seen.Phase == s.Phase && seen.Epoch == s.Epoch {
 			if s.leader = seen; s.blind == nil && v.misfit(s.place, gate.Gate) == "" {
 				delete(seen.Alarms, gateAlarm) // the leader's look is older
