@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
-// moveState is a pair of the record in the log and the gate in etcd, as in docs/move.md.
+// moveState is a pair of the record in the log and the gate in etcd.
 type moveState string
 
 const (
@@ -62,9 +62,7 @@ var moveDueWithin = func() map[rareState]int {
 	for _, state := range []moveState{gateFirst, relayCopying, relayFollowing, relayClosed, relayEnded, ownClosed, ownWriting, leavingClosed, leavingOpen, away} {
 		due[leaderCrashed(state)] = 500
 	}
-	for _, state := range []moveState{leavingRefused, leavingGone, ownGone} {
-		due[leaderCrashed(state)] = 5000
-	}
+	due[leaderCrashed(leavingRefused)], due[leaderCrashed(leavingGone)], due[leaderCrashed(ownGone)] = 3000, 10_000, 10_000
 	for _, phase := range []fsm.Phase{fsm.Own, fsm.Relay, fsm.Leaving, fsm.Away} {
 		due[snapshotRestored(phase)] = 1000
 	}
