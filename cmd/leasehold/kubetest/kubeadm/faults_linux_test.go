@@ -99,5 +99,5 @@ func lostFlag(t *testing.T, o *operator, w *witness) {
 	o.await(t, 1, status)
 	leaders, notReady := w.settle(t)
 	assert.Empty(t, leaders)
-	t.Logf("NotReady meanwhile: %v", notReady) // that host's kubelet calls only the kube-apiserver without the flag
+	t.Logf("NotReady meanwhile: %v", notReady) // that host's kubelet may call only the kube-apiserver without the flag
 }

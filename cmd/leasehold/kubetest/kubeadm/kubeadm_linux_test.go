@@ -33,7 +33,7 @@ func TestKubeadm(t *testing.T) {
 		{"Outage", outage},
 		{"LostFlag", lostFlag},
 		{"Back", back},
-		{"LeadersUseTheBalancer", letLeadersUseTheBalancer},
+		{"HostsUseTheBalancer", letHostsUseTheBalancer},
 		{"ThereAgain", there},
 		{"BackAgain", back},
 		{"Remove", func(t *testing.T, o *operator, _ *witness) { o.follow(t, "Remove Leasehold") }},
@@ -128,11 +128,14 @@ func (o *operator) assertOverrides(t *testing.T, want string) {
 	}
 }
 
-// letLeadersUseTheBalancer removes the only excuse for a change of leader.
-func letLeadersUseTheBalancer(t *testing.T, o *operator, w *witness) {
+// letHostsUseTheBalancer removes the only excuse for a change of leader, or a node that is NotReady.
+func letHostsUseTheBalancer(t *testing.T, o *operator, w *witness) {
 	for _, host := range hosts {
-		o.on(t, host, `for name in controller-manager scheduler; do
+		o.on(t, host, `for name in kubelet controller-manager scheduler; do
 			kubectl --kubeconfig /etc/kubernetes/$name.conf config set-cluster kubernetes --server https://host0:6443
+		done
+		systemctl restart kubelet
+		for name in controller-manager scheduler; do
 			for id in $(ctr -n k8s.io containers ls -q 'labels."io.kubernetes.container.name"=='kube-$name); do
 				ctr -n k8s.io tasks kill -s KILL $id || : # it may have ended before
 			done
@@ -141,6 +144,6 @@ func letLeadersUseTheBalancer(t *testing.T, o *operator, w *witness) {
 	w.settle(t)
 }
 
-func (o *operator) leadersUseTheBalancer(t *testing.T) bool {
+func (o *operator) hostsUseTheBalancer(t *testing.T) bool {
 	return strings.Contains(o.on(t, 1, "grep server: /etc/kubernetes/scheduler.conf"), "host0")
 }

@@ -1,8 +1,10 @@
 package kubeadm
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"sync"
@@ -30,6 +32,7 @@ type load struct {
 	requests  int
 	slowest   time.Duration
 	failed    []string       // also those that client-go would repeat unnoticed
+	sentOn    []string       // by a kube-apiserver that has just been told to stop; client-go repeats them
 	conflicts map[string]int // by holder
 	wrong     []string       // lost writes and stale reads
 }
@@ -111,7 +114,8 @@ func (l *load) String() string {
 	for _, n := range l.conflicts {
 		conflicts += n
 	}
-	return fmt.Sprintf("%d requests, %d failed, %d conflicts, the slowest %v", l.requests, len(l.failed), conflicts, l.slowest.Round(time.Millisecond))
+	return fmt.Sprintf("%d requests, %d failed, %d sent on by a stopping kube-apiserver, %d conflicts, the slowest %v",
+		l.requests, len(l.failed), len(l.sentOn), conflicts, l.slowest.Round(time.Millisecond))
 }
 
 // counting sees each attempt of client-go.
@@ -126,7 +130,14 @@ func (c counting) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err != nil {
 		c.load.note(&c.load.failed, "%s %s: %v", request.Method, request.URL.Path, err)
 	} else if code := response.StatusCode; code >= 300 && (code != http.StatusConflict || request.Method != http.MethodPut) {
-		c.load.note(&c.load.failed, "%s %s: %s", request.Method, request.URL.Path, response.Status)
+		body, _ := io.ReadAll(response.Body)
+		response.Body.Close()
+		response.Body = io.NopCloser(bytes.NewReader(body))
+		list := &c.load.failed
+		if response.Header.Get("Retry-After") != "" && bytes.Contains(body, []byte("apiserver is shutting down")) {
+			list = &c.load.sentOn
+		}
+		c.load.note(list, "%s %s: %s %.300q", request.Method, request.URL.Path, response.Status, body)
 	}
 	c.load.mu.Lock()
 	defer c.load.mu.Unlock()

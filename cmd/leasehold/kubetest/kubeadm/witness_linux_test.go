@@ -29,14 +29,19 @@ type witness struct {
 	informers []cache.Store
 
 	mu       sync.Mutex // guards the rest
-	deposed  []deposed
-	notReady []string
+	deposed  []loss
+	notReady []loss
 }
 
-// deposed is a leader that has lost its Lease.
-type deposed struct {
-	election, holder string
-	lastRenewal      time.Time
+// loss is a leader's loss of its Lease, at the first renewal that it missed, or a node's loss of its readiness.
+type loss struct {
+	what string
+	host int
+	at   time.Time
+}
+
+func (l loss) String() string {
+	return fmt.Sprintf("%s: host%d %s", l.at.Format(time.TimeOnly), l.host, l.what)
 }
 
 func startWitness(t *testing.T, c *cluster) *witness {
@@ -69,24 +74,28 @@ func (w *witness) leaseChanged(a, b any) {
 	if slices.Contains(elections, next.Name) && *current.Spec.HolderIdentity != *next.Spec.HolderIdentity && *current.Spec.HolderIdentity != "" {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.deposed = append(w.deposed, deposed{next.Name, *current.Spec.HolderIdentity, current.Spec.RenewTime.Time})
+		const retryPeriod = 2 * time.Second
+		w.deposed = append(w.deposed, loss{"lost the Lease " + next.Name, hostOf(*current.Spec.HolderIdentity), current.Spec.RenewTime.Add(retryPeriod)})
 	}
 }
 
-func (w *witness) nodeChanged(_, next any) {
-	node := next.(*corev1.Node)
-	for _, condition := range node.Status.Conditions {
-		if condition.Type == corev1.NodeReady && condition.Status != corev1.ConditionTrue {
-			w.mu.Lock()
-			w.notReady = append(w.notReady, fmt.Sprintf("%s %s: %s", time.Now().Format(time.TimeOnly), node.Name, condition.Message))
-			w.mu.Unlock()
-		}
+func (w *witness) nodeChanged(a, b any) {
+	if current, next := a.(*corev1.Node), b.(*corev1.Node); isReady(current) && !isReady(next) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.notReady = append(w.notReady, loss{"became NotReady", hostOf(next.Name), time.Now()})
 	}
+}
+
+func isReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
 }
 
 // settle waits until both elections have a leader who renews, and each informer equals a list. It returns what has happened since the
 // last call.
-func (w *witness) settle(t *testing.T) (leaders []deposed, notReady []string) {
+func (w *witness) settle(t *testing.T) (leaders, notReady []loss) {
 	t.Helper()
 	since := time.Now()
 	await(t, func() error {
@@ -118,8 +127,8 @@ func (w *witness) settle(t *testing.T) (leaders []deposed, notReady []string) {
 	return leaders, notReady
 }
 
-// observe runs steps under load, and returns the load once it has ended. No write may be lost, no node NotReady, and no leader deposed,
-// except one that depends on its own host's kube-apiserver and renewed last when that was restarted.
+// observe runs steps under load, and returns the load once it has ended. No write may be lost, no leader deposed and no node NotReady,
+// except while the only kube-apiserver that it calls is restarted.
 func (w *witness) observe(t *testing.T, o *operator, steps func()) *load {
 	t.Helper()
 	w.settle(t)
@@ -127,21 +136,18 @@ func (w *witness) observe(t *testing.T, o *operator, steps func()) *load {
 	steps()
 	l.stop()
 	leaders, notReady := w.settle(t)
-	t.Logf("%v; %d changes of leader", l, len(leaders))
+	t.Logf("%v; %d changes of leader, %d nodes NotReady", l, len(leaders), len(notReady))
 	assert.Empty(t, l.wrong)
-	assert.Empty(t, notReady)
-	for _, leader := range leaders {
-		if assert.True(t, o.restartedUnder(t, leader), "%s lost %s; its last renewal was at %v", leader.holder, leader.election, leader.lastRenewal) {
-			t.Logf("%s on host%d lost its Lease while the only kube-apiserver that it calls was restarted", leader.election, hostOf(leader.holder))
+	for _, lost := range slices.Concat(leaders, notReady) {
+		if assert.True(t, o.restartedUnder(t, lost), "%v", lost) {
+			t.Logf("%v, while the only kube-apiserver that it calls was restarted", lost)
 		}
 	}
 	return l
 }
 
-func (o *operator) restartedUnder(t *testing.T, leader deposed) bool {
-	const retryPeriod = 2 * time.Second
-	host := hostOf(leader.holder)
-	return !o.leadersUseTheBalancer(t) && slices.ContainsFunc(o.restarts, func(r restart) bool {
-		return r.host == host && leader.lastRenewal.After(r.began.Add(-retryPeriod)) && leader.lastRenewal.Before(r.end)
+func (o *operator) restartedUnder(t *testing.T, lost loss) bool {
+	return !o.hostsUseTheBalancer(t) && slices.ContainsFunc(o.restarts, func(r restart) bool {
+		return r.host == lost.host && lost.at.After(r.began) && lost.at.Before(r.end)
 	})
 }
