@@ -1,225 +1,142 @@
 package move
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
 
-// maxSlowRounds is how many rounds in a row may be no shorter than the shortest before.
-const maxSlowRounds = 10
+// minDistance must lie between the revisions of the two stores on the way back. Clients hold versions of Leasehold's, and etcd must not
+// hand out the same ones while they do.
+const minDistance = 10_000_000
 
-var errUnwanted = errors.New("the way back has stopped, because `leasehold move back` no longer asks for it")
-
-// goBack writes the Leases to etcd in ever shorter rounds, stops the writes for the last round, and opens the gate. In the phase Own it
-// goes on only while an operator asks for it, whose command repeats all checks. From Leaving on it needs nobody.
-func (v *Mover) goBack(ctx context.Context, p *place) error {
-	defer v.seen.progress("", 0, 0)
-	if p.Phase != fsm.Own && p.Phase != fsm.Leaving {
+// back asks the leader for the way back, and is done when the gate is open.
+func (r *round) back(ctx context.Context) error {
+	switch gate := r.gate.Gate; {
+	case r.Phase == fsm.Relay && gate == r.closed():
+		return r.awaitLeader("a cut is under way")
+	case r.Phase == fsm.Relay && r.leader == nil && r.waited() > 0:
+		return r.awaitLeader("the leader has not reported the pause yet")
+	case r.Phase != fsm.Own && r.misfit(r.place, gate) != "":
+		return Refusal(r.misfit(r.place, gate))
+	case r.Phase == fsm.Relay || r.Phase == fsm.Away:
+		if r.leader != nil {
+			r.pause = r.leader.Pause
+		}
 		return nil
+	case Unstarted(r.state):
+		return refuse("Leasehold has no Leases of a Kubernetes cluster")
+	case r.Phase == fsm.Leaving:
+		return r.awaitLeader("the last changes are on their way to the main etcd")
+	case gate != "" && r.misfit(r.place, gate) != "":
+		return Refusal(r.misfit(r.place, gate))
+	case gate != "" && gate != r.closed():
+		return r.foreignGate("back")
 	}
-	err := v.export(ctx, p)
-	if !isLasting(err) {
+	if err := r.mayGoBack(); err != nil {
 		return err
 	}
-	v.seen.giveUp(err)
-	// The gate decides between this change and one that opens it, which a deposed leader may still send. A full etcd takes only deletes.
-	if p.Phase == fsm.Leaving && v.Etcd.Turn(ctx, p.closed(), p.nextClosed()) != nil {
-		return errors.Join(err, v.Etcd.Remove(ctx, p.closed()))
+	if r.gate.Gate == "" { // the Leases came by a backup, or an operator has deleted a gate that did not fit
+		if err := r.checkPrefix(ctx); err != nil {
+			return err
+		}
+		if err := r.enlist(ctx); err != nil {
+			return err
+		}
+		if err := r.Etcd.Turn(ctx, "", r.closed()); err != nil {
+			return err
+		}
+		return wait("the gate is in place")
 	}
-	return err
-}
-
-// These errors end a way back before its pause.
-var (
-	errSlow  = errors.New("the Leases change faster than the main etcd takes them")
-	errCache = errors.New("a kube-apiserver has begun to use its watch cache meanwhile")
-	errStray = errors.New("another client has changed Leases in the main etcd meanwhile")
-)
-
-// isLasting reports whether another attempt at the way back would fail too.
-func isLasting(err error) bool {
-	switch status.Code(err) {
-	case codes.InvalidArgument, codes.PermissionDenied: // such as a value above etcd's limit
-		return true
-	case codes.ResourceExhausted: // a full etcd, or a message above gRPC's limit; also "too many requests", which passes
-		return status.Convert(err).Message() != "etcdserver: too many requests"
-	}
-	return errors.Is(err, errSlow) || errors.Is(err, errStray) || errors.Is(err, errCache)
-}
-
-func (v *Mover) export(ctx context.Context, p *place) error {
-	began := time.Now()
-	wanted, candidates := v.seen.wanted()
-	if p.Phase == fsm.Own && !wanted {
-		return nil
-	}
-	leaving := p.Move
-	leaving.Phase = fsm.Leaving
-	leaving.Candidates = p.Candidates || p.Phase == fsm.Own && (candidates || wroteCandidates(p))
-	claim, err := v.Etcd.Claim(ctx, p.closed())
+	// A backup does not say whether LeaseCandidates have moved, but a sealed one does.
+	prefix := r.Etcd.Prefix(mainetcd.Candidates)
+	some, err := r.Etcd.Range(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(mainetcd.End(prefix)), Limit: 100})
 	if err != nil {
 		return err
 	}
-	e := &exporter{Mover: v, claim: claim, resources: mainetcd.Resources(leaving.Candidates)}
-	if err := e.list(ctx); err != nil {
+	if r.Request.Candidates || slices.ContainsFunc(some.Kvs, mainetcd.IsSealed) {
+		r.tell(ctx, wishCandidates)
+	}
+	r.tell(ctx, wishBack)
+	return r.awaitLeader("writing to the main etcd")
+}
+
+func (r *round) mayGoBack() error {
+	if err := r.checkMembers(); err != nil {
 		return err
 	}
-	var paused time.Time
-	if p.Phase == fsm.Own {
-		if err := e.catchUp(ctx, p); err != nil {
-			return err
-		}
-		if v.servesWatchCache(ctx) {
-			return errCache
-		}
-		if err := e.catchUp(ctx, p); err != nil { // the question took time
-			return err
-		}
-		if v.seen.unstampedSince(began) {
-			return errStray // its write may lie on top of one of the rounds'
-		}
-		paused = time.Now()
-		if err := v.commit(ctx, p, leaving, nil); err != nil {
-			return err
-		}
+	if caches := r.watchCaches(); caches > 0 {
+		return refuse("Leasehold serves %d watch caches, whose informers would hear nothing after the way back: "+
+			"restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
-	last := v.Node.State()
-	if last.Move() != p.Move {
-		return errChanged
+	if ours, theirs := int64(r.state.Revision()), r.gate.Now; max(ours-theirs, theirs-ours) < minDistance {
+		return refuse("Leasehold is at revision %d and the main etcd at %d, so a version could have two meanings: "+
+			"go back with the kube-apiservers stopped, by `leasehold snapshot to-etcd`", ours, theirs)
 	}
-	if err := e.round(ctx, last, func() error { return nil }); err != nil {
-		return err
+	seen := r.leader
+	switch {
+	case slices.Contains(r.members, Member{ID: r.leaderID, Problem: unconfigured}):
+		return refuse("the leader %s lacks --move-etcd-endpoints: add that, or run `leasehold cluster transfer-leader`", r.leaderID)
+	case seen == nil:
+		return r.awaitLeader("the leader has not reported yet")
+	case seen.SinceGaveUp < r.waited():
+		return refuse("the Leases stay in Leasehold: %s", seen.GaveUp)
+	case seen.Alarms[directAlarm] != "":
+		return Refusal(seen.Alarms[directAlarm])
+	case seen.Alarms[skipAlarm] != "":
+		return Refusal(seen.Alarms[skipAlarm])
+	case seen.Watched < r.Quiet:
+		return r.awaitLeader(fmt.Sprintf("no direct write to the main etcd for %d of %.0f s", seen.Watched/time.Second, r.Quiet.Seconds()))
 	}
-	if err := v.Etcd.Release(ctx, claim, p.nextOpen()); err != nil {
-		return err
-	}
-	if err := v.relayAgain(ctx, p); err != nil || paused.IsZero() {
-		return err
-	}
-	v.seen.paused(time.Since(paused))
 	return nil
 }
 
-func (v *Mover) servesWatchCache(ctx context.Context) bool {
-	own, _ := v.report(ctx)
-	for _, theirs := range v.reports(ctx) {
-		own.WatchCaches += theirs.WatchCaches
-	}
-	return own.WatchCaches > 0
-}
-
-// wroteCandidates reports whether a LeaseCandidate was written to this store, and not only copied to it.
-func wroteCandidates(p *place) bool {
-	since := max(p.Base, cluster.ClusterIDOf(p.state).Since)
-	for o := range p.state.Scan(mainetcd.Candidates, "", "") {
-		if o.Revision > since {
-			return true
-		}
-	}
-	return false
-}
-
-// relayAgain ends the pause once the gate is open for the next epoch.
-func (v *Mover) relayAgain(ctx context.Context, p *place) error {
-	next := fsm.Move{Phase: fsm.Relay, Epoch: p.Epoch + 1, Candidates: p.Candidates, Returned: p.Returned}
-	if p.Phase == fsm.Leaving {
-		next.Returned = uint64(time.Now().Unix())
-	}
-	return v.commit(ctx, p, next, nil)
-}
-
-// stay ends the pause of a way back that etcd has refused.
-func (v *Mover) stay(ctx context.Context, p *place) error {
-	next := p.Move
-	next.Phase, next.Epoch = fsm.Own, p.Epoch+1
-	return v.commit(ctx, p, next, nil)
-}
-
-// exporter writes this store's objects to etcd under one claim.
-type exporter struct {
-	*Mover
-	claim     mainetcd.Claim
-	resources []string
-	// there has each key in etcd, with the revision here of the version that it equals, or 0.
-	there map[fsm.Key]uint64
-}
-
-func (e *exporter) list(ctx context.Context) error {
-	state := e.Node.State()
-	e.there = make(map[fsm.Key]uint64, state.Len())
-	return e.Etcd.List(ctx, e.resources, int64(e.claim), func(page *pb.RangeResponse) error {
-		e.seen.progress("compared with etcd", len(e.there), len(e.there)+int(page.Count))
-		for _, kv := range page.Kvs {
-			key, _ := e.Etcd.Parse(kv.Key, e.resources)
-			if e.there[key] = 0; e.equal(state.Get(key), kv) {
-				e.there[key] = state.Get(key).Revision
+// finish ends the relay, waits until the leader has deleted the copy, and deletes the gate.
+func (r *round) finish(ctx context.Context) error {
+	switch gate := r.gate.Gate; {
+	case r.Phase == fsm.Away || Unstarted(r.state):
+		if gate == r.ended() || gate == r.nextOpen() { // the latter is left by a start that was interrupted
+			if err := r.Etcd.Remove(ctx, gate); err != nil {
+				return err
 			}
+			return wait("the gate is deleted")
 		}
 		return nil
-	})
-}
-
-// catchUp writes rounds until one is short.
-func (e *exporter) catchUp(ctx context.Context, p *place) error {
-	goOn := func() error {
-		if wanted, _ := e.seen.wanted(); !wanted {
-			return errUnwanted
-		}
-		return nil
-	}
-	shortest := time.Duration(1 << 62)
-	for slow := 0; slow < maxSlowRounds; slow++ {
-		began, state := time.Now(), e.Node.State()
-		if state.Move() != p.Move {
-			return errChanged
-		}
-		if err := e.round(ctx, state, goOn); err != nil {
+	case r.Phase != fsm.Relay || gate == r.closed():
+		return refuse("Leasehold holds the Leases: run `leasehold move back` first")
+	case gate == r.ended():
+		return r.awaitLeader("deleting the copy")
+	case gate == r.nextOpen():
+		return r.awaitLeader("copying")
+	case gate != r.open() && gate != "":
+		return Refusal(r.misfit(r.place, gate))
+	case gate == r.open():
+		if err := r.mayFinish(); err != nil {
 			return err
 		}
-		took := time.Since(began)
-		if took < e.ShortRound {
-			return goOn()
-		}
-		if took < shortest {
-			shortest, slow = took, -1
-		}
 	}
-	return fmt.Errorf("%w: the shortest round of writes took %s, and the pause must begin after one below %s", errSlow, shortest.Round(time.Millisecond), e.ShortRound)
+	if err := r.Etcd.Turn(ctx, r.gate.Gate, r.ended()); err != nil {
+		return err
+	}
+	return wait("deleting the copy")
 }
 
-// round makes etcd equal to a state. After an error the exporter is useless.
-func (e *exporter) round(ctx context.Context, state *fsm.State, goOn func() error) error {
-	var ops []*pb.RequestOp
-	count := 0
-	for _, resource := range e.resources {
-		for o := range state.Scan(resource, "", "") {
-			if count++; e.there[o.Key] != o.Revision {
-				key, value, _ := e.Keys.Encode(o)
-				ops, e.there[o.Key] = append(ops, mainetcd.Put(string(key), value)), o.Revision
-			}
-		}
+func (r *round) mayFinish() error {
+	if !r.copied() {
+		return r.awaitLeader("the leader does not watch the main etcd yet")
 	}
-	for key := range e.there {
-		if len(e.there) == count {
-			break
-		}
-		if state.Get(key) == nil {
-			ops = append(ops, mainetcd.Delete(e.Etcd.Key(key)))
-			delete(e.there, key)
-		}
+	if r.leader.SinceRelayed < r.waited() {
+		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without the override", cmp.Or(named(r.servers(), relayed), "without an identity Lease"))
 	}
-	return e.Etcd.Write(ctx, e.claim, ops, func(done int) error {
-		e.seen.progress("written to etcd", done, len(ops))
-		return goOn()
-	})
+	if quiet := min(r.leader.Watched, r.leader.SinceRelayed) - r.leader.Lag; quiet < r.Quiet {
+		return wait("no write through Leasehold for %d of %.0f s", max(0, quiet)/time.Second, r.Quiet.Seconds())
+	}
+	return nil
 }

@@ -1,0 +1,89 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+const (
+	// maxLag is how far the copy may be behind at the cut. Calls wait for about that long.
+	maxLag = 500 * time.Millisecond
+	// renewal is the time between two renewals of a kube-apiserver's identity Lease.
+	renewal = 10 * time.Second
+)
+
+// cut closes the gate. Whoever leads does the rest.
+func (r *round) cut(ctx context.Context) error {
+	switch gate := r.gate.Gate; {
+	case r.Phase == fsm.Own && gate == "" && r.leader != nil && r.leader.Alarms[directAlarm] != "":
+		return Refusal(r.leader.Alarms[directAlarm]) // the Leases may have gone back since this state
+	case r.Phase == fsm.Own && r.Base > 0 && gate == "":
+		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("the gate is in place"))
+	case r.misfit(r.place, gate) != "":
+		return Refusal(r.misfit(r.place, gate))
+	case r.Phase == fsm.Own && !Unstarted(r.state):
+		return nil
+	case r.Phase == fsm.Leaving:
+		return refuse("the Leases are on their way back: run `leasehold move back` first")
+	case r.Phase != fsm.Relay || gate == r.ended():
+		return refuse("no move is under way: run `leasehold move start` first")
+	case gate == r.closed():
+		return r.awaitLeader("the gate is closed, and the leader copies the last changes")
+	case gate == r.nextOpen():
+		return r.awaitLeader("copying")
+	}
+	if err := r.mayCut(); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := r.Etcd.Turn(ctx, r.open(), r.closed()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	if AwaitPhase(ctx, r.Node, r.Move) == nil {
+		r.pause = time.Since(began)
+	}
+	return wait("the gate is closed")
+}
+
+func (r *round) mayCut() error {
+	if err := r.checkMembers(); err != nil {
+		return err
+	}
+	if err := r.awaitCopy(); err != nil {
+		return err
+	}
+	if bytes := r.state.Bytes(); r.Quota > 0 && bytes > r.Quota {
+		return refuse("the Leases take %d bytes, and --quota-bytes is %d: after the cut no Lease could be created", bytes, r.Quota)
+	}
+	all := r.servers()
+	for _, name := range r.Gone {
+		if !slices.ContainsFunc(all, func(s Server) bool { return s.Name == name || s.Host == name }) {
+			return refuse("--gone: no kube-apiserver has the host or identity Lease %.300q; `leasehold move status` lists them", name)
+		}
+	}
+	servers := slices.DeleteFunc(all, func(s Server) bool { return slices.Contains(r.Gone, s.Name) || slices.Contains(r.Gone, s.Host) })
+	seen, behind := r.leader, named(servers, direct, unseen)
+	switch quiet := min(seen.Watched, seen.SinceDirect); {
+	case seen.SinceDirect < r.waited():
+		return refuse("the kube-apiserver %s still writes to the main etcd directly, last %.300q: restart it with the override",
+			cmp.Or(named(r.servers(), direct), "without an identity Lease"), seen.LastDirect)
+	case quiet < r.Quiet:
+		return wait("no direct write to the main etcd for %d of %.0f s", quiet/time.Second, r.Quiet.Seconds())
+	case behind != "":
+		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start it with the override. "+
+			"If it is retired for good, name it with --gone", behind)
+	case seen.SinceRelayed > r.Quiet && r.waited() < renewal:
+		return wait("no kube-apiserver has written through Leasehold yet")
+	case seen.SinceRelayed > max(r.Quiet, r.waited()):
+		return refuse("no kube-apiserver has written through Leasehold for %s: restart them with the override", r.Quiet)
+	case seen.Lag > maxLag:
+		return wait("the copy is %s behind, and the cut needs less than %s", seen.Lag.Round(time.Millisecond), maxLag)
+	}
+	return nil
+}
