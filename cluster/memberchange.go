@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -113,8 +112,13 @@ func (n *Node) announceMember(ctx context.Context, request memberRequest) error 
 
 // joinMember makes a node that asked to join a non-voter. The node's certificate has proved that it is request.ID.
 func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
-	if err := n.checkLevel(request.Level); err != nil {
-		return err
+	if request.Level < fsm.LevelNewest { // an OpLevel may be on its way although its request has ended
+		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady}); err != nil {
+			return err
+		}
+	}
+	if needed := max(n.machine.Level(), fsm.LevelMembers); request.Level < needed {
+		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version knows no more than %d", ErrRefused, needed, request.Level)
 	}
 	known, announced := n.machine.Member(request.ID)
 	switch {
@@ -127,9 +131,8 @@ func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
 		return err
 	}
 	member := fsm.Member{Incarnation: request.Incarnation, Address: request.Address, Nonvoter: request.Nonvoter}
-	// The record also waits for an OpLevel whose request has ended before its commit.
-	if member != known || request.Level < fsm.LevelNewest && !n.configured(request.ID) {
-		if err := cmp.Or(n.record(ctx, request.ID, member), n.checkLevel(request.Level)); err != nil {
+	if member != known {
+		if err := n.record(ctx, request.ID, member); err != nil {
 			return err
 		}
 	}
@@ -144,14 +147,6 @@ func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
 		n.logger.Info("member joined as non-voter", "member", request.ID, "address", request.Address)
 	}
 	return err
-}
-
-// checkLevel refuses a node that knows only feature levels up to known, if the cluster needs more.
-func (n *Node) checkLevel(known uint64) error {
-	if needed := max(n.machine.Level(), fsm.LevelMembers); known < needed {
-		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version knows no more than %d", ErrRefused, needed, known)
-	}
-	return nil
 }
 
 // promoteMember makes a non-voter a voter, now or once it has caught up.

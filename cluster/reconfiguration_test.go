@@ -83,6 +83,8 @@ func TestAnOlderNodeDoesNotJoinBehindALevelThatIsOnItsWay(t *testing.T) {
 		require.Error(t, leader.RaiseLevel(ctx, fsm.LevelMove))
 		time.AfterFunc(50*time.Millisecond, func() { close(closed) })
 		require.ErrorContains(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelMembers), "the cluster is at feature level 3")
+		_, err = leader.AddMember(patient(t), "node-4", "", false)
+		require.NoError(t, err, "the refusal has recorded nothing")
 		c.Close()
 	})
 }

@@ -13,7 +13,7 @@ const (
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
 	OpEndSession  Op = 65 // ends the sessions of Node (its removal)
 	OpCompact     Op = 66 // forgets history up to and including Revision, and may set HistoryBytes
-	OpReady       Op = 67 // a new leader's first command: changes nothing
+	OpReady       Op = 67 // changes nothing: a new leader's first command, or one that waits for all before it
 	OpForm        Op = 68 // records the Incarnations of a new cluster's members; only the first has an effect
 	OpLevel       Op = 69 // raises the cluster's feature level to Level; a lower one changes nothing
 	OpMember      Op = 70 // records Node with Incarnation, Address and Nonvoter; refused with Exists when it is known with another Incarnation

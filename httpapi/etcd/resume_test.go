@@ -13,6 +13,7 @@ import (
 
 func TestAWatchContinuesAfterTheCutIfItHadAllEventsOfItsOwnResource(t *testing.T) {
 	const candidateKeys, base = "/registry/leasecandidates/", 1e12
+	const skipped = "with a value that was not copied"
 	for _, c := range []struct {
 		name                      string
 		prefix                    string
@@ -24,12 +25,17 @@ func TestAWatchContinuesAfterTheCutIfItHadAllEventsOfItsOwnResource(t *testing.T
 		{"candidates, and a later Lease", candidateKeys, 20, 10, 11, true},
 		{"candidates without the last", candidateKeys, 10, 20, 20, false},
 		{"from the gate's closing", leases, 10, 20, 31, true},
+		{skipped, leases, 10, 20, 31, false},
 		{"from beyond it", leases, 10, 20, 32, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			node := newLoneNode(t, fsm.FirstRevision)
 			node.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
-			cut := fsm.MoveCommand(node.State().Revision(), fsm.Move{Epoch: 1, Cursor: 30, Last: c.last, LastCandidate: c.lastCandidate, Base: base}, nil)
+			record := fsm.Move{Epoch: 1, Cursor: 30, Last: c.last, LastCandidate: c.lastCandidate, Base: base}
+			if c.name == skipped {
+				record.Skipped = leases + "ns/a"
+			}
+			cut := fsm.MoveCommand(node.State().Revision(), record, nil)
 			cut.Seq = 1
 			require.Equal(t, fsm.Accepted, node.apply(cut).Outcome)
 

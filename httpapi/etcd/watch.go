@@ -36,7 +36,7 @@ func newWatch(id int64, request *pb.WatchCreateRequest, keys Keyspace, current u
 }
 
 // reachedCut reports whether the client has had all events of the watch that the main etcd took before the cut, and nothing later.
-// Each resource counts alone: the cursor of a watch does not rise with the other's events.
+// Each resource counts alone: the cursor of a watch does not rise with the other's events. A skipped value is a deletion that it has not had.
 func (w *watch) reachedCut(m fsm.Move) bool {
 	missed := func(s span) bool {
 		if s.resource == mainetcd.Candidates {
@@ -44,7 +44,7 @@ func (w *watch) reachedCut(m fsm.Move) bool {
 		}
 		return w.cursor < m.Last
 	}
-	return m.Base > 0 && w.cursor <= m.Cursor && (seeded.MoveWatchGap || !slices.ContainsFunc(w.spans, missed))
+	return m.Base > 0 && m.Skipped == "" && w.cursor <= m.Cursor && (seeded.MoveWatchGap || !slices.ContainsFunc(w.spans, missed))
 }
 
 // next moves the cursor towards revision, and returns the watch's events on the way, one chunk of them at most.

@@ -11,9 +11,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 )
 
 // mainEtcd is a real etcd.
@@ -77,6 +80,22 @@ func (e *mainEtcd) killLeader() {
 			return
 		}
 	}
+}
+
+// loneMember returns the URL of a stand-in for a member that is cut off from its leader.
+func loneMember(t *testing.T) string {
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+		if len(metadata.ValueFromIncomingContext(stream.Context(), rpctypes.MetadataRequireLeaderKey)) > 0 {
+			return rpctypes.ErrGRPCNoLeader
+		}
+		<-stream.Context().Done()
+		return rpctypes.ErrGRPCTimeout
+	}))
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(server.Stop)
+	return "http://" + listener.Addr().String()
 }
 
 func dial(t *testing.T, endpoints []string) *clientv3.Client {

@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -150,8 +151,8 @@ func TestTheLeaderOpensASilentWatchAgain(t *testing.T) {
 	w := newWorld(t, options{})
 	var dropped atomic.Bool
 	w.intercept(func(_ int, request any, send func() error) error {
-		if _, isWatch := request.(*pb.WatchRequest); isWatch && !dropped.Swap(true) {
-			return nil
+		if watch, isWatch := request.(*pb.WatchRequest); isWatch && !dropped.Swap(true) {
+			watch.GetCreateRequest().StartRevision = 1e9 // etcd confirms it, and sends no event
 		}
 		return send()
 	})
@@ -285,4 +286,18 @@ func TestALeaderThatLooksAtAnotherGateHandsOver(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestCallsAndWatchesPassOverAMemberOfEtcdWithoutALeader(t *testing.T) {
+	w := relaying(t, options{loneMember: true})
+	c := w.count(2)
+	for i := range 6 {
+		ctx, cancel := context.WithTimeout(t.Context(), clustertest.Patience)
+		events := w.via.Watch(ctx, leases+"counters/", clientv3.WithPrefix())
+		assert.NotEmpty(t, (<-events).Events, "watch %d", i)
+		cancel()
+	}
+	w.must("cut")
+	c.stop()
+	assert.Zero(t, c.failed.Load())
 }

@@ -45,6 +45,7 @@ var program = commandtest.Of(operate.MoveCommand, operate.SnapshotCommand)
 // options shape a world.
 type options struct {
 	etcdMembers  int  // default 1
+	loneMember   bool // the nodes also know a member that has no leader
 	etcdMaxBytes uint // etcd's limit for a request
 	seed         *fsm.State
 	quota        int64
@@ -85,6 +86,9 @@ func newWorld(t *testing.T, o options) *world {
 	w := &world{t: t, options: o, etcd: startEtcd(t, max(1, o.etcdMembers), o.etcdMaxBytes)}
 	w.direct = dial(t, w.etcd.urls)
 	w.put("/registry/namespaces/default", "a namespace")
+	if o.loneMember {
+		w.etcd.urls = append(w.etcd.urls, loneMember(t))
+	}
 	w.Cluster = clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(c *cluster.Config) {
 		number := int(c.ID[len(c.ID)-1] - '0')
 		if number == 1 {
@@ -109,14 +113,15 @@ func newWorld(t *testing.T, o options) *world {
 }
 
 func (w *world) serve(number int) {
-	n, calls := &node{Node: w.Node(number)}, hooked{dial(w.t, w.etcd.urls).ActiveConnection(), w, number}
+	connect := func() hooked { return hooked{dial(w.t, w.etcd.urls).ActiveConnection(), w, number} }
+	n, calls, bulk := &node{Node: w.Node(number)}, connect(), connect()
 	var main *etcd.Main
 	switch number {
 	case w.options.unconfigured:
 	case w.options.otherPrefix:
-		main = etcd.NewMain(calls, calls, "/other")
+		main = etcd.NewMain(calls, bulk, "/other")
 	default:
-		main = etcd.NewMain(calls, calls, "")
+		main = etcd.NewMain(calls, bulk, "")
 	}
 	port := etcd.New(etcd.Config{Main: main}, n.Node)
 	n.mover = etcd.NewMover(etcd.MoveConfig{

@@ -1,7 +1,9 @@
 package mainetcd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"path"
@@ -42,6 +44,9 @@ const (
 	maxPages    = 25
 	pageTimeout = 30 * time.Second
 
+	// maxMembers is the size of the largest etcd cluster that its manual advises.
+	maxMembers = 7
+
 	// A batch of writes stays below etcd's default limits for a transaction: 128 operations and 1.5 MiB.
 	batchOps   = 100
 	batchBytes = 512 << 10
@@ -49,7 +54,7 @@ const (
 
 var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
 
-// Client calls the main etcd. It never repeats a call.
+// Client calls the main etcd. It repeats no write whose outcome is unknown.
 type Client struct {
 	calls, bulk pb.KVClient
 	watches     pb.WatchClient
@@ -85,7 +90,7 @@ func (c *Client) Parse(key []byte, resources []string) (_ fsm.Key, ok bool) {
 func (c *Client) Range(ctx context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	return c.bulk.Range(ctx, request, anySize)
+	return withLeader(ctx, c.bulk.Range, request)
 }
 
 // List passes the objects of resources at a revision to visit, in pages. A page's Count includes the later pages of its resource.
@@ -117,7 +122,50 @@ func (c *Client) Pages(ctx context.Context, request *pb.RangeRequest, visit func
 
 // Watch opens a stream of watches. It ends if its member of etcd loses the leader, where it would otherwise fall silent.
 func (c *Client) Watch(ctx context.Context) (pb.Watch_WatchClient, error) {
-	return c.watches.Watch(metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader), anySize)
+	return c.watches.Watch(requireLeader(ctx), anySize)
+}
+
+// WatchOne opens a stream with one watch, at the first member that confirms it in time. The stream ends with ctx.
+func (c *Client) WatchOne(ctx context.Context, create *pb.WatchCreateRequest) (stream pb.Watch_WatchClient, err error) {
+	for attempt := range maxMembers {
+		open, cancel := context.WithCancel(ctx)
+		late := time.AfterFunc(firstLook<<attempt, cancel)
+		stream, err = c.watchOne(open, create)
+		if late.Stop() && err == nil {
+			context.AfterFunc(ctx, cancel)
+			return stream, nil
+		}
+		cancel()
+	}
+	return nil, cmp.Or(err, context.DeadlineExceeded)
+}
+
+func (c *Client) watchOne(ctx context.Context, create *pb.WatchCreateRequest) (pb.Watch_WatchClient, error) {
+	stream, err := c.Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv has the cause
+	created, err := stream.Recv()
+	if err == nil && created.Canceled {
+		err = fmt.Errorf("the main etcd has refused the watch: %s", created.CancelReason)
+	}
+	return stream, err
+}
+
+// requireLeader makes a member that has no leader refuse a call before it does anything: see newUnaryInterceptor in etcd's v3rpc.
+func requireLeader(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+}
+
+// withLeader calls one member after the other until one has a leader. If none seems to, as during an election, it waits at the next.
+func withLeader[Request, Response any](ctx context.Context, call func(context.Context, Request, ...grpc.CallOption) (Response, error), request Request) (Response, error) {
+	for range maxMembers {
+		if response, err := call(requireLeader(ctx), request, anySize); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
+			return response, err
+		}
+	}
+	return call(ctx, request, anySize)
 }
 
 // Write does ops in stamped batches while a claim holds. After each it calls done with the number so far, and stops at done's error.

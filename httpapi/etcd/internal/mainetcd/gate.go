@@ -60,8 +60,12 @@ func (e *GateError) Error() string { return fmt.Sprintf("the gate in the main et
 // Claim is the revision at which a writer rewrote the gate. Its writes compare that revision, so the next claim voids them.
 type Claim int64
 
-// callTimeout bounds a call other than a relayed one or a page of a list.
-const callTimeout = 5 * time.Second
+const (
+	// callTimeout bounds a call other than a relayed one or a page of a list.
+	callTimeout = 5 * time.Second
+	// firstLook is how long Look and WatchOne wait for the first member.
+	firstLook = 500 * time.Millisecond
+)
 
 // GateKey returns the key of the gate.
 func (c *Client) GateKey() string { return c.Own() + "gate" }
@@ -74,11 +78,17 @@ func (c *Client) sealedKey() string { return c.Own() + "sealed" }
 // Own returns the prefix of Leasehold's keys.
 func (c *Client) Own() string { return c.Prefix("leasehold") }
 
-// Look reads the gate, linearizably.
+// Look reads the gate, linearizably. If a member is slow to answer, it asks the next.
 func (c *Client) Look(ctx context.Context) (Found, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	response, err := c.calls.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{c.getGate()}})
+	look := func(timeout time.Duration) (*pb.TxnResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return withLeader(ctx, c.calls.Txn, &pb.TxnRequest{Success: []*pb.RequestOp{c.getGate()}})
+	}
+	response, err := look(firstLook)
+	if err != nil && ctx.Err() == nil {
+		response, err = look(callTimeout)
+	}
 	if err != nil {
 		return Found{}, err
 	}
@@ -169,7 +179,7 @@ func (c *Client) write(ctx context.Context, compare *pb.Compare, ops ...*pb.Requ
 // txn does ops if a comparison holds. Its other branch reads the gate, which also makes a transaction without a write linearizable:
 // etcd answers one from any member if all its operations are serializable reads.
 func (c *Client) txn(ctx context.Context, kv pb.KVClient, compare *pb.Compare, ops ...*pb.RequestOp) (*pb.TxnResponse, error) {
-	response, err := kv.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{compare}, Success: ops, Failure: []*pb.RequestOp{c.getGate()}}, anySize)
+	response, err := withLeader(ctx, kv.Txn, &pb.TxnRequest{Compare: []*pb.Compare{compare}, Success: ops, Failure: []*pb.RequestOp{c.getGate()}})
 	if err == nil && !response.Succeeded {
 		return nil, &GateError{c.found(response)}
 	}

@@ -35,7 +35,7 @@ func (r report) sees(phase fsm.Phase) bool { return r.Problem == "" && (r.Found 
 
 func (v *Mover) resign(ctx context.Context, phase fsm.Phase) {
 	for id, theirs := range v.reports(ctx) {
-		if !theirs.sees(phase) {
+		if !theirs.sees(phase) || !theirs.Ready || !theirs.Found && phase != fsm.Own {
 			continue
 		}
 		own, _ := v.report(ctx)

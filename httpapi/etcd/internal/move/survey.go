@@ -30,7 +30,8 @@ const unconfigured = "it lacks --move-etcd-endpoints"
 type report struct {
 	Problem     string // why it cannot relay
 	Gate        string // where its gate is
-	Found       bool   // the gate exists there
+	Ready       bool
+	Found       bool // the gate exists there
 	WatchCaches int
 	Leader      *observations
 }
@@ -57,7 +58,7 @@ func (v *Mover) Answer(ctx context.Context, question string) (answer []byte, kno
 }
 
 func (v *Mover) report(ctx context.Context) (own report, gate mainetcd.Found) {
-	own.Problem = unconfigured
+	own.Problem, own.Ready = unconfigured, v.Node.Summary().Ready
 	if v.Etcd != nil {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout-time.Second)
 		defer cancel()

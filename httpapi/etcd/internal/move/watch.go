@@ -28,14 +28,10 @@ func (v *Mover) watch(ctx context.Context, resources []string, after int64, look
 	defer running.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stream, err := v.Etcd.Watch(ctx)
-	if err != nil {
-		return err
-	}
-	create := &pb.WatchCreateRequest{
+	stream, err := v.Etcd.WatchOne(ctx, &pb.WatchCreateRequest{
 		Key: []byte(min(v.Etcd.Own(), v.Etcd.Prefix(resources[0]))), RangeEnd: []byte(mainetcd.End(v.Etcd.Prefix(mainetcd.Leases))), StartRevision: after + 1,
-	}
-	if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	v.seen.watching(true)
