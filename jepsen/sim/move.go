@@ -192,6 +192,7 @@ func (t *moveTrial) recovered() error {
 			return fmt.Errorf("%s: %w", id, err)
 		}
 	}
+	sleep(t.ctx, 50*ms) // the relay passes the probes' events on only after its next look at the gate
 	return t.clients.caughtUp()
 }
 
