@@ -112,7 +112,8 @@ func (n *Node) announceMember(ctx context.Context, request memberRequest) error 
 
 // joinMember makes a node that asked to join a non-voter. The node's certificate has proved that it is request.ID.
 func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
-	if request.Level < fsm.LevelNewest { // an OpLevel may be on its way although its request has ended
+	// An OpLevel may be on its way although its request has ended. A node that is too old already costs no entry.
+	if n.machine.Level() <= request.Level && request.Level < fsm.LevelNewest {
 		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady}); err != nil {
 			return err
 		}

@@ -85,6 +85,9 @@ func TestAnOlderNodeDoesNotJoinBehindALevelThatIsOnItsWay(t *testing.T) {
 		require.ErrorContains(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelMembers), "the cluster is at feature level 3")
 		_, err = leader.AddMember(patient(t), "node-4", "", false)
 		require.NoError(t, err, "the refusal has recorded nothing")
+		last := leader.Status().LastIndex
+		require.ErrorIs(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelMembers), cluster.ErrRefused)
+		require.Equal(t, last, leader.Status().LastIndex, "a node that asks again and again writes nothing")
 		c.Close()
 	})
 }
