@@ -77,5 +77,6 @@ func (c *Config) timing() Timing {
 	} {
 		*limit = vary.Constant(c.Simulation.Vary, name, *limit, *limit/4)
 	}
+	t.Stall = max(t.Stall, t.SlowSync) // or avoidSlowDisk would stop looking at a disk that still counts as slow
 	return t
 }
