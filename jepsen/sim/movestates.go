@@ -98,7 +98,7 @@ func (w *whereabouts) state() moveState {
 		return gateFirst
 	case m.Revision == 0 && word == "":
 		return unstarted
-	case m.Phase == fsm.Away && (word == "" || word == "ended" && same):
+	case m.Phase == fsm.Away && (word == "" || word == "ended" && same || word == "open" && epoch <= m.Epoch): // a late write of start
 		return away
 	case m.Phase == fsm.Relay && word == "open" && same && m.Cursor == 0:
 		return relayCopying

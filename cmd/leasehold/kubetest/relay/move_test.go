@@ -223,7 +223,12 @@ func TestOnlyTheStoreOfTheLeasesServesThemOrIsBackedUp(t *testing.T) {
 	assert.Equal(t, []int{503, 503, 503, 503, 503}, codes())
 	assert.ErrorContains(t, backup(), "during this part of a move")
 
-	w.must("finish") // abandons the move
+	open := w.stored(gateKey)[""]
+	w.must("finish")     // abandons the move
+	w.put(gateKey, open) // as by a write of start that was long on its way
+	w.must("finish")
+	assert.Empty(t, w.stored(gateKey))
+	w.put(gateKey, open)
 	assert.Equal(t, fsm.Away, w.record().Phase)
 	assert.ErrorContains(t, port(), "run `leasehold move start`")
 	assert.Equal(t, []int{503, 503, 503, 503, 503}, codes())

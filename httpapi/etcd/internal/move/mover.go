@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,6 +103,12 @@ func (p *place) ended() mainetcd.Gate  { return mainetcd.Ended(p.Epoch, p.cluste
 // nextOpen and nextClosed are the gates of the next epoch.
 func (p *place) nextOpen() mainetcd.Gate   { return mainetcd.Open(p.Epoch+1, p.cluster) }
 func (p *place) nextClosed() mainetcd.Gate { return mainetcd.Closed(p.Epoch+1, p.cluster) }
+
+// leftOver reports whether a gate is this cluster's, while no move is under way. An interrupted command leaves one, and so does a write
+// that etcd gets after the last step.
+func (p *place) leftOver(gate mainetcd.Gate) bool {
+	return strings.HasSuffix(string(gate), " "+p.cluster)
+}
 
 func placeOf(state *fsm.State) *place {
 	return &place{Move: state.Move(), state: state, cluster: cluster.ClusterIDOf(state).Name, expect: state.Revision()}
