@@ -43,6 +43,23 @@ type apiServer struct {
 	informers []*informer
 }
 
+// paceAttempts lets simulated time pass between the attempts of a call. gRPC repeats one without a pause while its connection closes.
+func paceAttempts(ctx context.Context, method string, request, response any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	return invoke(ctx, method, request, response, conn, append(options, grpc.PerRPCCredentials(new(attempts)))...)
+}
+
+// attempts counts those of one call. gRPC asks for credentials at each.
+type attempts int
+
+func (a *attempts) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	if *a++; *a > 3 {
+		time.Sleep(ms)
+	}
+	return nil, nil
+}
+
+func (*attempts) RequireTransportSecurity() bool { return false }
+
 // newAPIServer creates the Leases in the main etcd.
 func newAPIServer(t *moveTrial) *apiServer {
 	a := &apiServer{trial: t, conns: make(map[string]*grpc.ClientConn), known: make(map[string]*mvccpb.KeyValue)}
@@ -53,6 +70,7 @@ func newAPIServer(t *moveTrial) *apiServer {
 				return t.bed.network.dial(ctx, self, id, serviceEtcd)
 			}),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * ms, MaxDelay: 100 * ms, Multiplier: 1}, MinConnectTimeout: 2 * time.Second}),
+			grpc.WithUnaryInterceptor(paceAttempts),
 			grpc.WithStaticStreamWindowSize(1<<20), grpc.WithStaticConnWindowSize(1<<20)) // saves the pings
 		t.fail(err)
 		a.conns[id] = conn
