@@ -7,18 +7,21 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 
 	_ "k8s.io/client-go/plugin/pkg/client/auth" // auth-provider, as in kubectl
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/transport"
 )
 
 // Context is one way to reach a server as one user.
 type Context struct {
-	Name  string
-	URL   string
-	Token string // the bearer token, if it stands in the kubeconfig itself
+	Name      string
+	URL       string
+	Namespace string // "" if the context names none
+	Token     string // the bearer token, if it stands in the kubeconfig itself
 
 	transport *transport.Config
 	tls       *tls.Config // nil for the defaults of crypto/tls
@@ -46,7 +49,24 @@ func (c *Config) resolve(name string) (Context, error) {
 	if err != nil {
 		return Context{}, err
 	}
-	context := Context{Name: name, URL: strings.TrimSuffix(config.Host, "/")}
+	return contextOf(name, c.merged.Contexts[name].Namespace, config)
+}
+
+// podNamespace is the file from which client-go reads a pod's namespace.
+const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+
+// InCluster returns the context of a pod's service account. Outside a pod it fails with rest.ErrNotInCluster.
+func InCluster() (Context, error) {
+	config, err := rest.InClusterConfig()
+	if err != nil {
+		return Context{}, err
+	}
+	namespace, _ := os.ReadFile(podNamespace) // optional, as in kubectl
+	return contextOf("in-cluster", cmp.Or(os.Getenv("POD_NAMESPACE"), strings.TrimSpace(string(namespace))), config)
+}
+
+func contextOf(name, namespace string, config *rest.Config) (context Context, err error) {
+	context = Context{Name: name, URL: strings.TrimSuffix(config.Host, "/"), Namespace: namespace}
 	if config.BearerTokenFile == "" {
 		context.Token = config.BearerToken
 	}

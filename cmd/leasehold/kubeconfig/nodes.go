@@ -1,6 +1,7 @@
 package kubeconfig
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strconv"
@@ -27,6 +28,40 @@ func (c *Config) Nodes() ([]Context, error) {
 		}
 	}
 	return nodes, nil
+}
+
+// SameCluster returns the context of that name, or the current one for "", followed by the other nodes of its cluster.
+//
+// A file may hold several clusters, and a lock that is taken in two of them is no lock. So a context named node-* counts only if it
+// stands in the same file and has the same user, authority and path. One that cannot be read is left out.
+func (c *Config) SameCluster(name string) ([]Context, error) {
+	first, err := c.Context(name)
+	if err != nil {
+		return nil, err
+	}
+	entry := c.merged.Contexts[first.Name]
+	var names []string
+	for name, other := range c.merged.Contexts {
+		if strings.HasPrefix(name, nodePrefix) && other.LocationOfOrigin == entry.LocationOfOrigin && other.AuthInfo == entry.AuthInfo {
+			names = append(names, name)
+		}
+	}
+	slices.SortFunc(names, byNumber)
+	all := []Context{first}
+	for _, name := range names {
+		node, err := c.Context(name)
+		if err == nil && sameAuthorityAndPath(first, node) && !slices.ContainsFunc(all, func(known Context) bool { return known.URL == node.URL }) {
+			all = append(all, node)
+		}
+	}
+	return all, nil
+}
+
+// sameAuthorityAndPath compares paths because a gateway serves several clusters under one name.
+func sameAuthorityAndPath(a, b Context) bool {
+	path := func(c Context) []string { return strings.Split(c.URL, "/")[3:] }
+	x, y := a.transport.TLS, b.transport.TLS
+	return bytes.Equal(x.CAData, y.CAData) && x.CAFile == y.CAFile && slices.Equal(path(a), path(b))
 }
 
 func (c *Config) nodeNames() []string {

@@ -121,6 +121,19 @@ func TestRulesAreWhatIsAllowed(t *testing.T) {
 	}
 }
 
+func TestAnElectorMayWatchLeasesButNotDeleteThem(t *testing.T) {
+	bound := policy(t, `
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: one, namespace: ns}
+roleRef: {kind: ClusterRole, name: "leasehold:elector"}
+subjects: [{kind: User, name: one}]`)
+	for verb, want := range map[string]bool{"get": true, "watch": true, "create": true, "update": true, "delete": false} {
+		allowed, _ := bound.Review(user("one"), &auth.Action{Verb: verb, Group: "coordination.k8s.io", Resource: "leases", Namespace: "ns"})
+		assert.Equal(t, want, allowed, verb)
+	}
+}
+
 func TestBuiltInRolesCoverEventsInBothGroups(t *testing.T) {
 	for role, verbs := range map[string]map[string]bool{
 		"view":              {"list": true, "watch": true, "create": false},
