@@ -16,10 +16,11 @@ import (
 type progress struct {
 	out   io.Writer
 	live  bool // out is a terminal, where a line can be overwritten
-	began time.Time
 	limit time.Duration
 
 	mu      sync.Mutex           // guards what follows
+	began   time.Time            // when the time limit began to count; zero before
+	step    string               // what the run does after the time limit
 	ended   map[history.Type]int // operations by outcome
 	open    int
 	active  []string // active faults, in the order in which they began
@@ -31,7 +32,7 @@ type progress struct {
 }
 
 func newProgress(out io.Writer, live bool, limit time.Duration) *progress {
-	return &progress{out: out, live: live, began: time.Now(), limit: limit, ended: make(map[history.Type]int), streams: make(map[string]bool)}
+	return &progress{out: out, live: live, step: "the last faults end", limit: limit, ended: make(map[history.Type]int), streams: make(map[string]bool)}
 }
 
 // follow counts the next line of the history.
@@ -75,12 +76,38 @@ func (p *progress) say(format string, args ...any) {
 	p.write(fmt.Sprintf(format, args...) + "\n")
 }
 
+// begin starts the time limit.
+func (p *progress) begin() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.began = time.Now()
+}
+
+// enter names what the run does from now on, once the time limit is over.
+func (p *progress) enter(step string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.step = step
+}
+
+// clock says how far the run is. It counts towards the limit only while the limit applies.
+func (p *progress) clock(now time.Time) string {
+	switch passed := now.Sub(p.began); {
+	case p.began.IsZero():
+		return "warming up"
+	case passed <= p.limit:
+		return fmt.Sprintf("%4.0f of %.0f s", passed.Seconds(), p.limit.Seconds())
+	default:
+		return fmt.Sprintf("%4.0f s, %s", passed.Seconds(), p.step)
+	}
+}
+
 // tick writes the current counts.
 func (p *progress) tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.write(fmt.Sprintf("%4.0f of %.0f s  %d ok, %d refused, %d unknown, %d open, %d watches  leader %s (term %d)  faults so far %d, now: %s",
-		time.Since(p.began).Seconds(), p.limit.Seconds(), p.ended[history.OK], p.ended[history.Fail], p.ended[history.Info], p.open,
+	p.write(fmt.Sprintf("%s  %d ok, %d refused, %d unknown, %d open, %d watches  leader %s (term %d)  faults so far %d, now: %s",
+		p.clock(time.Now()), p.ended[history.OK], p.ended[history.Fail], p.ended[history.Info], p.open,
 		len(p.streams), cmp.Or(p.leader, "?"), p.term, p.faults, cmp.Or(strings.Join(p.active, " "), "none")))
 }
 

@@ -201,6 +201,7 @@ func (r *run) work(ctx context.Context) error {
 	tasks.Go(func() {
 		defer finish()
 		r.injectFaults(working, faults)
+		r.progress.enter("the clients finish")
 		r.progress.say("the clients finish")
 	})
 	failed := work(working)
@@ -243,14 +244,17 @@ func (r *run) clients(hooks *nemesis.Hooks) (work, cleanUp func(context.Context)
 func (r *run) injectFaults(ctx context.Context, faults *nemesis.Nemesis) {
 	var recovery time.Duration
 	if len(r.schedule.Entries) == 0 {
+		r.progress.begin()
 		wait.For(ctx, r.spec.Duration)
 	} else {
 		r.awaitClients(ctx)
+		r.progress.begin()
 		if err := faults.Run(ctx, r.schedule); err != nil {
 			r.NemesisErrors = append(r.NemesisErrors, err.Error())
 		}
 		recovery = cmp.Or(r.spec.Recovery, afterHealing)
 	}
+	r.progress.enter("the cluster recovers")
 	if r.identities != nil {
 		r.identities.begin(ctx)
 	}

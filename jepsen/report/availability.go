@@ -53,6 +53,20 @@ func Gaps(h *history.History) []Gap {
 	return gaps
 }
 
+// describeGap describes a gap with the faults that were active in it: which of the nodes each touched, and for how much of the gap.
+func describeGap(g Gap, windows []history.Window, nodes int) string {
+	var during phrase
+	for _, w := range windows {
+		where := strings.Join(w.Nodes, ", ")
+		if len(w.Nodes) == 0 || len(w.Nodes) == nodes {
+			where = "all nodes"
+		}
+		shared := min(w.Stop, g.From+g.Long) - max(w.Start, g.From)
+		during.addIf(shared > 0 && w.Error == "", w.Name, " (", where, " for ", span(shared), ")")
+	}
+	return g.F + " " + span(g.Long) + ", during " + cmp.Or(during.String(), "no fault")
+}
+
 // What happens at an instant. Calls sort first, so that no operation is answered before it was called.
 const (
 	call = iota

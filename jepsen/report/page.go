@@ -23,18 +23,20 @@ var pageText string
 // page holds the data of index.html.
 type page struct {
 	Results
-	Steps   []step
-	Around  bool // the steps only happened at about the time of the finding
-	Swim    template.HTML
-	InForce []history.Window
-	Keys    []keyHistory
-	Raw     []*quoted
-	RawCut  int
-	Others  []check.Finding
-	More    int
-	Files   []string
-	Logs    []string
-	Never   int64
+	Unchecked []string // checkers, each with the guarantees by which it judged nothing
+	Waits     []string // the longest gap of each kind of operation
+	Steps     []step
+	Around    bool // the steps only happened at about the time of the finding
+	Swim      template.HTML
+	InForce   []history.Window
+	Keys      []keyHistory
+	Raw       []*quoted
+	RawCut    int
+	Others    []check.Finding
+	More      int
+	Files     []string
+	Logs      []string
+	Never     int64
 }
 
 const mostOthers = 50
@@ -42,6 +44,16 @@ const mostOthers = 50
 // writePage writes index.html.
 func writePage(out io.Writer, dir string, h *history.History, results Results) error {
 	p := page{Results: results, Never: history.Never}
+	for _, r := range results.Results {
+		if len(r.Unseen) > 0 {
+			p.Unchecked = append(p.Unchecked, r.Checker+" ("+strings.Join(r.Unseen, ", ")+")")
+		}
+	}
+	for _, g := range results.Gaps {
+		if g.Node == "" {
+			p.Waits = append(p.Waits, describeGap(g, h.Windows, len(results.Run.Nodes)))
+		}
+	}
 	if results.First != nil {
 		if err := p.explain(dir, h, results.First); err != nil {
 			return err

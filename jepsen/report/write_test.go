@@ -64,8 +64,28 @@ func TestAGapInAWatchIsExplained(t *testing.T) {
 func TestAGoodRunSaysWhatItShows(t *testing.T) {
 	dir := folder(t, good(300), func(map[string]int64) check.Report { return goodVerdict() })
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "PASS", "Every promise held", "300 operations", "12 faults", "Checkers", "register", "elections")
+	inOrder(t, page, "PASS", "Every promise that was checked held", "300 operations", "12 faults", "Checkers", "register", "elections")
 	assert.NotContains(t, page, "broken promise")
+	assert.NotContains(t, page, "Not looked at")
+}
+
+func TestAGoodRunSaysOnTopWhatWasNotChecked(t *testing.T) {
+	verdict := goodVerdict()
+	verdict.Results[0].Unseen = []string{"O3"}
+	verdict.Results = append(verdict.Results, check.Result{Checker: "coordination", Judges: []string{"C1", "C2"}, Unseen: []string{"C1", "C2"}, Verdict: check.Unseen})
+	dir := folder(t, good(300), func(map[string]int64) check.Report { return verdict })
+	inOrder(t, read(t, dir, "index.html"), "Not looked at", "register (O3); coordination (C1, C2).", "without an answer", ", during ", "Checkers", "NOT LOOKED AT")
+}
+
+func TestAGapIsToldWithTheFaultsInIt(t *testing.T) {
+	window := func(name string, start, stop int64, failure string, nodes ...string) history.Window {
+		return history.Window{Fault: history.Fault{Name: name, Nodes: nodes, Error: failure}, Start: start, Stop: stop}
+	}
+	windows := []history.Window{window("before", 0, 10*second, ""), window("pause-all-1", 8*second, 14*second, "", "n1", "n2", "n3"),
+		window("failed", 11*second, 12*second, "no"), window("kill-one-1", 20*second, history.Never, "", "n2")}
+	gap := Gap{F: history.Update, From: 10 * second, Long: 12 * second}
+	assert.Equal(t, "update 12.00 s, during pause-all-1 (all nodes for 4.00 s), kill-one-1 (n2 for 2.00 s)", describeGap(gap, windows, 3))
+	assert.Equal(t, "update 12.00 s, during no fault", describeGap(gap, nil, 3))
 }
 
 func TestAProcessThatEndedByItselfIsToldWithItsLastLines(t *testing.T) {
