@@ -14,6 +14,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubernetes"
@@ -32,12 +34,18 @@ func init() {
 }
 
 func main() {
+	guard.PlayRole()
+	root := rootCommand()
+	// The program that lock runs gets the user's umask and signals, and gives the exit status.
+	if command, _, err := root.Find(os.Args[1:]); err == nil && command.Parent() == root && command.Name() == lock.Name {
+		os.Exit(lock.ExitStatus(root.Execute()))
+	}
 	process.PrivateFiles()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	defer tellPanic(os.Args[1:])
-	if command, err := rootCommand().ExecuteContextC(ctx); err != nil {
+	if command, err := root.ExecuteContextC(ctx); err != nil {
 		if !errors.Is(err, serve.ErrWouldFail) { // the check has reported it
 			tellFailure(command, os.Args[1:], err)
 		}
@@ -60,6 +68,7 @@ func rootCommand() *cobra.Command {
 		pki.KubeconfigCommand(),
 		kubernetes.Command(),
 		leases.Command(),
+		lock.Command(),
 		operate.MoveCommand(),
 		pki.Command(),
 		proxy.Command(),

@@ -1,0 +1,185 @@
+package contend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/utils/ptr"
+)
+
+// Forever is the wait of a contender that never gives up.
+const Forever = time.Duration(math.MaxInt64)
+
+// defaultDuration is client-go's, for a Lease that states none.
+const defaultDuration = 15 * time.Second
+
+// Hold is an acquired Lease.
+type Hold struct {
+	Token string        // the resourceVersion of the acquiring write
+	Sent  time.Duration // when that write was sent, by Contender.Now
+}
+
+// Acquire waits until it holds the Lease. After an error the contender holds nothing, as far as the server could be told.
+//
+// After wait it gives up with ErrBusy, but only once it has seen a renewal: otherwise one crashed holder would keep out every contender
+// that does not wait. It also gives up if the server keeps failing beyond wait, or if every address refuses the user.
+func (c *Contender) Acquire(ctx context.Context, wait time.Duration) (Hold, error) {
+	w := waiter{Contender: c, began: c.Now(), wait: wait}
+	if err := w.run(ctx); err != nil {
+		if w.wrote {
+			_ = c.Release(false) // if it fails, the Lease expires
+		}
+		return Hold{}, err
+	}
+	return Hold{Token: c.lease.ResourceVersion, Sent: c.sent}, nil
+}
+
+// waiter is the state of Acquire.
+type waiter struct {
+	*Contender
+	began, wait time.Duration
+
+	last    *coordinationv1.Lease
+	seen    time.Duration // when last was first seen
+	grace   time.Duration // how long after that the holder's work may go on
+	renewed bool          // another holder has shown that it lives
+	wrote   bool          // a write may have taken effect
+
+	failures, refusals int           // in a row
+	failing            time.Duration // since when
+}
+
+func (w *waiter) run(ctx context.Context) error {
+	poll := time.NewTimer(period)
+	defer poll.Stop()
+	var event *coordinationv1.Lease
+	for {
+		tried := w.Now()
+		held, err := w.try(ctx, event)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case held, errors.Is(err, ErrDone), errors.Is(err, ErrBusy):
+			return err
+		case errors.Is(err, errChanged):
+			poll.Reset(retryPause)
+		case err != nil:
+			if w.givesUp(err, tried) {
+				return err
+			}
+			poll.Reset(min(period, time.Duration(w.failures)*retryPause))
+		default:
+			w.failures, w.refusals = 0, 0
+			poll.Reset(w.pause())
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case event = <-w.Server.Changes():
+		case <-poll.C:
+			event = nil
+		}
+	}
+}
+
+// try takes the Lease if it may. It starts from an event of the watch, or reads. An old event does no harm, because the write names it.
+func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held bool, err error) {
+	if current == nil {
+		if current, err = w.read(ctx); err != nil {
+			return false, err
+		}
+	}
+	ours := holder(current) == w.Identity // an earlier write took effect, and its answer was lost
+	if key := current.Annotations[onceKey]; !ours && w.Once != "" && key >= w.Once {
+		return false, fmt.Errorf("%w: the last key is %q", ErrDone, key)
+	}
+	w.observe(current)
+	if w.Now() < w.seen+w.grace {
+		if w.renewed && w.Now()-w.began >= w.wait && holder(current) != "" {
+			return false, fmt.Errorf("%w, %q", ErrBusy, holder(current))
+		}
+		return false, nil
+	}
+
+	next := current.DeepCopy()
+	w.stamp(next)
+	if !ours {
+		next.Spec.AcquireTime = next.Spec.RenewTime
+		next.Spec.LeaseTransitions = new(max(0, ptr.Deref(next.Spec.LeaseTransitions, -1)+1))
+		w.formerKey = next.Annotations[onceKey]
+	}
+	if w.Once != "" {
+		next.Annotations[onceKey] = w.Once
+	}
+	// A cancelled write could take effect after the release that follows it.
+	err = w.write(context.WithoutCancel(ctx), next)
+	w.wrote = w.wrote || !errors.Is(err, errChanged) && !refused(err)
+	if err == nil && w.Now()-w.sent > requestTimeout { // this process was stopped, so the hold may be over
+		return false, errChanged
+	}
+	return err == nil, err
+}
+
+// observe starts the count again if current is a new version.
+func (w *waiter) observe(current *coordinationv1.Lease) {
+	last := w.last
+	if last != nil && last.ResourceVersion == current.ResourceVersion {
+		return
+	}
+	w.last, w.seen = current, w.Now()
+	mark := current.Annotations[markKey]
+	switch by := holder(current); {
+	case current.ResourceVersion == "": // deleted: the holder before it still gets its time
+	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity):
+		w.grace = 0
+	case by == "": // cleared, but not by its holder: client-go's late release does that
+		w.grace = max(w.grace, w.Duration, storedDuration(current))
+	default:
+		w.grace = storedDuration(current)
+		if mark != by { // with ReleaseOnCancel, client-go works on for up to 22 s of its 15
+			w.grace += w.grace / 2
+		}
+		if last == nil || holder(last) != by {
+			w.Tell("waiting, the holder is %q", by)
+		}
+		w.renewed = w.renewed || last != nil && (holder(last) != by || !last.Spec.RenewTime.Equal(current.Spec.RenewTime))
+	}
+}
+
+// pause returns the time until the next read: at most a period, and less if the Lease expires or the wait ends before that.
+func (w *waiter) pause() time.Duration {
+	pause := min(period, w.seen+w.grace-w.Now())
+	if left := w.wait - (w.Now() - w.began); left > 0 {
+		return min(pause, left)
+	}
+	return pause
+}
+
+// givesUp counts the failure of an attempt that began at tried, and reports whether another attempt is of no use.
+func (w *waiter) givesUp(err error, tried time.Duration) bool {
+	if w.failures++; w.failures == 1 {
+		w.failing = tried
+	}
+	if refused(err) {
+		w.refusals++
+	}
+	all := w.Server.Addresses()
+	if w.refusals >= all || w.failures >= all && w.Now()-w.failing >= patience && w.Now()-w.began >= w.wait {
+		return true
+	}
+	if w.failures == all+1 {
+		w.Tell("%v; trying again", err)
+	}
+	return false
+}
+
+func storedDuration(lease *coordinationv1.Lease) time.Duration {
+	if seconds := ptr.Deref(lease.Spec.LeaseDurationSeconds, 0); seconds > 0 {
+		return time.Duration(seconds) * time.Second
+	}
+	return defaultDuration
+}

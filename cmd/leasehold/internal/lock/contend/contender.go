@@ -1,0 +1,178 @@
+// Package contend acquires, renews and releases one Lease. It uses only the Lease API, and knows nothing of processes.
+//
+// Every write names the version that it replaces, and no Lease is ever deleted. Wall clocks decide nothing. The watch only saves time:
+// nothing is unsafe if it lags or is forbidden.
+package contend
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+)
+
+const (
+	// onceKey is the annotation with the last key that was started.
+	onceKey = "leasehold/once"
+	// markKey is the annotation that names a holder whose work stops before its duration ends. Its release removes it.
+	markKey = "leasehold/stops-in-time"
+
+	// period is the time between two renewals, and between two reads of a waiter.
+	period = 2 * time.Second
+	// requestTimeout is above the 2.5 s after which Leasehold itself answers 504.
+	requestTimeout = 3 * time.Second
+	retryPause     = 100 * time.Millisecond
+	// patience is the time for which a failing server is tried at least. It covers a change of the Raft leader.
+	patience = 5 * time.Second
+)
+
+var (
+	ErrBusy  = errors.New("the lease has a living holder")
+	ErrDone  = errors.New("the key has been started")
+	ErrTaken = errors.New("the lease was taken or deleted")
+
+	// errChanged means that a write named a version that is not the current one.
+	errChanged = errors.New("the lease has changed")
+)
+
+// Server stores the Lease. A Lease without a resourceVersion stands for one that does not exist.
+type Server interface {
+	Read(ctx context.Context) (*coordinationv1.Lease, error)
+	// Write creates or updates. After any error but errChanged the write may still take effect.
+	Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error)
+	// Changes delivers the newest version that a watch has seen, which may be older than the last one read.
+	Changes() <-chan *coordinationv1.Lease
+	// Addresses is the number of addresses that requests go to in turn while they fail.
+	Addresses() int
+}
+
+// Contender holds a Lease at most once. Its methods are called one after the other: Acquire, Keep, Release.
+type Contender struct {
+	Server   Server
+	Identity string        // never used by another contender
+	Duration time.Duration // whole seconds
+	Once     string        // if not empty, Acquire stores it, and fails if the stored key does not sort before it
+	// Now reads a clock that never goes back and also counts while the machine sleeps.
+	Now func() time.Duration
+	// Tell gets a line for each event of the wait that a person would want to know.
+	Tell func(format string, args ...any)
+
+	lease     *coordinationv1.Lease // the version that the next write replaces
+	sent      time.Duration         // when the last acknowledged write was sent
+	formerKey string                // the key that Acquire replaced
+}
+
+// Keep renews the Lease until ctx ends, and then returns the error of the last attempt, if it failed. It returns ErrTaken as soon as the
+// Lease is another's or gone. It calls renewed with the time at which each acknowledged renewal was sent.
+func (c *Contender) Keep(ctx context.Context, renewed func(sent time.Duration)) (failure error) {
+	timer := time.NewTimer(c.sent + period - c.Now())
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return failure
+		case <-timer.C:
+		case seen := <-c.Server.Changes():
+			if holder(seen) == c.Identity {
+				continue
+			} // the event may be old, so a renewal decides
+		}
+		err := c.change(ctx, func(next *coordinationv1.Lease) bool {
+			held := holder(next) == c.Identity
+			c.stamp(next)
+			return held
+		})
+		switch {
+		case errors.Is(err, ErrTaken):
+			return err
+		case ctx.Err() != nil:
+			return failure
+		case err != nil:
+			timer.Reset(2 * retryPause)
+		default:
+			renewed(c.sent)
+			timer.Reset(c.sent + period - c.Now())
+		}
+		failure = err
+	}
+}
+
+// Release frees the Lease if it is still this contender's. The caller's work must have ended. If the work never started, Release also
+// puts back the key that Acquire replaced. If somebody else has cleared the holder, it tells the waiters that the work has ended.
+func (c *Contender) Release(started bool) error {
+	free := func(next *coordinationv1.Lease) bool {
+		ours := holder(next) == c.Identity || holder(next) == "" && next.Annotations[markKey] == c.Identity
+		next.Spec.HolderIdentity = new("")
+		delete(next.Annotations, markKey)
+		if ours && !started && c.Once != "" {
+			delete(next.Annotations, onceKey)
+			if c.formerKey != "" {
+				metav1.SetMetaDataAnnotation(&next.ObjectMeta, onceKey, c.formerKey)
+			}
+		}
+		return ours
+	}
+	for began := c.Now(); ; time.Sleep(retryPause) {
+		err := c.change(context.Background(), free)
+		if err == nil || errors.Is(err, ErrTaken) {
+			return nil
+		}
+		if c.Now() >= min(began+patience, c.sent+c.Duration) { // an expired Lease needs no release
+			return err
+		}
+	}
+}
+
+// change writes an edited copy of the Lease. If the Lease has changed, it reads it and tries once more. If edit returns false, the
+// version is not this contender's to change, and the result is ErrTaken.
+func (c *Contender) change(ctx context.Context, edit func(next *coordinationv1.Lease) bool) error {
+	for again := true; ; again = false {
+		if c.lease == nil {
+			current, err := c.read(ctx)
+			if err != nil {
+				return err
+			}
+			c.lease = current
+		}
+		next := c.lease.DeepCopy()
+		if !edit(next) {
+			return ErrTaken
+		}
+		if err := c.write(ctx, next); !errors.Is(err, errChanged) || !again {
+			return err
+		}
+	}
+}
+
+// stamp makes next a renewal by this contender. client-go sees a renewal only by a new renewTime.
+func (c *Contender) stamp(next *coordinationv1.Lease) {
+	next.Spec.HolderIdentity = new(c.Identity)
+	next.Spec.RenewTime = new(metav1.NowMicro())
+	next.Spec.LeaseDurationSeconds = new(int32(c.Duration / time.Second))
+	metav1.SetMetaDataAnnotation(&next.ObjectMeta, markKey, c.Identity)
+}
+
+func (c *Contender) read(ctx context.Context) (*coordinationv1.Lease, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return c.Server.Read(ctx)
+}
+
+// write forgets the Lease if it fails, so that a read comes next.
+func (c *Contender) write(ctx context.Context, next *coordinationv1.Lease) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	sent := c.Now()
+	written, err := c.Server.Write(ctx, next)
+	if err != nil {
+		c.lease = nil
+		return err
+	}
+	c.lease, c.sent = written, sent
+	return nil
+}
+
+func holder(lease *coordinationv1.Lease) string { return ptr.Deref(lease.Spec.HolderIdentity, "") }

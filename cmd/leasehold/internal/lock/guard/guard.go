@@ -1,0 +1,200 @@
+// Package guard runs a command so that it ends by a deadline, whatever happens to the program that started it. It uses no network.
+//
+// Three processes of this binary take part. The wrapper calls Start and sends deadlines. Its child, the guard, enforces them. The guard's
+// child waits, and then becomes the command; so its process group exists and is guarded before the command's first instruction.
+//
+//	wrapper killed          the guard reads end of file, and kills
+//	wrapper stopped         no new deadline arrives
+//	guard killed, or both   the kernel kills the command's group (Linux); a living wrapper kills the rest
+//	guard stopped, or both  a timer of the kernel kills the guard (Linux)
+package guard
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Deadlines are times by Now at which the command ends.
+type Deadlines struct {
+	Term   time.Duration // its process group gets SIGTERM, and later deadlines no longer count
+	Kill   time.Duration // all its descendants get SIGKILL
+	Kernel time.Duration // the kernel kills the guard, and with it the group
+}
+
+// Outcome is the end of a command.
+type Outcome struct {
+	Status int  // its exit status, or 128 + the signal that ended it
+	Ended  bool // by the guard or by Kill, so Status means nothing
+	// Survivors are descendants that could not be killed, such as those of another user.
+	Survivors []int `json:"-"`
+}
+
+// order goes from the wrapper to the guard. One field is set.
+type order struct {
+	Deadlines *Deadlines     `json:",omitempty"`
+	Env       []string       `json:",omitempty"` // start the command, with these variables added
+	Signal    syscall.Signal `json:",omitempty"`
+}
+
+// report goes from the guard to the wrapper: first the group, and the outcome when no descendant is left.
+type report struct {
+	Group   int      `json:",omitempty"`
+	Outcome *Outcome `json:",omitempty"`
+}
+
+// sweepTime bounds the wrapper's attempts to kill what a dead guard left.
+const sweepTime = 5 * time.Second
+
+// Guard is the wrapper's handle. Its methods may be called from any goroutine.
+type Guard struct {
+	process *os.Process
+	link    *os.File
+	done    chan struct{} // closed after outcome is set
+	outcome Outcome
+	reaped  chan struct{}
+}
+
+// Start starts the guard for a command, which does not run before Run. The caller must call Close.
+func Start(command []string) (*Guard, error) {
+	if err := adoptOrphans(); err != nil {
+		return nil, err
+	}
+	strangers := children() // from a shell that ran exec
+	process, link, err := spawn(guardRole, command)
+	if err != nil {
+		return nil, err
+	}
+	g := &Guard{process: process, link: link, done: make(chan struct{}), reaped: make(chan struct{})}
+	go g.await(strangers)
+	return g, nil
+}
+
+// Extend replaces the deadlines.
+func (g *Guard) Extend(until Deadlines) { g.send(order{Deadlines: &until}) }
+
+// Run starts the command with more variables, NAME=VALUE, unless the first deadline has passed. From now on the terminal cannot stop
+// this process, which would cost the command its deadlines.
+func (g *Guard) Run(until Deadlines, env ...string) {
+	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
+	g.Extend(until)
+	g.send(order{Env: env})
+}
+
+// Signal sends a signal to the running command's process group.
+func (g *Guard) Signal(s syscall.Signal) { g.send(order{Signal: s}) }
+
+// Kill ends the command and its descendants at once, also if the guard is stopped.
+func (g *Guard) Kill() { _ = g.process.Kill() } // fails if it has ended
+
+// Done is closed when the command and its descendants have ended, and if the guard dies before Run.
+func (g *Guard) Done() <-chan struct{} { return g.done }
+
+// Outcome waits for Done.
+func (g *Guard) Outcome() Outcome {
+	<-g.done
+	return g.outcome
+}
+
+// Close ends all processes and waits for them.
+func (g *Guard) Close() {
+	g.Kill()
+	<-g.reaped
+	g.link.Close()
+}
+
+// send fails only if the guard has ended, which await reports.
+func (g *Guard) send(o order) { _ = json.NewEncoder(g.link).Encode(o) }
+
+func (g *Guard) await(strangers []int) {
+	defer close(g.reaped)
+	var told report
+	reports := json.NewDecoder(g.link)
+	for told.Outcome == nil && reports.Decode(&told) == nil {
+	}
+	if told.Outcome != nil {
+		g.outcome = *told.Outcome
+		close(g.done)
+		_, _ = g.process.Wait()
+		return
+	}
+	_, _ = g.process.Wait() // its children are now ours
+	g.outcome = Outcome{Ended: true, Survivors: sweep(told.Group, strangers)}
+	if tty := openTerminal(); told.Group != 0 && tty.foreground() == told.Group {
+		tty.give(unix.Getpgrp())
+	}
+	close(g.done)
+}
+
+// The roles stand in place of the program's name, where no user's arguments can.
+const (
+	guardRole  = "leasehold-lock-guard"
+	launchRole = "leasehold-lock-waiting"
+)
+
+// Exit statuses of a command that did not run, as in env(1) and timeout(1).
+const (
+	StatusFailed    = 125
+	StatusCannotRun = 126
+	StatusNotFound  = 127
+)
+
+// PlayRole does not return if Start made this process. A program that calls Start calls it first in main.
+func PlayRole() {
+	if len(os.Args) < 3 || os.Args[0] != guardRole && os.Args[0] != launchRole {
+		return
+	}
+	fd, err := strconv.Atoi(os.Args[1])
+	if err == nil {
+		unix.CloseOnExec(fd)
+		if link := os.NewFile(uintptr(fd), "link"); os.Args[0] == guardRole {
+			err = watchOver(link, os.Args[2:])
+		} else {
+			err = launch(link, os.Args[2:])
+		}
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "leasehold:", err)
+		os.Exit(StatusOf(err))
+	}
+	os.Exit(0)
+}
+
+// spawn starts this binary in a role and in a process group of its own, and returns a socket to it. The socket keeps its number, so that
+// the command inherits each of the user's descriptors.
+func spawn(role string, command []string) (*os.Process, *os.File, error) {
+	program, err := executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err != nil {
+		return nil, nil, fmt.Errorf("start %s: %w", role, err)
+	}
+	defer unix.Close(ends[1])
+	unix.CloseOnExec(ends[0])
+	err = unix.SetNonblock(ends[0], true) // for deadlines
+	link := os.NewFile(uintptr(ends[0]), "link")
+	process, failed := os.StartProcess(program, append([]string{role, strconv.Itoa(ends[1])}, command...),
+		&os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: &syscall.SysProcAttr{Setpgid: true}})
+	if err := errors.Join(err, failed); err != nil {
+		link.Close()
+		return nil, nil, fmt.Errorf("start %s: %w", role, err)
+	}
+	return process, link, nil
+}
+
+// Notify relays to c the signals that end or address a program. SIGHUP stays ignored under nohup(1), also for the command.
+func Notify(c chan<- os.Signal) {
+	signal.Notify(c, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(c, syscall.SIGHUP)
+	}
+}

@@ -1,0 +1,100 @@
+package guard
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Now reads a clock that all processes share. Unlike Go's, it also counts while the machine sleeps.
+func Now() time.Duration {
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // newDeathTimer fails on a kernel without it
+	return time.Duration(now.Nano())
+}
+
+// executable is still this program after an upgrade has replaced the file.
+func executable() (string, error) { return "/proc/self/exe", nil }
+
+// adoptOrphans makes this process the parent of each descendant whose own parent ends, also after setsid(2).
+func adoptOrphans() error {
+	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
+}
+
+// newDeathTimer returns a function that sets the time at which the kernel kills this process, even if it is stopped.
+func newDeathTimer() (func(at time.Duration) error, error) {
+	event := struct { // struct sigevent, with SIGEV_SIGNAL
+		_              uintptr
+		signal, notify int32
+		_              [52]byte
+	}{signal: int32(unix.SIGKILL)}
+	var id int32
+	if _, _, errno := unix.Syscall(unix.SYS_TIMER_CREATE, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&event)), uintptr(unsafe.Pointer(&id))); errno != 0 {
+		return nil, os.NewSyscallError("timer_create", errno)
+	}
+	return func(at time.Duration) error {
+		spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(at))}
+		if _, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(id), unix.TIMER_ABSTIME, uintptr(unsafe.Pointer(&spec)), 0, 0, 0); errno != 0 {
+			return os.NewSyscallError("timer_settime", errno)
+		}
+		return nil
+	}, nil
+}
+
+// killOnExit makes the kernel kill a process group when this process ends, however it ends. The process holds both ends of a pipe. The
+// end that closes first signals the owner of the other (O_ASYNC in fcntl(2)).
+func killOnExit(group int) error {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		return os.NewSyscallError("pipe2", err)
+	}
+	for _, fd := range ends {
+		for _, set := range [][2]int{{unix.F_SETOWN, -group}, {unix.F_SETSIG, int(unix.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}} {
+			if _, err := unix.FcntlInt(uintptr(fd), set[0], set[1]); err != nil {
+				return os.NewSyscallError("fcntl", err)
+			}
+		}
+	}
+	return nil
+}
+
+// children returns the children of this process, zombies included.
+func children() []int {
+	lists, _ := filepath.Glob("/proc/self/task/*/children")
+	if len(lists) == 0 {
+		return childrenByScan()
+	}
+	var found []int
+	for _, list := range lists {
+		text, _ := os.ReadFile(list) // fails if the thread has ended
+		for field := range strings.FieldsSeq(string(text)) {
+			if pid, err := strconv.Atoi(field); err == nil {
+				found = append(found, pid)
+			}
+		}
+	}
+	return found
+}
+
+// childrenByScan is for kernels without CONFIG_PROC_CHILDREN. It is slow on a busy machine.
+func childrenByScan() (found []int) {
+	files, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range files {
+		stat, _ := os.ReadFile(file) // "PID (NAME) STATE PARENT ..."; fails if the process has ended
+		var pid, parent int
+		var state string
+		_, _ = fmt.Sscan(string(stat), &pid)
+		_, _ = fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent)
+		if parent == os.Getpid() {
+			found = append(found, pid)
+		}
+	}
+	return found
+}

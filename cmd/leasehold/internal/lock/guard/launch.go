@@ -1,0 +1,64 @@
+package guard
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+)
+
+// launch waits for the guard's order, and replaces this process with the command.
+func launch(link *os.File, command []string) error {
+	var start order
+	if json.NewDecoder(link).Decode(&start) != nil {
+		return nil // the guard has ended
+	}
+	for _, variable := range start.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		if err := os.Setenv(name, value); err != nil {
+			return fmt.Errorf("set %s: %w", name, err)
+		}
+	}
+	path, err := Find(command[0])
+	if err != nil {
+		return err
+	}
+	if err = syscall.Exec(path, command, os.Environ()); err == syscall.ENOEXEC { // a script without #!, as in execvp(3)
+		err = syscall.Exec("/bin/sh", append([]string{"sh", path}, command[1:]...), os.Environ())
+	}
+	return runError{command[0], err}
+}
+
+// Find returns the file of a program, as a shell would.
+func Find(program string) (string, error) {
+	path, err := exec.LookPath(program)
+	if err == nil || errors.Is(err, exec.ErrDot) {
+		return path, nil
+	}
+	for errors.Unwrap(err) != nil { // the wrappers repeat the name
+		err = errors.Unwrap(err)
+	}
+	return "", runError{program, err}
+}
+
+type runError struct {
+	program string
+	cause   error
+}
+
+func (e runError) Error() string { return fmt.Sprintf("cannot run %q: %v", e.program, e.cause) }
+
+// StatusOf returns the exit status for an error that kept a command from running.
+func StatusOf(err error) int {
+	switch run, ok := errors.AsType[runError](err); {
+	case !ok:
+		return StatusFailed
+	case errors.Is(run.cause, exec.ErrNotFound), errors.Is(run.cause, fs.ErrNotExist):
+		return StatusNotFound
+	}
+	return StatusCannotRun
+}

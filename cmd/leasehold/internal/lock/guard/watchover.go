@@ -1,0 +1,216 @@
+package guard
+
+import (
+	"encoding/json"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// leftoverTime is what a command's descendants get between SIGTERM and SIGKILL when it has ended.
+	leftoverTime = 3 * time.Second
+	// longestSleep bounds the delay after the machine has slept, during which Go's timers stand still.
+	longestSleep = 500 * time.Millisecond
+	// execTime bounds the wait for the command's start.
+	execTime = time.Second
+)
+
+// watcher is the state of the guard process.
+type watcher struct {
+	group    int      // of the command, which leads it
+	launcher *os.File // to the process that becomes the command
+	dieAt    func(time.Duration) error
+
+	until   Deadlines
+	started bool
+	termed  bool          // the group has had a SIGTERM; for many programs a second one means "hurry"
+	exited  bool          // the command itself has ended
+	killAt  time.Duration // of its leftovers
+	killed  time.Duration // when the first SIGKILL was sent
+	outcome Outcome
+
+	tty      terminal
+	wrapper  int  // the wrapper's group
+	wantsTTY bool // the command gets the terminal as soon as the wrapper has it
+	hasTTY   bool
+}
+
+// watchOver is the guard process. It ends when no descendant is left and the wrapper has gone.
+func watchOver(link *os.File, command []string) error {
+	Notify(make(chan os.Signal, 1)) // the wrapper passes on those that are meant for the command
+	ends := make(chan os.Signal, 1)
+	signal.Notify(ends, syscall.SIGCHLD)
+	w, err := prepare(command)
+	if err != nil {
+		return err
+	}
+	reports := json.NewEncoder(link)
+	_ = reports.Encode(report{Group: w.group}) // fails if the wrapper has gone, which readOrders notices
+	orders := make(chan order)
+	go readOrders(link, orders)
+
+	timer := time.NewTimer(longestSleep)
+	for next := orders; w.reap(); timer.Reset(w.enforce()) {
+		select {
+		case o, open := <-next:
+			if !open {
+				next = nil
+				w.abort()
+			} else if w.obey(o) != nil {
+				w.abort()
+			}
+		case <-ends:
+		case <-timer.C:
+		}
+	}
+	if w.hasTTY && !groupExists(w.tty.foreground()) {
+		w.tty.give(w.wrapper)
+	}
+	_ = reports.Encode(report{Outcome: &w.outcome})
+	for range orders { // the end of a process takes processor time, which the hand-over needs now
+	}
+	return nil
+}
+
+func prepare(command []string) (*watcher, error) {
+	if err := adoptOrphans(); err != nil {
+		return nil, err
+	}
+	dieAt, err := newDeathTimer()
+	if err != nil {
+		return nil, err
+	}
+	process, launcher, err := spawn(launchRole, command)
+	if err != nil {
+		return nil, err
+	}
+	signal.Ignore(syscall.SIGTTOU) // only now, or the command would inherit it
+	w := &watcher{group: process.Pid, launcher: launcher, dieAt: dieAt, tty: openTerminal()}
+	w.wrapper, _ = unix.Getpgid(os.Getppid()) // fails if the wrapper has gone
+	return w, killOnExit(w.group)
+}
+
+func readOrders(link io.Reader, orders chan<- order) {
+	defer close(orders)
+	for from := json.NewDecoder(link); ; {
+		var o order
+		if from.Decode(&o) != nil {
+			return
+		}
+		orders <- o
+	}
+}
+
+func (w *watcher) obey(o order) error {
+	switch {
+	case o.Deadlines != nil && !w.outcome.Ended:
+		w.until = *o.Deadlines
+		return w.dieAt(w.until.Kernel)
+	case o.Env != nil:
+		return w.start(o)
+	case o.Signal != 0:
+		w.signal(o.Signal)
+	}
+	return nil
+}
+
+func (w *watcher) start(o order) error {
+	if Now() >= w.until.Term {
+		return os.ErrDeadlineExceeded
+	}
+	w.started, w.wantsTTY = true, terminal(0).foreground() > 0 && terminal(1).foreground() > 0
+	w.offerTerminal()
+	if err := json.NewEncoder(w.launcher).Encode(o); err != nil {
+		return err
+	}
+	// The socket closes at the exec. Before that a signal would reach Go's runtime in place of the command.
+	_ = w.launcher.SetReadDeadline(time.Now().Add(execTime))
+	_, _ = w.launcher.Read(make([]byte, 1))
+	return nil
+}
+
+// signal also continues the group after a signal that asks it to end, as a shell does.
+func (w *watcher) signal(s syscall.Signal) {
+	signalGroup(w.group, s)
+	if s == syscall.SIGTERM || s == syscall.SIGHUP {
+		signalGroup(w.group, syscall.SIGCONT)
+	}
+	w.termed = w.termed || s == syscall.SIGTERM
+}
+
+// abort makes enforce kill everything.
+func (w *watcher) abort() {
+	w.outcome.Ended = w.outcome.Ended || !w.exited
+	if w.killed == 0 {
+		w.killed = Now()
+	}
+}
+
+// reap collects the children that have ended or stopped, and reports whether any descendant is left.
+func (w *watcher) reap() bool {
+	for {
+		var status unix.WaitStatus
+		pid, err := unix.Wait4(-1, &status, unix.WNOHANG|unix.WUNTRACED, nil)
+		switch {
+		case err == unix.EINTR:
+		case err != nil: // no child
+			return groupExists(w.group)
+		case pid == 0:
+			return true
+		case status.Stopped():
+			w.stopped(status.StopSignal())
+		case pid == w.group:
+			w.exited, w.killAt, w.outcome.Status = true, Now()+leftoverTime, status.ExitStatus()
+			if status.Signaled() {
+				w.outcome.Status = 128 + int(status.Signal())
+			}
+		}
+	}
+}
+
+// stopped undoes Ctrl-Z: the shell would not see the stop, and a stopped command would keep its Lease.
+func (w *watcher) stopped(by syscall.Signal) {
+	switch {
+	case by == syscall.SIGTTIN, by == syscall.SIGTTOU:
+		w.wantsTTY = true
+	case by == syscall.SIGTSTP, w.hasTTY: // some editors stop themselves with SIGSTOP
+		signalGroup(w.group, syscall.SIGCONT)
+	}
+}
+
+func (w *watcher) offerTerminal() {
+	if w.wantsTTY && w.wrapper > 0 && w.tty.foreground() == w.wrapper {
+		w.wantsTTY, w.hasTTY = false, true
+		w.tty.give(w.group)
+		signalGroup(w.group, syscall.SIGCONT)
+	}
+}
+
+// enforce sends the signals that are due, and returns the time until it must look again.
+func (w *watcher) enforce() time.Duration {
+	now := Now()
+	if w.started && now >= w.until.Kill || w.exited && now >= w.killAt {
+		w.abort()
+	}
+	switch {
+	case w.killed != 0:
+		killChildren(w.group, nil)
+		return min(longestSleep, time.Millisecond+(now-w.killed)/4)
+	case !w.started:
+		return time.Hour
+	case !w.exited && now < w.until.Term:
+		w.offerTerminal()
+		return min(longestSleep, w.until.Term-now)
+	}
+	w.outcome.Ended = w.outcome.Ended || !w.exited
+	if !w.termed {
+		w.signal(syscall.SIGTERM)
+		termStrays(w.group)
+	}
+	return min(longestSleep/10, w.until.Kill-now) // on macOS no signal tells when a grandchild ends
+}
