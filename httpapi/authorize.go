@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -30,9 +31,22 @@ func (s *server) authorize(q *request) (reached, error) {
 		err = refused(err)
 	}
 	if err != nil {
+		q.tellRemedy(err)
 		return knownSender, err
 	}
 	return allowed, nil
+}
+
+const rightsRemedy = "`leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE` makes a client that may hold a Lease; " +
+	"other rights come from manifests in each node's --rbac-path, with the package /etc/leasehold/rights"
+
+// tellRemedy adds a warning to the 403 for a user of a client certificate, which is what leasehold kubeconfig makes. The message
+// itself stays kube-apiserver's. Users of a front proxy or of Kubernetes get their rights elsewhere.
+func (q *request) tellRemedy(err error) {
+	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
+		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
+		q.warn(rightsRemedy)
+	}
 }
 
 // authorizeCreate checks the separate right to create, for an update or an apply that found no object. The name is known here, so a right
@@ -40,6 +54,16 @@ func (s *server) authorize(q *request) (reached, error) {
 func (s *server) authorizeCreate(q *request) error {
 	action := q.action()
 	action.Verb = "create"
+	return refused(auth.Authorise(s.rights(q), q.user, action))
+}
+
+// restrictLock checks the name of a new Lease for a user in the group of a lock, who may create no other by that right.
+func (s *server) restrictLock(q *request, name string) error {
+	if q.user == nil || q.key.Resource != "leases" || !rbac.HasLock(q.user) {
+		return nil
+	}
+	action := q.action()
+	action.Name = name
 	return refused(auth.Authorise(s.rights(q), q.user, action))
 }
 

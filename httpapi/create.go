@@ -34,6 +34,9 @@ func (s *server) create(q *request) (*response, error) {
 	if err := q.restrictNode(sent.GetName(), cmp.Or(sent.GetName(), sent.GetGenerateName(), "Unknown")); err != nil {
 		return nil, err
 	}
+	if err := s.restrictLock(q, cmp.Or(sent.GetName(), sent.GetGenerateName()+"*")); err != nil {
+		return nil, err
+	}
 	for attempt := 1; ; attempt++ {
 		next := sent
 		if sent.GetName() == "" && sent.GetGenerateName() != "" {

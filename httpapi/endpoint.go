@@ -58,6 +58,9 @@ func noSuchPath(q *request) (*response, error) {
 	if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
 		return nil, errNoSuchPath
 	}
+	if strings.HasPrefix(path, "/apis/rbac.authorization.k8s.io/v1/") {
+		return nil, errNoRBACAPI
+	}
 	answer := text(http.StatusNotFound, "404 page not found\n")
 	answer.header = http.Header{"X-Content-Type-Options": {"nosniff"}}
 	return answer, nil

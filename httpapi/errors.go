@@ -32,6 +32,7 @@ var (
 	errBodyTooLarge    = errors.New("limit is 3145728")
 	errUnauthorized    = errors.New("Unauthorized")
 	errNoSuchPath      = errors.New("the server could not find the requested resource")
+	errNoRBACAPI       = fmt.Errorf("%w: Leasehold keeps no roles or bindings in its API: %s", errNoSuchPath, rightsRemedy)
 	errNoSuchMethod    = errors.New("the server does not allow this method on the requested resource")
 	errLate            = errors.New("the change may or may not have been made: it took longer than a client may wait for it")
 )

@@ -46,7 +46,7 @@ func openDoorWith(t *testing.T, manifests string) *door {
 	policy, err := rbac.New(m)
 	require.NoError(t, err)
 	tokens, err := auth.ParseTokens(strings.NewReader(adminToken + ",admin,1,system:masters\n" + userToken +
-		",plain-user,2\nnode-token,system:node:n1,3,system:nodes\n"))
+		",plain-user,2\nnode-token,system:node:n1,3,system:nodes\nlock-token,holder,4,system:leasehold:lock:ns:mine\n"))
 	require.NoError(t, err)
 	return openDoor(t, func(c *Config) {
 		c.Rights, c.Authenticator = policy, auth.New(tokens, false)

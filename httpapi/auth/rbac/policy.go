@@ -18,6 +18,7 @@ import (
 type Policy struct {
 	cluster    grants            // of ClusterRoleBindings: for all namespaces, and for paths
 	namespaces map[string]grants // of RoleBindings, by their namespace
+	lockRoles  map[string]*role  // Roles that replace the rights of a lock, by its group
 	dangling   []string          // bindings of missing roles
 	warnings   []string
 }
@@ -42,10 +43,14 @@ func New(written *Manifests) (*Policy, error) {
 		return nil, err
 	}
 	roles, clusterRoles := map[string]*role{}, aggregated(all.ClusterRoles)
+	p := &Policy{cluster: newGrants(), namespaces: map[string]grants{}, lockRoles: map[string]*role{}}
 	for _, m := range all.Roles {
-		roles[m.Object.Namespace+"/"+m.Object.Name] = newRole(m.Object.Rules)
+		made := newRole(m.Object.Rules)
+		roles[m.Object.Namespace+"/"+m.Object.Name] = made
+		if lock, is := strings.CutPrefix(m.Object.Name, lockRolePrefix); is {
+			p.lockRoles[LockGroup(m.Object.Namespace, lock)] = made
+		}
 	}
-	p := &Policy{cluster: newGrants(), namespaces: map[string]grants{}}
 	for _, m := range all.ClusterRoleBindings {
 		p.bind(p.cluster, m.Object, &m.Object.RoleRef, m.Object.Subjects, clusterRoles[m.Object.RoleRef.Name])
 	}
@@ -132,11 +137,17 @@ func (p *Policy) find(user *auth.User, action *auth.Action) *grant {
 	if by := p.cluster.find(user, action); by != nil || action.OnPath || action.Namespace == "" {
 		return by
 	}
-	given, any := p.namespaces[action.Namespace]
-	if !any {
-		return nil
+	if given, any := p.namespaces[action.Namespace]; any {
+		if by := given.find(user, action); by != nil {
+			return by
+		}
 	}
-	return given.find(user, action)
+	for _, group := range user.Groups {
+		if by := p.lockGrant(group, action.Namespace); by != nil && by.role.lets(action) {
+			return by
+		}
+	}
+	return nil
 }
 
 func (g *grants) find(user *auth.User, action *auth.Action) *grant {
@@ -169,6 +180,11 @@ func (p *Policy) each(user *auth.User, namespace string, f func(*grant)) {
 			for _, one := range g.groups[group] {
 				f(one)
 			}
+		}
+	}
+	for _, group := range user.Groups {
+		if one := p.lockGrant(group, namespace); one != nil {
+			f(one)
 		}
 	}
 }
