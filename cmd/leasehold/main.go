@@ -65,6 +65,7 @@ func rootCommand() *cobra.Command {
 		bench.Command(),
 		operate.ClusterCommand(serve.NodeFlags),
 		dev.Command(),
+		pki.InitCommand(),
 		pki.KubeconfigCommand(),
 		kubernetes.Command(),
 		leases.Command(),

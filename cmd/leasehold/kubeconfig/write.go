@@ -16,15 +16,20 @@ type Server struct {
 
 // Encode returns a kubeconfig with a context for each server, the first one current, all for one user with a token.
 func Encode(servers []Server, ca []byte, user, token string) ([]byte, error) {
-	return encode(servers, ca, user, clientcmd.AuthInfo{Token: token})
+	return encode("", servers, ca, user, clientcmd.AuthInfo{Token: token})
 }
 
 // EncodeCertificate works like Encode, for a user with a client certificate in PEM.
 func EncodeCertificate(servers []Server, ca []byte, user string, cert, key []byte) ([]byte, error) {
-	return encode(servers, ca, user, clientcmd.AuthInfo{ClientCertificateData: cert, ClientKeyData: key})
+	return EncodeCertificateIn("", servers, ca, user, cert, key)
 }
 
-func encode(servers []Server, ca []byte, user string, by clientcmd.AuthInfo) ([]byte, error) {
+// EncodeCertificateIn works like EncodeCertificate, and gives each context a namespace.
+func EncodeCertificateIn(namespace string, servers []Server, ca []byte, user string, cert, key []byte) ([]byte, error) {
+	return encode(namespace, servers, ca, user, clientcmd.AuthInfo{ClientCertificateData: cert, ClientKeyData: key})
+}
+
+func encode(namespace string, servers []Server, ca []byte, user string, by clientcmd.AuthInfo) ([]byte, error) {
 	if block, _ := pem.Decode(ca); block == nil {
 		return nil, errors.New("certificate authority is not PEM")
 	}
@@ -41,7 +46,7 @@ func encode(servers []Server, ca []byte, user string, by clientcmd.AuthInfo) ([]
 		})
 		raw.Contexts = append(raw.Contexts, clientcmd.NamedContext{
 			Name:    server.Name,
-			Context: clientcmd.Context{Cluster: server.Name, AuthInfo: user},
+			Context: clientcmd.Context{Cluster: server.Name, AuthInfo: user, Namespace: namespace},
 		})
 	}
 	return yaml.Marshal(raw)

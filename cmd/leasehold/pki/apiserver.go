@@ -61,7 +61,6 @@ func (f APIServerFiles) Make(clusterCA KeyPair, now time.Time) error {
 			return err
 		}
 	}
-	// kube-apiserver reads no public key from an ECDSA key in PKCS #8, which makeKey writes.
 	_, _, err = keyutil.LoadOrGenerateKeyFile(f.ServiceAccountKey)
 	return err
 }

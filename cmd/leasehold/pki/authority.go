@@ -21,6 +21,9 @@ import (
 
 const day = 24 * time.Hour
 
+// keyType is the PEM type of new keys, SEC 1. fabric8's Java client takes every key in PKCS #8 for RSA (Config.getKeyAlgorithm).
+const keyType = "EC PRIVATE KEY"
+
 // Authority is a certificate authority that can sign: the operator's own, or one that this package made.
 type Authority struct {
 	files KeyPair
@@ -73,6 +76,7 @@ func (a *Authority) same(other *Authority) bool {
 }
 
 // Issue returns a new key and the certificate that template describes, in PEM, valid from an hour ago for so many days.
+// It fails if the constraints of the authority, or of one above it, would make clients reject the certificate.
 func (a *Authority) Issue(template x509.Certificate, days int, now time.Time) (cert, key []byte, err error) {
 	template.NotAfter = now.Add(time.Duration(days) * day)
 	if template.NotAfter.After(a.cert.NotAfter) {
@@ -81,7 +85,18 @@ func (a *Authority) Issue(template x509.Certificate, days int, now time.Time) (c
 	}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	cert, key, err = signNew(template, a.cert, a.key, now)
-	return append(cert, a.chain...), key, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if now.Before(a.cert.NotBefore) {
+		err = a.try(template, now)
+	} else {
+		err = a.verify(certificatesIn(cert)[0], now)
+	}
+	if err != nil {
+		return nil, nil, a.explain(template, err, now)
+	}
+	return append(cert, a.chain...), key, nil
 }
 
 // NewAuthority returns a new key and the certificate of a root, in PEM.
@@ -113,11 +128,11 @@ func signNew(template x509.Certificate, parent *x509.Certificate, signer crypto.
 	if err != nil {
 		return nil, nil, err
 	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	keyDER, err := x509.MarshalECPrivateKey(private)
 	if err != nil {
 		return nil, nil, err
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), nil
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: keyType, Bytes: keyDER}), nil
 }
 
 // sign returns a certificate for a public key, in DER, valid from an hour ago, with a random serial number.

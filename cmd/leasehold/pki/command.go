@@ -39,6 +39,12 @@ type pkiPlace struct {
 }
 
 func (p *pkiPlace) register(flags *pflag.FlagSet, days int) {
+	p.registerAuthorities(flags)
+	flags.IntVar(&p.days, "days", days, "validity of new certificates in days; unless given, --force keeps the former validity")
+	flags.BoolVar(&p.force, "force", false, "replace existing files, keeping their owners and modes")
+}
+
+func (p *pkiPlace) registerAuthorities(flags *pflag.FlagSet) {
 	flags.StringVar(&p.dir, "dir", "pki", "directory of the authorities ca and peer-ca, each .crt and .key")
 	flags.StringVar(&p.ca.Cert, "ca-cert", "", "existing CA certificate for servers and clients, instead of the one in --dir, PEM")
 	flags.StringVar(&p.ca.Key, "ca-key", "", "key of --ca-cert, PEM")
@@ -46,8 +52,6 @@ func (p *pkiPlace) register(flags *pflag.FlagSet, days int) {
 		flags.StringVar(&p.peerCA.Cert, "peer-ca-cert", "", "existing CA certificate for peers, instead of the one in --dir, PEM")
 		flags.StringVar(&p.peerCA.Key, "peer-ca-key", "", "key of --peer-ca-cert, PEM")
 	}
-	flags.IntVar(&p.days, "days", days, "validity of new certificates in days; unless given, --force keeps the former validity")
-	flags.BoolVar(&p.force, "force", false, "replace existing files, keeping their owners and modes")
 	p.flags = flags
 }
 

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/client-go/util/keyutil"
+
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -188,7 +190,7 @@ func makeKey(path string) (*ecdsa.PrivateKey, error) {
 		return nil, err
 	}
 	if block != nil {
-		parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+		parsed, err := keyutil.ParsePrivateKeyPEM(pem.EncodeToMemory(block)) // earlier versions wrote PKCS #8
 		if err != nil {
 			return nil, fmt.Errorf("private key %s: %w", path, err)
 		}
@@ -202,11 +204,11 @@ func makeKey(path string) (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("private key %s: %w", path, err)
 	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
+	der, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("private key %s: %w", path, err)
 	}
-	return key, writePEM(path, "PRIVATE KEY", der)
+	return key, writePEM(path, keyType, der)
 }
 
 // readCertificate returns nil if there is no file at path.

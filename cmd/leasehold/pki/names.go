@@ -5,14 +5,18 @@ import (
 	"slices"
 )
 
-// Names returns the names and addresses that a certificate is for.
+// Names returns the names and addresses that a certificate is for, to be printed.
 func Names(leaf *x509.Certificate) []string {
+	if names := namesIn(leaf); len(names) > 0 {
+		return names
+	}
+	return []string{"no name at all"}
+}
+
+func namesIn(leaf *x509.Certificate) []string {
 	names := slices.Clone(leaf.DNSNames)
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
-	}
-	if len(names) == 0 {
-		return []string{"no name at all"}
 	}
 	return names
 }

@@ -58,24 +58,13 @@ func pkiNodeCommand() *cobra.Command {
 			if place.force {
 				trusted.keepFormer(dir)
 			}
+			leftOut := clients.leaveOutLoopback(&server, names, time.Now())
 			out := output{force: place.force}
-			for _, one := range []struct {
-				by       *Authority
-				template x509.Certificate
-				name     string
-			}{{clients, server, "server"}, {peers, peer, "peer"}} {
-				files, now := KeyPairAt(filepath.Join(dir, one.name)), time.Now()
-				cert, key, err := one.by.Issue(one.template, place.lifetime(place.replaced(files.Cert, io.Discard), one.by.cert.NotAfter, now), now)
-				if err != nil {
-					return err
+			if err := place.addNode(&out, dir, server, peer, trusted); err != nil {
+				if len(kept) > 0 && errors.Is(err, errNameNotAllowed) {
+					err = fmt.Errorf("%w; --keep-names=false leaves out the names of the certificate that is replaced", err)
 				}
-				out.pair(files, cert, key)
-			}
-			out.public(filepath.Join(dir, "ca.crt"), encode(trusted.users.trusted))
-			out.public(filepath.Join(dir, "peer-ca.crt"), encode(trusted.peers.trusted))
-			forClients := filepath.Join(dir, "server-ca.crt")
-			if len(trusted.users.leftOut()) > 0 {
-				out.public(forClients, clients.pem)
+				return err
 			}
 			if err := out.tell(cmd); err != nil {
 				return err
@@ -83,19 +72,46 @@ func pkiNodeCommand() *cobra.Command {
 			trusted.users.tell(cmd.ErrOrStderr(), filepath.Join(dir, "ca.crt"))
 			trusted.peers.tell(cmd.ErrOrStderr(), filepath.Join(dir, "peer-ca.crt"))
 			if len(trusted.users.leftOut()) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "clients verify the node with %s, which has the whole chain\n", forClients)
+				fmt.Fprintf(cmd.ErrOrStderr(), "clients verify the node with %s, which has the whole chain\n", filepath.Join(dir, "server-ca.crt"))
 			}
 			tellNames(cmd.ErrOrStderr(), KeyPairAt(filepath.Join(dir, "server")).Cert, &server, kept)
+			clients.tellLeftOut(cmd.ErrOrStderr(), leftOut)
 			return nil
 		},
 	}
 	flags := command.Flags()
 	flags.StringVar(&id, "id", "", "the node's --id")
-	setting.List(flags, &names, "name", "name or address at which clients reach the node, the balancer's too; localhost is always among them")
+	setting.List(flags, &names, "name", "name or address at which clients reach the node, the balancer's too; localhost is among them if the authority may sign it")
 	flags.BoolVar(&keep, "keep-names", true, "with --force, keep the names of the certificate that is replaced, beside those of --name")
 	flags.StringVar(&dir, "out", "", "directory to write to (default the node's ID below --dir)")
 	place.register(flags, certificateDays)
 	return command
+}
+
+// addNode adds the files of a node in dir to out.
+func (p *pkiPlace) addNode(out *output, dir string, server, peer x509.Certificate, trusted *separation) error {
+	if err := p.addPair(out, filepath.Join(dir, "server"), server, trusted.users.by); err != nil {
+		return err
+	}
+	if err := p.addPair(out, filepath.Join(dir, "peer"), peer, trusted.peers.by); err != nil {
+		return fmt.Errorf("peer certificate, whose name is the node's ID: %w", err)
+	}
+	out.public(filepath.Join(dir, "ca.crt"), encode(trusted.users.trusted))
+	out.public(filepath.Join(dir, "peer-ca.crt"), encode(trusted.peers.trusted))
+	if len(trusted.users.leftOut()) > 0 {
+		out.public(filepath.Join(dir, "server-ca.crt"), trusted.users.by.pem)
+	}
+	return nil
+}
+
+// addPair issues a certificate, and adds it to out as base.crt and base.key.
+func (p *pkiPlace) addPair(out *output, base string, template x509.Certificate, by *Authority) error {
+	files, now := KeyPairAt(base), time.Now()
+	cert, key, err := by.Issue(template, p.lifetime(p.replaced(files.Cert, io.Discard), by.cert.NotAfter, now), now)
+	if err == nil {
+		out.pair(files, cert, key)
+	}
+	return err
 }
 
 // nodeTemplates returns the templates of a node's server and peer certificates. names may be empty if there is a former

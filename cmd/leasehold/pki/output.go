@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,8 +16,9 @@ import (
 
 // output collects files, so that none is replaced before all have been written beside their place.
 type output struct {
-	force bool
-	files []outputFile
+	force  bool
+	files  []outputFile
+	remedy string // for files that exist, if it is not --force
 }
 
 type outputFile struct {
@@ -59,12 +61,22 @@ func (o *output) write() error {
 	if err := o.check(); err != nil { // a file may have appeared during the syncs
 		return err
 	}
-	for _, file := range written {
+	for i, file := range written {
 		if err := file.Replace(); err != nil {
+			o.takeBack(o.files[:i])
 			return err
 		}
 	}
 	return nil
+}
+
+// takeBack removes files that were put in place, unless they may have replaced others.
+func (o *output) takeBack(placed []outputFile) {
+	for _, file := range placed {
+		if !o.force {
+			_ = os.Remove(file.path) // a file that stays is named by the next run
+		}
+	}
 }
 
 // check returns an error if a file exists, unless force is set. It names the kind of a file that is not in PEM.
@@ -84,7 +96,7 @@ func (o *output) check() error {
 		there = append(there, name)
 	}
 	if len(there) > 0 {
-		return fmt.Errorf("%s: there already; --force replaces it, and nothing was changed", strings.Join(there, ", "))
+		return fmt.Errorf("%s: there already; %s, and nothing was changed", strings.Join(there, ", "), cmp.Or(o.remedy, "--force replaces it"))
 	}
 	return nil
 }

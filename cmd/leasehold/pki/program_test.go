@@ -2,4 +2,4 @@ package pki
 
 import "github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
 
-var program = commandtest.Of(Command, KubeconfigCommand)
+var program = commandtest.Of(Command, InitCommand, KubeconfigCommand)

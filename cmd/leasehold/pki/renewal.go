@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 )
 
 // A certificate that replaces another keeps the server's names, the user's groups and the number of days, unless a flag says otherwise.
@@ -78,22 +79,29 @@ func tellNames(out io.Writer, path string, cert *x509.Certificate, kept []string
 
 // keepGroups gives a user without --group the groups of the former certificate, if the same authority signed that for the same user.
 func (p *person) keepGroups(former *x509.Certificate, by *Authority, out io.Writer) {
-	if len(p.groups) > 0 || former == nil || len(former.Subject.Organization) == 0 || former.Subject.CommonName != p.user {
+	if len(p.groups) > 0 || former == nil || former.Subject.CommonName != p.user {
 		return
 	}
-	groups := strings.Join(former.Subject.Organization, ", ")
+	kept := slices.DeleteFunc(slices.Clone(former.Subject.Organization), func(group string) bool {
+		return len(p.locks) > 0 && strings.HasPrefix(group, rbac.LockGroupPrefix)
+	})
+	if len(kept) == 0 {
+		return
+	}
+	groups := strings.Join(kept, ", ")
 	if former.CheckSignatureFrom(by.cert) != nil {
 		fmt.Fprintf(out, "not kept: the groups %s of the certificate that is replaced, which another authority signed; give --group\n", groups)
 		return
 	}
-	p.groups = former.Subject.Organization
+	p.groups = kept
 	fmt.Fprintf(out, "groups kept from the certificate that is replaced: %s (--group gives others)\n", groups)
 }
 
 // formerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.
 type formerKubeconfig struct {
-	cert    *x509.Certificate
-	servers []kubeconfig.Server // the current context first
+	cert      *x509.Certificate
+	servers   []kubeconfig.Server // the current context first
+	namespace string              // of the current context
 }
 
 // replacedKubeconfig returns the user's certificate and servers in a kubeconfig that --force replaces.
@@ -113,6 +121,9 @@ func (p *pkiPlace) replacedKubeconfig(path, user string) (former formerKubeconfi
 	for name, context := range file.Contexts {
 		if cluster := file.Clusters[context.Cluster]; cluster != nil && context.AuthInfo == user {
 			former.servers = append(former.servers, kubeconfig.Server{Name: name, URL: cluster.Server})
+			if name == file.CurrentContext {
+				former.namespace = context.Namespace
+			}
 		}
 	}
 	slices.SortFunc(former.servers, func(a, b kubeconfig.Server) int { return compareContexts(file, a.Name, b.Name) })

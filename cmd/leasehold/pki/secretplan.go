@@ -113,6 +113,7 @@ func (p *secretPlan) prepareFamily(f *familySecrets, forNodes []byte) error {
 		if one.ofNode {
 			authorities = forNodes
 		}
+		f.by.leaveOutLoopback(&one.template, f.names, p.now)
 		if err := p.prepareLeaf(f.current[i], one.template, f.by, authorities); err != nil {
 			return err
 		}

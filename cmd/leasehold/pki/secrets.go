@@ -78,7 +78,7 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 	if err != nil {
 		return clients, peers, err
 	}
-	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server, true}}}
+	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server, true}}, names: f.names}
 	for _, text := range f.users {
 		user, groups, _ := strings.Cut(text, "=")
 		who := person{user: user, groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
@@ -99,6 +99,7 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 type family struct {
 	authority string
 	leaves    []leaf
+	names     []string // of the server, as the user gave them
 }
 
 type leaf struct {

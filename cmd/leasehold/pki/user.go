@@ -19,6 +19,7 @@ import (
 type person struct {
 	user   string
 	groups []string
+	locks  []string // groups of locks, which replace those of a former certificate
 }
 
 func (p *person) register(flags *pflag.FlagSet) {
@@ -38,7 +39,7 @@ func (p *person) validate() error {
 
 func (p *person) template() x509.Certificate {
 	return x509.Certificate{
-		Subject:     pkix.Name{CommonName: p.user, Organization: p.groups},
+		Subject:     pkix.Name{CommonName: p.user, Organization: slices.Concat(p.groups, p.locks)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 }

@@ -22,7 +22,11 @@ contents:
   - {src: package/*.service, dst: /usr/lib/systemd/system/}
   - {src: package/leasehold.slice, dst: /usr/lib/systemd/system/leasehold.slice}
   - {dst: /etc/leasehold, type: dir, file_info: {mode: 0750, group: leasehold}}
-  - {src: package/serve.yaml, dst: /etc/leasehold/serve.yaml, type: config|noreplace}
+  # dpkg stops an upgrade with a question if an edited conffile has a new version, so postinstall.sh copies serve.yaml there.
+  - {src: package/serve.yaml, dst: /etc/leasehold/serve.yaml, type: config|noreplace, packager: rpm}
+  - {dst: /usr/share/leasehold, type: dir}
+  - {src: package/serve.yaml, dst: /usr/share/leasehold/serve.yaml}
+  - {src: package/operators.yaml, dst: /usr/share/leasehold/operators.yaml}
   - {dst: /etc/leasehold-proxy, type: dir}
   - {src: package/proxy.env, dst: /etc/leasehold-proxy/proxy.env, type: config|noreplace}
   - {src: package/etcd-proxy.env, dst: /etc/leasehold-proxy/etcd-proxy.env, type: config|noreplace}

@@ -1,7 +1,11 @@
 #!/bin/sh
 set -e
 
-# The data, the certificates and the user who owns them stay, even after a purge.
+# The data, the certificates, the rights and the user stay, even after a purge.
+if [ "$1" = purge ]; then
+	rm -f /etc/leasehold/serve.yaml
+fi
+
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 fi

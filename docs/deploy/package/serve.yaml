@@ -1,6 +1,6 @@
 # The flags of leasehold.service; see leasehold-serve(1).
-# Set id, advertise-url and initial-cluster. Copy the files that `leasehold pki node` made to this directory, owned by the user
-# leasehold. Then check the result:
+# A bundle of `leasehold init` replaces this file. Without one, set id, advertise-url and initial-cluster, and copy the files that
+# `leasehold pki node` made to this directory, owned by the user leasehold. Then check the result:
 #   sudo -u leasehold leasehold serve --check --config /etc/leasehold/serve.yaml
 id: n1
 data-dir: /var/lib/leasehold
@@ -9,6 +9,7 @@ advertise-url: https://host1:7443
 tls-cert-file: /etc/leasehold/server.crt
 tls-private-key-file: /etc/leasehold/server.key
 client-ca-file: /etc/leasehold/ca.crt
+rbac-path: /etc/leasehold/rights
 peer-listen: 0.0.0.0:7543
 peer-cert-file: /etc/leasehold/peer.crt
 peer-key-file: /etc/leasehold/peer.key

@@ -1,0 +1,87 @@
+package pki
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// The usual ports. A node's peer and etcd ports keep their distance from its API port.
+const (
+	apiPort       = 7443
+	proxyPort     = 7493
+	etcdProxyPort = 7642
+	peerOffset    = 100
+	etcdOffset    = 200
+)
+
+// address is a DNS name in lower case or an IP address in its shortest form, with a port. It needs no quoting in YAML's double quotes
+// or in a shell's.
+type address struct {
+	host string
+	port int
+}
+
+// parseAddress reads HOST, HOST:PORT, an IPv6 address, or [IPv6]:PORT.
+func parseAddress(text string, usualPort int) (address, error) {
+	a := address{host: text, port: usualPort}
+	if strings.ContainsAny(text, "/@,") {
+		return a, fmt.Errorf("%q: give one name or address, without scheme, user or path", text)
+	}
+	if host, port, err := net.SplitHostPort(text); err == nil {
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err != nil || number == 0 {
+			return a, fmt.Errorf("%q: the port is not between 1 and 65535", text)
+		}
+		a = address{host, int(number)}
+	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		a.host = text[1 : len(text)-1]
+	}
+	if ip, err := netip.ParseAddr(a.host); err == nil {
+		if ip = ip.Unmap(); ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
+			return a, fmt.Errorf("%q is no address by which other hosts can reach one host", text)
+		}
+		a.host = ip.String()
+		return a, nil
+	}
+	a.host = strings.TrimSuffix(strings.ToLower(a.host), ".")
+	labels := strings.Split(a.host, ".")
+	tooLong := slices.ContainsFunc(labels, func(label string) bool { return len(label) > validation.DNS1123LabelMaxLength })
+	if tooLong || len(validation.IsDNS1123Subdomain(a.host)) > 0 || strings.Trim(labels[len(labels)-1], "0123456789") == "" {
+		return a, fmt.Errorf("%q is neither a DNS name nor an address", text)
+	}
+	return a, nil
+}
+
+func (a address) String() string { return net.JoinHostPort(a.host, strconv.Itoa(a.port)) }
+
+func (a address) url() string { return "https://" + a.String() }
+
+func (a address) plus(offset int) address { return address{a.host, a.port + offset} }
+
+func (a address) loopback() bool { return a.host == "localhost" || net.ParseIP(a.host).IsLoopback() }
+
+// listener returns where a server for this address listens. To Go, 0.0.0.0 includes IPv6.
+func (a address) listener() address {
+	if a.loopback() {
+		return a
+	}
+	return address{"0.0.0.0", a.port}
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (a address) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *address) UnmarshalText(text []byte) (err error) {
+	if *a, err = parseAddress(string(text), 0); err == nil && a.port == 0 {
+		err = errors.New(a.host + " has no port")
+	}
+	return err
+}

@@ -1,0 +1,101 @@
+package pki
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+)
+
+// tellSteps prints what to do with the bundles, as a shell script. Its comments have no quotes or brackets: an interactive zsh does
+// not take them for comments.
+func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
+	line := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	if i.site.NoPackage {
+		tellStepsWithoutPackage(line, bundles)
+	} else {
+		i.tellStepsWithPackage(line, bundles)
+	}
+	dir := ""
+	if i.place.dir != "pki" {
+		dir = " --dir " + shellWord(i.place.dir)
+	}
+	if i.place.ca.Cert != "" {
+		dir += " --ca-cert " + shellWord(i.place.ca.Cert) + " --ca-key " + shellWord(i.place.ca.Key)
+	}
+	switch {
+	case i.join:
+		line("# Add the new nodes to the --backends of each balancer, and to the kubeconfigs:")
+		line("leasehold kubeconfig%s --user admin --force", dir)
+	case i.kubeadm != "":
+		line("# Leasehold is not started yet. Go on with Prepare in docs/kubernetes.md.")
+	default:
+		line("# Look at the cluster, and make a kubeconfig for a client that may hold one lock:")
+		line("leasehold status --kubeconfig %s", adminFile)
+		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
+	}
+}
+
+func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles []*bundle) {
+	start := "sudo systemctl enable --now leasehold"
+	if i.kubeadm != "" {
+		start = "sudo install -o leasehold -m 600 " + kubeadmPKI + "/apiserver-etcd-client.crt " + kubeadmPKI + "/apiserver-etcd-client.key /etc/leasehold/etcd/" +
+			" && sudo systemctl enable --now leasehold-etcd-proxy"
+		if i.join {
+			start += " leasehold"
+		}
+	}
+	if i.site.proxiesBalance() {
+		start += " leasehold-proxy"
+	}
+	line("# With the package installed on each host:")
+	for _, b := range bundles {
+		line("scp %s %s", b.fileName(), scpTarget(b.node.API.host))
+	}
+	for _, b := range bundles {
+		line("ssh -t %s 'sudo tar -C /etc -xf %s && rm %[2]s && %s'", b.node.API.host, b.fileName(), start)
+	}
+	if i.site.proxiesBalance() {
+		line("# Each host runs a balancer at port %d. Let %s lead to these hosts.", i.site.Balancers[0].port, i.site.Balancers[0].host)
+	} else if len(i.site.Balancers) > 0 {
+		line("# Let your balancer at %s pass TCP to the nodes and check their /readyz.", i.site.Balancers[0].host)
+	}
+}
+
+func tellStepsWithoutPackage(line func(string, ...any), bundles []*bundle) {
+	line("# Start each node. Its files and data are below the directory in which you do so.")
+	for _, b := range bundles {
+		start := fmt.Sprintf("tar -xf %s && { nohup leasehold serve --config %s >>%s 2>&1 & }", b.fileName(), b.at("serve.yaml"), b.at("log"))
+		if b.node.API.loopback() {
+			line("%s", start)
+			continue
+		}
+		line("scp %s %s", b.fileName(), scpTarget(b.node.API.host))
+		line("ssh -n %s '%s'", b.node.API.host, start)
+	}
+	if b := bundles[0]; len(b.site.Balancers) > 0 {
+		line("# Run a balancer on %s, with a copy of ca.crt:", b.site.Balancers[0].host)
+		flags := strings.Fields(b.proxyFlags(b.site.Balancers[0].listener(), b.at("ca.crt")))
+		for i := range flags {
+			flags[i] = shellWord(flags[i])
+		}
+		line("#   leasehold proxy %s", strings.Join(flags, " "))
+	}
+}
+
+func scpTarget(host string) string {
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return shellWord(host + ":")
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:,-]+$`)
+
+// shellWord quotes a text for a POSIX shell, if it needs that.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,196 @@
+package pki
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/yaml"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/httpapi/textfile"
+)
+
+const (
+	siteFile     = "cluster.yaml"
+	maxSiteBytes = 1 << 20
+	maxNodes     = 50
+)
+
+// site is what init notes about a cluster beside its authorities, so that later commands need not be told again.
+type site struct {
+	Nodes     []siteNode `json:"nodes"`
+	Balancers []address  `json:"balancers,omitempty"` // clients use the first
+	NoPackage bool       `json:"noPackage,omitempty"`
+}
+
+type siteNode struct {
+	ID  string  `json:"id"`
+	API address `json:"api"`
+}
+
+func (n siteNode) url() string { return n.API.url() }
+
+// readSite returns nil if init has noted nothing in dir.
+func readSite(dir string) (*site, error) {
+	path := filepath.Join(dir, siteFile)
+	if err := checkRegular(path); err != nil {
+		return nil, err
+	}
+	file, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	s := &site{}
+	if err := s.decode(file); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return s, nil
+}
+
+func (s *site) decode(file io.Reader) error {
+	data, err := io.ReadAll(io.LimitReader(file, maxSiteBytes+1))
+	if err != nil {
+		return err
+	}
+	if len(data) > maxSiteBytes {
+		return fmt.Errorf("larger than %d bytes", maxSiteBytes)
+	}
+	documents, err := textfile.Documents(data)
+	if err != nil {
+		return err
+	}
+	if len(documents) != 1 {
+		return errors.New("want one YAML document with the nodes")
+	}
+	if err := yaml.UnmarshalStrict(documents[0].JSON, s); err != nil {
+		return err
+	}
+	return s.validate()
+}
+
+func (s *site) encode() ([]byte, error) {
+	data, err := yaml.Marshal(s)
+	return append([]byte("# Noted by leasehold init, for leasehold kubeconfig and init --join. Delete the entry of a node that you have removed.\n"), data...), err
+}
+
+// add appends a node. Its ID follows the highest, and has no certificates in dir: those may be of a member that is not noted.
+func (s *site) add(api address, dir string) {
+	number := 1
+	for _, node := range s.Nodes {
+		var n int
+		if _, err := fmt.Sscanf(node.ID, "n%d", &n); err == nil {
+			number = max(number, n+1)
+		}
+	}
+	for exists(filepath.Join(dir, fmt.Sprint("n", number), "peer.crt")) {
+		number++
+	}
+	s.Nodes = append(s.Nodes, siteNode{fmt.Sprint("n", number), api})
+}
+
+func (s *site) validate() error {
+	if len(s.Nodes) == 0 || len(s.Nodes) > maxNodes {
+		return fmt.Errorf("%d hosts: give 1 to %d, usually 3 or 5", len(s.Nodes), maxNodes)
+	}
+	for i, node := range s.Nodes {
+		switch {
+		case len(validation.IsDNS1123Subdomain(node.ID)) > 0 || node.API.host == "":
+			return fmt.Errorf("node %d needs a valid id and api", i+1)
+		case node.API.port+etcdOffset > 65535:
+			return fmt.Errorf("%s: the port is above %d: a node also uses the ports %d and %d higher", node.API, 65535-etcdOffset, peerOffset, etcdOffset)
+		case node.API.loopback() != s.Nodes[0].API.loopback():
+			return fmt.Errorf("%s and %s: other hosts cannot reach a loopback address", s.Nodes[0].API.host, node.API.host)
+		}
+		for _, other := range s.Nodes[:i] {
+			switch distance := max(node.API.port-other.API.port, other.API.port-node.API.port); {
+			case node.ID == other.ID:
+				return fmt.Errorf("the ID %s is given twice", node.ID)
+			case node.API.host != other.API.host:
+			case distance == 0:
+				return fmt.Errorf("%s is given twice", node.API)
+			case !s.NoPackage:
+				return fmt.Errorf("%s is given twice: the package runs one node on a host; --no-package allows more", node.API.host)
+			case distance == peerOffset || distance == etcdOffset:
+				return fmt.Errorf("%s and %s: a node also uses the ports %d and %d above its own", other.API, node.API, peerOffset, etcdOffset)
+			}
+		}
+	}
+	return nil
+}
+
+// url returns the URL for clients that take only one.
+func (s *site) url() string {
+	if len(s.Balancers) > 0 {
+		return s.Balancers[0].url()
+	}
+	return s.Nodes[0].url()
+}
+
+// contexts returns the context cluster for a URL, and one for each node.
+func (s *site) contexts(current string) []kubeconfig.Server {
+	all := []kubeconfig.Server{{Name: "cluster", URL: current}}
+	for i, node := range s.Nodes {
+		all = append(all, kubeconfig.Server{Name: fmt.Sprint("node-", i+1), URL: node.url()})
+	}
+	return all
+}
+
+// serves reports whether a URL is that of a node, of a balancer, or of a bundle's proxy on the client's own host.
+func (s *site) serves(server string) bool {
+	u, err := url.Parse(server)
+	if err != nil {
+		return false
+	}
+	at, err := parseAddress(u.Host, 443)
+	return err == nil && (slices.Contains(s.Balancers, at) || at == address{"127.0.0.1", s.proxy().port} ||
+		slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.API == at }))
+}
+
+// proxy returns where the bundles' proxies listen: at the balancer's port, unless there is none or a node has that port.
+func (s *site) proxy() address {
+	if !s.proxiesBalance() {
+		return address{"127.0.0.1", proxyPort}
+	}
+	return s.Balancers[0].listener()
+}
+
+func (s *site) proxiesBalance() bool {
+	return len(s.Balancers) > 0 && !slices.ContainsFunc(s.Nodes, func(node siteNode) bool {
+		return slices.Contains([]int{0, peerOffset, etcdOffset}, s.Balancers[0].port-node.API.port)
+	})
+}
+
+// names returns the names by which clients reach a node.
+func (s *site) names(node siteNode) []string {
+	names := []string{node.API.host}
+	for _, balancer := range s.Balancers {
+		names = append(names, balancer.host)
+	}
+	return names
+}
+
+// list joins a text for each node with commas.
+func (s *site) list(text func(siteNode) string) string {
+	var all []string
+	for _, node := range s.Nodes {
+		all = append(all, text(node))
+	}
+	return strings.Join(all, ",")
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
