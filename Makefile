@@ -100,6 +100,10 @@ bin/kubernetes-%/bin/kube-apiserver:
 gain: ## Measure the main etcd's load, and a stall of it, before and after a move of the Leases to Leasehold (NODES)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GO) test -count=1 -v -timeout 30m -run '^TestGain$$' .
 
+.PHONY: lock-table
+lock-table: ## Measure leasehold lock beside etcdctl lock, on three nodes with TLS each: a clean hand-over, and faults
+	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestLockTable$$' .
+
 kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd
 	cd $(KUBE) && $(GO) test -short -parallel 8 ./storage
 	cd $(KUBE) && $(GO) test -parallel 8 ./relay

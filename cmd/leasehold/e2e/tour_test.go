@@ -60,6 +60,7 @@ func TestReadmeTour(t *testing.T) {
 	for _, line := range []string{"demo created", "holderIdentity: me", "demo patched", "demo   you", `"demo" deleted`} {
 		assert.Contains(t, string(out), line)
 	}
+	assert.Regexp(t, `(?ms)^first works, token \d+$.*^second works, token \d+$`, string(out))
 }
 
 // shell returns bash in a process group of its own. It stops at the first command that fails.

@@ -31,7 +31,9 @@ func (c *Contender) Acquire(ctx context.Context, wait time.Duration) (Hold, erro
 	w := waiter{Contender: c, began: c.Now(), wait: wait}
 	if err := w.run(ctx); err != nil {
 		if w.wrote {
-			_ = c.Release(false) // if it fails, the Lease expires
+			if err := c.Release(false); err != nil {
+				c.Tell("a write may have acquired it, and it will expire: %v", err)
+			}
 		}
 		return Hold{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -136,13 +137,13 @@ func (c *Cluster) settle(ctx context.Context, err error) error {
 	left := c.addresses[0]
 	c.Close()
 	c.addresses = append(c.addresses[1:], left)
-	switch _, fromServer := errors.AsType[*apierrors.StatusError](err); {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		return fmt.Errorf("%s: no answer within %v", left.url, requestTimeout)
-	case fromServer:
-		return fmt.Errorf("%s: %w", left.url, err)
 	}
-	return err // names the address
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // without the path
+	}
+	return fmt.Errorf("%s: %w", left.url, err)
 }
 
 // watch keeps the newest version in c.changes. Without a resourceVersion each watch begins with the current state.

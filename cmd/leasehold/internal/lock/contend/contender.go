@@ -120,7 +120,7 @@ func (c *Contender) Release(started bool) error {
 		if err == nil || errors.Is(err, ErrTaken) {
 			return nil
 		}
-		if c.Now() >= min(began+patience, c.sent+c.Duration) { // an expired Lease needs no release
+		if c.Now()-began >= patience {
 			return err
 		}
 	}

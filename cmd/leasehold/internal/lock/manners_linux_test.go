@@ -1,0 +1,147 @@
+package lock
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// manners are the scenes in which lock behaves like any program that runs another.
+var manners = map[string]func(*scene){
+	"TheCommandInheritsAndGivesItsStatus": (*scene).statuses,
+	"BadInputChangesNothing":              (*scene).badInput,
+	"SignalsReachTheGroup":                (*scene).signals,
+	"ASignalEndsTheWait":                  (*scene).signalledWaiter,
+	"LeftoversEndBeforeTheRelease":        (*scene).leftovers,
+	"TheTerminalGoesToTheCommandAndBack":  (*scene).terminal,
+}
+
+// expect runs a shell's command line, in which L stands for leasehold lock with the scene's Lease.
+func (s *scene) expect(line string, status int, output string) {
+	s.t.Helper()
+	p := s.start(s.shell(`L="leasehold lock $LEASE"; ` + line))
+	assert.Equal(s.t, status, p.status(), line)
+	assert.Regexp(s.t, output, p.said(), line)
+}
+
+func (s *scene) statuses() {
+	s.write("plain", "echo no interpreter named")
+	s.write("orphan", "#!/no/such/interpreter\n")
+	s.expect(`echo in | $L -- sh -c 'cat; exit 7'`, 7, `^in\n$`)
+	s.expect(`$L -- sh -c 'kill -9 $$'`, 128+9, `^$`)
+	s.expect(`umask 027; LEASE_TOKEN=old $L -- sh -c 'umask; env | grep LEASE_TOKEN; echo "$@"' sh --help -- 'a b'`, 0, `^0027\nLEASE_TOKEN=\d+\n--help -- a b\n$`)
+	s.expect(`exec 3<<<three; $L -- sh -c 'cat <&3' && test "$(ls /proc/self/fd)" = "$($L -- ls /proc/self/fd)"`, 0, `^three\n$`)
+	s.expect(`nohup $L -- sh -c 'kill -HUP $$; echo survived'`, 0, `^survived\n$`)
+	s.expect(`$L -- ./plain`, 0, `^no interpreter named\n$`)
+	s.expect(`$L -- ./orphan`, 127, `cannot run "./orphan"`)
+	s.expect(`leasehold -n default lock $LEASE -- sh -c 'exit 3'`, 3, `^$`)
+	s.expect(`$L -q --once 1 -- true && $L -q --once 1 -- false`, 0, `^$`)
+}
+
+func (s *scene) badInput() {
+	s.expect(`$L -- no-such-program`, 127, `cannot run "no-such-program"`)
+	s.expect(`$L -- /etc/passwd`, 126, `permission denied`)
+	s.expect(`$L true`, 125, `NAME -- COMMAND`)
+	s.expect(`$L --wiat 0 -- true`, 125, `unknown flag`)
+	s.expect(`$L --once "" -- true`, 125, `--once: the key is empty`)
+	s.expect(`$L --duration 14s -- true`, 125, `--duration`)
+	s.expect(`leasehold lock My/Job -- true`, 125, `"My/Job" is invalid`)
+	s.expect(`KUBECONFIG=missing KUBERNETES_SERVICE_HOST=127.0.0.1 $L -- true`, 125, `KUBECONFIG is "missing"`)
+	s.expect(`sed -E '/^    (token|client-)/d; s/^  user:$/  user: {token: wrong}/' kubeconfig > wrong; $L --kubeconfig wrong -- true`, 125, `Unauthorized|credentials`)
+	_, err := s.leases().Get(s.t.Context(), s.lease, metav1.GetOptions{})
+	assert.ErrorContains(s.t, err, "not found")
+}
+
+func (s *scene) signals() {
+	s.write("listen", `for s in TERM INT HUP QUIT USR1 USR2; do trap "echo got $s" $s; done; mkfifo never; exec 3<>never; echo ready; while :; do read -t 0.1 <&3; done`)
+	a := s.lock(`bash -c 'trap : TERM INT HUP QUIT USR1 USR2; bash listen; :'`)
+	a.awaitOutput("ready")
+	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
+		got := "got " + strings.TrimPrefix(unix.SignalName(signal), "SIG")
+		before := strings.Count(a.said(), got)
+		s.signal(signal, a.pid())
+		s.await(got, func() bool { return strings.Count(a.said(), got) > before })
+	}
+}
+
+func (s *scene) signalledWaiter() {
+	s.holder("work A")
+	b := s.waiter("B")
+	guard := s.child(b.pid())
+	waiting := s.child(guard)
+	s.signal(syscall.SIGINT, b.pid())
+	assert.Equal(s.t, 128+2, b.status())
+	assert.False(s.t, s.runs(guard) || s.runs(waiting))
+
+	c := s.waiter("C")
+	s.signal(syscall.SIGKILL, s.child(c.pid()))
+	assert.Equal(s.t, 125, c.status())
+}
+
+func (s *scene) leftovers() {
+	a := s.holder(`sh -c 'setsid work A deaf & until [ -e end ]; do sleep 0.2; done; exit 3'`)
+	s.waiter("B")
+	s.write("end", "")
+	assert.Equal(s.t, 3, a.status())
+	s.handOver("A", "B")
+}
+
+func (s *scene) terminal() {
+	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	require.NoError(s.t, err)
+	defer master.Close()
+	require.NoError(s.t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
+	require.NoError(s.t, err)
+	slave, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	require.NoError(s.t, err)
+	command := s.shell(`PS1='outer> ' L="leasehold lock $LEASE --" exec bash --norc -i`)
+	command.Stdin, command.Stdout, command.Stderr, command.SysProcAttr.Setctty = slave, slave, slave, true
+	bash := s.start(command)
+	slave.Close()
+	screen, err := os.Create(filepath.Join(s.dir, bash.output))
+	require.NoError(s.t, err)
+	go func() { _, _ = io.Copy(screen, master); screen.Close() }()
+	// press types keys and waits for output that is not their echo.
+	press := func(keys, output string) {
+		s.t.Helper()
+		before := len(bash.said())
+		_, err := master.WriteString(keys)
+		require.NoError(s.t, err)
+		s.await(output, func() bool { return strings.Contains(bash.said()[before:], output) })
+	}
+	bash.awaitOutput("outer> ")
+	s.write("ask", `echo "ready"; while read line; do echo "read $line"; done`)
+
+	press("PS1=inner$((1+1)) $L bash --norc\n", "inner2")
+	press("echo token${LEASE_TOKEN:+is}set\n", "tokenisset")
+	press("exit 5\n", "outer> ")
+	press("echo status $?\n", "status 5")
+
+	press("$L ./ask\n", "ready")
+	press("\x1a", "^Z")
+	press("after-z\n", "read after-z")
+	press("\x03", "outer> ")
+	press("echo status $?\n", "status 130")
+
+	press("$L ./ask | cat\n", "ready") // it gets the terminal when it reads
+	press("piped\n", "read piped")
+	press("\x04", "outer> ")
+
+	press(`sh -c "$L true; ./ask"`+"\n", "ready") // a script does not take the terminal back by itself
+	press("script\n", "read script")
+	press("\x04", "outer> ")
+
+	press("$L ./ask &\n", "ready")
+	press("fg\n", "./ask")
+	press("foreground\n", "read foreground")
+	press("\x04", "outer> ")
+}
