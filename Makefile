@@ -16,6 +16,7 @@ ARCH    ?= $(shell $(GO) env GOARCH)
 # All but uses of what is deprecated: the wire has fields that no client should set any more, and raft's has one too.
 CHECKS  := -checks inherit,-SA1019
 NODES   ?= 3000
+MOVES   ?= 25
 OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
 # The oldest Kubernetes that is tested. A rule below installs it.
 OLDEST  := bin/kubernetes-1.29.4/bin
@@ -23,6 +24,7 @@ E2E     := cmd/leasehold/e2e
 KUBE    := cmd/leasehold/kubetest
 RELEASE := cmd/leasehold/release
 CHART   := cmd/leasehold/charttest
+LOCK    := cmd/leasehold/leaselock
 # Stamped with the commit, whatever the environment says: a run of the chaos harness tells what it tried.
 BUILD   := $(GO) build -buildvcs=auto
 # The tag of what only the chaos harness may use.
@@ -35,7 +37,7 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim sim-move jepsen holders holders-kubernetes jepsen-night
+.PHONY: help build instrumented release image run test conformance leaselock seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim sim-move jepsen holders holders-kubernetes jepsen-night
 
 help: ## Show what can be made
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -59,9 +61,14 @@ run: build ## Build, then run three nodes on loopback until interrupted (DIR, PO
 test: ## Test everything that needs no root and no installation
 	$(GO) test -skip $(HELD) ./...
 	$(MAKE) conformance
+	$(MAKE) leaselock
 
 conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
 	$(GO) test -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/conformance
+
+leaselock: ## Test the module leaselock and the timings of docs/adopting.md, with the oldest client-go and with ours (MOVES under random faults)
+	cd $(LOCK) && $(GO) test . -moves $(MOVES)
+	cd $(E2E) && $(GO) test github.com/leasehold/leasehold/$(LOCK) -moves $(MOVES)
 
 seeded: ## Test that each seeded fault breaks what it says, in binaries for the chaos harness alone
 	$(GO) test -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
@@ -76,6 +83,7 @@ lint: ## Check format, vet, staticcheck, and the direction of imports
 	cd $(KUBE) && $(GO) vet ./...
 	cd $(RELEASE) && $(GO) vet ./...
 	cd $(CHART) && $(GO) vet ./...
+	cd $(LOCK) && $(GO) vet ./...
 	$(GO) tool staticcheck $(CHECKS) ./...
 	$(GO) vet -tags $(SEEDED) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
 	$(GO) tool staticcheck -tags $(SEEDED) $(CHECKS) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
@@ -161,6 +169,7 @@ nightly: ## Repeat what finds rare faults: kills, races, 35,000 trials, long fuz
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GO) test -count=1 -timeout 120m ./...
 	JEPSEN_CHECK_HISTORIES=3000 $(GO) test -count=1 -timeout 60m ./jepsen/check
 	cd $(RELEASE) && $(GO) test -count=1 -timeout 90m .
+	$(MAKE) leaselock MOVES=2000
 	$(MAKE) sim SEEDS=30000 SEED=$$(date -u +%Y%m%d)00000
 	$(MAKE) sim-move SEEDS=5000 SEED=$$(date -u +%Y%m%d)00000
 	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))

@@ -194,8 +194,7 @@ func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
 		absolute, err := filepath.Abs(file)
 		require.NoError(t, err)
 		name := strings.ReplaceAll(strings.TrimSuffix(filepath.Base(file), ".api"), "-", "/")
-		command := exec.Command("go", "tool", "apidiff", "-incompatible", absolute, module+"/"+name)
-		command.Dir = repository
+		command := apidiff(t, name, "-incompatible", absolute)
 		var messages strings.Builder // of go itself, such as downloads
 		command.Stderr = &messages
 		changes, err := command.Output()
@@ -203,6 +202,16 @@ func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
 		// fsm.LevelNewest names the newest feature level, so its value rises with each.
 		assert.Empty(t, regexp.MustCompile(`(?m)^- LevelNewest: value changed .*\n`).ReplaceAllString(string(changes), ""), file)
 	}
+}
+
+// apidiff returns a command that runs in the directory of a package, since that may be a module of its own.
+func apidiff(t *testing.T, dir string, arguments ...string) *exec.Cmd {
+	t.Helper()
+	tool, err := exec.Command("go", "tool", "-n", "apidiff").Output()
+	require.NoError(t, err)
+	command := exec.Command(strings.TrimSpace(string(tool)), append(arguments, module+"/"+dir)...)
+	command.Dir = filepath.Join(repository, dir)
+	return command
 }
 
 // releasedLines returns the lines of a file of each release that has it.
@@ -238,12 +247,10 @@ func writeInterface(t *testing.T, dir string) {
 	} {
 		routes = append(routes, c.routeLine(route))
 	}
-	for _, name := range []string{"fsm", "cluster", "httpapi", "cmd/leasehold/leaseholdtest"} {
+	for _, name := range []string{"fsm", "cluster", "httpapi", "cmd/leasehold/leaseholdtest", "cmd/leasehold/leaselock"} {
 		file, err := filepath.Abs(filepath.Join(dir, strings.ReplaceAll(name, "/", "-")+".api"))
 		require.NoError(t, err)
-		command := exec.Command("go", "tool", "apidiff", "-w", file, module+"/"+name)
-		command.Dir = repository
-		out, err := command.CombinedOutput()
+		out, err := apidiff(t, name, "-w", file).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
 	found := c.metrics()

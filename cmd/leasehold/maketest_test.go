@@ -15,8 +15,8 @@ import (
 
 const repository = "../.."
 
-// The README promises that make test runs every test that needs no root and no installation. It runs go test twice: once without some
-// tests, and once with only those.
+// The README promises that make test runs every test that needs no root and no installation. It runs go test twice in this module: once
+// without some tests, and once with only those.
 func TestMakeTestLeavesNothingOut(t *testing.T) {
 	readme, err := os.ReadFile(filepath.Join(repository, "README.md"))
 	require.NoError(t, err)
@@ -40,17 +40,18 @@ type goTest struct {
 	packages  []string
 }
 
-// makeTest returns the two runs of go test that make test consists of.
+// makeTest returns the two runs of go test that make test has for this module.
 func makeTest(t *testing.T) (all, apart goTest) {
 	t.Helper()
 	command := exec.Command("make", "-n", "test")
 	command.Dir = repository
 	out, err := command.Output()
 	require.NoError(t, err)
+	require.Contains(t, string(out), "cd cmd/leasehold/leaselock && go test .")
 	var runs []goTest
 	for line := range strings.Lines(string(out)) {
 		_, arguments, ok := strings.Cut(line, "go test ")
-		if !ok {
+		if !ok || strings.HasPrefix(line, "cd ") {
 			continue
 		}
 		var run goTest

@@ -69,8 +69,11 @@ require (
 )
 
 require (
+	github.com/leasehold/leasehold/cmd/leasehold/leaselock v0.0.0-00010101000000-000000000000
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	k8s.io/api v0.37.2
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2
 )
+
+replace github.com/leasehold/leasehold/cmd/leasehold/leaselock => ../leaselock

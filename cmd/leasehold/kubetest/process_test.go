@@ -36,10 +36,16 @@ func start(t *testing.T, program string, args ...string) *process {
 	log, err := os.Create(filepath.Join(t.TempDir(), program+".log"))
 	require.NoError(t, err)
 	defer log.Close()
-	p := &process{cmd: exec.Command(programs[program], args...), logFile: log.Name(), ended: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	cmd := exec.Command(programs[program], args...)
+	cmd.Stdout, cmd.Stderr = log, log
 	// With this variable, kube-apiserver panics if its cache differs from the store.
-	p.cmd.Env = []string{"KUBE_WATCHCACHE_CONSISTENCY_CHECKER=true"}
+	cmd.Env = []string{"KUBE_WATCHCACHE_CONSISTENCY_CHECKER=true"}
+	return launch(t, cmd, log.Name())
+}
+
+func launch(t *testing.T, cmd *exec.Cmd, logFile string) *process {
+	t.Helper()
+	p := &process{cmd: cmd, logFile: logFile, ended: make(chan struct{})}
 	require.NoError(t, p.cmd.Start())
 	go func() {
 		defer close(p.ended)

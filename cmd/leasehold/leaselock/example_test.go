@@ -1,0 +1,56 @@
+package leaselock_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
+)
+
+func newLock(config *rest.Config, identity string) resourcelock.Interface {
+	config = rest.CopyConfig(config)
+	config.Timeout = 5 * time.Second
+	return &resourcelock.LeaseLock{
+		LeaseMeta:  metav1.ObjectMeta{Namespace: "kube-system", Name: "my-controller"},
+		Client:     kubernetes.NewForConfigOrDie(config).CoordinationV1(),
+		LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
+	}
+}
+
+func ExampleBoth() {
+	ctx, work := context.Background(), func(ctx context.Context) { <-ctx.Done() }
+	var random [16]byte
+	if _, err := rand.Read(random[:]); err != nil {
+		log.Fatal(err)
+	}
+	identity := fmt.Sprintf("%x", random)
+	clusterConfig, err := rest.InClusterConfig()
+	if err != nil {
+		log.Fatal(err)
+	}
+	leaseConfig, err := clientcmd.BuildConfigFromFlags("", "/etc/leasehold/kubeconfig")
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
+		Lock:          leaselock.Both(newLock(clusterConfig, identity), newLock(leaseConfig, identity)),
+		LeaseDuration: 20 * time.Second,
+		RenewDeadline: 10 * time.Second,
+		RetryPeriod:   2 * time.Second,
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: work,
+			OnStoppedLeading: func() { log.Fatal("no longer the leader") },
+		},
+	})
+}
