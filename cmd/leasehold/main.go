@@ -15,7 +15,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubernetes"
@@ -34,7 +33,6 @@ func init() {
 }
 
 func main() {
-	guard.PlayRole()
 	root := rootCommand()
 	// The program that lock runs gets the user's umask and signals, and gives the exit status.
 	if command, _, err := root.Find(os.Args[1:]); err == nil && command.Parent() == root && command.Name() == lock.Name {

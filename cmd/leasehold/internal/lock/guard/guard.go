@@ -146,8 +146,9 @@ const (
 	StatusNotFound  = 127
 )
 
-// PlayRole does not return if Start made this process. A program that calls Start calls it first in main.
-func PlayRole() {
+// init does not return if Start made this process. It runs before the packages of Kubernetes fill their tables, which takes most of a
+// start's time and memory; and an exec must free that memory during the hand-over.
+func init() {
 	if len(os.Args) < 3 || os.Args[0] != guardRole && os.Args[0] != launchRole {
 		return
 	}
