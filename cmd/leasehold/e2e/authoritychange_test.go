@@ -17,6 +17,7 @@ var commandInText = regexp.MustCompile("`(leasehold [^`]* --[^`]+|cp [^`]+)`")
 func TestAuthoritiesAreChangedAsTheManualSays(t *testing.T) {
 	t.Parallel()
 	r := follow(t)
+	r.exports = "export KUBECONFIG=admin.kubeconfig\n"
 	const heading = "## Change an authority"
 	for _, command := range documented(t, manual+"certificates.md", heading) {
 		r.run(command)
@@ -33,18 +34,18 @@ func TestAuthoritiesAreChangedAsTheManualSays(t *testing.T) {
 	}
 	serves := func(out string) bool { return strings.HasPrefix(out, "well: all 3 nodes are ready") }
 
-	onEachNode("cp next/ca.crt next/peer-ca.crt pki/n1/")
+	onEachNode("cp next/ca.crt next/peer-ca.crt leasehold-n1/")
 	r.run("cp admin.kubeconfig former.kubeconfig")
 	r.run(strings.NewReplacer("alice", "admin", "sre", "system:masters").Replace(steps[0]))
 	r.await("leasehold status", serves)
 
 	onEachNode(steps[1])
-	onEachNode("cp next/n1/* pki/n1/")
+	onEachNode("cp next/n1/* leasehold-n1/")
 	r.await("leasehold status --kubeconfig former.kubeconfig || true", func(out string) bool { return strings.HasPrefix(out, "NOT TRUSTED") })
 	r.await("leasehold status", serves)
 
 	r.run(steps[2])
-	onEachNode("cp next/ca.crt next/peer-ca.crt pki/n1/")
+	onEachNode("cp next/ca.crt next/peer-ca.crt leasehold-n1/")
 	// The former client certificate is of an authority that no longer counts, also where the client trusts the nodes.
 	r.run(`sed "s|certificate-authority-data:.*|certificate-authority-data: $(base64 next/ca.crt | tr -d '\n')|" former.kubeconfig > knowing.kubeconfig`)
 	r.await("leasehold status --kubeconfig knowing.kubeconfig || true", func(out string) bool { return strings.HasPrefix(out, "REFUSED") })

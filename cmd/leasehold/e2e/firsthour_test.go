@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -20,52 +21,56 @@ import (
 // manual is where operators read.
 const manual = "../../../docs/operations/"
 
-// TestFirstHour starts three nodes with the commands in docs/operations/install.md.
+// TestFirstHour runs the commands of docs/operations/install.md that need no package. Package release runs the others.
 func TestFirstHour(t *testing.T) {
 	t.Parallel()
-	follow(t)
+	r := follow(t)
+	r.run("rm scheduler.kubeconfig") // the printed steps have made it
+	client := documented(t, manual+"install.md", "## A client")
+	for _, command := range client {
+		r.run(command)
+	}
+	lock := client[len(client)-1]
+	assert.Contains(t, r.run(lock), "holding the lock")
+	assert.Contains(t, r.run("! "+strings.Replace(lock, "lock scheduler", "lock other", 1)), "forbidden")
+
+	r.stops[0]()
+	assert.Contains(t, r.run(lock), "holding the lock", "without the first node")
+
+	role := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section(t, manual+"access.md", "## The rights for one lock"))[1]
+	for _, node := range []string{"leasehold-n2", "leasehold-n3"} {
+		require.NoError(t, os.WriteFile(filepath.Join(r.dir, node, "rights", "ended.yaml"), []byte(strings.Replace(role, "prod", "default", 1)), 0o600))
+	}
+	r.await("! "+lock, func(out string) bool { return strings.Contains(out, "forbidden") })
 }
 
-// reader follows the manual in a directory of its own. It changes only hosts, ports and directories: pki/n1 is n1's /etc/leasehold.
+// reader follows the manual in a directory of its own. It changes only ports.
 type reader struct {
 	t       *testing.T
 	dir     string
-	port    int
-	places  *strings.Replacer // hosts by addresses of this machine
-	exports string            // each command has a shell of its own
+	places  *strings.Replacer
+	exports string   // each command has a shell of its own
+	stops   []func() // one for each node
 }
 
-// follow starts three nodes as the manual says. They run until the end of the test.
+// follow starts three nodes by the manual's init and the steps that it prints. They run until the end of the test.
 func follow(t *testing.T) *reader {
 	t.Helper()
-	r := &reader{t: t, dir: t.TempDir(), port: freePorts(t)}
-	var places []string
-	for k := 1; k <= 3; k++ {
-		places = append(places, fmt.Sprintf("host%d:7443", k), address(r.port+k-1), fmt.Sprintf("host%d:7543", k), address(r.port+100+k-1))
-	}
-	r.places = strings.NewReplacer(places...)
-	commands, served := documented(t, manual+"install.md", "## Three nodes"), 0
-	for _, command := range commands {
+	port := freePorts(t)
+	r := &reader{t: t, dir: t.TempDir(), places: strings.NewReplacer(address(7443), address(port), address(7444), address(port+1), address(7445), address(port+2))}
+	steps, err := r.command(documented(t, manual+"install.md", "## Without the package")[0]).Output()
+	require.NoError(t, err)
+	for step := range strings.Lines(string(steps)) {
 		switch {
-		case strings.HasPrefix(command, "export "):
-			r.exports += command + "\n"
-		case strings.HasPrefix(command, "leasehold serve"):
-			for k := 1; k <= 3; k++ {
-				r.serve(k, command)
-				served++
-			}
-		case strings.HasPrefix(command, "leasehold status"):
-			r.await(command, func(out string) bool { return strings.Count(out, "leader") == 1 })
-		case strings.HasPrefix(command, "kubectl"):
-			if _, err := exec.LookPath("kubectl"); err == nil {
-				r.run(command)
-			}
+		case strings.Contains(step, "leasehold serve"):
+			r.serve(step)
+		case strings.HasPrefix(step, "until "): // it would never give up
+			r.await(strings.TrimPrefix(strings.Split(step, ";")[0], "until "), func(out string) bool { return strings.HasPrefix(out, "well: all 3") })
 		default:
-			r.run(command)
+			r.run(step)
 		}
 	}
-	assert.Equal(t, 3, served)
-	assert.Greater(t, len(commands), 6)
+	require.Len(t, r.stops, 3)
 	return r
 }
 
@@ -97,20 +102,22 @@ func (r *reader) await(text string, wanted func(out string) bool) {
 	require.True(r.t, done, "%s: %v\n%s", text, err, out)
 }
 
-// serve runs node k by the command for n1.
-func (r *reader) serve(k int, command string) {
-	number := strconv.Itoa(k)
-	own := strings.NewReplacer("--id n1", "--id n"+number, "/etc/leasehold", "pki/n"+number, "/var/lib/leasehold", "data"+number,
-		"https://host1:", "https://host"+number+":", "0.0.0.0:7443", address(r.port+k-1), "0.0.0.0:7543", address(r.port+100+k-1)).Replace(command)
-	node := r.command("exec " + own)
-	node.Stderr = r.t.Output()
+// serve runs a step that starts a node in the background. Its shell stays, to pass SIGTERM on and return the node's status.
+func (r *reader) serve(step string) {
+	node := r.command(step + "trap 'kill $!' TERM; wait $! || wait $!")
+	node.Stderr, node.SysProcAttr = r.t.Output(), &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(r.t, node.Start())
-	r.t.Cleanup(func() {
+	log := filepath.Join(r.dir, fmt.Sprint("leasehold-n", len(r.stops)+1), "log")
+	stop := sync.OnceFunc(func() {
 		_ = node.Process.Signal(syscall.SIGTERM) // fails when it has ended
-		killer := time.AfterFunc(patience, func() { _ = node.Process.Kill() })
+		killer := time.AfterFunc(patience, func() { _ = syscall.Kill(-node.Process.Pid, syscall.SIGKILL) })
 		defer killer.Stop()
 		assert.NoError(r.t, node.Wait())
+		text, _ := os.ReadFile(log) // there is none if the step failed
+		r.t.Logf("%s", text)
 	})
+	r.stops = append(r.stops, stop)
+	r.t.Cleanup(stop)
 }
 
 // shellBlock matches a code block of shell commands.

@@ -278,7 +278,9 @@ func (i *installation) tell(out io.Writer, bundles []*bundle) {
 	for _, b := range bundles {
 		fmt.Fprintf(out, "wrote %s, with the keys of node %s\n", b.fileName(), b.node.ID)
 	}
-	if !i.join {
+	if i.join {
+		fmt.Fprintln(out, "if the other nodes have further settings or files of rights, give a new node the same before it starts")
+	} else {
 		fmt.Fprintf(out, "wrote %s, which may do everything, and %s: keep that secret, new clients and renewals need it\n", adminFile, i.place.dir)
 	}
 	fmt.Fprint(out, strings.Join(i.notes, ""))

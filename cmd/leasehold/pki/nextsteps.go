@@ -30,8 +30,8 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 	case i.kubeadm != "":
 		line("# Leasehold is not started yet. Go on with Prepare in docs/kubernetes.md.")
 	default:
-		line("# Look at the cluster, and make a kubeconfig for a client that may hold one lock:")
-		line("leasehold status --kubeconfig %s", adminFile)
+		line("# Wait for the cluster, and make a kubeconfig for a client that may hold one lock:")
+		line("until leasehold status --kubeconfig %s; do sleep 2; done", adminFile)
 		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
 	}
 }

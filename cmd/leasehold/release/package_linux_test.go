@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +26,23 @@ func TestDebIsInstalledUpgradedAndRemoved(t *testing.T) {
 	})
 }
 
+// Earlier packages had serve.yaml as a conffile. dpkg would ask about a new version of it, and fail without a terminal.
+func TestDebUpgradeKeepsAnEditedConffileWithoutAQuestion(t *testing.T) {
+	need(t, "dpkg", "dpkg-deb")
+	inOwnRoot(t, twoVersions, func() {
+		sh(t, `
+			mkdir -p former/DEBIAN former/etc/leasehold
+			printf 'Package: leasehold\nVersion: 0.2.0\nArchitecture: all\nMaintainer: m\nDescription: d\n' >former/DEBIAN/control
+			echo /etc/leasehold/serve.yaml >former/DEBIAN/conffiles
+			echo 'id: n1' >former/etc/leasehold/serve.yaml
+			dpkg-deb -b former && dpkg -i former.deb
+			echo 'id: mine' >/etc/leasehold/serve.yaml
+			dpkg --force-depends -i /in/leasehold_1.2.3_*.deb`)
+		assert.Equal(t, "id: mine", sh(t, "cat /etc/leasehold/serve.yaml"))
+		assert.FileExists(t, "/etc/leasehold/rights/operators.yaml")
+	})
+}
+
 func TestRPMIsInstalledUpgradedAndRemoved(t *testing.T) {
 	need(t, "rpm", "systemctl", "systemd-analyze")
 	inOwnRoot(t, twoVersions, func() {
@@ -35,12 +53,13 @@ func TestRPMIsInstalledUpgradedAndRemoved(t *testing.T) {
 
 var packTwoVersions sync.Once
 
-// twoVersions returns a directory with packages of one binary as v1.2.3-dev and as v1.2.3.
+// twoVersions returns a directory with packages of one binary as v1.2.3-dev and as v1.2.3, and the manual.
 func twoVersions(t *testing.T) string {
 	r := packed(t)
 	r.out = filepath.Join(shared, "versions")
 	packTwoVersions.Do(func() {
 		require.NoError(t, os.Mkdir(r.out, 0o755))
+		sh(t, `cp "$1/docs/operations/install.md" "$2"`, repository, r.out)
 		contents, err := r.contents(filepath.Join(shared, "leasehold"))
 		require.NoError(t, err)
 		for _, r.version = range []string{"v1.2.3-dev", "v1.2.3"} {
@@ -51,9 +70,10 @@ func twoVersions(t *testing.T) string {
 }
 
 const (
-	fedAndReady    = "^WATCHDOG=1\nSTATUS=(leader|follower), ready$"
-	fedAndNotReady = "^WATCHDOG=1\nSTATUS=\\w+, not ready"
-	enabledUnits   = "find /etc/systemd -type l -name 'leasehold*'"
+	fedAndReady      = "^WATCHDOG=1\nSTATUS=(leader|follower), ready$"
+	fedAndNotReady   = "^WATCHDOG=1\nSTATUS=\\w+, not ready"
+	allConfiguration = "cat /etc/leasehold/*.* /etc/leasehold/rights/* /etc/leasehold-proxy/*"
+	enabledUnits     = "find /etc/systemd -type l -name 'leasehold*'"
 )
 
 func lifeOfPackage(t *testing.T, install, version, remove string) {
@@ -73,12 +93,13 @@ func lifeOfPackage(t *testing.T, install, version, remove string) {
 	n2, n3 := startOther(t, "2"), startOther(t, "3")
 	n1.await(t, fedAndReady)
 	balancer.await(t, "3 of 3 nodes ready")
+	checkClient(t)
 	n3.stop(t)
 
-	configuration := sh(t, "cat /etc/leasehold/* /etc/leasehold-proxy/*")
+	configuration := sh(t, allConfiguration)
 	sh(t, install, "/in/leasehold_1.2.3_*")
 	require.Equal(t, "1.2.3", sh(t, version))
-	assert.Equal(t, configuration, sh(t, "cat /etc/leasehold/* /etc/leasehold-proxy/*"))
+	assert.Equal(t, configuration, sh(t, allConfiguration))
 	assert.Len(t, strings.Fields(sh(t, enabledUnits)), 3)
 	n1.stop(t)
 	n2.await(t, fedAndNotReady) // the quorum is lost
@@ -98,6 +119,7 @@ func lifeOfPackage(t *testing.T, install, version, remove string) {
 
 func checkInstallation(t *testing.T) {
 	assert.Equal(t, "root:leasehold 750\nleasehold:leasehold 700\nroot:root 755", sh(t, "stat -c '%U:%G %a' /etc/leasehold /var/lib/leasehold /usr/bin/leasehold"))
+	assert.Contains(t, sh(t, "cat /etc/leasehold/serve.yaml"), "rbac-path: /etc/leasehold/rights")
 	assert.FileExists(t, "/usr/share/man/man1/leasehold-serve.1.gz")
 	assert.FileExists(t, "/usr/share/bash-completion/completions/leasehold")
 	assert.NoDirExists(t, "/etc/systemd", "no unit is enabled")
@@ -105,24 +127,49 @@ func checkInstallation(t *testing.T) {
 	sh(t, "systemd-analyze security --offline=yes --threshold=16 /usr/lib/systemd/system/leasehold*.service")
 }
 
-// configure does what docs/operations/install.md asks for on host1. The files of the other two nodes go to /srv.
+// oneMachine stands in for the three hosts: they unpack into the same /etc, and what a host has when it starts its node is kept in /srv.
+const oneMachine = `
+	scp() { install -D -m 600 "$1" "/home/${2%:}/$1"; }
+	ssh() { (host=$2; cd "/home/$host"; eval "$3"); }
+	sudo() { "$@"; }
+	systemctl() { test "$2" = --now; command systemctl "$1" "$3"; mkdir -p /srv; cp -a /etc/leasehold "/srv/$host"; }
+`
+
+// commandsOf returns the first block of commands in a section of docs/operations/install.md.
+func commandsOf(t *testing.T, heading string) string {
+	found := regexp.MustCompile("(?s)\n## " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(sh(t, "cat /in/install.md"))
+	require.NotNil(t, found, heading)
+	return found[1]
+}
+
+// configure runs the manual's commands, which must be those that init prints. Then it gives each node its own address and files.
 func configure(t *testing.T) {
+	const directories = "stat -c '%U:%G %a' / /etc /etc/leasehold /etc/leasehold/rights /etc/leasehold-proxy"
+	before, commands := sh(t, directories), commandsOf(t, "Three nodes")
+	first, others, _ := strings.Cut(commands, "\n")
+	assert.Equal(t, 7, strings.Count(commands, "\n"))
+	assert.Contains(t, sh(t, "cd $(mktemp -d); "+first), others)
+	sh(t, "umask 077"+oneMachine+commands)
+	assert.Equal(t, before, sh(t, directories))
+	assert.Equal(t, "leasehold 600\nroot 644", sh(t, "stat -c '%U %a' /etc/leasehold/peer.key /etc/leasehold/serve.yaml"))
 	sh(t, `
-		leasehold pki init
-		for i in 1 2 3; do leasehold pki node --id n$i --name host$i; done
-		install -o leasehold -m 600 pki/n1/* /etc/leasehold/
-		install -m 644 pki/ca.crt /etc/leasehold-proxy/
+		cp -a /srv/host1/. /etc/leasehold
 		sed -i 's/0\.0\.0\.0/127.0.0.1/' /etc/leasehold/serve.yaml
-		sed -i s/7493/6443/ /etc/leasehold-proxy/proxy.env
-		systemctl enable leasehold leasehold-proxy leasehold-etcd-proxy
+		chmod 755 /srv
+		systemctl enable leasehold-proxy leasehold-etcd-proxy
 		for i in 2 3; do
-			install -d -o leasehold /srv/n$i
-			install -o leasehold -m 600 pki/n$i/* /srv/n$i/
-			sed "s|id: n1|id: n$i|; s|127.0.0.1|127.0.0.$i|; s|//host1|//host$i|; s|/etc/leasehold|/srv/n$i|; s|/var/lib|/srv/n$i|" \
-				/etc/leasehold/serve.yaml >/srv/n$i/serve.yaml
+			install -d -o leasehold /srv/data$i
+			sed -i "s|0\.0\.0\.0|127.0.0.$i|; s|/etc/leasehold|/srv/host$i|; s|/var/lib/leasehold|/srv/data$i|" /srv/host$i/serve.yaml
 		done`)
 }
 
+func checkClient(t *testing.T) {
+	assert.Contains(t, sh(t, commandsOf(t, "A client")), "holding the lock")
+	assert.Contains(t, sh(t, "! leasehold lock other --kubeconfig scheduler.kubeconfig -- true"), "forbidden")
+	sh(t, `leasehold kubeconfig --user local --lock local --server https://127.0.0.1:7493
+		leasehold lock local --kubeconfig local.kubeconfig -- true`)
+}
+
 func startOther(t *testing.T, number string) *service {
-	return startUnit(t, "leasehold", "--config", "/srv/n"+number+"/serve.yaml")
+	return startUnit(t, "leasehold", "--config", "/srv/host"+number+"/serve.yaml")
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -83,17 +82,7 @@ func restartWithoutLeasehold(t *testing.T, o *operator, w *witness) {
 	assert.NotEqual(t, before, o.on(t, 1, scheduler), "the manual says that a restart ends the leaders on that host")
 }
 
-// prepare begins with the commands and the serve.yaml of install.md, which are written for host1.
 func prepare(t *testing.T, o *operator, _ *witness) {
-	install := readPage(t, "operations/install.md")
-	o.run(t, install.block(t, "leasehold pki init"), 1)
-	service := install.section(t, "A systemd service")
-	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(service))[1]
-	commands := strings.Replace(service.block(t, "pki/n1"), "systemctl enable --now leasehold\n", "", 1)
-	for _, host := range hosts {
-		own := strings.NewReplacer("id: n1", fmt.Sprint("id: n", host), "https://host1", fmt.Sprint("https://host", host), "pki/n1", fmt.Sprint("pki/n", host))
-		o.on(t, host, own.Replace("cat > /etc/leasehold/serve.yaml <<E\n"+config+"E\n"+commands))
-	}
 	o.follow(t, "Prepare")
 	o.await(t, 1, "kubectl get --raw /readyz") // the balancer's stand-in for a reload is a restart
 }
