@@ -31,13 +31,15 @@ BUILD   := $(GO) build -buildvcs=auto
 SEEDED  := jepsenbugs
 # A run of the workload holders. Its first pass over the faults is whole, however short the limit.
 HOLDERS := --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
+# A run of the workload lock, with more than 1,000 hand-overs.
+LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
 HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 # This test takes minutes under the race detector. make test runs it without, make nightly with it.
 DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance leaselock seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim sim-move jepsen holders holders-kubernetes jepsen-night
+.PHONY: help build instrumented release image run test conformance leaselock seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim sim-move jepsen holders holders-kubernetes locks jepsen-night
 
 help: ## Show what can be made
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -145,9 +147,13 @@ holders-kubernetes: build ## Do the same behind a kube-apiserver, with etcd and 
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd || test $$? = 1
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd
 
-jepsen-night: build instrumented ## Two hours of clusters under faults, an hour of holders, every seeded bug, thirty simulated days; fills the ledger
+locks: build ## Judge that no two commands under leasehold lock overlap, in five minutes of faults of nodes and wrappers (SEED)
+	bin/jepsen run $(LOCKS) --seed $(SEED)
+
+jepsen-night: build instrumented ## Two hours of clusters under faults, an hour of holders, the locks, every seeded bug, thirty simulated days; fills the ledger
 	bin/jepsen matrix --budget 2h --keep-going --ledger jepsen/ledger.jsonl || test $$? = 3
 	bin/jepsen run --workload holders --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
+	bin/jepsen run $(LOCKS) --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 	bin/jepsen selftest --slow --seeds 10 --ledger jepsen/ledger.jsonl
 	bin/jepsen sim --hours 720 --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 

@@ -3,6 +3,7 @@ package jepsen
 import (
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,9 +84,17 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 		return Outcome{Dir: dir}, err
 	}
 	verdict.Results = append(verdict.Results, logs)
+	figures := measure(&spec, h, verdict)
+	if spec.locks() {
+		more, err := addLocks(&verdict, dir, &spec, h)
+		if err != nil {
+			return Outcome{Dir: dir}, err
+		}
+		maps.Copy(figures, more)
+	}
 	discountOverload(verdict.Results, f.Overloads)
 	verdict.Sum()
-	outcome := Outcome{Dir: dir, Report: verdict, Coverage: nemesis.Cover(h), Figures: measure(&spec, h, verdict)}
+	outcome := Outcome{Dir: dir, Report: verdict, Coverage: nemesis.Cover(h), Figures: figures}
 	err = report.WriteFile(dir, timelineFile, func(out io.Writer) error { return check.WriteTimeline(h, verdict, out) })
 	return outcome, errors.Join(err, report.Write(dir, h, verdict, report.Run{
 		Name: filepath.Base(dir), Began: f.Began, Workload: spec.Work(), Nemesis: strings.Join(spec.Faults(), ","),
@@ -98,8 +107,8 @@ func (s *Spec) checkOptions(f facts) check.Options {
 	o := check.Options{Nodes: slices.DeleteFunc(slices.Clone(f.Nodes), func(node string) bool { return f.LeftOut[node] != "" }), Kinds: f.Kinds, NeedFaults: s.Only == nil && len(s.Nemesis)+len(s.Pairs) > 0, NeedStreams: true,
 		Down: len(f.LeftOut), MaxOpen: mostOpen, Own: []string{f.Prefix}, Peer: s.Remote != nil}
 	o.Floors = make(map[string]int)
-	expected := 0.0                            // operations, without those of elections, whose electors have their own timing
-	parts, _ := workload.Parts(s.Workloads...) // the run began, so its workloads exist
+	expected := 0.0                             // operations, without those of elections, whose electors have their own timing
+	parts, _ := workload.Parts(s.recorded()...) // the run began, so its workloads exist
 	for processes, part := range parts {
 		operations := s.Rate * s.Duration.Seconds() * part
 		expected += operations

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -34,8 +35,13 @@ const (
 	catchUpWithin = 30 * time.Second
 )
 
-// Workloads returns the names of all workloads.
-func Workloads() []string { return workload.Names() }
+// Workloads returns the names of all workloads that can be combined on this system.
+func Workloads() []string {
+	if runtime.GOOS != "linux" {
+		return workload.Names()
+	}
+	return append(workload.Names(), lockWorkload)
+}
 
 // Options are what a run needs besides its spec.
 type Options struct {
@@ -185,6 +191,9 @@ func (r *run) work(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.spec.locks() {
+		work = r.withLocks(ctx, work)
+	}
 	background, stop := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -232,7 +241,7 @@ func (r *run) clients(hooks *nemesis.Hooks) (work, cleanUp func(context.Context)
 	clients, err := workload.New(workload.Options{
 		Endpoints: r.cluster.endpoints, Recorder: r.recorder, Seed: r.spec.Seed, Rate: r.spec.Rate, Clients: r.spec.Clients,
 		Prefix: r.Prefix, ClientGo: true, Elections: r.spec.elections(), Ending: r.spec.Ending,
-	}, r.spec.Workloads...)
+	}, r.spec.recorded()...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -106,6 +106,7 @@ func (s *Spec) Validate() error {
 	require(s.Remote == nil || s.Protocol != protocolEtcd, "--protocol: etcd is for clusters that are started here, not for --url")
 	require(s.RoundTrip >= 0 && s.RoundTrip <= 2*time.Second, "--round-trip: %v is not from 0 to 2s", s.RoundTrip)
 	require(s.Remote == nil || s.RoundTrip == 0, "--round-trip is for clusters that are started here, not for --url")
+	require(s.Remote == nil || !s.locks(), "--workload: lock is for clusters that are started here, not for --url")
 	s.validateHolders(require)
 	return errors.Join(problems...)
 }

@@ -24,6 +24,7 @@ func runCommand() *cobra.Command {
   jepsen run --workload register --pair pause-leader+partition-one-way --seed 7
   jepsen run --protocol etcd --nemesis kill,partition,pause
   jepsen run --workload holders --nemesis one-node,flood
+  jepsen run --workload lock --nemesis kill,partition,pause --rate 50
   jepsen run --workload register,list,watch --url https://127.0.0.1:6443 --token-file token --ca-file ca.crt`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

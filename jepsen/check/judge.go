@@ -90,6 +90,9 @@ func (r *Report) summary() string {
 	if c["holders"] > 0 {
 		sentence = fmt.Sprintf("none of %s with client-go's default timing lost its Lease in %s renewals", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
 	}
+	if c["hand-overs"] > 0 {
+		sentence = fmt.Sprintf("no two commands overlapped in %s of locks (%s clean), and %s", english.Count(c["hand-overs"], "hand-over"), english.Number(c["hand-overs.clean"]), sentence)
+	}
 	if c["faults"] > 0 {
 		sentence += fmt.Sprintf(" under %s of %s", english.Count(c["faults"], "fault"), english.Count(c["faults.kinds"], "kind"))
 	}
