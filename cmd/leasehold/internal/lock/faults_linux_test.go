@@ -120,7 +120,13 @@ func (s *scene) shortOutage() {
 
 func (s *scene) firstNodeFails(fail func(*link)) {
 	first := s.link(s.address())
-	nodes := s.via(first.address(), s.address())
+	addresses := []string{first.address()}
+	for range 3 { // one after the other, these would use up the holder's time
+		silent := s.link(s.address())
+		silent.silence()
+		addresses = append(addresses, silent.address())
+	}
+	nodes := s.via(append(addresses, s.address())...)
 	s.holder("work A", nodes)
 	b := s.waiter("B", nodes)
 	fail(first)

@@ -21,6 +21,8 @@ var manners = map[string]func(*scene){
 	"SignalsReachTheGroup":                (*scene).signals,
 	"ASignalEndsTheWait":                  (*scene).signalledWaiter,
 	"LeftoversEndBeforeTheRelease":        (*scene).leftovers,
+	"ALeftoverInAnotherGroupGetsSIGTERM":  (*scene).strays,
+	"AForeignProcIsRefused":               (*scene).foreignProc,
 	"TheTerminalGoesToTheCommandAndBack":  (*scene).terminal,
 }
 
@@ -41,7 +43,7 @@ func (s *scene) statuses() {
 	s.expect(`exec 3<<<three; $L -- sh -c 'cat <&3' && test "$(ls /proc/self/fd)" = "$($L -- ls /proc/self/fd)"`, 0, `^three\n$`)
 	s.expect(`nohup $L -- sh -c 'kill -HUP $$; echo survived'`, 0, `^survived\n$`)
 	s.expect(`$L -- ./plain`, 0, `^no interpreter named\n$`)
-	s.expect(`$L -- ./orphan`, 127, `cannot run "./orphan"`)
+	s.expect(`$L --once 0 -- ./orphan || { echo $?; $L --once 0 -- echo ran; }`, 0, `cannot run "./orphan": its interpreter.*\n127\nran\n$`)
 	s.expect(`leasehold -n default lock $LEASE -- sh -c 'exit 3'`, 3, `^$`)
 	s.expect(`$L -q --once 1 -- true && $L -q --once 1 -- false`, 0, `^$`)
 }
@@ -94,6 +96,24 @@ func (s *scene) leftovers() {
 	s.handOver("A", "B")
 }
 
+func (s *scene) strays() {
+	s.write("server", `trap 'echo got TERM; exit' TERM; echo ready; while :; do sleep 0.1; done`)
+	a := s.lock(`sh -c 'timeout 600 sh server; :'`)
+	a.awaitOutput("ready")
+	s.signal(syscall.SIGTERM, a.pid())
+	assert.Equal(s.t, 128+15, a.status())
+	assert.Contains(s.t, a.said(), "got TERM")
+}
+
+func (s *scene) foreignProc() {
+	const unshare = "unshare --user --map-current-user --pid --fork "
+	if s.start(s.shell(unshare+"--mount-proc true")).status() != 0 {
+		s.t.Skip("this user cannot make a PID namespace")
+	}
+	s.expect(unshare+`$L -- echo ran`, 125, `another PID namespace`)
+	s.expect(unshare+`--mount-proc $L -- echo ran`, 0, `^ran\n$`)
+}
+
 func (s *scene) terminal() {
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(s.t, err)
@@ -139,6 +159,18 @@ func (s *scene) terminal() {
 	press(`sh -c "$L true; ./ask"`+"\n", "ready") // a script does not take the terminal back by itself
 	press("script\n", "read script")
 	press("\x04", "outer> ")
+
+	for _, shell := range []string{"eval", "sh -c", "bash -c"} {
+		press(shell+" 'for i in 1 2; do $L ./ask; echo next$i; done'\n", "ready")
+		press("\x03", "outer> ")
+		assert.NotContains(s.t, bash.said(), "next1", "Ctrl-C must end the loop")
+	}
+
+	s.write("late", `echo ready; until [ -e go ]; do sleep 0.1; done; echo through`)
+	press("$L ./late | cat\n", "ready")
+	press("\x1a", "^Z")
+	s.write("go", "")
+	bash.awaitOutput("through")
 
 	press("$L ./ask &\n", "ready")
 	press("fg\n", "./ask")

@@ -58,6 +58,8 @@ type wrapper struct {
 	guard     *guard.Guard
 	contender *contend.Contender
 	told      bool // tell has been called
+	// A SIGINT has reached this process, or from the terminal the command alone.
+	interrupted, ctrlC bool
 }
 
 func (o options) run(contexts []kubeconfig.Context, messages io.Writer) error {
@@ -80,8 +82,15 @@ func (o options) run(contexts []kubeconfig.Context, messages io.Writer) error {
 	if w.guard, err = guard.Start(o.command); err != nil { // before the wait, so that it does not delay the hand-over
 		return err
 	}
-	defer w.guard.Close()
+	err = w.run()
+	w.guard.Close()
+	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) {
+		guard.EndByInterrupt(!w.interrupted)
+	}
+	return err
+}
 
+func (w *wrapper) run() error {
 	hold, err := w.acquire()
 	switch _, said := errors.AsType[exit](err); {
 	case err == nil:
@@ -107,6 +116,7 @@ func (w *wrapper) acquire() (contend.Hold, error) {
 		defer cancel()
 		select {
 		case s := <-w.signals:
+			w.interrupted = s == syscall.SIGINT
 			interrupted <- exit(128 + s.(syscall.Signal))
 		case <-w.guard.Done():
 			interrupted <- errors.New("the guard or its child ended before the command started")
@@ -137,6 +147,7 @@ func (w *wrapper) hold(hold contend.Hold) error {
 		for {
 			select {
 			case s := <-w.signals:
+				w.interrupted = w.interrupted || s == syscall.SIGINT
 				w.guard.Signal(s.(syscall.Signal))
 			case <-w.guard.Done():
 				return
@@ -150,8 +161,9 @@ func (w *wrapper) hold(hold contend.Hold) error {
 	<-running.Done()
 
 	outcome := w.guard.Outcome()
+	w.ctrlC = outcome.CtrlC
 	if len(outcome.Survivors) == 0 {
-		defer w.release(true)
+		defer w.release(!outcome.NeverRan)
 	} else {
 		w.warn("cannot kill the processes %v; they run on without the lease", outcome.Survivors)
 	}

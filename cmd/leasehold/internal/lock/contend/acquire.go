@@ -53,6 +53,7 @@ type waiter struct {
 
 	failures, refusals int           // in a row
 	failing            time.Duration // since when
+	complained         bool
 }
 
 func (w *waiter) run(ctx context.Context) error {
@@ -112,7 +113,7 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	if !ours {
 		next.Spec.AcquireTime = next.Spec.RenewTime
 		next.Spec.LeaseTransitions = new(max(0, ptr.Deref(next.Spec.LeaseTransitions, -1)+1))
-		w.formerKey = next.Annotations[onceKey]
+		w.formerKey = max(w.formerKey, next.Annotations[onceKey]) // an old event has an old key
 	}
 	if w.Once != "" {
 		next.Annotations[onceKey] = w.Once
@@ -164,16 +165,16 @@ func (w *waiter) pause() time.Duration {
 // givesUp counts the failure of an attempt that began at tried, and reports whether another attempt is of no use.
 func (w *waiter) givesUp(err error, tried time.Duration) bool {
 	if w.failures++; w.failures == 1 {
-		w.failing = tried
+		w.failing, w.complained = tried, false
 	}
 	if refused(err) {
 		w.refusals++
 	}
-	all := w.Server.Addresses()
-	if w.refusals >= all || w.failures >= all && w.Now()-w.failing >= patience && w.Now()-w.began >= w.wait {
+	if w.refusals >= w.Server.Addresses() || w.Now()-w.failing >= patience && w.Now()-w.began >= w.wait {
 		return true
 	}
-	if w.failures == all+1 {
+	if !w.complained && w.Now()-w.failing >= period {
+		w.complained = true
 		w.Tell("%v; trying again", err)
 	}
 	return false

@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"sync"
+	"slices"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -23,18 +23,20 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
-// forbiddenPause is the time after which a refused watch is tried again.
-const forbiddenPause = time.Minute
+const (
+	// slowRead is the time after which a read goes to the other addresses too.
+	slowRead = time.Second
+	// forbiddenPause is the time after which a refused watch is tried again.
+	forbiddenPause = time.Minute
+)
 
-// Cluster is a Server behind the addresses of one cluster. After a failure it goes to the next address. It closes its connections then,
+// Cluster is a Server behind the addresses of one cluster. After a failure it goes to another address. It closes its connections then,
 // so that a balancer chooses a node again. Only one goroutine may call its methods.
 type Cluster struct {
 	namespace, name string
 	addresses       []address // the first is in use
 	changes         chan *coordinationv1.Lease
-
-	endWatch context.CancelFunc // nil while no watch runs
-	watching sync.WaitGroup
+	endWatch        context.CancelFunc // nil while no watch runs
 }
 
 type address struct {
@@ -43,15 +45,23 @@ type address struct {
 	connections *connrotation.Dialer
 }
 
+type answer struct {
+	from  int // the index of the address
+	lease *coordinationv1.Lease
+	err   error
+}
+
 // Connect returns the Server for one Lease. It sends nothing yet.
 func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, error) {
 	c := &Cluster{namespace: namespace, name: name, changes: make(chan *coordinationv1.Lease, 1)}
 	for _, at := range contexts {
-		connections := connrotation.NewDialer((&net.Dialer{Timeout: requestTimeout}).DialContext)
-		transport, err := at.Transport(&http.Transport{DialContext: connections.DialContext, TLSHandshakeTimeout: requestTimeout, ForceAttemptHTTP2: true})
+		base := &http.Transport{DialContext: (&net.Dialer{Timeout: requestTimeout}).DialContext, TLSHandshakeTimeout: requestTimeout, ForceAttemptHTTP2: true}
+		transport, err := at.Transport(base)
 		if err != nil {
 			return nil, err
 		}
+		connections := connrotation.NewDialer(base.DialContext) // a credential plugin has put its own dialer there
+		base.DialContext = connections.DialContext
 		client, err := coordination.NewForConfigAndClient(&rest.Config{
 			Host:           at.URL,
 			QPS:            -1,
@@ -69,24 +79,62 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 	return c, nil
 }
 
+// Read asks the address in use. If that fails or is slow, it asks all others too, and goes on with the first that answers.
 func (c *Cluster) Read(ctx context.Context) (*coordinationv1.Lease, error) {
-	lease, err := c.send(ctx, c.request(http.MethodGet).Name(c.name))
-	if isMissing(err) {
-		lease, err = c.missing(), nil
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan answer, len(c.addresses))
+	asked := 0
+	ask := func(upTo int) {
+		for ; asked < upTo; asked++ {
+			i, at := asked, c.addresses[asked]
+			go func() {
+				lease, err := c.send(ctx, at, c.request(at, http.MethodGet).Name(c.name))
+				answers <- answer{i, lease, err}
+			}()
+		}
 	}
-	return lease, c.settle(ctx, err)
+	ask(1)
+	slow := time.NewTimer(slowRead)
+	defer slow.Stop()
+	for failures := []error{}; ; ask(len(c.addresses)) {
+		select {
+		case <-slow.C:
+		case got := <-answers:
+			if isMissing(got.err) {
+				got.lease, got.err = c.missing(), nil
+			}
+			if got.err == nil {
+				c.use(got.from)
+				c.startWatch()
+				return got.lease, nil
+			}
+			if failures = append(failures, got.err); errors.Is(ctx.Err(), context.Canceled) {
+				return nil, got.err
+			}
+			if len(failures) == len(c.addresses) {
+				c.Close()
+				return nil, commonest(failures)
+			}
+		}
+	}
 }
 
 func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
-	request, exists := c.request(http.MethodPost), next.ResourceVersion != ""
+	at := c.addresses[0]
+	request, exists := c.request(at, http.MethodPost), next.ResourceVersion != ""
 	if exists { // the UID in next keeps an update from creating a Lease that was deleted
-		request = c.request(http.MethodPut).Name(c.name)
+		request = c.request(at, http.MethodPut).Name(c.name)
 	}
-	lease, err := c.send(ctx, request.Body(next))
+	lease, err := c.send(ctx, at, request.Body(next))
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || exists && isMissing(err) {
 		return nil, errChanged
 	}
-	return lease, c.settle(ctx, err)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		c.Close()
+		c.use(1 % len(c.addresses))
+	}
+	return lease, err
 }
 
 func (c *Cluster) Changes() <-chan *coordinationv1.Lease { return c.changes }
@@ -95,55 +143,68 @@ func (c *Cluster) Addresses() int { return len(c.addresses) }
 
 // Close ends the watch and closes the connections. A later request opens new ones.
 func (c *Cluster) Close() {
+	c.stopWatch()
+	for _, at := range c.addresses {
+		at.connections.CloseAll()
+	}
+}
+
+// use makes an address the first, and closes the connections of all others.
+func (c *Cluster) use(i int) {
+	if i != 0 {
+		c.stopWatch()
+		c.addresses = slices.Concat(c.addresses[i:], c.addresses[:i])
+	}
+	for _, other := range c.addresses[1:] {
+		other.connections.CloseAll()
+	}
+}
+
+// request turns off client-go's retries, which would spend the time of a request on one node.
+func (c *Cluster) request(at address, method string) *rest.Request {
+	return at.client.Verb(method).Namespace(c.namespace).Resource("leases").MaxRetries(0).SetHeader("User-Agent", "leasehold-lock")
+}
+
+// send returns when ctx ends, even while a credential plugin runs, which client-go waits for.
+func (c *Cluster) send(ctx context.Context, at address, request *rest.Request) (*coordinationv1.Lease, error) {
+	var lease coordinationv1.Lease
+	done := make(chan error, 1)
+	go func() { done <- request.Do(ctx).Into(&lease) }()
+	var err error
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	switch failed, sending := errors.AsType[*url.Error](err); {
+	case err == nil && lease.Name == c.name && lease.ResourceVersion != "":
+		lease.ManagedFields = nil // the server keeps them
+		return &lease, nil
+	case err == nil:
+		err = errors.New("the answer is not the Lease")
+	case ctx.Err() != nil:
+		err = fmt.Errorf("no answer within %v", requestTimeout)
+	case sending:
+		err = failed.Err // without the path
+	}
+	return nil, fmt.Errorf("%s: %w", at.url, err)
+}
+
+func (c *Cluster) startWatch() {
+	if c.endWatch != nil {
+		return
+	}
+	ctx, end := context.WithCancel(context.Background())
+	c.endWatch = end
+	go c.watch(ctx, c.request(c.addresses[0], http.MethodGet).Param("watch", "true").Param("fieldSelector", "metadata.name="+c.name))
+}
+
+// stopWatch does not wait for the watch's goroutine, which a credential plugin may hold up.
+func (c *Cluster) stopWatch() {
 	if c.endWatch != nil {
 		c.endWatch()
 		c.endWatch = nil
 	}
-	c.addresses[0].connections.CloseAll()
-	c.watching.Wait()
-}
-
-// request turns off client-go's retries, which would spend the time of a request on one node.
-func (c *Cluster) request(method string) *rest.Request {
-	return c.addresses[0].client.Verb(method).Namespace(c.namespace).Resource("leases").MaxRetries(0).SetHeader("User-Agent", "leasehold-lock")
-}
-
-func (c *Cluster) send(ctx context.Context, request *rest.Request) (*coordinationv1.Lease, error) {
-	var lease coordinationv1.Lease
-	if err := request.Do(ctx).Into(&lease); err != nil {
-		return nil, err
-	}
-	if lease.Name != c.name || lease.ResourceVersion == "" {
-		return nil, errors.New("the answer is not the Lease")
-	}
-	lease.ManagedFields = nil // the server keeps them
-	return &lease, nil
-}
-
-// settle starts the watch at an address that answers, and leaves one that fails.
-func (c *Cluster) settle(ctx context.Context, err error) error {
-	if err == nil {
-		if c.endWatch == nil {
-			ctx, end := context.WithCancel(context.Background())
-			c.endWatch = end
-			request := c.request(http.MethodGet).Param("watch", "true").Param("fieldSelector", "metadata.name="+c.name)
-			c.watching.Go(func() { c.watch(ctx, request) })
-		}
-		return nil
-	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return err
-	}
-	left := c.addresses[0]
-	c.Close()
-	c.addresses = append(c.addresses[1:], left)
-	if ctx.Err() != nil {
-		return fmt.Errorf("%s: no answer within %v", left.url, requestTimeout)
-	}
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err // without the path
-	}
-	return fmt.Errorf("%s: %w", left.url, err)
 }
 
 // watch keeps the newest version in c.changes. Without a resourceVersion each watch begins with the current state.
@@ -177,12 +238,24 @@ func (c *Cluster) deliver(events watch.Interface) {
 		case <-c.changes:
 		default:
 		}
-		c.changes <- lease
+		select {
+		case c.changes <- lease:
+		default: // a watch that is ending has come between
+		}
 	}
 }
 
 func (c *Cluster) missing() *coordinationv1.Lease {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: c.name}}
+}
+
+// commonest returns a refusal if at least half of the addresses gave one, and else another of their errors.
+func commonest(failures []error) error {
+	others := slices.DeleteFunc(slices.Clone(failures), refused)
+	if 2*len(others) > len(failures) {
+		return others[0]
+	}
+	return failures[slices.IndexFunc(failures, refused)]
 }
 
 // isMissing does not count the 404 of a gateway that has lost its route.
@@ -194,6 +267,9 @@ func isMissing(err error) bool {
 func refused(err error) bool {
 	if status, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		code := status.ErrStatus.Code
+		if code == http.StatusNotFound {
+			return isMissing(err) // the namespace
+		}
 		return code/100 == 4 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout
 	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/leaseholdtest"
 )
 
-func connect(t *testing.T, token string, urls ...string) *Cluster {
+func connect(t *testing.T, user *api.AuthInfo, urls ...string) *Cluster {
 	var contexts []kubeconfig.Context
 	for _, url := range urls {
 		file := filepath.Join(t.TempDir(), "kubeconfig")
@@ -28,7 +29,7 @@ func connect(t *testing.T, token string, urls ...string) *Cluster {
 			CurrentContext: "c",
 			Contexts:       map[string]*api.Context{"c": {Cluster: "c", AuthInfo: "u"}},
 			Clusters:       map[string]*api.Cluster{"c": {Server: url, InsecureSkipTLSVerify: true}},
-			AuthInfos:      map[string]*api.AuthInfo{"u": {Token: token}},
+			AuthInfos:      map[string]*api.AuthInfo{"u": user},
 		}, file))
 		config, err := kubeconfig.Load(file)
 		require.NoError(t, err)
@@ -45,7 +46,7 @@ func connect(t *testing.T, token string, urls ...string) *Cluster {
 func TestClusterReportsChangesAndNeverRevivesADeletedLease(t *testing.T) {
 	config := leaseholdtest.Start(t)
 	leases := coordination.NewForConfigOrDie(config).Leases("default")
-	c := connect(t, config.BearerToken, config.Host)
+	c := connect(t, &api.AuthInfo{Token: config.BearerToken}, config.Host)
 	awaitVersion := func(want string) {
 		for {
 			select {
@@ -85,15 +86,49 @@ func TestClusterLeavesAnAddressThatGivesNoAnswerOfTheAPI(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			broken := httptest.NewTLSServer(handler)
 			defer broken.Close()
-			c := connect(t, config.BearerToken, broken.URL, config.Host)
+			user := &api.AuthInfo{Token: config.BearerToken}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			_, err := c.Read(ctx)
+			_, err := connect(t, user, broken.URL).Read(ctx)
 			require.ErrorContains(t, err, broken.URL)
 			require.NoError(t, ctx.Err())
-			lease, err := c.Read(ctx)
+			assert.False(t, refused(err))
+			lease, err := connect(t, user, broken.URL, config.Host).Read(ctx)
 			require.NoError(t, err)
 			assert.Equal(t, coordinationv1.LeaseSpec{}, lease.Spec)
 		})
 	}
+}
+
+// plugin returns a user whose credential plugin runs a script for each request.
+func plugin(script string) *api.AuthInfo {
+	const version = "client.authentication.k8s.io/v1"
+	credential := `{"apiVersion":"` + version + `","kind":"ExecCredential","status":{"token":"t","expirationTimestamp":"2001-01-01T00:00:00Z"}}`
+	return &api.AuthInfo{Exec: &api.ExecConfig{
+		APIVersion: version, InteractiveMode: api.NeverExecInteractiveMode, Command: "sh", Args: []string{"-c", script + `; echo "$0"`, credential},
+	}}
+}
+
+func TestClusterOpensANewConnectionAfterAFailureAlsoWithAPlugin(t *testing.T) {
+	from := make(chan string, 2)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { from <- r.RemoteAddr; w.WriteHeader(503) }))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	c := connect(t, plugin("true"), server.URL)
+	require.Eventually(t, func() bool { // a request may still find the closed connection
+		_, err := c.Read(t.Context())
+		return err != nil && len(from) == 2
+	}, time.Minute, time.Millisecond)
+	assert.NotEqual(t, <-from, <-from)
+}
+
+func TestClusterDoesNotWaitForAPluginThatHangs(t *testing.T) {
+	hang := filepath.Join(t.TempDir(), "hang")
+	c := connect(t, plugin(`while [ -e `+hang+` ]; do sleep 0.1; done`), leaseholdtest.Start(t).Host)
+	require.NoError(t, os.WriteFile(hang, nil, 0o600))
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, err := c.Read(ctx)
+	assert.ErrorContains(t, err, "no answer")
 }

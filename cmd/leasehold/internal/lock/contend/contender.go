@@ -45,7 +45,7 @@ type Server interface {
 	Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error)
 	// Changes delivers the newest version that a watch has seen, which may be older than the last one read.
 	Changes() <-chan *coordinationv1.Lease
-	// Addresses is the number of addresses that requests go to in turn while they fail.
+	// Addresses is the number of addresses that writes go to in turn while they fail.
 	Addresses() int
 }
 

@@ -13,6 +13,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/signal"
 	"strconv"
@@ -31,8 +32,10 @@ type Deadlines struct {
 
 // Outcome is the end of a command.
 type Outcome struct {
-	Status int  // its exit status, or 128 + the signal that ended it
-	Ended  bool // by the guard or by Kill, so Status means nothing
+	Status   int  // its exit status, or 128 + the signal that ended it
+	Ended    bool // by the guard or by Kill, so Status means nothing
+	NeverRan bool
+	CtrlC    bool // it had the terminal, and SIGINT ended it
 	// Survivors are descendants that could not be killed, such as those of another user.
 	Survivors []int `json:"-"`
 }
@@ -57,6 +60,7 @@ const sweepTime = 5 * time.Second
 type Guard struct {
 	process *os.Process
 	link    *os.File
+	overdue *time.Timer   // stands in for the kernel's timer, which macOS lacks
 	done    chan struct{} // closed after outcome is set
 	outcome Outcome
 	reaped  chan struct{}
@@ -73,19 +77,22 @@ func Start(command []string) (*Guard, error) {
 		return nil, err
 	}
 	g := &Guard{process: process, link: link, done: make(chan struct{}), reaped: make(chan struct{})}
+	g.overdue = time.AfterFunc(math.MaxInt64, g.Kill)
 	go g.await(strangers)
 	return g, nil
 }
 
 // Extend replaces the deadlines.
-func (g *Guard) Extend(until Deadlines) { g.send(order{Deadlines: &until}) }
+func (g *Guard) Extend(until Deadlines) {
+	g.send(order{Deadlines: &until})
+	g.overdue.Reset(until.Kernel - Now())
+}
 
-// Run starts the command with more variables, NAME=VALUE, unless the first deadline has passed. From now on the terminal cannot stop
-// this process, which would cost the command its deadlines.
+// Run starts the command with more variables, NAME=VALUE, unless the first deadline has passed.
 func (g *Guard) Run(until Deadlines, env ...string) {
-	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	g.Extend(until)
 	g.send(order{Env: env})
+	go keepRunning(g.reaped)
 }
 
 // Signal sends a signal to the running command's process group.
@@ -128,6 +135,7 @@ func (g *Guard) await(strangers []int) {
 	_, _ = g.process.Wait() // its children are now ours
 	g.outcome = Outcome{Ended: true, Survivors: sweep(told.Group, strangers)}
 	if tty := openTerminal(); told.Group != 0 && tty.foreground() == told.Group {
+		signal.Ignore(syscall.SIGTTOU)
 		tty.give(unix.Getpgrp())
 	}
 	close(g.done)

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,6 +26,9 @@ func executable() (string, error) { return "/proc/self/exe", nil }
 
 // adoptOrphans makes this process the parent of each descendant whose own parent ends, also after setsid(2).
 func adoptOrphans() error {
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) { // children would return the ids of other processes
+		return errors.New("cannot guard a command, because /proc is missing or belongs to another PID namespace")
+	}
 	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 }
 

@@ -17,6 +17,7 @@ func launch(link *os.File, command []string) error {
 	if json.NewDecoder(link).Decode(&start) != nil {
 		return nil // the guard has ended
 	}
+	defer link.Write([]byte{0}) // runs only if the exec fails
 	for _, variable := range start.Env {
 		name, value, _ := strings.Cut(variable, "=")
 		if err := os.Setenv(name, value); err != nil {
@@ -29,6 +30,9 @@ func launch(link *os.File, command []string) error {
 	}
 	if err = syscall.Exec(path, command, os.Environ()); err == syscall.ENOEXEC { // a script without #!, as in execvp(3)
 		err = syscall.Exec("/bin/sh", append([]string{"sh", path}, command[1:]...), os.Environ())
+	}
+	if err == syscall.ENOENT {
+		err = fmt.Errorf("its interpreter: %w", err)
 	}
 	return runError{command[0], err}
 }

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -40,10 +39,14 @@ func killChildren(group int, spare []int) []int {
 	return found
 }
 
-// termStrays sends SIGTERM to the children that have left a group.
+// termStrays sends SIGTERM to the children that have left a group, and to the groups that they lead.
 func termStrays(group int) {
 	for _, pid := range children() {
-		if its, err := unix.Getpgid(pid); err == nil && its != group {
+		switch its, err := unix.Getpgid(pid); {
+		case err != nil, its == group:
+		case its == pid:
+			signalGroup(pid, syscall.SIGTERM)
+		default:
 			_ = unix.Kill(pid, syscall.SIGTERM)
 		}
 	}
@@ -57,23 +60,3 @@ func signalGroup(group int, s syscall.Signal) {
 }
 
 func groupExists(group int) bool { return group > 1 && unix.Kill(-group, 0) == nil }
-
-// terminal is a descriptor of the controlling terminal, or any other.
-type terminal int
-
-func openTerminal() terminal {
-	fd, _ := unix.Open("/dev/tty", os.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0) // -1 without one
-	return terminal(fd)
-}
-
-// foreground returns the process group that has the terminal, or 0 if t is not the controlling terminal.
-func (t terminal) foreground() int {
-	group, err := unix.IoctlGetInt(int(t), unix.TIOCGPGRP)
-	if err != nil {
-		return 0
-	}
-	return group
-}
-
-// give fails if the terminal or the group has gone. The caller must ignore SIGTTOU.
-func (t terminal) give(group int) { _ = unix.IoctlSetPointerInt(int(t), unix.TIOCSPGRP, group) }

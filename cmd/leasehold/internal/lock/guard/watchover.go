@@ -26,13 +26,14 @@ type watcher struct {
 	launcher *os.File // to the process that becomes the command
 	dieAt    func(time.Duration) error
 
-	until   Deadlines
-	started bool
-	termed  bool          // the group has had a SIGTERM; for many programs a second one means "hurry"
-	exited  bool          // the command itself has ended
-	killAt  time.Duration // of its leftovers
-	killed  time.Duration // when the first SIGKILL was sent
-	outcome Outcome
+	until        Deadlines
+	started      bool
+	termed       bool // the group has had a SIGTERM; for many programs a second one means "hurry"
+	straysTermed bool
+	exited       bool          // the command itself has ended
+	killAt       time.Duration // of its leftovers
+	killed       time.Duration // when the first SIGKILL was sent
+	outcome      Outcome
 
 	tty      terminal
 	wrapper  int  // the wrapper's group
@@ -90,7 +91,7 @@ func prepare(command []string) (*watcher, error) {
 		return nil, err
 	}
 	signal.Ignore(syscall.SIGTTOU) // only now, or the command would inherit it
-	w := &watcher{group: process.Pid, launcher: launcher, dieAt: dieAt, tty: openTerminal()}
+	w := &watcher{group: process.Pid, launcher: launcher, dieAt: dieAt, outcome: Outcome{NeverRan: true}, tty: openTerminal()}
 	w.wrapper, _ = unix.Getpgid(os.Getppid()) // fails if the wrapper has gone
 	return w, killOnExit(w.group)
 }
@@ -128,16 +129,17 @@ func (w *watcher) start(o order) error {
 	if err := json.NewEncoder(w.launcher).Encode(o); err != nil {
 		return err
 	}
-	// The socket closes at the exec. Before that a signal would reach Go's runtime in place of the command.
+	// The socket closes at the exec, or brings a byte if that fails. Before that a signal would reach Go's runtime.
 	_ = w.launcher.SetReadDeadline(time.Now().Add(execTime))
-	_, _ = w.launcher.Read(make([]byte, 1))
+	failed, _ := w.launcher.Read(make([]byte, 1))
+	w.outcome.NeverRan = failed > 0
 	return nil
 }
 
 // signal also continues the group after a signal that asks it to end, as a shell does.
 func (w *watcher) signal(s syscall.Signal) {
 	signalGroup(w.group, s)
-	if s == syscall.SIGTERM || s == syscall.SIGHUP {
+	if s != syscall.SIGUSR1 && s != syscall.SIGUSR2 {
 		signalGroup(w.group, syscall.SIGCONT)
 	}
 	w.termed = w.termed || s == syscall.SIGTERM
@@ -167,7 +169,7 @@ func (w *watcher) reap() bool {
 		case pid == w.group:
 			w.exited, w.killAt, w.outcome.Status = true, Now()+leftoverTime, status.ExitStatus()
 			if status.Signaled() {
-				w.outcome.Status = 128 + int(status.Signal())
+				w.outcome.Status, w.outcome.CtrlC = 128+int(status.Signal()), w.hasTTY && status.Signal() == syscall.SIGINT
 			}
 		}
 	}
@@ -210,6 +212,9 @@ func (w *watcher) enforce() time.Duration {
 	w.outcome.Ended = w.outcome.Ended || !w.exited
 	if !w.termed {
 		w.signal(syscall.SIGTERM)
+	}
+	if !w.straysTermed {
+		w.straysTermed = true
 		termStrays(w.group)
 	}
 	return min(longestSleep/10, w.until.Kill-now) // on macOS no signal tells when a grandchild ends
