@@ -38,6 +38,53 @@ func TestSelectorsMatchTheNodesAndNoJob(t *testing.T) {
 	}
 }
 
+func TestSelectorsChangeOnlyOnRequestAndThenKeepTwoChartsOfAReleaseApart(t *testing.T) {
+	pods := func(values ...string) appsv1.StatefulSetSpec {
+		return only[appsv1.StatefulSet](t, render(t, values...), "StatefulSet").Spec
+	}
+	installed := pods("fullnameOverride: a")
+	assert.Equal(t, map[string]string{"app.kubernetes.io/name": "leasehold", "app.kubernetes.io/instance": "east", "app.kubernetes.io/component": "node"},
+		installed.Selector.MatchLabels)
+	all := []appsv1.StatefulSetSpec{installed, pods("fullnameOverride: b", "selectByName: true"), pods("fullnameOverride: east", "selectByName: true")}
+	for i, one := range all {
+		for j, other := range all {
+			assert.Equal(t, i == j, selects(one.Selector.MatchLabels, other.Template.Labels), "%d selects %d", i, j)
+		}
+	}
+	peers := ofKind[corev1.Service](t, render(t, "selectByName: true"), "Service")[1]
+	assert.True(t, selects(peers.Spec.Selector, peers.Labels), "the ServiceMonitor finds it by these labels")
+}
+
+func TestPodsOfEveryJobTakeLabelsAndAnnotations(t *testing.T) {
+	const values = `
+podLabels: {team: blue, mesh: "on", app.kubernetes.io/component: node}
+podAnnotations: {owner: ann, inject: "true", scrape: "yes"}
+jobs: {podLabels: {mesh: "off"}, podAnnotations: {inject: "false", scrape: ""}}`
+	all := render(t, values, restoring)
+	assert.Len(t, jobPods(t, all), 3)
+	for _, pod := range jobPods(t, all) {
+		assert.Subset(t, pod.Labels, map[string]string{"team": "blue", "mesh": "off"})
+		assert.NotEqual(t, "node", pod.Labels["app.kubernetes.io/component"])
+		assert.Equal(t, map[string]string{"owner": "ann", "inject": "false", "scrape": ""}, pod.Annotations)
+	}
+	nodes := only[appsv1.StatefulSet](t, all, "StatefulSet").Spec.Template
+	assert.Equal(t, "on", nodes.Labels["mesh"])
+	assert.Equal(t, "true", nodes.Annotations["inject"])
+}
+
+func TestArgoCDPrunesNothingThatHelmKeeps(t *testing.T) {
+	kept := map[string]bool{}
+	for _, all := range variants(t) {
+		for _, object := range all {
+			if annotations := object.GetAnnotations(); annotations["helm.sh/resource-policy"] == "keep" {
+				kept[object.GetKind()] = true
+				assert.Equal(t, "Prune=false", annotations["argocd.argoproj.io/sync-options"], object.GetName())
+			}
+		}
+	}
+	assert.Equal(t, map[string]bool{"PersistentVolumeClaim": true, "APIService": true}, kept)
+}
+
 func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
 	pod := func(values ...string) corev1.PodTemplateSpec {
 		return only[appsv1.StatefulSet](t, render(t, values...), "StatefulSet").Spec.Template

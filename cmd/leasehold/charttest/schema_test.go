@@ -30,10 +30,11 @@ func variants(t *testing.T) map[string]objects {
 	require.NoError(t, err)
 	return map[string]objects{
 		"defaults":     render(t),
-		"nulls":        render(t, "{config: null, users: null, resources: null, podLabels: null, certificates: {dnsNames: null, ipAddresses: null}}"),
+		"nulls":        render(t, "{config: null, users: null, resources: null, podLabels: null, jobs: null, certificates: {dnsNames: null, ipAddresses: null}}"),
 		"options":      render(t, options),
 		"cert-manager": render(t, options, certManager),
 		"restore":      render(t, options, restoring, "bootstrap: true"),
+		"by name":      render(t, options, "selectByName: true"),
 		"joined":       joined,
 	}
 }

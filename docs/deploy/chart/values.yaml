@@ -10,6 +10,9 @@ imagePullSecrets: []
 
 # Beginning of all objects' names, and of the nodes' IDs. Default: the release's name, with -leasehold unless it has that word.
 fullnameOverride: ""
+# Put that name into the selectors. A parent chart that has this chart twice needs it. Choose before the first install: Kubernetes does
+# not let an upgrade change a selector.
+selectByName: false
 clusterDomain: cluster.local
 
 # Number of nodes, 3 to 9. Before you lower it, remove the members with `leasehold cluster remove`.
@@ -87,13 +90,18 @@ antiAffinity:
 nodeAffinity: {}
 # One without a labelSelector gets that of the nodes' pods.
 topologySpreadConstraints: []
-podAnnotations: {}
-podLabels: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
+# For the jobs' pods alone, over podAnnotations and podLabels. A job does not end while a mesh's proxy runs in its pod.
+jobs:
+  podAnnotations: {}
+  podLabels: {}
+
 # The rest holds for the jobs too.
+podAnnotations: {}
+podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

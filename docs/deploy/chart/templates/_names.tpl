@@ -11,7 +11,19 @@
 {{- define "leasehold.selector" -}}
 app.kubernetes.io/name: leasehold
 app.kubernetes.io/instance: {{ quote .Release.Name }}
-app.kubernetes.io/component: node
+app.kubernetes.io/component: {{ include "leasehold.component" . }}
+{{- end }}
+
+{{/* A further label would not do: the selectors of a chart without it would match these pods too. */}}
+{{- define "leasehold.component" -}}
+node{{ if .Values.selectByName }}-{{ include "leasehold.name" . }}{{ end }}
+{{- end }}
+
+{{/* The annotations of an object that stays when it leaves the manifests. Argo CD prunes in spite of Helm's annotation. */}}
+{{- define "leasehold.keep" -}}
+helm.sh/resource-policy: keep
+argocd.argoproj.io/sync-options: Prune=false
+argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{- end }}
 
 {{- define "leasehold.labels" -}}

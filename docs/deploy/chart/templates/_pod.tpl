@@ -9,6 +9,17 @@ securityContext: {{- toYaml (.Values.podSecurityContext | default dict) | ninden
 {{- end }}
 {{- end }}
 
+{{/* Takes the context and the component. The chart's labels win, so that no selector of the nodes matches. */}}
+{{- define "leasehold.jobPodMetadata" -}}
+{{- $values := (first .).Values -}}
+{{- $jobs := $values.jobs | default dict -}}
+{{- $own := set (include "leasehold.labels" (first .) | fromYaml) "app.kubernetes.io/component" (last .) -}}
+labels: {{- mergeOverwrite (dict) ($values.podLabels | default dict) ($jobs.podLabels | default dict) $own | toYaml | nindent 2 }}
+{{- with mergeOverwrite (dict) ($values.podAnnotations | default dict) ($jobs.podAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
 {{- define "leasehold.container" -}}
 name: leasehold
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"

@@ -2,9 +2,7 @@
 {{- $name := include "leasehold.name" . -}}
 activeDeadlineSeconds: 3600
 template:
-  metadata:
-    labels: {{- include "leasehold.labels" . | nindent 6 }}
-      app.kubernetes.io/component: pki
+  metadata: {{- include "leasehold.jobPodMetadata" (list . "pki") | nindent 4 }}
   spec:
     {{- include "leasehold.pod" . | nindent 4 }}
     serviceAccountName: {{ $name }}-pki
@@ -75,5 +73,7 @@ spec:
   concurrencyPolicy: Forbid
   successfulJobsHistoryLimit: 1
   jobTemplate:
+    metadata:
+      labels: {{- include "leasehold.labels" . | nindent 8 }}
     spec: {{- $job | nindent 6 }}
 {{- end }}

@@ -53,7 +53,7 @@ metadata:
     kube-aggregator.kubernetes.io/automanaged: "false"
   annotations:
     # Deleting it would leave the group unserved. `leasehold kubernetes manifests --undo` gives it back.
-    helm.sh/resource-policy: keep
+    {{- include "leasehold.keep" $ | nindent 4 }}
 spec:
   group: coordination.k8s.io
   groupPriorityMinimum: 16500

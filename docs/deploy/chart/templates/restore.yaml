@@ -16,7 +16,7 @@ metadata:
   name: data-{{ $name }}-0
   namespace: {{ quote .Release.Namespace }}
   labels: {{- include "leasehold.selector" . | nindent 4 }}
-  annotations: {helm.sh/resource-policy: keep}
+  annotations: {{- include "leasehold.keep" . | nindent 4 }}
 spec: {{- include "leasehold.claim" . | nindent 2 }}
 ---
 apiVersion: batch/v1
@@ -25,9 +25,7 @@ kind: Job
 spec:
   backoffLimit: 0
   template:
-    metadata:
-      labels: {{- include "leasehold.labels" . | nindent 8 }}
-        app.kubernetes.io/component: restore
+    metadata: {{- include "leasehold.jobPodMetadata" (list . "restore") | nindent 6 }}
     spec:
       {{- include "leasehold.pod" . | nindent 6 }}
       {{- with .Values.nodeAffinity }}

@@ -13,7 +13,7 @@ spec:
 apiVersion: v1
 kind: Service
 {{ include "leasehold.metadata" (list . "-peers") }}
-    app.kubernetes.io/component: node
+    app.kubernetes.io/component: {{ include "leasehold.component" . }}
 spec:
   clusterIP: None
   # The nodes look each other up before they are ready.
