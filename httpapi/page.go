@@ -11,16 +11,20 @@ import (
 // addPage registers the files of the page for browsers. They need no right, because a browser cannot send a token before it has them.
 func addPage(t *routes) {
 	for path, file := range ui.Files() {
-		t.addExactly(path, func(t target, r *http.Request, _ map[string]string) target {
-			if r.Method != http.MethodGet && r.Method != http.MethodHead {
-				return t.unsupported()
-			}
-			t.page = true
-			t.answer = func(*request) (*response, error) {
-				return &response{code: file.Code, document: file.Body, documentType: file.ContentType, header: file.Header}, nil
-			}
-			return t
-		})
+		t.addExactly(path, pageFile(file))
+	}
+}
+
+func pageFile(file ui.File) endpoint {
+	return func(t target, r *http.Request, _ map[string]string) target {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			return t.unsupported()
+		}
+		t.page = true
+		t.answer = func(*request) (*response, error) {
+			return &response{code: file.Code, document: file.Body, documentType: file.ContentType, header: file.Header}, nil
+		}
+		return t
 	}
 }
 

@@ -45,6 +45,18 @@ func TestOnlyReadingTheFilesOfThePageIsPublic(t *testing.T) {
 	assert.Equal(t, http.StatusMethodNotAllowed, d.do(t, "POST", "/ui/", "").StatusCode)
 }
 
+func TestOnlyBrowsersAreSentFromTheRootToThePage(t *testing.T) {
+	d := openDoor(t)
+	for _, credentials := range []string{"", "Bearer " + adminToken} {
+		got := d.do(t, "GET", "/", "", "Authorization", credentials, "Accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8")
+		assert.Equal(t, ui.Path, got.Request.URL.Path)
+	}
+	for _, accept := range []string{"", "*/*", "application/json, */*", "text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2"} {
+		assert.Equal(t, http.StatusUnauthorized, d.do(t, "GET", "/", "", "Authorization", "", "Accept", accept).StatusCode, accept)
+		assert.Contains(t, d.do(t, "GET", "/", "", "Accept", accept).body, `"paths"`, accept)
+	}
+}
+
 func TestSlowReadersOfThePageTakeNobodysPlace(t *testing.T) {
 	d := openDoor(t, func(c *Config) { c.MaxInFlight = 5 })
 	for range 5 {

@@ -155,6 +155,19 @@ func TestVersionIsThatOfKubernetesWithOurOwnBesideIt(t *testing.T) {
 	assert.Contains(t, string(answer.Body), `"leaseholdVersion": "v9.9.9"`)
 }
 
+func TestOnlyKubernetesJavaClientGetsTheVersionWithoutOurOwn(t *testing.T) {
+	for agent, own := range map[string]bool{
+		"Kubernetes Java Client/24.0.0-SNAPSHOT": false, "Kubernetes Java Client": false, "app/1 Kubernetes Java Client/25.0.0": false,
+		"fabric8-kubernetes-client/7.4.1": true, "Java/21": true, "kubectl/v1.37.2": true, "": true,
+	} {
+		answer, err := ask(t, documents(t), "/version", "User-Agent", agent)
+		require.NoError(t, err)
+		assert.Equal(t, own, strings.Contains(string(answer.Body), "leaseholdVersion"), agent)
+		assert.Contains(t, string(answer.Body), KubernetesVersion, agent)
+		assert.Equal(t, "User-Agent", answer.Header.Get("Vary"), agent)
+	}
+}
+
 func TestMethodsAsInKubeAPIServer(t *testing.T) {
 	d := documents(t)
 	for path, any := range map[string]bool{"/apis": true, "/apis/coordination.k8s.io": true, "/apis/coordination.k8s.io/v1": false, "/api": false, "/version": false} {

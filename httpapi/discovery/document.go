@@ -27,6 +27,7 @@ type Document struct {
 	path  string
 
 	forAggregator *Document // nil if it is the same
+	forJava       *Document // likewise; see javaClient
 }
 
 // ForAggregator returns the document as a kube-apiserver must see it that has this server as an aggregated API.
@@ -54,6 +55,9 @@ type Answer struct {
 
 // Answer chooses the form that a request asks for. The error is a *media.NotAcceptableError.
 func (d *Document) Answer(r *http.Request) (Answer, error) {
+	if d.forJava != nil && strings.Contains(r.UserAgent(), javaClient) {
+		d = d.forJava
+	}
 	accept := strings.Join(r.Header["Accept"], ",")
 	if d.routed {
 		if err := media.Route(accept, d.types()); err != nil {

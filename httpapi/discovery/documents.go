@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"encoding/json"
 	"fmt"
 )
 
@@ -28,12 +27,13 @@ func New(own string, resources ...Resource) (Documents, error) {
 }
 
 func (d Documents) addVersion(own string) error {
-	text, err := json.MarshalIndent(newVersionInfo(own), "", "  ")
+	document, err := versionDocument(own)
 	if err != nil {
 		return err
 	}
-	d["/version"] = &Document{routed: true, single: true, forms: []form{{mediaTypes: []string{jsonType}, contentType: jsonType, body: text}}}
-	return nil
+	d["/version"] = document
+	document.forJava, err = versionDocument("")
+	return err
 }
 
 // addCore adds the documents of the core group, which has no name.

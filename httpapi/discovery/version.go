@@ -1,6 +1,8 @@
 package discovery
 
 import (
+	"encoding/json"
+	"net/http"
 	"runtime"
 	"runtime/debug"
 
@@ -15,6 +17,17 @@ const KubernetesVersion = "v1.37.2"
 type versionInfo struct {
 	version.Info
 	LeaseholdVersion string `json:"leaseholdVersion,omitempty"`
+}
+
+// javaClient is in the User-Agent of Kubernetes' own Java client (ApiClient.init). Its VersionInfo.validateJsonObject throws for a field
+// that it does not know.
+const javaClient = "Kubernetes Java Client"
+
+// versionDocument returns the document at /version, without leaseholdVersion if own is "".
+func versionDocument(own string) (*Document, error) {
+	text, err := json.MarshalIndent(newVersionInfo(own), "", "  ")
+	only := form{mediaTypes: []string{jsonType}, contentType: jsonType, body: text, header: http.Header{"Vary": {"User-Agent"}}}
+	return &Document{routed: true, single: true, forms: []form{only}}, err
 }
 
 func newVersionInfo(own string) versionInfo {

@@ -33,6 +33,11 @@ var contentTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
+// Redirect leads from / or /ui to the page. The relative address works below the prefix of a reverse proxy.
+func Redirect() File {
+	return File{http.StatusFound, "text/plain; charset=utf-8", http.Header{"Location": {"ui/"}}, []byte("see " + Path + "\n")}
+}
+
 // Files returns the answers for all paths of the page.
 func Files() map[string]File {
 	header := http.Header{
@@ -42,9 +47,7 @@ func Files() map[string]File {
 		"Referrer-Policy":              {"no-referrer"},
 		"X-Content-Type-Options":       {"nosniff"},
 	}
-	files := map[string]File{
-		"/ui": {http.StatusFound, "text/plain; charset=utf-8", http.Header{"Location": {"ui/"}}, []byte("see " + Path + "\n")},
-	}
+	files := map[string]File{"/ui": Redirect()}
 	entries, _ := page.ReadDir("page") // reading what is embedded cannot fail
 	for _, entry := range entries {
 		body, _ := page.ReadFile("page/" + entry.Name())
