@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/lease"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 )
 
 // leaseMetrics counts the stored objects at each scrape: objects by resource, and Leases and expired Leases by namespace. A Lease is
-// expired when leaseDurationSeconds have passed since its renewTime by this node's clock. A Lease that lacks either field never expires.
+// expired when this node's clock has passed lease.End.
 type leaseMetrics struct {
 	store     interface{ State() *fsm.State }
 	leases    *decide.Kind
@@ -120,9 +121,10 @@ func (m *leaseMetrics) expired(version *fsm.Object, now time.Time) bool {
 	if err != nil {
 		return false
 	}
-	lease, ok := object.(*coordinationv1.Lease)
-	if !ok || lease.Spec.RenewTime == nil || lease.Spec.LeaseDurationSeconds == nil {
+	stored, ok := object.(*coordinationv1.Lease)
+	if !ok {
 		return false
 	}
-	return now.After(lease.Spec.RenewTime.Add(time.Duration(*lease.Spec.LeaseDurationSeconds) * time.Second))
+	end, ends := lease.End(&stored.Spec)
+	return ends && now.After(end)
 }

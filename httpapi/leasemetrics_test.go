@@ -46,6 +46,15 @@ func TestLeasesAndExpiredOnesAreCountedByNamespace(t *testing.T) {
 		`apiserver_storage_objects{resource="leases.coordination.k8s.io"} 3`, `apiserver_storage_objects{resource="namespaces"} 0`}, metricsOf(t, d, "apiserver_storage_objects{"))
 }
 
+func TestLeasesExpireFromTheLaterOfTheirTimes(t *testing.T) {
+	d := openDoor(t)
+	const old, future = `"2020-01-01T00:00:00.000000Z"`, `"2999-01-01T00:00:00.000000Z"`
+	createLease(t, d, "a", "never-renewed", `"leaseDurationSeconds":15,"acquireTime":`+old)
+	createLease(t, d, "b", "never-renewed", `"leaseDurationSeconds":15,"acquireTime":`+future)
+	createLease(t, d, "b", "taken-over", `"leaseDurationSeconds":15,"renewTime":`+old+`,"acquireTime":`+future)
+	assert.Equal(t, []string{`leasehold_expired_leases{namespace="a"} 1`, `leasehold_expired_leases{namespace="b"} 0`}, metricsOf(t, d, "leasehold_expired_leases{"))
+}
+
 func TestManyNamespacesMakeNoMoreThanAHundredSeries(t *testing.T) {
 	d := openDoor(t)
 	for i := range mostNamespaces + 3 {

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
+	leaserules "github.com/leasehold/leasehold/httpapi/lease"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/object"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
@@ -129,7 +130,7 @@ func (c *Collector) ranOut(version *fsm.Object) (*coordinationv1.Lease, Rule) {
 	if !ok || lease.Spec.RenewTime == nil || lease.Spec.LeaseDurationSeconds == nil || lease.DeletionTimestamp != nil {
 		return nil, Rule{}
 	}
-	end := lease.Spec.RenewTime.Add(time.Duration(*lease.Spec.LeaseDurationSeconds) * time.Second)
+	end, _ := leaserules.End(&lease.Spec) // it has a time and a duration
 	rule, ok := match(c.rules, lease, wallclock.Now().Sub(end))
 	if !ok {
 		return nil, Rule{}

@@ -100,6 +100,23 @@ func TestLeasesThatRanOutLongAgoAreRemoved(t *testing.T) {
 	})
 }
 
+func TestALockThatWasTakenWithoutARenewalIsNotRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		for name, renewed := range map[string]*metav1.MicroTime{"new": nil, "taken-over": {Time: time.Now().AddDate(0, 0, -7)}} {
+			s.put(fsm.OpCreate, "locks", name, func(spec *coordinationv1.LeaseSpec) {
+				spec.AcquireTime, spec.RenewTime, spec.LeaseDurationSeconds = spec.RenewTime, renewed, ptr.To[int32](86400)
+			})
+		}
+		stop := s.collect(Rule{Namespace: "locks", Age: time.Minute})
+		time.Sleep(23 * time.Hour)
+		assert.Equal(t, []string{"new", "taken-over"}, s.names("locks"))
+		time.Sleep(2 * time.Hour)
+		assert.Equal(t, []string{"new"}, s.names("locks"))
+		stop()
+	})
+}
+
 // A holder whose clock is hours behind renews its Lease. By this server's clock the Lease ran out long ago.
 func TestWhatIsRenewedIsNeverRemovedWhateverTheClocksSay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -63,7 +63,7 @@ async function readPast() {
 
 function drawState(found) {
   const {kind, text} = found ? judge(found, feed.asOf) : {kind: '', text: lease ? 'deleted' : 'there is no such lease'};
-  const left = kind === 'held' && found.lasts ? `, ${duration(found.renewed + found.lasts - feed.asOf)} left` : '';
+  const left = kind === 'held' && found.lasts && found.renewed ? `, ${duration(found.renewed + found.lasts - feed.asOf)} left` : '';
   $('now').className = kind;
   setText($('now'), text[0].toUpperCase() + text.slice(1) + left);
 }
@@ -94,9 +94,9 @@ function drawFacts() {
 function drawPeriods(found) {
   const periods = timeline(lease.terms, past.reports, lastSeen);
   fill($('periods'), 'period', periods, ({children: [who, length, when]}, period) => {
-    const {holder, from, to, openStart, openEnd, reported} = period;
+    const {holder, from, to, openStart, openEnd, reported, givenBack} = period;
     const end = period === periods[0] && found && isLive() ? 'now' : clockTime(to);
-    who.className = holder ? '' : holder === '' ? 'nobody' : 'unknown';
+    who.className = holder ? '' : holder === undefined ? 'unknown' : givenBack ? 'nobody' : 'nobody expired';
     setText(who, (holder ?? 'not known') || 'nobody');
     setText(length, `${openStart ? 'at least ' : ''}${openEnd ? 'at most ' : ''}${duration(to - from)}`);
     setText(when, `${clockTime(from)}${openStart ? ' or earlier' : ''} – ${end}${reported ? ', from Events' : ''}`);

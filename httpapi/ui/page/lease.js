@@ -29,10 +29,11 @@ export function nextLease(current, object, source) {
 }
 
 // judge returns the state of a lease at a time.
-export function judge({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate}, time) {
+export function judge({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate, transitions}, time) {
   const rank = shortHolder === name && !acquireTime ? ranks.heartbeat : ranks.held;
-  if (!holder) return {kind: 'free', rank: ranks.free, text: renewed ? `given back ${duration(time - renewed)} ago` : 'never held'};
-  if (!renewed) return {kind: 'free', rank: ranks.abandoned, text: 'never renewed'};
+  const unheld = transitions ? 'given back' : 'never held';
+  if (!holder) return {kind: 'free', rank: ranks.free, text: renewed ? `given back ${duration(time - renewed)} ago` : unheld};
+  if (!renewed) return {kind: 'held', rank: ranks.held, text: 'never renewed'};
   if (!lasts) return {kind: 'held', rank, text: 'no time limit'};
   const left = renewed + lasts - time;
   if (left <= -day) return {kind: 'free', rank: ranks.abandoned, text: `expired ${duration(-left)} ago`};
@@ -47,6 +48,7 @@ export const hasNewHolder = (lease, time) => Boolean(lease.holder) && time - lea
 function parse(object) {
   const {metadata, spec = {}} = object, key = keyOf(object), holder = spec.holderIdentity ?? '';
   const labels = Object.entries(metadata.labels ?? {}).map(([name, value]) => `${name}=${value}`);
+  const acquireTime = Date.parse(spec.acquireTime) || 0;
   return {
     key, holder, labels,
     namespace: metadata.namespace,
@@ -54,8 +56,8 @@ function parse(object) {
     uid: metadata.uid,
     revision: Number(metadata.resourceVersion),
     shortHolder: holder.replace(/(.)_[0-9a-f-]{36}$/, '$1'), // electors add a UUID to the name of their host
-    acquireTime: Date.parse(spec.acquireTime) || 0, // by the holder's clock; acquired and renewed are by the node's
-    renewTime: Date.parse(spec.renewTime) || 0,
+    acquireTime, // by the holder's clock; acquired and renewed are by the node's
+    renewTime: Math.max(Date.parse(spec.renewTime) || 0, holder ? acquireTime : 0), // some locks write only acquireTime
     renewedLate: 0,
     lasts: (spec.leaseDurationSeconds ?? 0) * second,
     transitions: spec.leaseTransitions ?? 0,

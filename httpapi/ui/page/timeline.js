@@ -1,7 +1,8 @@
 // Turns the terms of a lease and the Events about it into periods: who held it from when to when.
 //
 // A period is {holder, from, to}. The holder is '' for nobody, and undefined if it is not known. `openStart` means that the period may have
-// begun earlier, `openEnd` that it may have ended earlier, and `reported` that only Events tell of it.
+// begun earlier, `openEnd` that it may have ended earlier, and `reported` that only Events tell of it. `givenBack` means that nobody
+// held it because the last holder had released it.
 
 import {second} from './time.js';
 
@@ -18,7 +19,8 @@ export function timeline(terms, reports, now) {
     } else {
       periods.push(...gap('', period.to, until));
     }
-    periods.push(period);
+    const handOver = period.givenBack && later?.consecutive && period.to - period.from < second;
+    if (!handOver) periods.push(period);
     until = period.from;
     later = term;
   }
@@ -28,7 +30,8 @@ export function timeline(terms, reports, now) {
 function periodOf({holder, acquireTime, firstRenewal, lastRenewal, lasts, skew, resumed, consecutive}, until) {
   const from = Math.min(until, (holder && acquireTime && !resumed ? acquireTime : firstRenewal) - skew);
   const expiry = holder && lasts ? lastRenewal - skew + lasts : until;
-  return {holder, from, to: Math.max(from, Math.min(expiry, until)), openStart: Boolean(holder) && !acquireTime && !consecutive};
+  const to = Math.max(from, Math.min(expiry, until));
+  return {holder, from, to, givenBack: !holder, openStart: Boolean(holder) && !acquireTime && !consecutive};
 }
 
 // reportedPeriods returns what Events tell of the time before the term `later`. A holder that crashes reports no end.
@@ -40,7 +43,7 @@ function reportedPeriods(reports, after, until, later) {
     const next = starts[i + 1]?.time ?? until;
     const stop = reports.find(report => !report.leads && report.holder === holder && report.time > time && report.time <= next);
     const to = stop?.time ?? next;
-    return [{holder, from: time, to, openEnd: !stop}, ...gap('', to, next)];
+    return [{holder, from: time, to, openEnd: !stop}, ...gap('', to, next).map(period => ({...period, givenBack: true}))];
   }).map(period => ({...period, reported: true})).reverse();
 }
 

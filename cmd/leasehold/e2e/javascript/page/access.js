@@ -27,6 +27,7 @@ export default {
   'the token is kept nowhere': inTab(async (tab, page) => {
     const token = file('admin.token');
     await tab.load();
+    await tab.sees('#signin pre', /kubectl .*proxy/);
     await tab.signIn('wrong');
     await tab.sees('#signintitle', /rejects this token/);
     await tab.signIn('to…ken');

@@ -23,8 +23,10 @@ export default {
     await tab.signIn();
     await timed('from signing in to the history', () => tab.sees(holders, ['d', 'nobody', 'c', 'b', 'a']));
     await tab.sees(times, [`${clock(60)} – now`, ...[[55, 60], [40, 55], [20, 40], [0, 20]].map((ends) => ends.map(clock).join(' – '))]);
+    await hold('hands/lock', '', { renewed: Date.now() - 5000 });
     await hold('hands/lock', 'e');
-    await tab.sees(holders, ['e', 'd', 'nobody', 'c', 'b', 'a']);
+    await tab.sees(holders, ['e', 'nobody', 'd', 'nobody', 'c', 'b', 'a']);
+    await tab.sees('#periods .expired', ['nobody']);
   }),
 
   'Events reach back beyond the watch history': inTab(async (tab) => {
