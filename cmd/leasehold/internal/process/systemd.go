@@ -33,6 +33,30 @@ func NotifySystemd(ctx context.Context, check Check, logger hclog.Logger) (stop 
 	}
 }
 
+// TellSystemdOfWait tells systemd, until stop is called, what the start waits for. While awaited returns a text, the unit's
+// TimeoutStartSec does not run out: a restart would only begin the same wait again.
+func TellSystemdOfWait(ctx context.Context, awaited func() string, logger hclog.Logger) (stop func()) {
+	n := &notifier{socket: os.Getenv("NOTIFY_SOCKET"), logger: logger}
+	if n.socket == "" {
+		return func() {}
+	}
+	return Background(ctx, func(ctx context.Context) {
+		for {
+			if what := awaited(); what != "" {
+				n.send("EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(startAfterWait.Microseconds(), 10) + "\n" + statusLine(what))
+			}
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(checkEvery / 2):
+			}
+		}
+	})
+}
+
+// startAfterWait is the time that the rest of a start gets after a wait. It equals TimeoutStartSec of the packaged unit.
+const startAfterWait = 5 * time.Minute
+
 // notifier writes to systemd's socket. Only one goroutine at a time may use it.
 type notifier struct {
 	socket  string

@@ -49,6 +49,14 @@ func TestSystemdWatchdogIsFedOnlyWhileTheCheckSucceeds(t *testing.T) {
 	}
 }
 
+func TestSystemdHearsAgainAndAgainWhatAStartWaitsFor(t *testing.T) {
+	next := listenAsSystemd(t, "", 0)
+	defer TellSystemdOfWait(t.Context(), func() string { return "the\ndisk" }, hclog.NewNullLogger())()
+	for range 2 {
+		assert.Equal(t, "EXTEND_TIMEOUT_USEC=300000000\nSTATUS=the; disk", next())
+	}
+}
+
 func TestSystemdWatchdogThatIsOffOrForAnotherProcessIsNotFed(t *testing.T) {
 	for limit, pid := range map[string]int{"": os.Getpid(), "soon": os.Getpid(), "-1": os.Getpid(), "4000": os.Getppid()} {
 		next := listenAsSystemd(t, limit, pid)

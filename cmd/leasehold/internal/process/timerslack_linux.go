@@ -2,6 +2,7 @@ package process
 
 import (
 	"os"
+	"os/exec"
 	"syscall"
 	"time"
 
@@ -26,8 +27,19 @@ func RelaxTimers() {
 		return
 	}
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(nodeSlack), 0, 0, 0) == nil && timerSlack() == nodeSlack {
-		_ = syscall.Exec(program, os.Args, os.Environ())
+		_ = syscall.Exec(asCalled(program), os.Args, os.Environ())
 	}
+}
+
+// asCalled returns the path by which program was started, which may be a link. The kernel names the process after it.
+func asCalled(program string) string {
+	called, _ := exec.LookPath(os.Args[0])
+	a, errA := os.Stat(called)
+	b, errB := os.Stat(program)
+	if errA == nil && errB == nil && os.SameFile(a, b) {
+		return called
+	}
+	return program
 }
 
 func timerSlack() time.Duration {

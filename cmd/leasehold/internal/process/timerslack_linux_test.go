@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,15 +20,20 @@ func TestRelaxedTimersHoldForOtherThreadsOfTheSameProcess(t *testing.T) {
 		RelaxTimers()
 		other := make(chan time.Duration)
 		go func() { other <- timerSlack() }()
-		fmt.Println(os.Getpid(), <-other)
+		name, _ := os.ReadFile("/proc/self/comm")
+		fmt.Println(os.Getpid(), <-other, strings.TrimSpace(string(name)))
 		return
 	}
 	if timerSlack() != kernelSlack {
 		t.Skip("the test runs with a timer slack of its own")
 	}
-	child := exec.Command(os.Args[0], "-test.run", t.Name())
+	program, err := os.Executable()
+	require.NoError(t, err)
+	link := filepath.Join(t.TempDir(), "link")
+	require.NoError(t, os.Symlink(program, link))
+	child := exec.Command(link, "-test.run", t.Name())
 	child.Env = append(os.Environ(), "RELAX_TIMERS=1")
 	out, err := child.Output()
 	require.NoError(t, err)
-	assert.Contains(t, string(out), fmt.Sprintln(child.Process.Pid, nodeSlack))
+	assert.Contains(t, string(out), fmt.Sprintln(child.Process.Pid, nodeSlack, "link"), "the process keeps its name")
 }
