@@ -31,7 +31,7 @@ func DocumentsOf(data []byte, isMine func(json []byte) bool) ([]Document, error)
 	if err != nil {
 		return nil, err
 	}
-	r := &documents{budget: 10*len(text) + 1<<20, isMine: isMine}
+	r := newDocuments(text, isMine)
 	start, startLine := 0, 1 // of the part between two markers
 	begun := false           // the part has content or a marker, and no directive can follow
 	for at, line := 0, 1; at < len(text); line++ {
@@ -181,4 +181,8 @@ func (r *documents) addYAML(line, begin int, text []byte) error {
 		r.found = append(r.found, Document{begin, value})
 	}
 	return nil
+}
+
+func newDocuments(text []byte, isMine func(json []byte) bool) *documents {
+	return &documents{budget: 10*len(text) + 1<<20, isMine: isMine}
 }

@@ -48,6 +48,21 @@ func (r *documents) fromYAML(text []byte) ([]byte, error) {
 	return made, err
 }
 
+var errAliases = errors.New("the aliases of the document expand to too much")
+
+// CheckAliases returns an error if the aliases of a YAML file expand to much more than its size. It is for files that another parser
+// reads, and leaves all other faults to that.
+func CheckAliases(data []byte) error {
+	var value any
+	if !bytes.Contains(data, []byte("*")) || yaml.Unmarshal(data, &value) != nil {
+		return nil
+	}
+	if _, err := newDocuments(data, nil).convert(value); errors.Is(err, errAliases) {
+		return err
+	}
+	return nil
+}
+
 // convert converts a value of YAML to one that encoding/json accepts.
 func (r *documents) convert(value any) (any, error) {
 	r.budget -= 8
@@ -55,7 +70,7 @@ func (r *documents) convert(value any) (any, error) {
 		r.budget -= len(text)
 	}
 	if r.budget < 0 {
-		return nil, errors.New("the aliases of the document expand to too much")
+		return nil, errAliases
 	}
 	var err error
 	switch value := value.(type) {

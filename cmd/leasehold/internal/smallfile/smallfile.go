@@ -1,0 +1,35 @@
+// Package smallfile reads files that a user names and a command needs whole. A wrong path, such as that of a disk image or of /dev/zero,
+// gives an error at once and does not use up the memory. Pipes are read like files.
+package smallfile
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// Limit is the most bytes of a file of settings, certificates or keys.
+const Limit = 1 << 20
+
+// Read is os.ReadFile for a file of at most Limit bytes.
+func Read(path string) ([]byte, error) { return ReadUpTo(path, Limit) }
+
+// ReadUpTo is os.ReadFile for a file of at most limit bytes. Every error is a *fs.PathError.
+func ReadUpTo(path string, limit int) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return Receive(path, file, limit)
+}
+
+// Receive is ReadUpTo for a stream, which errors call name.
+func Receive(name string, stream io.Reader, limit int) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(stream, int64(limit)+1))
+	if len(data) > limit {
+		return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("larger than %d bytes", limit)}
+	}
+	return data, err
+}
