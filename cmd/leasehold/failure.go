@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/signal"
@@ -10,9 +11,11 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
@@ -25,7 +28,7 @@ func tellFailure(command *cobra.Command, arguments []string, err error) {
 		process.NewLogger(os.Stderr, "info", "json").Error("ending with an error", "error", err.Error())
 		return
 	}
-	fmt.Fprintf(os.Stderr, "leasehold: %v\n", err)
+	fmt.Fprintf(os.Stderr, "leasehold: %s\n", printable.Lines(err.Error()))
 }
 
 // tellPanic logs a panic of the main goroutine as JSON if the command logs in JSON, and panics again otherwise. A panic of another
@@ -64,7 +67,7 @@ func logsJSON(command *cobra.Command, arguments []string) bool {
 		if file == "" {
 			file = os.Getenv(setting.Variable("config"))
 		}
-		format = formatIn(file)
+		format = cmp.Or(formatIn(file), command.Flags().Lookup("log-format").Value.String())
 	}
 	return format == "json"
 }
@@ -86,18 +89,24 @@ func argument(arguments []string, flag string) (value string) {
 
 var formatKey = regexp.MustCompile(`(?m)^[{\s]*["']?log-format["']?\s*:\s*["']?(\w+)`)
 
-// formatIn returns log-format from a YAML file, even if the file is not valid YAML.
+// formatIn returns log-format from a YAML file, even if the file is not valid YAML. It leaves a pipe alone: that has been read
+// already, and would block.
 func formatIn(path string) string {
-	data, err := os.ReadFile(path)
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	data, err := smallfile.Read(path)
 	if err != nil {
 		return ""
 	}
 	if text, err := textfile.Text(data); err == nil {
 		data = text
 	}
-	var settings map[string]any
+	var settings struct { // no other key is decoded, so their aliases are not expanded
+		Format string `yaml:"log-format"`
+	}
 	if yaml.Unmarshal(data, &settings) == nil {
-		return strings.TrimSpace(fmt.Sprint(settings["log-format"]))
+		return strings.TrimSpace(settings.Format)
 	}
 	if found := formatKey.FindSubmatch(data); found != nil {
 		return string(found[1])

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
 
@@ -33,6 +34,7 @@ func Command() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			target = target.serving(cmd.Context(), cmd.ErrOrStderr())
 			target.Etcd, target.PIDs = server.etcd, server.pids
 			m, err := Measure(cmd.Context(), target, spec, cmd.ErrOrStderr())
 			if err != nil {
@@ -42,7 +44,7 @@ func Command() *cobra.Command {
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(m)
 			}
 			if m.Errors > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "first of %d errors: %s\n", m.Errors, m.FirstError)
+				fmt.Fprintf(cmd.ErrOrStderr(), "first of %d errors: %s\n", m.Errors, printable.Lines(m.FirstError))
 			}
 			if m.MemoryPeak > 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "resident memory: %s before, %s at the peak\n", megabytes(float64(m.MemoryBefore)), megabytes(float64(m.MemoryPeak)))

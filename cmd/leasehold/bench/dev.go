@@ -10,9 +10,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
+	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
@@ -92,15 +95,46 @@ func targetIn(path string) (Target, error) {
 	if err != nil {
 		return Target{}, err
 	}
-	contexts, err := config.Nodes()
+	contexts, err := config.NodesOfOneCluster()
 	if err != nil {
 		return Target{}, err
 	}
+	return targetOf(contexts), nil
+}
+
+func targetOf(contexts []kubeconfig.Context) Target {
 	target := Target{Token: contexts[0].Token, contexts: contexts}
 	for _, context := range contexts {
 		target.URLs = append(target.URLs, context.URL)
 	}
-	return target, nil
+	return target
+}
+
+// serving leaves out the nodes of a kubeconfig that do not serve, unless none does.
+func (t Target) serving(ctx context.Context, warnings io.Writer) Target {
+	if len(t.contexts) < 2 {
+		return t
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	serves := make([]bool, len(t.contexts))
+	var asking sync.WaitGroup
+	for i, at := range t.contexts {
+		asking.Go(func() { serves[i] = at.Serves(ctx) })
+	}
+	asking.Wait()
+	if !slices.Contains(serves, true) {
+		return t
+	}
+	var left []kubeconfig.Context
+	for i, at := range t.contexts {
+		if serves[i] {
+			left = append(left, at)
+		} else {
+			fmt.Fprintf(warnings, "warning: %q is not ready and gets no load\n", at.URL)
+		}
+	}
+	return targetOf(left)
 }
 
 // ownGroup keeps an interrupt from the terminal away from a child, so that this process decides when the child ends.

@@ -63,11 +63,11 @@ func (e Etcd) tlsConfig() (*tls.Config, error) {
 		return nil, errors.New("--etcd-certfile and --etcd-keyfile need each other")
 	}
 	if e.CertFile != "" {
-		certificate, err := tls.LoadX509KeyPair(e.CertFile, e.KeyFile)
+		certificate, _, err := trust.ReadPair(e.CertFile, e.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("--etcd-certfile and --etcd-keyfile: %w", err)
 		}
-		config.Certificates = []tls.Certificate{certificate}
+		config.Certificates = []tls.Certificate{*certificate}
 	}
 	return config, nil
 }

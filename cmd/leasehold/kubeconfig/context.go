@@ -45,6 +45,9 @@ func (c *Config) Context(name string) (Context, error) {
 }
 
 func (c *Config) resolve(name string) (Context, error) {
+	if err := CheckFiles(&c.merged, name); err != nil {
+		return Context{}, err
+	}
 	config, err := clientcmd.NewNonInteractiveClientConfig(c.merged, name, nil, c.rules).ClientConfig()
 	if err != nil {
 		return Context{}, err

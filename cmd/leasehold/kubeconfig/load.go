@@ -30,8 +30,6 @@ var ErrNone = errors.New("no kubeconfig found")
 // Load reads the file at path. For "" it reads the files in KUBECONFIG, or else DevFile, or else ~/.kube/config.
 func Load(path string) (*Config, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.MigrationRules = nil // reading writes nothing
-	rules.WarnIfAllMissing = false
 	rules.ExplicitPath = path
 	implicit := path == "" && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" && exists(DevFile)
 	if implicit {
@@ -41,7 +39,10 @@ func Load(path string) (*Config, error) {
 	if len(files) == 0 && path == "" {
 		return nil, fmt.Errorf("%w: %s", ErrNone, looked(rules))
 	}
-	merged, err := rules.Load()
+	if path != "" {
+		files = []string{path}
+	}
+	merged, err := merge(files)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 )
 
 var errNoKubeadmConfig = errors.New("the input has no ClusterConfiguration; pipe in the output of: kubectl -n kube-system get configmap kubeadm-config -o yaml")
@@ -15,7 +17,7 @@ var errNoKubeadmConfig = errors.New("the input has no ClusterConfiguration; pipe
 // editKubeadmConfig returns the ConfigMap kubeadm-config with these flags of kube-apiserver. The resourceVersion stays, so kubectl replace
 // fails if somebody else has changed the ConfigMap since.
 func editKubeadmConfig(input io.Reader, flags []listFlag) (string, error) {
-	text, err := io.ReadAll(input)
+	text, err := smallfile.Receive("standard input", input, smallfile.Limit)
 	if err != nil {
 		return "", err
 	}

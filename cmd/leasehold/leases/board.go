@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // update is what the client learned at one time, by the server's clock.
@@ -34,10 +36,10 @@ const (
 	stall = probeAfter + probeTimeout
 )
 
-// filter selects Leases. The server applies namespace and selector.
+// filter selects Leases. The server applies namespace, name and selector.
 type filter struct {
-	namespace, selector, holder string
-	expired                     bool
+	namespace, name, selector, holder string
+	expired                           bool
 }
 
 func (f filter) matches(r row) bool {
@@ -120,7 +122,7 @@ func (b *board) rows() []row {
 // name returns the cell LEASE.
 func (b *board) name(r row) string {
 	if b.filter.namespace != "" {
-		return escape(r.name)
+		return printable.Line(r.name)
 	}
-	return escape(r.key)
+	return printable.Line(r.key)
 }

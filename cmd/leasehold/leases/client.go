@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 
 const (
 	connectTimeout = 5 * time.Second
+	readyTimeout   = time.Second
 	pageTimeout    = 20 * time.Second
 	pageSize       = "1000"
 	// clockTolerance is the largest difference between two clocks that is not corrected.
@@ -28,7 +28,7 @@ const (
 
 // client reads Leases from one cluster.
 type client struct {
-	namespace, selector string
+	namespace, name, selector string
 
 	servers []server     // the first is in use
 	version string       // the resourceVersion read so far; "" if a list is needed
@@ -39,6 +39,7 @@ type server struct {
 	url         string
 	connections *http.Transport
 	transport   http.RoundTripper // adds the credentials
+	serves      func(context.Context) bool
 }
 
 func newClient(o options) (*client, error) {
@@ -50,7 +51,7 @@ func newClient(o options) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{namespace: o.namespace, selector: o.selector}
+	c := &client{namespace: o.namespace, name: o.name, selector: o.selector}
 	for _, at := range contexts {
 		connections := &http.Transport{
 			DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
@@ -62,29 +63,39 @@ func newClient(o options) (*client, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.servers = append(c.servers, server{at.URL, connections, transport})
+		c.servers = append(c.servers, server{at.URL, connections, transport, at.Serves})
 	}
 	return c, nil
 }
 
-// contextsOf returns the named context, or else the current one. If the current one is a node, the other nodes follow. Otherwise they may
-// belong to another cluster.
+// contextsOf returns the named context, or else the current one, and the other nodes of its cluster. A node that is named stays alone.
 func contextsOf(config *kubeconfig.Config, name string) ([]kubeconfig.Context, error) {
-	chosen, err := config.Context(name)
-	if err != nil {
-		return nil, err
+	if !kubeconfig.IsNode(name) {
+		return config.SameCluster(name)
 	}
-	if name == "" {
-		nodes, _ := config.Nodes() // an error in another context does not matter for this one
-		if i := slices.IndexFunc(nodes, func(node kubeconfig.Context) bool { return node.Name == chosen.Name }); i >= 0 {
-			return slices.Concat(nodes[i:], nodes[:i]), nil
+	node, err := config.Context(name)
+	return []kubeconfig.Context{node}, err
+}
+
+// skipSilent moves on to the first server that serves, or back to the first one. A request to a frozen one would take longer to fail.
+func (c *client) skipSilent(ctx context.Context) {
+	if len(c.servers) < 2 {
+		return
+	}
+	for range len(c.servers) {
+		asking, cancel := context.WithTimeout(ctx, readyTimeout)
+		serves := c.servers[0].serves(asking)
+		cancel()
+		if serves {
+			return
 		}
+		c.nextServer()
 	}
-	return []kubeconfig.Context{chosen}, nil
 }
 
 // firstList tries each server once, and once more if the list's version expires between two pages.
 func (c *client) firstList(ctx context.Context) (all update, err error) {
+	c.skipSilent(ctx)
 	for range len(c.servers) {
 		if all, err = c.list(ctx); needsList(err) {
 			all, err = c.list(ctx)
@@ -146,6 +157,9 @@ func (c *client) get(ctx context.Context, namespace string, query url.Values) (i
 	at, path := c.servers[0], "/apis/coordination.k8s.io/v1/"
 	if namespace != "" {
 		path += "namespaces/" + namespace + "/"
+	}
+	if c.name != "" { // in the probe too, so that a right to this one name is enough
+		query.Set("fieldSelector", "metadata.name="+c.name)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.url+path+"leases?"+query.Encode(), nil)
 	if err != nil {

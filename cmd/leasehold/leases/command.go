@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -24,14 +27,19 @@ type options struct {
 func Command() *cobra.Command {
 	var o options
 	command := &cobra.Command{
-		Use:   "leases [-n NAMESPACE] [-l SELECTOR] [--holder TEXT] [--expired] [--watch] [-o json]",
+		Use:   "leases [[NAMESPACE/]NAME] [-n NAMESPACE] [-l SELECTOR] [--holder TEXT] [--expired] [--watch] [-o json]",
 		Short: "Show who holds which Lease, since when, and who is about to lose it",
 		Long: `Show who holds which Lease, since when, and who is about to lose it.
 
 It works with Leasehold and with any Kubernetes cluster, and needs only the rights to list and watch Leases. The exit status is 0 if the
 Leases could be read, whatever their state.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				if err := o.setName(args[0]); err != nil {
+					return err
+				}
+			}
 			if err := o.validate(); err != nil {
 				return err
 			}
@@ -51,8 +59,23 @@ Leases could be read, whatever their state.`,
 	flags.StringVar(&o.holder, "holder", "", "only Leases whose holder contains this text")
 	flags.BoolVar(&o.expired, "expired", false, "only expired Leases")
 	flags.StringVarP(&o.output, "output", "o", "table", "table or json")
-	flags.BoolVarP(&o.watch, "watch", "w", false, "keep the table live until interrupted; into a pipe or as JSON, print a line for each change")
+	flags.BoolVarP(&o.watch, "watch", "w", false, "keep the table live until q or an interrupt; into a pipe or as JSON, print a line for each change")
 	return command
+}
+
+// setName takes a name as the table prints it, with or without its namespace.
+func (o *options) setName(text string) error {
+	o.name = text
+	if namespace, name, found := strings.Cut(text, "/"); found {
+		if o.namespace != "" && o.namespace != namespace {
+			return fmt.Errorf("--namespace: %q is not the namespace of %q", o.namespace, text)
+		}
+		o.namespace, o.name = namespace, name
+	}
+	if problems := validation.IsDNS1123Subdomain(o.name); len(problems) > 0 {
+		return fmt.Errorf("%q is no name of a Lease: %s", o.name, problems[0])
+	}
+	return nil
 }
 
 func (o options) validate() error {
@@ -83,6 +106,8 @@ func (o options) run(ctx context.Context, c *client, out, messages io.Writer) er
 	b.apply(first)
 	switch {
 	case o.watch && o.output == "table" && terminalOf(out).width > 0:
+		ctx, restore := process.UntilQuitKey(ctx, out)
+		defer restore()
 		return watch(ctx, c, b, screen{out})
 	case o.watch:
 		return watch(ctx, c, b, newChangeLog(b, out, messages, o.output == "json"))
@@ -99,7 +124,7 @@ func (o options) explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	text := escape(err.Error())
+	text := printable.Line(err.Error())
 	if codeOf(err) == http.StatusForbidden && o.namespace == "" {
 		text += "\nname a namespace that you may read: -n NS"
 	}

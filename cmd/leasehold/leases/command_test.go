@@ -160,6 +160,9 @@ func TestFiltersAddUpAcrossPages(t *testing.T) {
 		"":                       `RENEWAL\nb/x .*expired.*\na/x .*\n\nand 1 heartbeat`,
 		"-n a":                   `^well: 2 leases, all renewed on time\n\n.*\nx .*\ny .*\n$`,
 		"-n a -l app=x":          `RENEWAL\nx .*\n$`,
+		"x":                      `RENEWAL\nb/x .*\na/x .*\n$`,
+		"a/y":                    `RENEWAL\ny .*\n$`,
+		"-n b y":                 `^no lease is named b/y\n$`,
 		"--expired":              `RENEWAL\nb/x .*\n$`,
 		"--expired --holder one": `^none of 3 leases matches\n$`,
 		"--holder tw -o json":    `(?s)"resourceVersion": "\d+".*"state": "expired"`,
@@ -190,6 +193,18 @@ func TestAnotherNodeAnswersUnlessAContextIsNamed(t *testing.T) {
 	assert.ErrorContains(t, err, broken.Host)
 }
 
+func TestTheKubeconfigOfAnInstallOutlivesItsFirstNode(t *testing.T) {
+	t.Parallel()
+	frozen := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	up := serve(t, proxyTo(t, leaseholdtest.Start(t)).ServeHTTP)
+	data, err := kubeconfig.Encode([]kubeconfig.Server{{Name: "cluster", URL: frozen.Host}, {Name: "node-1", URL: frozen.Host}, {Name: "node-2", URL: up.Host}}, up.CAData, "user", "")
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, os.WriteFile(file, data, 0o600))
+	assert.Equal(t, "no leases yet\n", program.MustRun(t, "leases", "--kubeconfig", file))
+	startWatch(t, "--kubeconfig", file, "--context=cluster")("no leases yet")
+}
+
 func TestFailuresNameTheirCause(t *testing.T) {
 	t.Parallel()
 	config := leaseholdtest.Start(t)
@@ -210,6 +225,8 @@ func TestFailuresNameTheirCause(t *testing.T) {
 		"is not a list of Leases":       {other},
 		`--output: "yaml"`:              {guest, "-oyaml"},
 		`--namespace: "a/b" is invalid`: {guest, "-na/b"},
+		`"x,y" is no name`:              {guest, "x,y"},
+		`"a" is not the namespace`:      {guest, "-na", "b/x"},
 		"--selector: ":                  {guest, "-la in"},
 		`has no context "x"`:            {guest, "--context=x"},
 	} {

@@ -2,12 +2,10 @@ package leases
 
 import (
 	"encoding/json"
-	"fmt"
-	"strings"
-	"unicode"
-	"unicode/utf16"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // record is a Lease in the output of -o json. Times that are unset are null.
@@ -41,28 +39,12 @@ func jsonDocument(b *board, version string) string {
 		document.Leases = append(document.Leases, r.record())
 	}
 	data, _ := json.MarshalIndent(document, "", "  ") // no field can fail
-	return escapeJSON(data) + "\n"
+	return printable.JSON(data) + "\n"
 }
 
 func jsonLine(r row, gone bool) string {
 	line := r.record()
 	line.Deleted = gone
 	data, _ := json.Marshal(line) // no field can fail
-	return escapeJSON(data) + "\n"
-}
-
-// escapeJSON escapes the control characters that JSON allows in strings, such as U+009B, which terminals obey.
-func escapeJSON(data []byte) string {
-	var safe strings.Builder
-	safe.Grow(len(data))
-	for _, r := range string(data) {
-		if r == '\n' || unicode.IsPrint(r) {
-			safe.WriteRune(r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(&safe, `\u%04x`, unit)
-		}
-	}
-	return safe.String()
+	return printable.JSON(data) + "\n"
 }

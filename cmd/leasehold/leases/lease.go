@@ -43,34 +43,42 @@ func (o object) lease() *lease {
 	}
 }
 
+// touched returns the time from which the Lease lasts, or zero. Some locks, such as k8slock's, write only acquireTime.
+func (l *lease) touched() time.Time {
+	if l.holder != "" && l.since.After(l.renewed) {
+		return l.since
+	}
+	return l.renewed
+}
+
 // succeed compares l with the previous version, which may be nil. If fresh, l was written just now and no version was missed.
 func (l *lease) succeed(previous *lease, now time.Time, fresh bool) {
 	sameHolder := previous != nil && previous.holder == l.holder
 	if sameHolder {
 		l.ahead, l.late = previous.ahead, previous.late
 	}
-	if l.renewed.IsZero() {
+	if l.touched().IsZero() {
 		return
 	}
-	renewal := fresh && previous != nil && l.renewed.After(previous.renewed)
+	renewal := fresh && previous != nil && l.touched().After(previous.touched())
 	// A renewal shows the holder's clock. Without one, only a time in the future is known to be wrong.
-	if ahead := l.renewed.Sub(now); renewal || ahead > l.ahead {
+	if ahead := l.touched().Sub(now); renewal || ahead > l.ahead {
 		l.ahead = ahead
 	}
 	if l.ahead.Abs() <= clockTolerance {
 		l.ahead = 0
 	}
-	if renewal && sameHolder && !previous.expires().IsZero() && l.renewed.Sub(previous.renewed) > previous.duration/3*2 {
+	if renewal && sameHolder && !previous.expires().IsZero() && l.touched().Sub(previous.touched()) > previous.duration/3*2 {
 		l.late = now
 	}
 }
 
 // expires returns the end of the Lease by the server's clock, or zero if it has none.
 func (l *lease) expires() time.Time {
-	if l.holder == "" || l.renewed.IsZero() || l.duration <= 0 {
+	if l.holder == "" || l.touched().IsZero() || l.duration <= 0 {
 		return time.Time{}
 	}
-	return l.renewed.Add(-l.ahead).Add(l.duration)
+	return l.touched().Add(-l.ahead).Add(l.duration)
 }
 
 // rank is the condition of a Lease, in the order of the table.
@@ -103,9 +111,9 @@ type row struct {
 func (l *lease) judge(now time.Time) row {
 	r := row{l, held, l.expires().Sub(now)}
 	switch {
-	case l.holder == "" || l.renewed.IsZero():
+	case l.holder == "":
 		r.rank = free
-	case l.duration <= 0:
+	case l.expires().IsZero():
 	case r.left <= -day:
 		r.rank = longExpired
 	case r.left <= 0:
@@ -124,11 +132,13 @@ func (r row) runsOut() bool { return r.left < r.duration/3 }
 // renewal returns the cell RENEWAL.
 func (r row) renewal(now time.Time) string {
 	switch {
+	case r.holder == "" && r.renewed.IsZero() && r.transitions > 0:
+		return "given back"
 	case r.holder == "" && r.renewed.IsZero():
 		return "never held"
 	case r.holder == "":
 		return "given back " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
-	case r.renewed.IsZero():
+	case r.touched().IsZero():
 		return "never renewed"
 	case r.duration <= 0:
 		return "no time limit"

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 const (
@@ -61,7 +63,7 @@ type cells struct {
 }
 
 func cellsOf(b *board, r row) cells {
-	return cells{b.name(r), cmp.Or(escape(r.shortHolder), "-"), r.heldFor(b.asOf), r.renewal(b.asOf), r.rank}
+	return cells{b.name(r), cmp.Or(printable.Line(r.shortHolder), "-"), r.heldFor(b.asOf), r.renewal(b.asOf), r.rank}
 }
 
 // layOut returns an empty line and rows in columns, or nothing if there are no rows.

@@ -124,3 +124,34 @@ func TestJSONHasHeartbeatsAndNullForUnsetTimes(t *testing.T) {
 		jsonDocument(boardOf(filter{}, sample("node/w", "w", 0)), "7"))
 	assert.Contains(t, jsonDocument(boardOf(filter{}), "7"), `"leases": []`)
 }
+
+func TestALeaseLastsFromTheLaterOfItsTimes(t *testing.T) {
+	var none time.Time
+	for _, c := range []struct {
+		holder            string
+		acquired, renewed time.Time
+		want              string
+	}{
+		{"job", at(-1), none, "held: on time"},
+		{"job", at(-12), none, "atRisk: 3s left"},
+		{"job", at(-20), none, "expired: expired 5s ago"},
+		{"job", at(-1), at(-3600), "held: on time"},
+		{"job", none, none, "held: never renewed"},
+		{"", at(-1), none, "free: never held"},
+	} {
+		l := sample("a/x", c.holder, 0)
+		l.since, l.renewed = c.acquired, c.renewed
+		r := boardOf(filter{}, l).rows()[0]
+		assert.Equal(t, c.want, r.rank.state()+": "+r.renewal(noon))
+	}
+}
+
+func TestACleanHandOverRaisesNoAlarm(t *testing.T) {
+	b := boardOf(filter{}, sample("a/x", "one", 0))
+	released := sample("a/x", "", 1)
+	released.duration = time.Second // as client-go writes it
+	for i, l := range []*lease{released, sample("a/x", "two", 2)} {
+		b.apply(update{kind: written, at: at(1 + i), leases: []*lease{l}})
+		assert.Regexp(t, "^well: [^\x1b]*$", table(b, terminal{width: 80, colour: true}))
+	}
+}

@@ -2,26 +2,11 @@ package leases
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 	"unicode"
 
 	"golang.org/x/text/width"
 )
-
-// escape replaces control characters and invisible ones, such as those that reverse the direction of text, by Go's escapes.
-func escape(text string) string {
-	var safe strings.Builder
-	for _, r := range text {
-		if unicode.IsPrint(r) {
-			safe.WriteRune(r)
-		} else {
-			safe.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return safe.String()
-}
 
 // columns returns the width of escaped text on a terminal.
 func columns(text string) (n int) {

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // verdict returns one sentence about rows, which are b.rows().
@@ -12,7 +15,7 @@ func verdict(b *board, rows []row) string {
 	onTime := 0
 	for _, r := range rows {
 		count[r.rank]++
-		if r.rank == heartbeat || r.rank == held && r.duration > 0 {
+		if r.rank == heartbeat || r.rank == held && !r.expires().IsZero() {
 			onTime++
 		}
 	}
@@ -39,7 +42,7 @@ func verdict(b *board, rows []row) string {
 }
 
 func notLive(b *board) string {
-	return fmt.Sprintf("NOT LIVE since %s: %s", b.asOf.Format("15:04:05 MST"), escape(b.trouble.Error()))
+	return fmt.Sprintf("NOT LIVE since %s: %s", b.asOf.Format("15:04:05 MST"), printable.Line(b.trouble.Error()))
 }
 
 func nothing(b *board) string {
@@ -48,6 +51,8 @@ func nothing(b *board) string {
 		return "the only lease does not match"
 	case len(b.leases) > 1:
 		return fmt.Sprintf("none of %d leases matches", len(b.leases))
+	case b.filter.name != "" && b.filter.selector == "":
+		return "no lease is named " + strings.TrimPrefix(b.filter.namespace+"/"+b.filter.name, "/")
 	case b.filter.selector != "":
 		return "no lease has these labels"
 	case b.filter.namespace != "":

@@ -46,7 +46,7 @@ func watch(ctx context.Context, c *client, b *board, v view) error {
 	return tasks.Wait()
 }
 
-// screen is the view for a terminal. It sets no mode, so there is nothing to restore when the process ends.
+// screen is the view for a terminal.
 type screen struct{ out io.Writer }
 
 func (screen) changed(*board, []string) error { return nil }

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -47,10 +48,14 @@ func receiveBackup(name string, stream io.Reader) (backup.Manifest, *fsm.State, 
 	if err != nil && !errors.Is(err, io.EOF) {
 		return backup.Manifest{}, nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if err := otherFormat(name, filekind.OfHead(head)); err != nil {
+	kind := filekind.OfHead(head)
+	if err := otherFormat(name, kind); err != nil {
 		return backup.Manifest{}, nil, err
 	}
-	manifest, state, err := backup.Receive(in)
+	if stream = in; kind != filekind.Backup {
+		stream = bytes.NewReader(head) // enough for the error, and the rest may have no end
+	}
+	manifest, state, err := backup.Receive(stream)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", name, err)
 	}

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -60,7 +60,7 @@ func ClusterCommand(node NodeFlags) *cobra.Command {
 				if err := ask.do(ctx, http.MethodPost, admin.TransferPath, admin.TransferTarget{To: strings.Join(args, "")}, &leader); err != nil {
 					return err
 				}
-				return ask.print(cmd.OutOrStdout(), leader, func(out io.Writer) { fmt.Fprintln(out, leader.Leader) })
+				return ask.print(cmd.OutOrStdout(), leader, func(out io.Writer) { fmt.Fprintln(out, printable.Line(leader.Leader)) })
 			}),
 	)
 	return command
@@ -68,7 +68,8 @@ func ClusterCommand(node NodeFlags) *cobra.Command {
 
 // asking holds the flags by which a command reaches the cluster and prints the answer.
 type asking struct {
-	kubeconfig, output string
+	client admin.Client
+	output string
 }
 
 // command makes a subcommand that takes exactly that number of arguments, or at most one if arguments is -1.
@@ -86,7 +87,7 @@ func (a *asking) command(use, short string, arguments int, run func(context.Cont
 			return run(cmd.Context(), cmd, args)
 		},
 	}
-	command.Flags().StringVar(&a.kubeconfig, "kubeconfig", "", "file whose contexts node-* are the nodes; one that is ready is asked "+kubeconfig.DefaultHelp)
+	command.Flags().StringVar(&a.client.Kubeconfig, "kubeconfig", "", "file whose contexts node-* are the nodes; one that is ready is asked "+kubeconfig.DefaultHelp)
 	command.Flags().StringVarP(&a.output, "output", "o", "table", "table or json")
 	return command
 }
@@ -102,15 +103,13 @@ func (a *asking) members(ctx context.Context, cmd *cobra.Command, method, path s
 
 // do sends a request to a node that is ready, or else to one node after the other until one answers, and decodes the answer.
 func (a *asking) do(ctx context.Context, method, path string, body, into any) error {
-	return admin.Request(ctx, a.kubeconfig, method, path, body, into)
+	return a.client.Request(ctx, method, path, body, into)
 }
 
 // print writes a value as JSON or as a table.
 func (a *asking) print(out io.Writer, value any, table func(io.Writer)) error {
 	if a.output == "json" {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(value)
+		return printable.WriteJSON(out, value)
 	}
 	aligned := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	table(aligned)
@@ -119,7 +118,7 @@ func (a *asking) print(out io.Writer, value any, table func(io.Writer)) error {
 
 func printMembers(out io.Writer, members []cluster.MemberStatus) {
 	fmt.Fprintln(out, "ID\tPEER ADDRESS\tROLE\tANSWERS\tBEHIND\tPROMOTION")
-	for _, m := range members {
+	for _, m := range printable.Fields(members) {
 		answers := "no"
 		if m.Responding {
 			answers = "yes"

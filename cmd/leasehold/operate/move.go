@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/etcd"
@@ -49,8 +50,8 @@ move status names the next step. Each command can be interrupted and repeated.`,
 
 // moveStep is a command that the cluster carries out in rounds.
 type moveStep struct {
-	kubeconfig string
-	request    etcd.MoveRequest
+	client  admin.Client
+	request etcd.MoveRequest
 }
 
 // command returns a command that runs the step, and then done.
@@ -66,7 +67,7 @@ func (s *moveStep) command(use, short string, done func(*cobra.Command, etcd.Mov
 		}
 		return err
 	}}
-	addMoveKubeconfig(command, &s.kubeconfig)
+	addMoveKubeconfig(command, &s.client.Kubeconfig)
 	return command
 }
 
@@ -83,7 +84,7 @@ func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, e
 			s.request.WaitedSeconds = time.Since(began).Seconds()
 		}
 		var status etcd.MoveStatus
-		err := askMove(ctx, s.kubeconfig, http.MethodPost, s.request, &status)
+		err := askMove(ctx, &s.client, http.MethodPost, s.request, &status)
 		refused, isAnswer := errors.AsType[*admin.AnswerError](err)
 		switch {
 		case err == nil:
@@ -106,8 +107,8 @@ func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, e
 	}
 }
 
-func askMove(ctx context.Context, kubeconfig, method string, body any, into *etcd.MoveStatus) error {
-	err := admin.Request(ctx, kubeconfig, method, admin.MovePath, body, into)
+func askMove(ctx context.Context, client *admin.Client, method string, body any, into *etcd.MoveStatus) error {
+	err := client.Request(ctx, method, admin.MovePath, body, into)
 	if answer, ok := errors.AsType[*admin.AnswerError](err); ok && answer.Code == http.StatusNotFound {
 		return fmt.Errorf("%w: the kubeconfig must be Leasehold's, and all nodes need a version that has `leasehold move`", err)
 	}
@@ -124,7 +125,7 @@ type progress struct {
 func (p *progress) show(line string) {
 	if line != p.last && time.Since(p.at) >= progressEvery {
 		p.last, p.at = line, time.Now()
-		fmt.Fprintln(p.to, line)
+		fmt.Fprintln(p.to, printable.Lines(line))
 	}
 }
 
@@ -145,7 +146,7 @@ func tellDone(cmd *cobra.Command, status etcd.MoveStatus) error {
 }
 
 func tellStore(out io.Writer, status etcd.MoveStatus) {
-	fmt.Fprintf(out, "the Leases are in %s", status.Store)
+	fmt.Fprintf(out, "the Leases are in %s", printable.Line(status.Store))
 	if status.PauseSeconds > 0 {
 		fmt.Fprintf(out, "; the pause was %s", seconds(status.PauseSeconds))
 	}
@@ -182,7 +183,7 @@ func moveBackCommand() *cobra.Command {
 		if status.ReturnedSeconds > 0 && left > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "waiting %s, until all informers have listed anew\n", left.Round(time.Second))
 			controllers.Pause(cmd.Context(), left)
-			if err := askMove(cmd.Context(), step.kubeconfig, http.MethodGet, nil, &status); err != nil {
+			if err := askMove(cmd.Context(), &step.client, http.MethodGet, nil, &status); err != nil {
 				return err
 			}
 		}
@@ -195,7 +196,7 @@ func moveBackCommand() *cobra.Command {
 		if cmd.Context().Err() != nil { // without this the leader would go on for some seconds
 			ctx, cancel := context.WithTimeout(context.Background(), admin.Timeout)
 			defer cancel()
-			_ = askMove(ctx, step.kubeconfig, http.MethodPost, etcd.MoveRequest{Command: "stay"}, new(etcd.MoveStatus))
+			_ = askMove(ctx, &step.client, http.MethodPost, etcd.MoveRequest{Command: "stay"}, new(etcd.MoveStatus))
 		}
 		return err
 	}

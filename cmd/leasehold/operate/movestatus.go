@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,13 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
 var errMoveAlarm = errors.New("an alarm is on")
 
 func moveStatusCommand() *cobra.Command {
-	var kubeconfig, output string
+	var client admin.Client
+	var output string
 	command := &cobra.Command{
 		Use:   "status [-o json]",
 		Short: "Show the phase, the copy's lag, which kube-apiservers relay, the alarms and the next step",
@@ -28,7 +29,7 @@ func moveStatusCommand() *cobra.Command {
 				return fmt.Errorf("--output: %q is neither table nor json", output)
 			}
 			var status etcd.MoveStatus
-			if err := askMove(cmd.Context(), kubeconfig, http.MethodGet, nil, &status); err != nil {
+			if err := askMove(cmd.Context(), &client, http.MethodGet, nil, &status); err != nil {
 				return fmt.Errorf("%w\nnext: make Leasehold answer; `leasehold status` shows its nodes", err)
 			}
 			if err := printMove(cmd.OutOrStdout(), status, output); err != nil || len(status.Alarms) == 0 {
@@ -37,17 +38,18 @@ func moveStatusCommand() *cobra.Command {
 			return errMoveAlarm
 		},
 	}
-	addMoveKubeconfig(command, &kubeconfig)
+	addMoveKubeconfig(command, &client.Kubeconfig)
 	command.Flags().StringVarP(&output, "output", "o", "table", "table or json")
 	return command
 }
 
 func printMove(out io.Writer, status etcd.MoveStatus, output string) error {
 	if output == "json" {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(status)
+		return printable.WriteJSON(out, status)
 	}
+	next := status.Next
+	status = printable.Fields(status)
+	status.Next = next // may have several lines
 	tellStore(out, status)
 	table := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(table, "phase\t%s, epoch %d\n", status.Phase, status.Epoch)
@@ -81,9 +83,9 @@ func printMove(out io.Writer, status etcd.MoveStatus, output string) error {
 
 func tellNext(out io.Writer, status etcd.MoveStatus) error {
 	for _, alarm := range status.Alarms {
-		fmt.Fprintf(out, "ALARM: %s\n", alarm)
+		fmt.Fprintf(out, "ALARM: %s\n", printable.Line(alarm))
 	}
-	_, err := fmt.Fprintf(out, "next: %s\n", status.Next)
+	_, err := fmt.Fprintf(out, "next: %s\n", printable.Lines(status.Next))
 	return err
 }
 

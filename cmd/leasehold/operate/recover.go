@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
@@ -33,11 +34,12 @@ The old directory is only read. Every resourceVersion of before has expired in t
 			if !lost {
 				return errors.New("nothing was done: --the-others-are-lost must say that no majority of the members can be brought back, and that none of them runs any more")
 			}
+			former := process.Borrow(from, nil)
 			state, err := cluster.Salvage(from, hclog.NewNullLogger())
-			if err != nil {
+			if err := errors.Join(err, former.GiveBack()); err != nil {
 				return fmt.Errorf("--from: %w", err)
 			}
-			return f.restore(cmd.OutOrStdout(), state, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: f.id})
+			return f.restore(cmd.OutOrStdout(), state, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: f.id}, former)
 		},
 	}
 	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped")

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
 
@@ -37,11 +38,12 @@ func RepairCommand() *cobra.Command {
 	command := r.ask.command("repair --data-dir DIR --id ID", "Let the other members fill the damaged data directory of a stopped node anew", 0,
 		func(ctx context.Context, cmd *cobra.Command, _ []string) error {
 			r.out = cmd.OutOrStdout()
-			return r.run(ctx)
+			borrowed := process.Borrow(r.dir, nil)
+			return errors.Join(r.run(ctx), borrowed.GiveBack())
 		})
 	command.Long = `Let the other members fill the data directory of a stopped node anew, because it is damaged or lost.
 
-It is run on the node's machine, by the user that runs the server, with a kubeconfig of an administrator. It removes the node from the cluster, which is
+It is run on the node's machine, by root or the user that runs the server, with a kubeconfig of an administrator. It removes the node from the cluster, which is
 refused where the others would have no majority without it, lays what the directory holds aside under a dated name in the directory, and leaves word
 there: started again with its usual flags, the node joins as a non-voter and votes once it has caught up. Nothing is deleted.
 
@@ -60,8 +62,8 @@ If a step fails, run the same command again. Sound data are left alone.`
 
 func (r *repairing) run(ctx context.Context) error {
 	for _, at := range r.join {
-		if _, _, err := net.SplitHostPort(at); err != nil {
-			return fmt.Errorf("--join: %q is not host:port: %w", at, err)
+		if err := admin.CheckAddress(at); err != nil {
+			return fmt.Errorf("--join: %w", err)
 		}
 	}
 	held, err := cluster.BeginRepair(r.dir, r.id, hclog.NewNullLogger())
@@ -141,7 +143,9 @@ func (r *repairing) ofSound(ctx context.Context) string {
 		"start %s with the other one; if that is lost, %s and run this again with --data-is-lost", memberIDs(members), r.id, r.id, away)
 }
 
-func (r *repairing) say(format string, args ...any) { fmt.Fprintf(r.out, format+"\n", args...) }
+func (r *repairing) say(format string, args ...any) {
+	fmt.Fprintln(r.out, printable.Lines(fmt.Sprintf(format, args...)))
+}
 
 const (
 	// silence is longer than a node that was just stopped may still count as responding.
@@ -214,7 +218,7 @@ func memberIndex(members []cluster.MemberStatus, id string) int {
 func memberIDs(members []cluster.MemberStatus) string {
 	var ids []string
 	for _, m := range members {
-		ids = append(ids, m.ID)
+		ids = append(ids, printable.Line(m.ID))
 	}
 	return strings.Join(ids, ", ")
 }

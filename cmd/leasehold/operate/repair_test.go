@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -98,6 +99,21 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	assert.Contains(t, said, "n2 is no member of the cluster of n1, n3")
 	assert.Contains(t, said, "joins by h9:7543")
 	assert.Len(t, c.asked, 3)
+}
+
+func TestRepairByRootLeavesTheDirectoryToItsUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	dir := damagedDir(t)
+	require.NoError(t, os.Chown(dir, 65534, 65534))
+	_, err := newClusterOfThree().repair(t, "--data-dir", dir, "--id", "n2")
+	require.NoError(t, err)
+	for _, name := range []string{"rejoin", "lock"} {
+		info, err := os.Stat(filepath.Join(dir, name))
+		require.NoError(t, err)
+		assert.EqualValues(t, 65534, info.Sys().(*syscall.Stat_t).Uid, name)
+	}
 }
 
 func TestRepairChangesNothingThatItMustNot(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm"
@@ -23,10 +24,10 @@ const sealNode = "seal"
 
 // sealing is the command move seal.
 type sealing struct {
-	kubeconfig string
-	etcd       etcdFlags
-	target     backupTarget
-	dryRun     bool
+	leasehold admin.Client
+	etcd      etcdFlags
+	target    backupTarget
+	dryRun    bool
 }
 
 func moveSealCommand() *cobra.Command {
@@ -44,7 +45,7 @@ cut are not protected. The kube-apiservers' identity Leases stay readable, so th
 			return s.run(cmd)
 		},
 	}
-	addMoveKubeconfig(command, &s.kubeconfig)
+	addMoveKubeconfig(command, &s.leasehold.Kubeconfig)
 	s.etcd.register(command.Flags())
 	s.target.register(command.Flags())
 	command.Flags().BoolVar(&s.dryRun, "dry-run", false, "only say what would be overwritten")
@@ -104,7 +105,7 @@ func sealedRange(client *etcdClient, status etcd.MoveStatus) string {
 
 // status returns Leasehold's status if it has taken over by a cut.
 func (s *sealing) status(ctx context.Context) (status etcd.MoveStatus, err error) {
-	switch err = askMove(ctx, s.kubeconfig, http.MethodGet, nil, &status); {
+	switch err = askMove(ctx, &s.leasehold, http.MethodGet, nil, &status); {
 	case err != nil:
 	case status.Phase != fsm.Own.String() || !etcd.Gate(status.Gate).IsClosed():
 		err = fmt.Errorf("refused: Leasehold sees no closed gate of its own in the main etcd. The Leases are in %s; next: %s", status.Store, status.Next)

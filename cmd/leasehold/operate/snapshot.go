@@ -1,7 +1,7 @@
 package operate
 
 import (
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm"
@@ -46,7 +48,7 @@ func snapshotSaveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from node %s\n", target.name(), manifest.Objects, manifest.Revision, manifest.Node)
+			fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from node %s\n", target.name(), manifest.Objects, manifest.Revision, printable.Line(manifest.Node))
 			return nil
 		},
 	}
@@ -78,9 +80,7 @@ func snapshotInspectCommand() *cobra.Command {
 			}
 			told := inventory{manifest, counts(state)}
 			if output == "json" {
-				encoder := json.NewEncoder(cmd.OutOrStdout())
-				encoder.SetIndent("", "  ")
-				return encoder.Encode(told)
+				return printable.WriteJSON(cmd.OutOrStdout(), told)
 			}
 			return told.print(cmd.OutOrStdout(), state)
 		},
@@ -106,14 +106,15 @@ func (i inventory) print(out io.Writer, state *fsm.State) error {
 	if i.Cluster != "" {
 		from += " of cluster " + i.Cluster
 	}
-	fmt.Fprintf(out, "whole: revision %d, %d objects, saved %s from node %s by %s\n", i.Revision, i.Objects, i.Saved.Format("2006-01-02 15:04:05 MST"), from, i.Version)
+	fmt.Fprintf(out, "whole: revision %d, %d objects, saved %s from node %s by %s\n", i.Revision, i.Objects, i.Saved.Format("2006-01-02 15:04:05 MST"),
+		printable.Line(from), printable.Line(i.Version))
 	table := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(table, "RESOURCE\tNAMESPACE\tOBJECTS")
 	resource, namespace := "", ""
 	for object := range state.All() {
 		if object.Key.Resource != resource || object.Key.Namespace != namespace {
 			resource, namespace = object.Key.Resource, object.Key.Namespace
-			fmt.Fprintf(table, "%s\t%s\t%d\n", resource, namespace, i.Resources[resource][namespace])
+			fmt.Fprintf(table, "%s\t%s\t%d\n", printable.Line(resource), printable.Line(namespace), i.Resources[resource][namespace])
 		}
 	}
 	return table.Flush()
@@ -137,8 +138,11 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	}
 }
 
-// restore prepares the directory and prints the next steps.
-func (f *restoreFlags) restore(out io.Writer, state *fsm.State, manifest backup.Manifest) error {
+// restore prepares the directory and prints the next steps. A new directory gets the owner of former, which may be nil.
+func (f *restoreFlags) restore(out io.Writer, state *fsm.State, manifest backup.Manifest, former *process.Borrowed) error {
+	if err := admin.CheckMembers(f.initial); err != nil {
+		return fmt.Errorf("--initial-cluster: %w", err)
+	}
 	if f.bump == 0 {
 		return fmt.Errorf("--revision-bump: 0 would give new changes the revisions of old ones")
 	}
@@ -146,7 +150,8 @@ func (f *restoreFlags) restore(out io.Writer, state *fsm.State, manifest backup.
 	if revision > 1<<62 || revision < f.bump {
 		return fmt.Errorf("--revision-bump: %d is too far", f.bump)
 	}
-	if err := cluster.Restore(f.dir, f.id, f.initial, state, revision, manifest); err != nil {
+	borrowed := process.Borrow(f.dir, former)
+	if err := errors.Join(cluster.Restore(f.dir, f.id, f.initial, state, revision, manifest), borrowed.GiveBack()); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "prepared %s: %d objects; the new cluster begins at revision %d\n", f.dir, cluster.Contents(state).Len(), revision)
@@ -172,7 +177,7 @@ resourceVersion of before has expired in the new cluster: clients list anew. Not
 			if manifest.Node == sealNode {
 				return fmt.Errorf("%s has the old Leases that `leasehold move seal` saved, and no state of Leasehold: it is for `leasehold move unseal`", args[0])
 			}
-			return f.restore(cmd.OutOrStdout(), state, manifest)
+			return f.restore(cmd.OutOrStdout(), state, manifest, nil)
 		},
 	}
 	f.add(command, "data-dir")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -31,7 +32,9 @@ other members. That needs no kubeconfig, and works for the user that runs the se
 				return err
 			}
 			if watch {
-				return watchStatus(cmd.Context(), cmd.OutOrStdout(), ask, output)
+				ctx, restore := process.UntilQuitKey(cmd.Context(), cmd.OutOrStdout())
+				defer restore()
+				return watchStatus(ctx, cmd.OutOrStdout(), ask, output)
 			}
 			nodes, err := ask(cmd.Context())
 			if err != nil {
@@ -53,6 +56,6 @@ other members. That needs no kubeconfig, and works for the user that runs the se
 	command.Flags().StringVar(&from.dataDir, "data-dir", "", "on a node's own machine, its data directory")
 	command.Flags().StringVar(&from.config, "config", "", "on a node's own machine, the YAML file of its flags, which names its data directory")
 	command.Flags().StringVarP(&output, "output", "o", "table", "table or json")
-	command.Flags().BoolVarP(&watch, "watch", "w", false, "repeat every two seconds until interrupted")
+	command.Flags().BoolVarP(&watch, "watch", "w", false, "repeat every two seconds until q or an interrupt")
 	return command
 }

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // statusEvery is the pause between two screens of --watch.
@@ -50,10 +50,9 @@ func at(n admin.Node) string {
 
 func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	if output == "json" {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(nodes)
+		return printable.WriteJSON(out, nodes)
 	}
+	nodes = printable.Fields(nodes)
 	sentence, good := verdict(nodes)
 	needed := cautions(nodes, time.Now())
 	if good {

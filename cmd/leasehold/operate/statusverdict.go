@@ -134,12 +134,12 @@ func surveyed(nodes, known []admin.Node) survey {
 		s.voters = len(nodes)
 	}
 	s.needed = s.voters/2 + 1
-	// A node that does not answer has the name of its context, not its ID: only their number tells whether all members were asked.
+	// A node that does not answer may have the name of its context: only their number tells whether all members were asked.
 	s.unasked = s.unheard - len(s.silent)
 	return s
 }
 
-// place names a node that does not answer, with its address: only the name of its context is known, which may resemble the ID of
+// place names a node that does not answer, with its address: if only the name of its context is known, that may resemble the ID of
 // another node.
 func place(n admin.Node) string {
 	if n.URL == "" {

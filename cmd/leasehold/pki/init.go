@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
@@ -210,7 +211,7 @@ func (i *installation) addEtcdPort(b *bundle, server x509.Certificate) error {
 	if err := checkRegular(files.Cert); err != nil {
 		return err
 	}
-	data, err := os.ReadFile(files.Cert)
+	data, err := smallfile.Read(files.Cert)
 	if err != nil {
 		return fmt.Errorf("%w: run this as root on a control plane host, or give --kubeadm=DIR", err)
 	}

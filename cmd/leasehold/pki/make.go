@@ -19,6 +19,7 @@ import (
 
 	"k8s.io/client-go/util/keyutil"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -227,7 +228,7 @@ func readCertificate(path string) (*x509.Certificate, error) {
 // readPEM returns nil if there is no file at path. A file that is no PEM is an error, and is not replaced: it may belong to
 // something else.
 func readPEM(path string) (*pem.Block, error) {
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 )
@@ -27,7 +27,7 @@ func (p *pkiPlace) replaced(path string, out io.Writer) *x509.Certificate {
 	if !p.force {
 		return nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -71,9 +71,9 @@ func keepNames(template, former *x509.Certificate) (kept []string) {
 
 // tellNames prints the names of a server's certificate, and which of them were kept from the former one.
 func tellNames(out io.Writer, path string, cert *x509.Certificate, kept []string) {
-	fmt.Fprintf(out, "%s is for %s\n", path, strings.Join(Names(cert), ", "))
+	fmt.Fprintf(out, "%s is for %s\n", path, strings.Join(printable.Fields(Names(cert)), ", "))
 	if len(kept) > 0 {
-		fmt.Fprintf(out, "kept from the certificate that it replaces: %s (--keep-names=false leaves them out)\n", strings.Join(kept, ", "))
+		fmt.Fprintf(out, "kept from the certificate that it replaces: %s (--keep-names=false leaves them out)\n", strings.Join(printable.Fields(kept), ", "))
 	}
 }
 
@@ -90,11 +90,11 @@ func (p *person) keepGroups(former *x509.Certificate, by *Authority, out io.Writ
 	}
 	groups := strings.Join(kept, ", ")
 	if former.CheckSignatureFrom(by.cert) != nil {
-		fmt.Fprintf(out, "not kept: the groups %s of the certificate that is replaced, which another authority signed; give --group\n", groups)
+		fmt.Fprintf(out, "not kept: the groups %s of the certificate that is replaced, which another authority signed; give --group\n", printable.Line(groups))
 		return
 	}
 	p.groups = kept
-	fmt.Fprintf(out, "groups kept from the certificate that is replaced: %s (--group gives others)\n", groups)
+	fmt.Fprintf(out, "groups kept from the certificate that is replaced: %s (--group gives others)\n", printable.Line(groups))
 }
 
 // formerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.
@@ -109,7 +109,7 @@ func (p *pkiPlace) replacedKubeconfig(path, user string) (former formerKubeconfi
 	if !p.force {
 		return former
 	}
-	file, err := clientcmd.LoadFromFile(path)
+	file, err := kubeconfig.ReadFile(path)
 	if err != nil {
 		return former
 	}

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
@@ -49,7 +50,7 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 		if trust.NewHierarchy(users, nodes, ofClients.by.all, ofPeers.by.all).Overlap("", users, "", nodes) == "" {
 			return err
 		}
-		fmt.Fprintf(out, "warning: %v\n", err)
+		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
 	}
 	trusted.users.tell(out, "ca.crt of secret "+clients.leaves[0].secret)
 	trusted.peers.tell(out, "ca.crt of the peers' secrets")

@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	kubeconfigs "github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
 // secretStore reads and writes the Secrets of one namespace. client-go's typed client would link all types of Kubernetes.
@@ -48,7 +50,10 @@ func clusterOf(kubeconfig string) (*rest.Config, error) {
 		}
 		return config, nil
 	}
-	file, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: kubeconfig}).Load()
+	file, err := kubeconfigs.ReadFile(kubeconfig)
+	if err == nil {
+		err = kubeconfigs.CheckFiles(file, "")
+	}
 	if err != nil {
 		return nil, err
 	}

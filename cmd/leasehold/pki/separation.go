@@ -5,10 +5,11 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
@@ -48,7 +49,7 @@ func (s *separation) keepFormer(dir string) {
 		own, other *role
 		file       string
 	}{{&s.peers, &s.users, "peer.crt"}, {&s.users, &s.peers, "server.crt"}} {
-		data, _ := os.ReadFile(filepath.Join(dir, one.file)) // without a former certificate there is nothing to keep
+		data, _ := smallfile.Read(filepath.Join(dir, one.file)) // without a former certificate there is nothing to keep
 		chain := certificatesIn(data)
 		if len(chain) == 0 {
 			continue
@@ -84,7 +85,7 @@ func (r role) tell(out io.Writer, path string) {
 // administrator needs a certificate to mend that.
 func (p *pkiPlace) checkNoPeer(clients *Authority, out io.Writer) error {
 	peers := &Authority{files: KeyPairAt(filepath.Join(p.dir, "peer-ca"))}
-	data, _ := os.ReadFile(peers.files.Cert) // it may be kept elsewhere
+	data, _ := smallfile.Read(peers.files.Cert) // it may be kept elsewhere
 	if peers.all = certificatesIn(data); len(peers.all) == 0 {
 		return nil
 	}
@@ -92,7 +93,7 @@ func (p *pkiPlace) checkNoPeer(clients *Authority, out io.Writer) error {
 		return fmt.Errorf("%s is the authority of the nodes (%s): users need one of their own, or they could pose as a node", clients.files.Cert, peers.files.Cert)
 	}
 	if err := separate(clients, peers).check(); err != nil {
-		fmt.Fprintf(out, "warning: %v\n", err)
+		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
 	}
 	return nil
 }

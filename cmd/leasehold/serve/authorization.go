@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/auth/delegated"
 )
 
@@ -67,17 +68,11 @@ func (who *identities) addCluster(config Config) error {
 
 // parseKubeconfig returns the current context of a file. Unlike client-go's loader, it never falls back to another cluster.
 func parseKubeconfig(file reloadedFile) (*rest.Config, error) {
-	config, err := clientcmd.Load(file.data)
+	config, err := kubeconfig.Parse(file.path, file.data)
 	if err != nil {
 		return nil, err
 	}
-	for _, cluster := range config.Clusters {
-		cluster.LocationOfOrigin = file.path
-	}
-	for _, user := range config.AuthInfos {
-		user.LocationOfOrigin = file.path
-	}
-	if err := clientcmd.ResolveLocalPaths(config); err != nil {
+	if err := kubeconfig.CheckFiles(config, ""); err != nil {
 		return nil, err
 	}
 	cluster, err := clientcmd.NewNonInteractiveClientConfig(*config, "", &clientcmd.ConfigOverrides{}, nil).ClientConfig()

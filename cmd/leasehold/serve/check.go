@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
@@ -93,7 +94,7 @@ func (r *report) tell(kind, text string) (count int) {
 		return 0
 	}
 	r.told[text] = true
-	fmt.Fprintf(r.out, "%s: %s\n", kind, strings.ReplaceAll(text, "\n", "\n  "))
+	fmt.Fprintf(r.out, "%s: %s\n", kind, strings.ReplaceAll(printable.Lines(text), "\n", "\n  "))
 	return 1
 }
 

@@ -86,6 +86,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts := &started{logger: logger}
 	defer parts.stop()
 
+	giveBack := borrowFiles(config, parts, logger)
+
 	room := newBudget(logger)
 	config.QuotaBytes = cmp.Or(config.QuotaBytes, room.limit.Quota())
 
@@ -144,9 +146,11 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	directory.Meters = costs.meters()
 	directory.Leave = leaving.leave
 	directory.AwaitDisk = entrance.awaitDisk
+	stopTelling := process.TellSystemdOfWait(ctx, entrance.awaited, logger)
 	node, err := cluster.OpenDirectory(ctx, directory)
+	stopTelling()
 	if err != nil {
-		return unlessStopped(ctx, err, logger)
+		return unlessStopped(ctx, explainOwner(err, config.DataDir), logger)
 	}
 	limited := newClientNode(node, config.QuotaBytes)
 	store := newLeavingStore(limited)
@@ -181,6 +185,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
+	giveBack()
 	entrance.open(door)
 	parts.add("requests", func() { drain(store, server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
 	parts.add("identity Lease", process.Background(ctx, publishIdentity))            // its writes need a node that serves

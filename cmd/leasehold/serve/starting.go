@@ -26,6 +26,14 @@ func (d *doorway) awaitDisk(reason error) {
 	d.fault.Store(&reason)
 }
 
+// awaited says what the start waits for, "" for nothing.
+func (d *doorway) awaited() string {
+	if fault := d.fault.Load(); fault != nil {
+		return "waiting until the disk takes writes: " + (*fault).Error()
+	}
+	return ""
+}
+
 // open makes the doorway pass requests on to door.
 func (d *doorway) open(door http.Handler) { d.door.Store(&door) }
 

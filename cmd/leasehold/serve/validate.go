@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/controllers/expired"
@@ -46,6 +47,7 @@ func (c *Config) Validate() error {
 	c.validateAPI(&found)
 	c.validateUsers(&found)
 	c.validatePeers(&found)
+	c.validateNewNames(&found)
 	c.validateStorage(&found)
 	c.validateLimits(&found)
 	c.validateControllers(&found)
@@ -107,6 +109,22 @@ func (c *Config) validateUsers(found *faults) {
 	}
 	if c.ClientCAFile == "" && c.TokenAuthFile == "" && c.AuthenticationConfig == "" && c.RequestHeader.ClientCAFile == "" {
 		found.add("token-auth-file", "without it and without --client-ca-file nobody can be known")
+	}
+}
+
+// validateNewNames checks IDs and addresses unless a node has used the data directory: it must go on with those that it has stored.
+func (c *Config) validateNewNames(found *faults) {
+	entries, _ := os.ReadDir(c.DataDir) // the start reports a directory that cannot be read
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" && e.Name()[0] != '.' }) {
+		return
+	}
+	for flag, err := range map[string]error{
+		"id": admin.CheckName(c.ID), "peer-advertise": admin.CheckName(c.PeerAdvertise), "join": admin.CheckName(strings.Join(c.Join, ",")),
+		"initial-cluster": admin.CheckMembers(c.InitialCluster),
+	} {
+		if err != nil {
+			found.add(flag, "%w", err)
+		}
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"math/big"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,13 +14,14 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 // fromFile sets the flags that no other source has set from a YAML file. A key that is no flag is an error: a mistyped limit
 // must not silently be the default.
 func fromFile(flags *pflag.FlagSet, path string) error {
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path)
 	if err != nil {
 		return &Fault{Flag: "config", Err: err}
 	}
@@ -129,18 +129,21 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 		return "", errors.New("has names; want a list of values")
 	}
 	var all []string
-	step := 1
+	step, size := 1, 0
 	if value.Kind == yaml.MappingNode {
 		step = 2
 	}
 	for i := 0; i < len(value.Content); i += step {
+		if size > smallfile.Limit {
+			return "", fmt.Errorf("is larger than %d bytes once its aliases are replaced", smallfile.Limit)
+		}
 		item := target(value.Content[i+step-1])
 		if kind == pairsType && step == 1 && item.Kind == yaml.MappingNode { // a list of NAME: VALUE
 			pairs, err := flagText(flag, item)
 			if err != nil {
 				return "", err
 			}
-			all = append(all, pairs)
+			all, size = append(all, pairs), size+len(pairs)+len(item.Content)
 			continue
 		}
 		if item.Kind != yaml.ScalarNode {
@@ -154,7 +157,7 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 			return "", fmt.Errorf("%q is not NAME=VALUE", text)
 		}
 		if text != "" {
-			all = append(all, quoted(text))
+			all, size = append(all, quoted(text)), size+len(text)
 		}
 	}
 	return strings.Join(all, ","), nil

@@ -3,9 +3,9 @@ package trust
 import (
 	"crypto/x509"
 	"fmt"
-	"os"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
 
@@ -18,7 +18,7 @@ type Authorities struct {
 
 // ReadAuthorities reads a PEM file.
 func ReadAuthorities(path string) (*Authorities, error) {
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

@@ -6,11 +6,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
 
@@ -30,11 +30,11 @@ func chainIn(file File, data []byte) ([]pemfile.Certificate, error) {
 // nothing else.
 func ReadPair(certPath, keyPath string) (pair *tls.Certificate, text []byte, err error) {
 	certFile, keyFile := File{Path: certPath}, File{Path: keyPath}
-	cert, err := os.ReadFile(certPath)
+	cert, err := smallfile.Read(certPath)
 	if err != nil {
 		return nil, nil, err
 	}
-	key, err := os.ReadFile(keyPath)
+	key, err := smallfile.Read(keyPath)
 	if err != nil {
 		return nil, nil, err
 	}

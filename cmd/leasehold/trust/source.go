@@ -4,18 +4,15 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
-)
 
-// maxFile is far above any chain or bundle, in bytes.
-const maxFile = 1 << 20
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+)
 
 // File is a PEM file and the flag that names it, for errors.
 type File struct{ Flag, Path string }
@@ -89,22 +86,11 @@ func readFile(file File) ([]byte, error) {
 	if file.Path == "" {
 		return nil, fmt.Errorf("--%s: is required", file.Flag)
 	}
-	opened, err := os.Open(file.Path)
+	data, err := smallfile.Read(file.Path)
 	if cause := new(fs.PathError); errors.As(err, &cause) {
-		err = cause.Err // the message below names the path
+		return nil, fmt.Errorf("%s: %w", file, cause.Err) // file names the path
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	defer opened.Close()
-	data, err := io.ReadAll(io.LimitReader(opened, maxFile+1))
-	if err == nil && len(data) > maxFile {
-		err = fmt.Errorf("larger than %d bytes", maxFile)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	return data, nil
+	return data, err
 }
 
 // open reads the value for the first time.

@@ -18,24 +18,50 @@ import (
 
 // Contexts returns the nodes of the kubeconfig at path, or, for "", of those that are read by default.
 func Contexts(path string) ([]kubeconfig.Context, error) {
-	config, err := kubeconfig.Load(path)
-	if errors.Is(err, kubeconfig.ErrNone) {
-		return nil, fmt.Errorf("%w; %s", err, whereKubeconfig)
-	}
+	config, err := load(path)
 	if err != nil {
 		return nil, err
 	}
 	return config.Nodes()
 }
 
+func load(path string) (*kubeconfig.Config, error) {
+	config, err := kubeconfig.Load(path)
+	if errors.Is(err, kubeconfig.ErrNone) {
+		return nil, fmt.Errorf("%w; %s", err, whereKubeconfig)
+	}
+	return config, err
+}
+
+// Client reaches one cluster by any of its nodes.
+type Client struct {
+	Kubeconfig string // "" for those that are read by default
+
+	nodes []kubeconfig.Context // read once, because the file may be a pipe
+}
+
+// readyFirst returns the nodes in the order in which to ask them.
+func (c *Client) readyFirst(ctx context.Context) ([]kubeconfig.Context, error) {
+	if c.nodes == nil {
+		config, err := load(c.Kubeconfig)
+		if err != nil {
+			return nil, err
+		}
+		if c.nodes, err = config.NodesOfOneCluster(); err != nil {
+			return nil, err
+		}
+	}
+	return readyFirst(ctx, c.nodes), nil
+}
+
 // Request sends a request to a node that is ready, or else to one node after the other until one answers, and decodes the answer.
-func Request(ctx context.Context, file, method, path string, body, into any) error {
-	contexts, err := Contexts(file)
+func (c *Client) Request(ctx context.Context, method, path string, body, into any) error {
+	contexts, err := c.readyFirst(ctx)
 	if err != nil {
 		return fmt.Errorf("--kubeconfig: %w", err)
 	}
 	var silent []error
-	for _, at := range readyFirst(ctx, contexts) {
+	for _, at := range contexts {
 		answer, err := askAt(ctx, at, method, path, body)
 		if err != nil {
 			silent = append(silent, fmt.Errorf("%s: %w", at.Name, err))
@@ -60,29 +86,38 @@ func (e *AnswerError) Error() string {
 	return fmt.Sprintf("%s answers %d: %s", e.Node, e.Code, e.Message)
 }
 
-// readyFirst moves the first node that reports that it is ready to the front. Operators run these commands when a node is dead,
-// hung or cut off. Waiting for that node would take half a minute, or fail while the others serve.
+// readyFirst moves the first node that reports that it is ready to the front, or else, as during an election, one that answers at all.
+// Operators run these commands when a node is dead, hung or cut off. Waiting for that node would take half a minute, or fail while the
+// others serve.
 func readyFirst(ctx context.Context, contexts []kubeconfig.Context) []kubeconfig.Context {
 	if len(contexts) < 2 {
 		return contexts
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	ready := make(chan int, len(contexts)) // -1 for a node that is not
+	type result struct {
+		index          int
+		answers, ready bool
+	}
+	results := make(chan result, len(contexts))
 	for i, at := range contexts {
 		go func() {
-			if status, err := askNode(ctx, at); err != nil || !status.Ready {
-				i = -1
-			}
-			ready <- i
+			status, err := askNode(ctx, at)
+			refused := errors.Is(err, ErrRefused) // the user may have the right for the request, and not that for the status
+			results <- result{i, err == nil || refused, status.Ready || refused && at.Serves(ctx)}
 		}()
 	}
+	first := 0
 	for range contexts {
-		if i := <-ready; i >= 0 {
-			return slices.Concat(contexts[i:i+1], contexts[:i], contexts[i+1:])
+		r := <-results
+		if r.answers {
+			first = r.index
+		}
+		if r.ready {
+			break
 		}
 	}
-	return contexts
+	return slices.Concat(contexts[first:first+1], contexts[:first], contexts[first+1:])
 }
 
 // nodeAnswer is a node's HTTP answer, of any status code.

@@ -12,11 +12,11 @@ import (
 // SnapshotSource returns the context of that name, or for "" a node that is ready, if there is one.
 func SnapshotSource(ctx context.Context, file, name string) (kubeconfig.Context, error) {
 	if name == "" {
-		contexts, err := Contexts(file)
+		contexts, err := (&Client{Kubeconfig: file}).readyFirst(ctx)
 		if err != nil {
 			return kubeconfig.Context{}, err
 		}
-		return readyFirst(ctx, contexts)[0], nil
+		return contexts[0], nil
 	}
 	config, err := kubeconfig.Load(file)
 	if err != nil {

@@ -39,6 +39,7 @@ func AskNodes(ctx context.Context, contexts []kubeconfig.Context) []Node {
 		})
 	}
 	asking.Wait()
+	identify(nodes, contexts)
 	return nodes
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -103,7 +102,7 @@ func memberAnswer(node keeper, ask func(context.Context, *http.Request) ([]clust
 		switch {
 		case errors.Is(err, cluster.ErrNotMember):
 			unknown := apierrors.NewNotFound(resource, id)
-			unknown.ErrStatus.Message += ": `leasehold cluster members` lists them" // leasehold status shows an unreachable node by its context's name, not its ID
+			unknown.ErrStatus.Message += ": `leasehold cluster members` lists them" // leasehold status may show an unreachable node by its context's name
 			return nil, unknown
 		case errors.Is(err, cluster.ErrRefused), errors.Is(err, cluster.ErrWiped):
 			return nil, apierrors.NewConflict(resource, id, err)
@@ -125,9 +124,12 @@ func readNewMember(r *http.Request) (NewMember, error) {
 	if len(member.ID) > 253 {
 		return member, errors.New("id: is longer than 253 bytes")
 	}
+	if err := CheckName(member.ID); err != nil {
+		return member, fmt.Errorf("id: %w", err)
+	}
 	if member.PeerAddress != "" {
-		if _, _, err := net.SplitHostPort(member.PeerAddress); err != nil {
-			return member, fmt.Errorf("peerAddress: %q is not host:port: %w", member.PeerAddress, err)
+		if err := CheckAddress(member.PeerAddress); err != nil {
+			return member, fmt.Errorf("peerAddress: %w", err)
 		}
 	}
 	return member, nil

@@ -69,7 +69,8 @@ func TestMemberPathsAskTheNode(t *testing.T) {
 	}
 	assert.Equal(t, []string{"list", "add n4 h4:7543 true", "add n5  false", "remove n2 false", "remove n2 true"}, node.asked)
 
-	for _, body := range []string{"", "{}", `{"id":"n4","peerAddress":"h4"}`, `{"name":"n4"}`, "n4", `{"id":"` + strings.Repeat("x", 300) + `"}`} {
+	for _, body := range []string{"", "{}", `{"id":"n4","peerAddress":"h4"}`, `{"name":"n4"}`, "n4", `{"id":"` + strings.Repeat("x", 300) + `"}`,
+		`{"id":"n4\u001b[31m"}`, `{"id":"n4\n"}`, `{"id":"\u202en4"}`, `{"id":"n4","peerAddress":"h\u009b4:1"}`, `{"id":"n4","peerAddress":"h4:1\r"}`} {
 		_, err := add(request("POST", MembersPath, body))
 		assert.True(t, apierrors.IsBadRequest(err), "%s: %v", body, err)
 	}

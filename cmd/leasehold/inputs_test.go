@@ -1,0 +1,153 @@
+package main
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/backup"
+	"github.com/leasehold/leasehold/httpapi/etcd"
+)
+
+func TestNoCommandReadsADeviceWithoutEnd(t *testing.T) {
+	const zero = "/dev/zero"
+	for _, line := range []string{
+		"serve --config", "status --config", "status --kubeconfig", "leases --kubeconfig", "cluster members --kubeconfig", "bench --kubeconfig",
+		"bench --ca-file", "bench --mode etcd-renew --etcd-endpoints https://127.0.0.1:1 --etcd-keyfile /dev/zero --etcd-certfile",
+	} {
+		assert.Contains(t, failing(t, nil, append(strings.Fields(line), zero)...), zero+": larger than", line)
+	}
+	assert.Contains(t, failing(t, nil, "snapshot", "inspect", zero), "no backup")
+}
+
+func TestAliasesInTheConfigurationAreBounded(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "serve.yaml")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: &s %s\njoin: [%s]", strings.Repeat("x", 500_000), strings.Repeat("*s,", 10)), 0o600))
+	assert.Contains(t, failing(t, nil, "serve", "--config", file), "once its aliases are replaced")
+}
+
+func TestAFailureDoesNotWaitForANamedPipeAgain(t *testing.T) {
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
+	go func() { assert.NoError(t, os.WriteFile(pipe, []byte("log-format: json"), 0o600)) }()
+	assert.Regexp(t, `^\{.*--data-dir: is required`, failing(t, nil, "serve", "--config", pipe))
+}
+
+func backupFrom(t *testing.T, node string) string {
+	file, err := os.Create(filepath.Join(t.TempDir(), "backup"))
+	require.NoError(t, err)
+	defer file.Close()
+	_, err = backup.Write(file, fsm.New(fsm.Options{}).State(), backup.Manifest{Node: node, Version: node, Saved: time.Now()})
+	require.NoError(t, err)
+	return file.Name()
+}
+
+func TestWhatServersAndFilesSayIsEscaped(t *testing.T) {
+	const bad = "x\x1b[2J\r\u009b\u202e\nforged"
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer, known := map[string]any{
+			admin.MembersPath:  admin.MemberList{Members: []cluster.MemberStatus{{ID: bad, Address: bad}}},
+			admin.StatusPath:   admin.NodeStatus{Status: cluster.Status{ID: bad, Role: "leader", Ready: true}, Version: bad, MoveAlarms: []string{bad}},
+			admin.TransferPath: admin.NewLeader{Leader: bad},
+			admin.MovePath:     etcd.MoveStatus{Store: bad, Problem: bad},
+		}[r.URL.Path]
+		if !known {
+			http.Error(w, bad, http.StatusConflict)
+			return
+		}
+		assert.NoError(t, json.NewEncoder(w).Encode(answer))
+	}))
+	defer server.Close()
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	config, err := kubeconfig.Encode([]kubeconfig.Server{{Name: "node-1", URL: server.URL}}, ca, "admin", "secret")
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, os.WriteFile(file, config, 0o600))
+	t.Setenv("KUBECONFIG", file)
+	for _, line := range []string{"cluster members", "cluster transfer-leader", "status", "move status", "snapshot inspect " + backupFrom(t, bad)} {
+		for _, output := range []string{"-otable", "-ojson"} {
+			said := program.MustRun(t, append(strings.Fields(line), output)...)
+			assert.Contains(t, said, `\nforged`, line)
+			assert.False(t, strings.ContainsAny(said, "\x1b\r\u009b\u202e") || strings.Contains(said, "\nforged"), "%s %s: %q", line, output, said)
+		}
+	}
+	assert.Contains(t, failing(t, nil, "cluster", "remove", "n1"), `x\x1b[2J\r\u009b\u202e`)
+}
+
+func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {
+	s := newStartable(t)
+	s.settle()
+	odd := s.lines["initial-cluster"] + ",n\x1b2=127.0.0.1:1"
+	for _, flag := range []string{"--id=n\x1b1", "--initial-cluster=" + odd, "--peer-advertise=h\u202e:1", "--join=h\x1b:1"} {
+		report, _ := s.check(flag)
+		assert.Contains(t, report, "has a control character", flag)
+		assert.NotContains(t, report, "\x1b")
+	}
+	_, err := program.Run(t, "snapshot", "restore", backupFrom(t, "n1"), "--data-dir", s.path("data"), "--id", "n1", "--initial-cluster", odd)
+	assert.ErrorContains(t, err, "has a control character")
+	assert.NoDirExists(t, s.path("data"))
+
+	stop, lastWords := s.start()
+	require.Empty(t, lastWords)
+	stop()
+	report, good := s.check("--initial-cluster=" + odd)
+	assert.True(t, good, report)
+}
+
+func TestRootLeavesNoFileOfItsOwnInTheDirectoriesOfTheNodesUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const user = 65534
+	s := newStartable(t)
+	for _, dir := range []string{"data", "logs"} {
+		require.NoError(t, os.Mkdir(s.path(dir), 0o700))
+		require.NoError(t, os.Chown(s.path(dir), user, user))
+	}
+	isUsers := func(after string, dirs ...string) {
+		for _, dir := range dirs {
+			require.NoError(t, filepath.WalkDir(s.path(dir), func(path string, _ fs.DirEntry, _ error) error {
+				info, err := os.Lstat(path)
+				require.NoError(t, err)
+				assert.EqualValues(t, user, info.Sys().(*syscall.Stat_t).Uid, "%s after %s", path, after)
+				return nil
+			}))
+		}
+	}
+	member := []string{"--id", "n1", "--initial-cluster", s.lines["initial-cluster"]}
+	program.MustRun(t, append([]string{"snapshot", "restore", backupFrom(t, "n1"), "--data-dir", s.path("data")}, member...)...)
+	isUsers("restore", "data")
+
+	s.lines["audit-log-path"] = s.path("logs/audit")
+	s.settle()
+	stop, lastWords := s.start()
+	require.Empty(t, lastWords)
+	defer stop()
+	program.MustRun(t, "kubeconfig", "--dir", s.path("pki"), "--user", "admin", "--group", "system:masters", "--server", "https://"+s.lines["listen"], "--out", s.path("admin"))
+	assert.Eventually(t, func() bool {
+		_, err := program.Run(t, "snapshot", "save", s.path("logs/backup"), "--kubeconfig", s.path("admin"))
+		return err == nil
+	}, time.Minute, 50*time.Millisecond)
+	stop()
+	isUsers("serve and save", "data", "logs")
+
+	require.NoError(t, os.Remove(s.path("data/lock")))
+	program.MustRun(t, append([]string{"recover", "--the-others-are-lost", "--from", s.path("data"), "--to", s.path("new/data")}, member...)...)
+	isUsers("recover", "data", "new")
+}

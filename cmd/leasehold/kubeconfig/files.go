@@ -1,0 +1,125 @@
+package kubeconfig
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+	"github.com/leasehold/leasehold/httpapi/textfile"
+)
+
+// maxBytes bounds a kubeconfig. It leaves room for a thousand clusters with their certificates.
+const maxBytes = 16 << 20
+
+// ReadFile reads one kubeconfig, and makes the paths in it absolute. Unlike client-go's loader it reads no more than maxBytes.
+func ReadFile(path string) (*api.Config, error) {
+	data, err := smallfile.ReadUpTo(path, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	config, err := Parse(path, data)
+	if err != nil {
+		return nil, fmt.Errorf("error loading config file %q: %w", path, err)
+	}
+	return config, nil
+}
+
+// Parse is ReadFile for the content of the file at path.
+func Parse(path string, data []byte) (*api.Config, error) {
+	if err := textfile.CheckAliases(data); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.Load(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, cluster := range config.Clusters {
+		cluster.LocationOfOrigin = path
+	}
+	for _, user := range config.AuthInfos {
+		user.LocationOfOrigin = path
+	}
+	for _, context := range config.Contexts {
+		context.LocationOfOrigin = path
+	}
+	return config, clientcmd.ResolveLocalPaths(config)
+}
+
+// merge reads files as kubectl does: the first that has a name or a current context wins.
+func merge(files []string) (*api.Config, error) {
+	merged := api.NewConfig()
+	for _, file := range files {
+		config, err := ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		merged.CurrentContext = cmp.Or(merged.CurrentContext, config.CurrentContext)
+		addMissing(merged.Clusters, config.Clusters)
+		addMissing(merged.AuthInfos, config.AuthInfos)
+		addMissing(merged.Contexts, config.Contexts)
+	}
+	return merged, nil
+}
+
+func addMissing[V any](to, from map[string]*V) {
+	for name, entry := range from {
+		to[name] = cmp.Or(to[name], entry)
+	}
+}
+
+// CheckFiles returns an error if a file that a context names is too large: client-go would read it whole. A pipe can be read only once,
+// so its content replaces its path in config. The name "" means the current context.
+func CheckFiles(config *api.Config, name string) error {
+	context := config.Contexts[cmp.Or(name, config.CurrentContext)]
+	if context == nil {
+		return nil
+	}
+	var paths []string
+	if cluster := config.Clusters[context.Cluster]; cluster != nil {
+		paths = append(paths, cluster.CertificateAuthority)
+	}
+	if user := config.AuthInfos[context.AuthInfo]; user != nil {
+		paths = append(paths, user.ClientCertificate, user.ClientKey, user.TokenFile)
+	}
+	for i, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil || slices.Contains(paths[:i], path) {
+			continue // client-go reports a missing file
+		}
+		data, err := smallfile.Read(path)
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+		if err == nil && !info.Mode().IsRegular() {
+			inline(config, path, data)
+		}
+	}
+	return nil
+}
+
+func inline(config *api.Config, path string, data []byte) {
+	for _, cluster := range config.Clusters {
+		if cluster.CertificateAuthority == path {
+			cluster.CertificateAuthority, cluster.CertificateAuthorityData = "", data
+		}
+	}
+	for _, user := range config.AuthInfos {
+		if user.ClientCertificate == path {
+			user.ClientCertificate, user.ClientCertificateData = "", data
+		}
+		if user.ClientKey == path {
+			user.ClientKey, user.ClientKeyData = "", data
+		}
+		if user.TokenFile == path {
+			user.TokenFile, user.Token = "", string(bytes.TrimSpace(data))
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/httpapi/controllers"
+)
+
+// giveBackEvery is how long a new file stays root's, which matters if the process is killed.
+const giveBackEvery = time.Second
+
+// borrowFiles lets root run a node in another user's data directory, by mistake or in a container, and leaves the files usable for that
+// user. giveBack gives them back at once; the part that it adds does so for the last time when it stops.
+func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack func()) {
+	data := process.Borrow(config.DataDir, nil)
+	if data == nil {
+		return func() {}
+	}
+	logger.Warn("the node runs as root in another user's data directory, and gives its files to that user", "directory", config.DataDir, "owner", data.Owner())
+	backups, audit := process.Borrow(config.BackupDir, data), (*process.Borrowed)(nil)
+	if config.Audit.Path != "-" {
+		audit = process.Borrow(config.Audit.Path, nil)
+	}
+	var once sync.Once
+	giveBack = func() {
+		if err := errors.Join(data.GiveBack(), audit.GiveBack(), backups.GiveBack()); err != nil {
+			once.Do(func() { logger.Warn("files stay root's", "error", err) })
+		}
+	}
+	stopLoop := process.Background(context.Background(), func(ctx context.Context) {
+		for ctx.Err() == nil {
+			controllers.Pause(ctx, giveBackEvery)
+			giveBack()
+		}
+	})
+	parts.addWithin(process.ReadGrace, "owner of the files", func() {
+		stopLoop()
+		giveBack()
+	})
+	return giveBack
+}
+
+// explainOwner adds the remedy to an error about a file in dir that belongs to another user.
+func explainOwner(err error, dir string) error {
+	denied, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(denied, fs.ErrPermission) {
+		return err
+	}
+	info, failed := os.Stat(denied.Path)
+	self := process.UserName(os.Geteuid())
+	if failed != nil || process.OwnerName(info) == self {
+		return err
+	}
+	return fmt.Errorf("%w; it belongs to %s: if %s is to run the node, run `chown -R %d %s` as root", err, process.OwnerName(info), self, os.Geteuid(), dir)
+}
