@@ -164,7 +164,8 @@ func TestOnlyKubernetesJavaClientGetsTheVersionWithoutOurOwn(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, own, strings.Contains(string(answer.Body), "leaseholdVersion"), agent)
 		assert.Contains(t, string(answer.Body), KubernetesVersion, agent)
-		assert.Equal(t, "User-Agent", answer.Header.Get("Vary"), agent)
+		assert.Equal(t, !own, answer.Header.Get("Vary") == "User-Agent", agent)
+		assert.Empty(t, answer.Header.Get("Etag"), "a cache could reuse it for the other kind of client")
 	}
 }
 

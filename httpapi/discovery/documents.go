@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"fmt"
+	"net/http"
 )
 
 // Documents are all documents of a server, by path.
@@ -27,12 +28,13 @@ func New(own string, resources ...Resource) (Documents, error) {
 }
 
 func (d Documents) addVersion(own string) error {
-	document, err := versionDocument(own)
+	document, err := versionDocument(own, nil)
 	if err != nil {
 		return err
 	}
 	d["/version"] = document
-	document.forJava, err = versionDocument("")
+	// The usual answer keeps kube-apiserver's headers. It needs no Vary: it is sent with no-cache and has no validator.
+	document.forJava, err = versionDocument("", http.Header{"Vary": {"User-Agent"}})
 	return err
 }
 

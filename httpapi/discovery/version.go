@@ -24,9 +24,9 @@ type versionInfo struct {
 const javaClient = "Kubernetes Java Client"
 
 // versionDocument returns the document at /version, without leaseholdVersion if own is "".
-func versionDocument(own string) (*Document, error) {
+func versionDocument(own string, header http.Header) (*Document, error) {
 	text, err := json.MarshalIndent(newVersionInfo(own), "", "  ")
-	only := form{mediaTypes: []string{jsonType}, contentType: jsonType, body: text, header: http.Header{"Vary": {"User-Agent"}}}
+	only := form{mediaTypes: []string{jsonType}, contentType: jsonType, body: text, header: header}
 	return &Document{routed: true, single: true, forms: []form{only}}, err
 }
 
