@@ -120,7 +120,7 @@ func (c *Contender) Release(started bool) error {
 		if err == nil || errors.Is(err, ErrTaken) {
 			return nil
 		}
-		if c.Now()-began >= patience {
+		if c.Now() >= max(began+patience, c.sent+defaultDuration) { // until then a release still saves the successor time
 			return err
 		}
 	}

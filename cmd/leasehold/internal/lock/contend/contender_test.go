@@ -62,10 +62,15 @@ func TestAWaiterTakesOverAsSoonAsItSafelyCan(t *testing.T) {
 	}{
 		"release":                  {sound, release, 0, 10 * time.Millisecond},
 		"release, without a watch": {blind, release, 0, 2100 * time.Millisecond},
-		"silent holder":            {sound, cut, 13 * second, 15100 * time.Millisecond},
-		"silent, without a watch":  {blind, cut, 13 * second, 17100 * time.Millisecond},
-		"deleted":                  {sound, func(s *store, _ *Contender, l *link, _ func() error) { l.set(silent); s.delete() }, 15 * second, 16 * second},
-		"cleared by another":       {sound, func(s *store, _ *Contender, l *link, _ func() error) { l.set(silent); clear(s) }, 15 * second, 16 * second},
+		"release after an outage": {sound, func(_ *store, a *Contender, l *link, stop func() error) {
+			l.set(closed)
+			time.AfterFunc(8*second, func() { l.set(sound) })
+			release(nil, a, l, stop)
+		}, 8 * second, 9 * second},
+		"silent holder":           {sound, cut, 13 * second, 15100 * time.Millisecond},
+		"silent, without a watch": {blind, cut, 13 * second, 17100 * time.Millisecond},
+		"deleted":                 {sound, func(s *store, _ *Contender, l *link, _ func() error) { l.set(silent); s.delete() }, 15 * second, 16 * second},
+		"cleared by another":      {sound, func(s *store, _ *Contender, l *link, _ func() error) { l.set(silent); clear(s) }, 15 * second, 16 * second},
 		"cleared, and the holder confirms its end": {sound, func(s *store, a *Contender, _ *link, stop func() error) {
 			clear(s)
 			time.Sleep(second)
