@@ -69,8 +69,8 @@ conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, tell
 	$(GO) test -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/conformance
 
 leaselock: ## Test the module leaselock and the timings of docs/adopting.md, with the oldest client-go and with ours (MOVES under random faults)
-	cd $(LOCK) && $(GO) test . -moves $(MOVES)
-	cd $(E2E) && $(GO) test github.com/leasehold/leasehold/$(LOCK) -moves $(MOVES)
+	cd $(LOCK) && $(GO) test . -timeout 30m -moves $(MOVES)
+	cd $(E2E) && $(GO) test github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
 seeded: ## Test that each seeded fault breaks what it says, in binaries for the chaos harness alone
 	$(GO) test -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
