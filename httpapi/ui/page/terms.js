@@ -8,6 +8,7 @@ export function addVersion(terms, {holder, acquireTime, renewTime, lasts, skew, 
   if (!time) return;
   append(terms, {
     holder, acquireTime, lasts, skew, consecutive,
+    untimed: !holder && time === terms.at(-1)?.lastRenewal, // given back, and the version does not say when
     firstRenewal: time, lastRenewal: time, // by the holder's clock
     firstRevision: revision, lastRevision: revision,
     longestPause: 0,

@@ -11,13 +11,18 @@ export function timeline(terms, reports, now) {
   const periods = [];
   let until = now, later;
   for (const term of terms.toReversed()) {
+    if (term.untimed && term.consecutive && later?.consecutive) { // the holder before may have had it until the next one came
+      later = term;
+      continue;
+    }
     const period = periodOf(term, until);
+    period.openEnd = later?.untimed && until > later.firstRenewal - later.skew;
     if (later && !later.consecutive) { // versions are missing after this term
       period.to = Math.max(period.from, Math.min(until, term.lastRenewal - term.skew));
       const between = reportedPeriods(reports, period.to, until, later);
       periods.push(...between, ...gap(undefined, period.to, between.at(-1)?.from ?? until));
     } else {
-      periods.push(...gap('', period.to, until));
+      periods.push(...gap('', period.to, until).map(nobody => ({...nobody, givenBack: later?.untimed})));
     }
     const handOver = period.givenBack && later?.consecutive && period.to - period.from < second;
     if (!handOver) periods.push(period);

@@ -25,6 +25,7 @@ const cases = [
   ['a clock that is ahead', 10, [['list', 'a', 100, 105]], 'on time: a 5'],
   ['an old lease that is imported', 60, [['live', 'a', 0, 5]], 'expired 40 s ago: a 0, - 20'],
   ['a clean hand-over', 9, [['list', 'a', 0, 0], ['replay', '', 5, 5], ['replay', 'b', 5.25, 5.25]], 'on time: a 0, b 5.25'],
+  ['a hand-over without a time', 9, [['list', 'a', 0, 2], ['replay', '', 0, 2], ['replay', 'b', 5, 5]], 'on time: a 0, b 5'],
   ['a lock without renewTime', 5, [['list', 'a', 0, null]], 'on time: a 0'],
   ['such a lock after its time', 20, [['list', 'a', 0, null]], 'expired 5 s ago: a 0, - 15'],
   ['such a lock after an elector', 61, [['list', 'a', 0, 5], ['replay', 'b', 60, 5]], 'on time: a 0, - 20, b 60'],

@@ -106,6 +106,7 @@ func (c *Contender) Release(started bool) error {
 	free := func(next *coordinationv1.Lease) bool {
 		ours := holder(next) == c.Identity || holder(next) == "" && next.Annotations[markKey] == c.Identity
 		next.Spec.HolderIdentity = new("")
+		next.Spec.RenewTime = new(metav1.NowMicro()) // as client-go does; readers take it for the time of the release
 		delete(next.Annotations, markKey)
 		if ours && !started && c.Once != "" {
 			delete(next.Annotations, onceKey)
