@@ -117,6 +117,17 @@ func TestKeepEndsWhenTheLeaseIsTakenOrDeleted(t *testing.T) {
 	}
 }
 
+func TestAReleaseSaysWhenItWas(t *testing.T) {
+	simulate(t, func(t *testing.T, s *store) {
+		a, _ := s.contender("a", sound)
+		_ = holding(t, a)()
+		renewed := s.get().Spec.RenewTime
+		time.Sleep(second)
+		assert.NoError(t, a.Release(true))
+		assert.True(t, renewed.Before(s.get().Spec.RenewTime))
+	})
+}
+
 func TestKeepSurvivesAnEditAndAnOutageOfFiveSeconds(t *testing.T) {
 	for _, outage := range []way{silent, closed, {there: time.Millisecond, back: time.Hour, blind: true}} {
 		for phase := range 20 {
