@@ -3,7 +3,6 @@ package pki
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -14,14 +13,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 const (
-	siteFile     = "cluster.yaml"
-	maxSiteBytes = 1 << 20
-	maxNodes     = 50
+	siteFile = "cluster.yaml"
+	maxNodes = 50
 )
 
 // site is what init notes about a cluster beside its authorities, so that later commands need not be told again.
@@ -44,29 +43,21 @@ func readSite(dir string) (*site, error) {
 	if err := checkRegular(path); err != nil {
 		return nil, err
 	}
-	file, err := os.Open(path)
+	data, err := smallfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
 	s := &site{}
-	if err := s.decode(file); err != nil {
+	if err := s.decode(data); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return s, nil
 }
 
-func (s *site) decode(file io.Reader) error {
-	data, err := io.ReadAll(io.LimitReader(file, maxSiteBytes+1))
-	if err != nil {
-		return err
-	}
-	if len(data) > maxSiteBytes {
-		return fmt.Errorf("larger than %d bytes", maxSiteBytes)
-	}
+func (s *site) decode(data []byte) error {
 	documents, err := textfile.Documents(data)
 	if err != nil {
 		return err
