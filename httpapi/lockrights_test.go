@@ -19,6 +19,7 @@ var asHolder = []string{"Authorization", "Bearer lock-token"}
 func TestGroupOfALockMayHoldThatLeaseAlone(t *testing.T) {
 	d := openDoorWith(t, someRights)
 	const elsewhere = "/apis/coordination.k8s.io/v1/namespaces/other/leases"
+	const oldWatch = "/apis/coordination.k8s.io/v1/watch/namespaces/ns/leases"
 	for _, c := range []struct {
 		method, path, body string
 		code               int
@@ -37,11 +38,33 @@ func TestGroupOfALockMayHoldThatLeaseAlone(t *testing.T) {
 		{"GET", leasesPath, "", 403},
 		{"GET", leasesPath + "?watch=1", "", 403},
 		{"GET", "/apis/coordination.k8s.io/v1/leases?watch=1&fieldSelector=metadata.name%3Dmine", "", 403},
+		{"POST", leasesPath + "?dryRun=All", leaseNamed("other"), 403},
+		{"POST", leasesPath + "?fieldSelector=metadata.name%3Dmine", leaseNamed("other"), 403},
+		{"POST", leasesPath, `{"metadata":{"name":"other","generateName":"mine"}}`, 403},
+		{"POST", leasesPath, `{"metadata":{"name":"mine","namespace":"other"}}`, 400},
+		{"POST", leasesPath, `{}`, 403},
+		{"PUT", leasesPath + "/mine", leaseNamed("other"), 400},
+		{"GET", leasesPath + "?fieldSelector=metadata.name%3Dmine", "", 403},
+		{"GET", leasesPath + "?watch=1&fieldSelector=metadata.name!%3Dmine", "", 403},
+		{"GET", oldWatch, "", 403},
+		{"GET", oldWatch + "/other?fieldSelector=metadata.name%3Dmine", "", 403},
+		{"GET", oldWatch + "/mine?fieldSelector=metadata.name%3Dother", "", 400},
+		{"POST", "/apis/coordination.k8s.io/v1beta1/namespaces/ns/leasecandidates", `{"metadata":{"name":"mine"}}`, 403},
+		{"POST", "/api/v1/namespaces/other/events", `{"metadata":{"name":"e"}}`, 403},
+		{"GET", "/api/v1/namespaces/ns/events", "", 403},
+		{"DELETE", "/api/v1/namespaces/ns", "", 403},
+		{"DELETE", leasesPath, "", 403},
 		{"DELETE", leasesPath + "/mine", "", 403},
 		{"PATCH", leasesPath + "/mine", "{}", 403},
 	} {
 		got := d.do(t, c.method, c.path, c.body, asHolder...)
 		assert.Equal(t, c.code, got.StatusCode, "%v %s", c, got.body)
+	}
+	d.makeLease(t, "other")
+	for _, path := range []string{leasesPath + "?watch=1&fieldSelector=metadata.name%3Dmine&fieldSelector=&", oldWatch + "?fieldSelector=metadata.name%3Dmine&", oldWatch + "/mine?"} {
+		seen := d.do(t, "GET", path+"timeoutSeconds=1", "", asHolder...).body
+		assert.Contains(t, seen, `"name":"mine"`, path)
+		assert.NotContains(t, seen, `"name":"other"`, path)
 	}
 	rules := d.do(t, "POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", `{"spec":{"namespace":"ns"}}`, asHolder...)
 	assert.Contains(t, rules.body, `"resourceNames":["mine"]`)

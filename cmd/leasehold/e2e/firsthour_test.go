@@ -34,6 +34,8 @@ func TestFirstHour(t *testing.T) {
 	assert.Contains(t, r.run(lock), "holding the lock")
 	assert.Contains(t, r.run("! "+strings.Replace(lock, "lock scheduler", "lock other", 1)), "forbidden")
 
+	r.elect()
+
 	r.stops[0]()
 	assert.Contains(t, r.run(lock), "holding the lock", "without the first node")
 
@@ -42,6 +44,15 @@ func TestFirstHour(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(r.dir, node, "rights", "ended.yaml"), []byte(strings.Replace(role, "prod", "default", 1)), 0o600))
 	}
 	r.await("! "+lock, func(out string) bool { return strings.Contains(out, "forbidden") })
+}
+
+// elect lets client-go's elector and a manager of controller-runtime lead with no rights but those of a lock.
+func (r *reader) elect() {
+	r.run("leasehold kubeconfig --user elector --lock one,two -n elections")
+	for program, lease := range map[string]string{candidateBinary: "one", managerBinary: "two"} {
+		command := exec.Command(program, "--kubeconfig", filepath.Join(r.dir, "elector.kubeconfig"), "--context", "node-2", "--id", lease, "--lease", lease)
+		startCandidate(r.t, lease, command).await(r.t, "leading")
+	}
 }
 
 // reader follows the manual in a directory of its own. It changes only ports.

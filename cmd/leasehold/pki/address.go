@@ -19,6 +19,7 @@ const (
 	etcdProxyPort = 7642
 	peerOffset    = 100
 	etcdOffset    = 200
+	firstFreePort = 1024 // a lower one needs a capability, which the package's services lack
 )
 
 // address is a DNS name in lower case or an IP address in its shortest form, with a port. It needs no quoting in YAML's double quotes
@@ -66,6 +67,11 @@ func (a address) url() string { return "https://" + a.String() }
 func (a address) plus(offset int) address { return address{a.host, a.port + offset} }
 
 func (a address) loopback() bool { return a.host == "localhost" || net.ParseIP(a.host).IsLoopback() }
+
+// sameHost reports whether two addresses are known to be of one host without a lookup.
+func (a address) sameHost(other address) bool {
+	return a.host == other.host || min(a.host, other.host) == "127.0.0.1" && max(a.host, other.host) == "localhost"
+}
 
 // listener returns where a server for this address listens. To Go, 0.0.0.0 includes IPv6.
 func (a address) listener() address {

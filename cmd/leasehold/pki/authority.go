@@ -80,8 +80,11 @@ func (a *Authority) same(other *Authority) bool {
 func (a *Authority) Issue(template x509.Certificate, days int, now time.Time) (cert, key []byte, err error) {
 	template.NotAfter = now.Add(time.Duration(days) * day)
 	if template.NotAfter.After(a.cert.NotAfter) {
-		return nil, nil, fmt.Errorf("--days: %s ends at %s, and what it signs with it: give at most %d",
-			a.files.Cert, a.cert.NotAfter.UTC().Format(time.RFC3339), max(0, int(a.cert.NotAfter.Sub(now)/day)))
+		ends, left := a.cert.NotAfter.UTC().Format(time.RFC3339), int(a.cert.NotAfter.Sub(now)/day)
+		if left < 1 {
+			return nil, nil, fmt.Errorf("%s is valid only until %s: renew it, or use another authority", a.files.Cert, ends)
+		}
+		return nil, nil, fmt.Errorf("--days: %s ends at %s, and what it signs with it: give at most %d", a.files.Cert, ends, left)
 	}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	cert, key, err = signNew(template, a.cert, a.key, now)

@@ -103,6 +103,15 @@ func TestAuthorityThatCannotVouchIsRefused(t *testing.T) {
 	}
 }
 
+func TestAuthorityNearItsEndNamesTheRemedy(t *testing.T) {
+	for left, want := range map[time.Duration]string{-time.Minute: "use another authority", time.Hour: "use another authority", 50 * time.Hour: "give at most 2"} {
+		t.Chdir(t.TempDir())
+		flags := limitedAuthority(t, "own", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(left) })
+		_, err := program.Run(t, append([]string{"init", "host1"}, flags...)...)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
 func TestSecretsOfALimitedAuthorityAreMadeOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
 	limitedAuthority(t, "own", func(c *x509.Certificate) { c.ExcludedDNSDomains = []string{"localhost"} })

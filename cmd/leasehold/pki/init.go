@@ -99,6 +99,9 @@ func (i *installation) plan(hosts []string) (err error) {
 	if len(hosts) == 0 {
 		return errors.New("name the hosts, as in: leasehold init host1 host2 host3")
 	}
+	if i.place.dir == "" {
+		return errors.New("--dir: cannot be empty")
+	}
 	if i.site, err = readSite(i.place.dir); err != nil {
 		return err
 	}
@@ -278,6 +281,9 @@ func (i *installation) note(text string) {
 func (i *installation) tell(out io.Writer, bundles []*bundle) {
 	for _, b := range bundles {
 		fmt.Fprintf(out, "wrote %s, with the keys of node %s\n", b.fileName(), b.node.ID)
+		if b.node.API.port < firstFreePort {
+			fmt.Fprintf(out, "warning: node %s needs CAP_NET_BIND_SERVICE for port %d: see docs/operations/service.md\n", b.node.ID, b.node.API.port)
+		}
 	}
 	if i.join {
 		fmt.Fprintln(out, "if the other nodes have further settings or files of rights, give a new node the same before it starts")

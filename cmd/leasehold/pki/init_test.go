@@ -115,31 +115,36 @@ func TestHostsOfEveryFormReachCertificatesSettingsAndSteps(t *testing.T) {
 func TestInitRefusesBadInputAndWritesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
-		"":                               "name the hosts",
-		"a b A.":                         "a:7443 is given twice",
-		"fd00::1 fd00:0::1":              "given twice",
-		"10.0.0.1 ::ffff:10.0.0.1":       "given twice",
-		"a:1000 a:2000":                  "--no-package allows more",
-		"a:1000 a:1100 --no-package":     "also uses the ports",
-		"a,b,c":                          "give one name",
-		"root@a":                         "give one name",
-		"https://a":                      "give one name",
-		"../a":                           "give one name",
-		"a;b":                            "neither",
-		"*.a":                            "neither",
-		"10.0.0.256":                     "neither",
-		strings.Repeat("a", 64):          "neither",
-		"0.0.0.0":                        "no address",
-		"fe80::1%eth0":                   "no address",
-		"a:0":                            "port",
-		"a:65500":                        "port",
-		"localhost b c":                  "loopback",
-		"a --name b_c":                   "--name",
-		"a --days 0":                     "--days",
-		"a --join":                       "there is no pki/cluster.yaml",
-		"a --kubeadm=missing":            "missing/etcd/ca.crt",
-		"a --kubeadm --no-package":       "cannot go with",
-		strings.Repeat("a ", maxNodes+1): "at most",
+		"":                                 "name the hosts",
+		"a b A.":                           "a:7443 is given twice",
+		"fd00::1 fd00:0::1":                "given twice",
+		"10.0.0.1 ::ffff:10.0.0.1":         "given twice",
+		"a:1000 a:2000":                    "--no-package allows more",
+		"a:1000 a:1100 --no-package":       "also uses the ports",
+		"localhost 127.0.0.1 --no-package": "given twice",
+		"a b c --name b:7543":              "--name: b:7543 is a port of a node",
+		"localhost --name 127.0.0.1:7443":  "is a port of a node",
+		"a --name https://lb":              "--name",
+		"a,b,c":                            "give one name",
+		"root@a":                           "give one name",
+		"https://a":                        "give one name",
+		"../a":                             "give one name",
+		"a;b":                              "neither",
+		"*.a":                              "neither",
+		"10.0.0.256":                       "neither",
+		strings.Repeat("a", 64):            "neither",
+		"0.0.0.0":                          "no address",
+		"fe80::1%eth0":                     "no address",
+		"a:0":                              "port",
+		"a:65500":                          "port",
+		"localhost b c":                    "loopback",
+		"a --name b_c":                     "--name",
+		"a --dir=":                         "--dir",
+		"a --days 0":                       "--days",
+		"a --join":                         "there is no pki/cluster.yaml",
+		"a --kubeadm=missing":              "missing/etcd/ca.crt",
+		"a --kubeadm --no-package":         "cannot go with",
+		strings.Repeat("a ", maxNodes+1):   "at most",
 	} {
 		_, err := program.Run(t, strings.Fields("init "+line)...)
 		require.ErrorContains(t, err, want, line)
@@ -181,8 +186,30 @@ func TestInitThatFailedHalfWayCanBeRunAgain(t *testing.T) {
 	_, err := program.Run(t, "init", "a", "b", "c")
 	require.ErrorContains(t, err, "n3")
 	require.NoError(t, os.Remove("pki/n3"))
+	assert.NoError(t, os.Remove("pki"), "nothing is left in it")
 	assert.Empty(t, filesHere(t))
 	run(t, "init a b c")
+}
+
+func TestNoServiceIsStartedAtAPortThatItCannotOpen(t *testing.T) {
+	for name, started := range map[string]bool{"lb": true, "lb:1024": true, "lb:443": false, "lb:7443": false} {
+		t.Chdir(t.TempDir())
+		assert.Equal(t, started, strings.Contains(run(t, "init a b c --name "+name), "leasehold-proxy"), name)
+	}
+	assert.Contains(t, program.Messages(t, "init", "--join", "d:443"), "CAP_NET_BIND_SERVICE")
+}
+
+func TestRenewedKubeconfigFollowsAReplacedNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c")
+	noted := strings.Replace(string(fileData(t, "pki/cluster.yaml")), "- api: b:7443\n  id: n2\n", "", 1)
+	require.NoError(t, os.WriteFile("pki/cluster.yaml", []byte(noted), 0o600))
+	run(t, "init --join d")
+	switched := strings.Replace(string(fileData(t, adminFile)), "current-context: cluster", "current-context: node-3", 1)
+	require.NoError(t, os.WriteFile(adminFile, []byte(switched), 0o600))
+	run(t, "kubeconfig --user admin --force")
+	servers, _, _ := viewOf(t, "admin")
+	assert.Equal(t, map[string]string{"cluster": "a:7443", "node-1": "a:7443", "node-2": "c:7443", "node-3": "d:7443"}, servers)
 }
 
 func TestLaterCommandsGoOnFromInit(t *testing.T) {
@@ -249,6 +276,10 @@ func TestKubeconfigGetsNoNodesOfAnotherCluster(t *testing.T) {
 		assert.Len(t, servers, contexts, server)
 		assert.Equal(t, server, servers["cluster"])
 	}
+	run(t, "kubeconfig --user u --force --server https://127.0.0.1:7493,https://elsewhere:7443")
+	run(t, "kubeconfig --user u --force")
+	servers, _, _ := viewOf(t, "u")
+	assert.Equal(t, map[string]string{"cluster": "127.0.0.1:7493", "node-1": "127.0.0.1:7493", "node-2": "elsewhere:7443"}, servers)
 }
 
 func TestNotedClusterIsReadAsEditorsSaveIt(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -129,10 +130,16 @@ func chooseServers(given []string, former []kubeconfig.Server, noted *site) (cho
 			return nil, err
 		}
 	}
-	if noted == nil || len(given) > 1 || slices.ContainsFunc(chosen, func(s kubeconfig.Server) bool { return !noted.serves(s.URL) }) {
+	if noted == nil || len(given) > 1 {
 		return chosen, nil
 	}
-	return noted.contexts(chosen[0].URL), nil
+	// A former file may list a node that was removed since. Contexts of other names were added by hand, and stay.
+	byHand := func(s kubeconfig.Server) bool { return s.Name != "cluster" && !strings.HasPrefix(s.Name, "node-") }
+	ours := slices.ContainsFunc(chosen, noted.hasNode) || len(chosen) == 1 && noted.serves(chosen[0])
+	if i := slices.IndexFunc(chosen, func(s kubeconfig.Server) bool { return s.Name == "cluster" }); i >= 0 && ours && !slices.ContainsFunc(chosen, byHand) {
+		return noted.contexts(chosen[i].URL), nil
+	}
+	return chosen, nil
 }
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {

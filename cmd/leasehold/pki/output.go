@@ -2,10 +2,12 @@ package pki
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,14 +45,19 @@ func (o *output) write() error {
 		return err
 	}
 	var written []*durable.File
+	var made []string // directories, each after its parent
 	defer func() {
 		for _, file := range written {
 			_ = file.Discard()
 		}
+		for _, dir := range slices.Backward(made) {
+			_ = os.Remove(dir) // fails if files were put in place
+		}
 	}()
 	for _, file := range o.files {
+		made = append(made, missing(filepath.Dir(file.path))...)
 		if err := os.MkdirAll(filepath.Dir(file.path), 0o700); err != nil {
-			return err
+			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		next, err := durable.Prepare(file.path, file.data, file.mode)
 		if err != nil {
@@ -68,6 +75,14 @@ func (o *output) write() error {
 		}
 	}
 	return nil
+}
+
+// missing returns the directories of a path that do not exist, the highest first.
+func missing(dir string) []string {
+	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+		return nil
+	}
+	return append(missing(filepath.Dir(dir)), dir)
 }
 
 // takeBack removes files that were put in place, unless they may have replaced others.

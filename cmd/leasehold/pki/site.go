@@ -37,6 +37,10 @@ type siteNode struct {
 
 func (n siteNode) url() string { return n.API.url() }
 
+func (n siteNode) uses(port int) bool {
+	return slices.Contains([]int{0, peerOffset, etcdOffset}, port-n.API.port)
+}
+
 // readSite returns nil if init has noted nothing in dir.
 func readSite(dir string) (*site, error) {
 	path := filepath.Join(dir, siteFile)
@@ -104,11 +108,16 @@ func (s *site) validate() error {
 		case node.API.loopback() != s.Nodes[0].API.loopback():
 			return fmt.Errorf("%s and %s: other hosts cannot reach a loopback address", s.Nodes[0].API.host, node.API.host)
 		}
+		for _, balancer := range s.Balancers {
+			if balancer.sameHost(node.API) && node.uses(balancer.port) {
+				return fmt.Errorf("--name: %s is a port of a node: a balancer needs another", balancer)
+			}
+		}
 		for _, other := range s.Nodes[:i] {
 			switch distance := max(node.API.port-other.API.port, other.API.port-node.API.port); {
 			case node.ID == other.ID:
 				return fmt.Errorf("the ID %s is given twice", node.ID)
-			case node.API.host != other.API.host:
+			case !node.API.sameHost(other.API):
 			case distance == 0:
 				return fmt.Errorf("%s is given twice", node.API)
 			case !s.NoPackage:
@@ -138,18 +147,27 @@ func (s *site) contexts(current string) []kubeconfig.Server {
 	return all
 }
 
-// serves reports whether a URL is that of a node, of a balancer, or of a bundle's proxy on the client's own host.
-func (s *site) serves(server string) bool {
-	u, err := url.Parse(server)
-	if err != nil {
-		return false
-	}
-	at, err := parseAddress(u.Host, 443)
-	return err == nil && (slices.Contains(s.Balancers, at) || at == address{"127.0.0.1", s.proxy().port} ||
-		slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.API == at }))
+// serves reports whether a server is a node, a balancer, or a bundle's proxy on the client's own host.
+func (s *site) serves(server kubeconfig.Server) bool {
+	at := addressOf(server)
+	return s.hasNode(server) || slices.Contains(s.Balancers, at) || at == address{"127.0.0.1", s.proxy().port}
 }
 
-// proxy returns where the bundles' proxies listen: at the balancer's port, unless there is none or a node has that port.
+func (s *site) hasNode(server kubeconfig.Server) bool {
+	return slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.API == addressOf(server) })
+}
+
+// addressOf returns the zero address for a URL that is not valid.
+func addressOf(server kubeconfig.Server) address {
+	if u, err := url.Parse(server.URL); err == nil {
+		if at, err := parseAddress(u.Host, 443); err == nil {
+			return at
+		}
+	}
+	return address{}
+}
+
+// proxy returns where the bundles' proxies listen: at the balancer's port, unless there is none or they cannot open that port.
 func (s *site) proxy() address {
 	if !s.proxiesBalance() {
 		return address{"127.0.0.1", proxyPort}
@@ -158,9 +176,8 @@ func (s *site) proxy() address {
 }
 
 func (s *site) proxiesBalance() bool {
-	return len(s.Balancers) > 0 && !slices.ContainsFunc(s.Nodes, func(node siteNode) bool {
-		return slices.Contains([]int{0, peerOffset, etcdOffset}, s.Balancers[0].port-node.API.port)
-	})
+	return len(s.Balancers) > 0 && s.Balancers[0].port >= firstFreePort &&
+		!slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.uses(s.Balancers[0].port) })
 }
 
 // names returns the names by which clients reach a node.
