@@ -260,6 +260,9 @@ func TestKubeconfigOfALockHasItsRightsItsNamespaceAndAllNodes(t *testing.T) {
 		assert.Equal(t, step.namespace, namespace)
 		assert.ElementsMatch(t, strings.Fields(step.groups), groups)
 	}
+	_, err := program.Run(t, strings.Fields("kubeconfig --user u --force -n dev")...)
+	assert.ErrorContains(t, err, "give --lock too")
+	run(t, "kubeconfig --user u --force -n prod")
 	for _, flags := range []string{"--lock=", "--lock a:b", "--lock prod/a", "--lock *", "--lock a -n a:b"} {
 		_, err := program.Run(t, strings.Fields("kubeconfig --user v "+flags)...)
 		assert.Error(t, err, flags)

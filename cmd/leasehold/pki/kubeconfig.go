@@ -70,6 +70,11 @@ the first server. Each node also has a context of its own, node-1 and so on, by 
 			if err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.groups, func(group string) bool {
+				return strings.HasPrefix(group, rbac.LockGroupPrefix) && !strings.HasPrefix(group, rbac.LockGroup(namespace, ""))
+			}) {
+				return fmt.Errorf("--namespace: %s has locks in another namespace: give --lock too; nothing was changed", file)
+			}
 			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.pem, who.user, cert, key)
 			if err != nil {
 				return err
