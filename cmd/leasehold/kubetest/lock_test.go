@@ -39,7 +39,7 @@ func TestLockTable(t *testing.T) {
 	if os.Getenv("LEASEHOLD_KUBETEST_LOCK_TABLE") == "" {
 		t.Skip("make lock-table runs this")
 	}
-	p := startControlPlane(t, "kube-apiserver", 0)
+	p := startControlPlane(t, "kube-apiserver", 0, "--peer-auto-tls")
 	p.leasehold.stop()
 	testLock(t, "TestTable", "LEASEHOLD_LOCK_ETCD="+strings.ReplaceAll(p.etcd.endpoints(), "https://", ""),
 		"LEASEHOLD_LOCK_ETCDCTL="+programs["etcdctl"]+" "+strings.Join(p.etcd.clientFlags("--")[2:], " "))

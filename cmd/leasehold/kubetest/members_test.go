@@ -40,6 +40,9 @@ func newEtcdMembers(t *testing.T, l *leasehold) *etcdMembers {
 
 func (e *etcdMembers) start(t *testing.T, flags ...string) {
 	clients, peers, metrics := e.urls("https", 0), e.urls("http", memberPeerOffset), e.urls("http", memberMetricsOffset)
+	if slices.Contains(flags, "--peer-auto-tls") {
+		peers = e.urls("https", memberPeerOffset)
+	}
 	for i := range clients {
 		e.members = append(e.members, start(t, "etcd", append(flags, "--name", fmt.Sprint("m", i), "--data-dir", t.TempDir(),
 			"--listen-client-urls", clients[i], "--advertise-client-urls", clients[i], "--listen-metrics-urls", metrics[i],

@@ -8,10 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
-	"unicode"
 
 	"github.com/go-logr/logr"
 	"github.com/google/uuid"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/contend"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -26,6 +25,10 @@ const (
 	statusBusy = 75  // EX_TEMPFAIL of sysexits.h
 	statusLost = 124 // as in timeout(1)
 )
+
+// exitPause follows a release. The end of wrapper and guard takes some milliseconds of processor time, which a successor or a node on
+// the same host needs first.
+const exitPause = 10 * time.Millisecond
 
 // exit is an exit status about which all has been said.
 type exit int
@@ -40,7 +43,7 @@ func ExitStatus(err error) int {
 	if status, ok := errors.AsType[exit](err); ok {
 		return int(status)
 	}
-	fmt.Fprintln(os.Stderr, "leasehold:", printable(err.Error()))
+	fmt.Fprintln(os.Stderr, "leasehold:", printable.Line(err.Error()))
 	return guard.StatusOf(err)
 }
 
@@ -182,6 +185,7 @@ func (w *wrapper) release(started bool) {
 	if err := w.contender.Release(started); err != nil {
 		w.warn("not released, so it will expire: %v", err)
 	}
+	time.Sleep(exitPause)
 }
 
 // tell prints what is no failure.
@@ -192,15 +196,5 @@ func (w *wrapper) tell(format string, args ...any) {
 }
 
 func (w *wrapper) warn(format string, args ...any) {
-	fmt.Fprintf(w.messages, "leasehold: lease %s/%s: %s\n", w.namespace, w.name, printable(fmt.Sprintf(format, args...)))
-}
-
-// printable replaces the control characters that a server's message may hold.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, text)
+	fmt.Fprintf(w.messages, "leasehold: lease %s/%s: %s\n", w.namespace, w.name, printable.Line(fmt.Sprintf(format, args...)))
 }

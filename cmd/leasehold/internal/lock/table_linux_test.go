@@ -31,7 +31,9 @@ func TestTable(t *testing.T) {
 		t.Skip("make lock-table runs this")
 	}
 	s := startServer(t)
-	tools := []tool{{"leasehold", []string{s.address()}, func(s *scene, addresses []string, line string) *process {
+	_, nodes := s.raftLeader(t)
+	slices.Sort(nodes) // both tools know all nodes, and use no balancer
+	tools := []tool{{"leasehold", nodes, func(s *scene, addresses []string, line string) *process {
 		return s.start(s.shell(`exec leasehold lock $LEASE -q "$@" -- `+line+` <<<input`, s.via(addresses...)))
 	}}, {"etcdctl", strings.Split(os.Getenv("LEASEHOLD_LOCK_ETCD"), ","), func(s *scene, addresses []string, line string) *process {
 		command := s.shell(`exec `+etcdctl+` --endpoints "$1" lock --ttl 15 $LEASE -- `+line+` <<<input`, "https://"+strings.Join(addresses, ",https://"))
@@ -41,7 +43,7 @@ func TestTable(t *testing.T) {
 
 	var cells sync.Map
 	took := map[string][]time.Duration{}
-	for range 51 {
+	for range 101 {
 		for _, tool := range tools {
 			took[tool.name] = append(took[tool.name], s.scene(t).timeHandOver(tool))
 		}

@@ -169,7 +169,14 @@ func (c *Cluster) request(at address, method string) *rest.Request {
 func (c *Cluster) send(ctx context.Context, at address, request *rest.Request) (*coordinationv1.Lease, error) {
 	var lease coordinationv1.Lease
 	done := make(chan error, 1)
-	go func() { done <- request.Do(ctx).Into(&lease) }()
+	go func() {
+		result := request.Do(ctx)
+		err := result.Into(&lease)
+		if warnings := result.Warnings(); apierrors.IsForbidden(err) && len(warnings) > 0 { // Leasehold's names the remedy
+			err = fmt.Errorf("%w; %s", err, warnings[0].Text)
+		}
+		done <- err
+	}()
 	var err error
 	select {
 	case err = <-done:

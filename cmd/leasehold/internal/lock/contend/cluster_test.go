@@ -100,6 +100,17 @@ func TestClusterLeavesAnAddressThatGivesNoAnswerOfTheAPI(t *testing.T) {
 	}
 }
 
+func TestARefusalCarriesTheServersRemedy(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Warning", `299 - "ask for rights"`)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer server.Close()
+	_, err := connect(t, &api.AuthInfo{}, server.URL).Read(t.Context())
+	assert.True(t, refused(err))
+	assert.ErrorContains(t, err, "ask for rights")
+}
+
 // plugin returns a user whose credential plugin runs a script for each request.
 func plugin(script string) *api.AuthInfo {
 	const version = "client.authentication.k8s.io/v1"

@@ -40,7 +40,7 @@ type Outcome struct {
 	Survivors []int `json:"-"`
 }
 
-// order goes from the wrapper to the guard. One field is set.
+// order goes from the wrapper to the guard, and from the guard to its child.
 type order struct {
 	Deadlines *Deadlines     `json:",omitempty"`
 	Env       []string       `json:",omitempty"` // start the command, with these variables added
@@ -90,8 +90,8 @@ func (g *Guard) Extend(until Deadlines) {
 
 // Run starts the command with more variables, NAME=VALUE, unless the first deadline has passed.
 func (g *Guard) Run(until Deadlines, env ...string) {
-	g.Extend(until)
-	g.send(order{Env: env})
+	g.send(order{Deadlines: &until, Env: env})
+	g.overdue.Reset(until.Kernel - Now())
 	go keepRunning(g.reaped)
 }
 

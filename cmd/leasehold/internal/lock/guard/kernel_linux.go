@@ -69,6 +69,23 @@ func killOnExit(group int) error {
 	return nil
 }
 
+// dropProgramPages unmaps the pages that this process has only read from its files, which an exec would otherwise do during the hand-over.
+// Those that are used again come back from the page cache.
+func dropProgramPages() {
+	maps, _ := os.ReadFile("/proc/self/smaps")
+	var from, to uintptr
+	var readOnlyFile bool
+	for line := range strings.Lines(string(maps)) {
+		switch fields := strings.Fields(line); {
+		case !strings.HasSuffix(fields[0], ":"): // FROM-TO MODE OFFSET DEVICE INODE PATH
+			_, err := fmt.Sscanf(fields[0], "%x-%x", &from, &to)
+			readOnlyFile = err == nil && fields[1][1] != 'w' && fields[4] != "0"
+		case readOnlyFile && fields[0] == "Anonymous:" && fields[1] == "0": // no page has been changed, as by a relocation
+			_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
+		}
+	}
+}
+
 // children returns the children of this process, zombies included.
 func children() []int {
 	lists, _ := filepath.Glob("/proc/self/task/*/children")

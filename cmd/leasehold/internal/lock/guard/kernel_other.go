@@ -28,4 +28,6 @@ func newDeathTimer() (func(time.Duration) error, error) {
 
 func killOnExit(int) error { return nil }
 
+func dropProgramPages() {}
+
 func children() []int { return nil }

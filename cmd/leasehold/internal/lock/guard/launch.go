@@ -13,6 +13,7 @@ import (
 
 // launch waits for the guard's order, and replaces this process with the command.
 func launch(link *os.File, command []string) error {
+	dropProgramPages()
 	var start order
 	if json.NewDecoder(link).Decode(&start) != nil {
 		return nil // the guard has ended

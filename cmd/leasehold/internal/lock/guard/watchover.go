@@ -108,13 +108,16 @@ func readOrders(link io.Reader, orders chan<- order) {
 }
 
 func (w *watcher) obey(o order) error {
-	switch {
-	case o.Deadlines != nil && !w.outcome.Ended:
+	if o.Deadlines != nil && !w.outcome.Ended {
 		w.until = *o.Deadlines
-		return w.dieAt(w.until.Kernel)
-	case o.Env != nil:
+		if err := w.dieAt(w.until.Kernel); err != nil {
+			return err
+		}
+	}
+	if o.Env != nil {
 		return w.start(o)
-	case o.Signal != 0:
+	}
+	if o.Signal != 0 {
 		w.signal(o.Signal)
 	}
 	return nil
