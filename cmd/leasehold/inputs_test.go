@@ -110,7 +110,7 @@ func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {
 	assert.True(t, good, report)
 }
 
-func TestRootLeavesNoFileOfItsOwnInTheDirectoriesOfTheNodesUser(t *testing.T) {
+func TestRootGivesTheNodesFilesToTheNodesUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
@@ -145,7 +145,10 @@ func TestRootLeavesNoFileOfItsOwnInTheDirectoriesOfTheNodesUser(t *testing.T) {
 		return err == nil
 	}, time.Minute, 50*time.Millisecond)
 	stop()
-	isUsers("serve and save", "data", "logs")
+	isUsers("serve", "data", "logs/audit")
+	saved, err := os.Stat(s.path("logs/backup"))
+	require.NoError(t, err)
+	assert.Zero(t, saved.Sys().(*syscall.Stat_t).Uid, "a backup that root saves stays root's")
 
 	require.NoError(t, os.Remove(s.path("data/lock")))
 	program.MustRun(t, append([]string{"recover", "--the-others-are-lost", "--from", s.path("data"), "--to", s.path("new/data")}, member...)...)

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
@@ -80,11 +79,7 @@ func (t *backupTarget) save(cmd *cobra.Command, write func(io.Writer) error) (ba
 	if err := t.check(); err != nil {
 		return backup.Manifest{}, tell, err
 	}
-	borrowed := process.Borrow(t.file, nil)
 	manifest, err := backup.Save(t.file, func(w io.Writer) error { return errors.Join(write(w), t.checkFile()) })
-	if err == nil {
-		_ = borrowed.GiveBack() // the backup is good, also on a file system that has no owners
-	}
 	return manifest, tell, err
 }
 

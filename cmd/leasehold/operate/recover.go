@@ -34,12 +34,13 @@ The old directory is only read. Every resourceVersion of before has expired in t
 			if !lost {
 				return errors.New("nothing was done: --the-others-are-lost must say that no majority of the members can be brought back, and that none of them runs any more")
 			}
-			former := process.Borrow(from, nil)
+			former := process.Borrow(from)
+			defer giveBack(former, cmd)
 			state, err := cluster.Salvage(from, hclog.NewNullLogger())
-			if err := errors.Join(err, former.GiveBack()); err != nil {
+			if err != nil {
 				return fmt.Errorf("--from: %w", err)
 			}
-			return f.restore(cmd.OutOrStdout(), state, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: f.id}, former)
+			return f.restore(cmd, state, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: f.id}, former)
 		},
 	}
 	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped")

@@ -38,8 +38,8 @@ func RepairCommand() *cobra.Command {
 	command := r.ask.command("repair --data-dir DIR --id ID", "Let the other members fill the damaged data directory of a stopped node anew", 0,
 		func(ctx context.Context, cmd *cobra.Command, _ []string) error {
 			r.out = cmd.OutOrStdout()
-			borrowed := process.Borrow(r.dir, nil)
-			return errors.Join(r.run(ctx), borrowed.GiveBack())
+			defer giveBack(process.Borrow(r.dir), cmd)
+			return r.run(ctx)
 		})
 	command.Long = `Let the other members fill the data directory of a stopped node anew, because it is damaged or lost.
 

@@ -1,7 +1,7 @@
 package operate
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -138,8 +138,15 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	}
 }
 
+// giveBack only warns, because the command's work is done: root in a container may lack the right to give files away.
+func giveBack(borrowed *process.Borrowed, cmd *cobra.Command) {
+	if err := borrowed.GiveBack(); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s\n", printable.Lines(err.Error()))
+	}
+}
+
 // restore prepares the directory and prints the next steps. A new directory gets the owner of former, which may be nil.
-func (f *restoreFlags) restore(out io.Writer, state *fsm.State, manifest backup.Manifest, former *process.Borrowed) error {
+func (f *restoreFlags) restore(cmd *cobra.Command, state *fsm.State, manifest backup.Manifest, former *process.Borrowed) error {
 	if err := admin.CheckMembers(f.initial); err != nil {
 		return fmt.Errorf("--initial-cluster: %w", err)
 	}
@@ -150,10 +157,11 @@ func (f *restoreFlags) restore(out io.Writer, state *fsm.State, manifest backup.
 	if revision > 1<<62 || revision < f.bump {
 		return fmt.Errorf("--revision-bump: %d is too far", f.bump)
 	}
-	borrowed := process.Borrow(f.dir, former)
-	if err := errors.Join(cluster.Restore(f.dir, f.id, f.initial, state, revision, manifest), borrowed.GiveBack()); err != nil {
+	defer giveBack(cmp.Or(process.Borrow(f.dir), former.Beside(f.dir, "")), cmd)
+	if err := cluster.Restore(f.dir, f.id, f.initial, state, revision, manifest); err != nil {
 		return err
 	}
+	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "prepared %s: %d objects; the new cluster begins at revision %d\n", f.dir, cluster.Contents(state).Len(), revision)
 	fmt.Fprintf(out, "now start %s with --data-dir %s, and every other member of --initial-cluster with an empty directory; all with the same --initial-cluster\n", f.id, f.dir)
 	return nil
@@ -177,7 +185,7 @@ resourceVersion of before has expired in the new cluster: clients list anew. Not
 			if manifest.Node == sealNode {
 				return fmt.Errorf("%s has the old Leases that `leasehold move seal` saved, and no state of Leasehold: it is for `leasehold move unseal`", args[0])
 			}
-			return f.restore(cmd.OutOrStdout(), state, manifest, nil)
+			return f.restore(cmd, state, manifest, nil)
 		},
 	}
 	f.add(command, "data-dir")

@@ -21,14 +21,14 @@ const giveBackEvery = time.Second
 // borrowFiles lets root run a node in another user's data directory, by mistake or in a container, and leaves the files usable for that
 // user. giveBack gives them back at once; the part that it adds does so for the last time when it stops.
 func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack func()) {
-	data := process.Borrow(config.DataDir, nil)
+	data := process.Borrow(config.DataDir)
 	if data == nil {
 		return func() {}
 	}
 	logger.Warn("the node runs as root in another user's data directory, and gives its files to that user", "directory", config.DataDir, "owner", data.Owner())
-	backups, audit := process.Borrow(config.BackupDir, data), (*process.Borrowed)(nil)
+	backups, audit := data.Beside(config.BackupDir, backupPrefix(config.ID)), (*process.Borrowed)(nil)
 	if config.Audit.Path != "-" {
-		audit = process.Borrow(config.Audit.Path, nil)
+		audit = data.Beside(config.Audit.Path, "")
 	}
 	var once sync.Once
 	giveBack = func() {

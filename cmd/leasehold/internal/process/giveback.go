@@ -6,54 +6,83 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Borrowed is a file or directory of another user, in which root is about to write. What root makes there would be closed to that user,
 // who most likely runs the node. A nil *Borrowed does nothing.
+//
+// The user can rename and link files there at any time. So each is opened from its open directory without following a link, and is
+// judged and changed through that descriptor.
 type Borrowed struct {
-	dir, name string // name is below dir, or "."; it need not exist yet
-	owner     fs.FileInfo
-	roots     map[[2]uint64]bool // device and inode of what root had there before; it stays root's
+	dir    *os.File // stays open, because its path may lead elsewhere later
+	name   string   // in dir, or "."; it need not exist yet
+	prefix string   // if name is ".", only entries that begin with it count
+	owner  fs.FileInfo
+	since  time.Time          // an older file was moved here, not made
+	roots  map[[2]uint64]bool // device and inode of what root had there before; it stays root's
 }
 
-// Borrow returns nil unless this process is root's and path belongs to another user. A file, or a path that does not exist yet, counts
-// as that of the owner of the nearest directory above it or, if that is root, to the owner of like, which may be nil.
-func Borrow(path string, like *Borrowed) *Borrowed {
+// coarsest is the resolution of the coarsest file system's times.
+const coarsest = 2 * time.Second
+
+// Borrow returns nil unless this process is root's and the directory at path belongs to another user. One that does not exist yet
+// counts as that of the owner of the nearest directory above it, unless everybody may write there.
+func Borrow(path string) *Borrowed {
+	b := nearest(path)
+	if b == nil || statOf(b.owner).Uid == 0 || b.name != "." && b.owner.Mode()&0o002 != 0 {
+		return nil
+	}
+	return b.begin()
+}
+
+// Beside borrows a further file or directory for the same user, if it lies in that user's directory or will be made in root's. Of a
+// directory that exists, only the entries that begin with prefix count: other programs of root may write there too.
+func (b *Borrowed) Beside(path, prefix string) *Borrowed {
+	if b == nil {
+		return nil
+	}
+	next := nearest(path)
+	if next == nil || statOf(next.owner).Uid != statOf(b.owner).Uid && (next.name == "." || !isRoots(next.dir.Name())) {
+		return nil
+	}
+	next.owner, next.prefix = b.owner, prefix
+	return next.begin()
+}
+
+// nearest opens the directory at path, or the nearest one above it.
+func nearest(path string) *Borrowed {
 	if os.Geteuid() != 0 || path == "" {
 		return nil
 	}
-	b := &Borrowed{dir: filepath.Clean(path), name: ".", roots: make(map[[2]uint64]bool)}
-	for {
-		resolved, err := filepath.EvalSymlinks(b.dir)
-		if err == nil {
-			b.dir = resolved
-			break
+	path, err := filepath.Abs(path)
+	for name := "."; err == nil; path, name = filepath.Dir(path), filepath.Base(path) {
+		dir, failed := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
+		if errors.Is(failed, fs.ErrNotExist) || errors.Is(failed, unix.ENOTDIR) {
+			continue
 		}
-		if !errors.Is(err, fs.ErrNotExist) || b.dir == filepath.Dir(b.dir) {
-			return nil // the command reports the path
-		}
-		b.dir, b.name = filepath.Dir(b.dir), filepath.Base(b.dir)
-	}
-	var err error
-	if b.owner, err = os.Stat(b.dir); err != nil {
-		return nil
-	}
-	if !b.owner.IsDir() {
-		b.dir, b.name = filepath.Dir(b.dir), filepath.Base(b.dir)
-		if b.owner, err = os.Stat(b.dir); err != nil { // not the file's owner: anybody can place a file in /tmp
-			return nil
+		var owner fs.FileInfo
+		if owner, err = dir.Stat(); err == nil { // it fails if the open did
+			return &Borrowed{dir: dir, name: name, owner: owner}
 		}
 	}
-	if statOf(b.owner).Uid == 0 {
-		if like == nil || b.name == "." {
-			return nil
-		}
-		b.owner = like.owner
-	}
-	_ = b.eachOfRoot(func(_ *os.Root, _ string, id [2]uint64) error { // GiveBack meets the same errors
-		b.roots[id] = true
+	return nil // the command reports the path
+}
+
+// isRoots reports whether root owns each directory and link in an absolute path, so that no other user decides where it leads.
+func isRoots(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && statOf(info).Uid == 0 && (path == "/" || isRoots(filepath.Dir(path)))
+}
+
+func (b *Borrowed) begin() *Borrowed {
+	b.since, b.roots = time.Now().Add(-coarsest), make(map[[2]uint64]bool)
+	_ = eachOfRoot(b.dir, b.name, b.prefix, func(_ *os.File, info fs.FileInfo) error { // GiveBack meets the same errors
+		b.roots[inodeOf(info)] = true
 		return nil
 	})
 	return b
@@ -67,42 +96,65 @@ func (b *Borrowed) GiveBack() error {
 	if b == nil {
 		return nil
 	}
-	err := b.eachOfRoot(func(root *os.Root, name string, id [2]uint64) error {
-		if b.roots[id] {
+	err := eachOfRoot(b.dir, b.name, b.prefix, func(file *os.File, info fs.FileInfo) error {
+		if b.roots[inodeOf(info)] || info.ModTime().Before(b.since) || !info.IsDir() && statOf(info).Nlink != 1 {
 			return nil
 		}
-		return root.Lchown(name, int(statOf(b.owner).Uid), int(statOf(b.owner).Gid))
+		return file.Chown(int(statOf(b.owner).Uid), int(statOf(b.owner).Gid))
 	})
 	if err != nil {
-		return fmt.Errorf("give the new files in %s to %s, who cannot use them otherwise: %w", b.dir, b.Owner(), err)
+		return fmt.Errorf("give the new files in %s to %s, who may be unable to use them: %w", b.dir.Name(), b.Owner(), err)
 	}
 	return nil
 }
 
-// eachOfRoot visits root's files, each before its directory. The user can place links there, so it follows none out of the directory,
-// and skips files that have another name.
-func (b *Borrowed) eachOfRoot(visit func(root *os.Root, name string, id [2]uint64) error) error {
-	root, err := os.OpenRoot(b.dir)
+// eachOfRoot visits root's regular files and directories at name in dir, each before its directory.
+func eachOfRoot(dir *os.File, name, prefix string, visit func(*os.File, fs.FileInfo) error) error {
+	file, err := openPlain(dir, name)
+	if file == nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
 	if err != nil {
 		return err
 	}
-	defer root.Close()
-	var names []string
-	_ = fs.WalkDir(root.FS(), b.name, func(name string, _ fs.DirEntry, _ error) error { // Lstat repeats the errors
-		names = append(names, name)
-		return nil
-	})
-	var failed error
-	for _, name := range slices.Backward(names) {
-		info, err := root.Lstat(name)
-		if err == nil && statOf(info).Uid == 0 && (info.IsDir() || statOf(info).Nlink == 1) {
-			err = visit(root, name, [2]uint64{uint64(statOf(info).Dev), statOf(info).Ino})
+	if info.IsDir() {
+		var entries []string
+		if entries, err = file.Readdirnames(0); errors.Is(err, fs.ErrNotExist) {
+			return nil
 		}
-		if !errors.Is(err, fs.ErrNotExist) { // a node removes files while it runs
-			failed = errors.Join(failed, err)
+		for _, entry := range entries {
+			if name != "." || strings.HasPrefix(entry, prefix) {
+				err = errors.Join(err, eachOfRoot(file, entry, "", visit))
+			}
 		}
 	}
-	return failed
+	if statOf(info).Uid == 0 && (info.IsDir() || info.Mode().IsRegular()) {
+		err = errors.Join(err, visit(file, info))
+	}
+	return err
+}
+
+// openPlain returns nil unless name is a directory, or a regular file of root. A missing one is no error: a node removes files while it runs.
+func openPlain(dir *os.File, name string) (*os.File, error) {
+	var stat unix.Stat_t
+	path := filepath.Join(dir.Name(), name)
+	err := unix.Fstatat(int(dir.Fd()), name, &stat, unix.AT_SYMLINK_NOFOLLOW)
+	if kind := stat.Mode & unix.S_IFMT; err == nil && (kind == unix.S_IFDIR || kind == unix.S_IFREG && stat.Uid == 0) {
+		var fd int
+		if fd, err = unix.Openat(int(dir.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err == nil {
+			return os.NewFile(uintptr(fd), path), nil
+		}
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+}
+
+func inodeOf(info fs.FileInfo) [2]uint64 {
+	return [2]uint64{uint64(statOf(info).Dev), statOf(info).Ino}
 }
 
 func statOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
