@@ -7,9 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -55,6 +58,9 @@ func (c *Client) readyFirst(ctx context.Context) ([]kubeconfig.Context, error) {
 }
 
 // Request sends a request to a node that is ready, or else to one node after the other until one answers, and decodes the answer.
+//
+// A change that may have reached a node is not sent again: a second transfer could bring the leadership back, and a second removal
+// would report an unknown member. The steps of a move are made to be repeated.
 func (c *Client) Request(ctx context.Context, method, path string, body, into any) error {
 	contexts, err := c.readyFirst(ctx)
 	if err != nil {
@@ -62,7 +68,12 @@ func (c *Client) Request(ctx context.Context, method, path string, body, into an
 	}
 	var silent []error
 	for _, at := range contexts {
-		answer, err := askAt(ctx, at, method, path, body)
+		var connected atomic.Bool
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+		answer, err := askAt(httptrace.WithClientTrace(ctx, trace), at, method, path, body)
+		if err != nil && connected.Load() && !isTLSAlert(err) && method != http.MethodGet && path != MovePath {
+			return fmt.Errorf("%s did not answer, and may have made the change (see `leasehold cluster members`): %w", at.Name, err)
+		}
 		if err != nil {
 			silent = append(silent, fmt.Errorf("%s: %w", at.Name, err))
 			continue
@@ -73,6 +84,13 @@ func (c *Client) Request(ctx context.Context, method, path string, body, into an
 		return json.Unmarshal(answer.body, into)
 	}
 	return fmt.Errorf("no node answered: %w", errors.Join(silent...))
+}
+
+// isTLSAlert reports whether the server ended the connection with an alert. With TLS 1.3 it rejects a certificate only after the
+// client has begun to send.
+func isTLSAlert(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "remote error"
 }
 
 // AnswerError is a node's answer other than 200.
