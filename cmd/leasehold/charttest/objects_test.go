@@ -55,21 +55,22 @@ func TestSelectorsChangeOnlyOnRequestAndThenKeepTwoChartsOfAReleaseApart(t *test
 	assert.True(t, selects(peers.Spec.Selector, peers.Labels), "the ServiceMonitor finds it by these labels")
 }
 
-func TestPodsOfEveryJobTakeLabelsAndAnnotations(t *testing.T) {
+func TestPodsOfEveryJobTakeTheirOwnLabelsAndAnnotationsAndOnlyTheNodesOptOuts(t *testing.T) {
 	const values = `
-podLabels: {team: blue, mesh: "on", app.kubernetes.io/component: node}
-podAnnotations: {owner: ann, inject: "true", scrape: "yes"}
-jobs: {podLabels: {mesh: "off"}, podAnnotations: {inject: "false", scrape: ""}}`
+podLabels: {app: leases, sidecar.istio.io/inject: "false"}
+podAnnotations: {vault.hashicorp.com/agent-inject: "true", linkerd.io/inject: disabled, scrape: "false"}
+jobs: {podLabels: {team: blue, app.kubernetes.io/component: node}, podAnnotations: {owner: ann, scrape: ""}}`
 	all := render(t, values, restoring)
 	assert.Len(t, jobPods(t, all), 3)
 	for _, pod := range jobPods(t, all) {
-		assert.Subset(t, pod.Labels, map[string]string{"team": "blue", "mesh": "off"})
+		assert.Subset(t, pod.Labels, map[string]string{"team": "blue", "sidecar.istio.io/inject": "false"})
+		assert.NotContains(t, pod.Labels, "app")
 		assert.NotEqual(t, "node", pod.Labels["app.kubernetes.io/component"])
-		assert.Equal(t, map[string]string{"owner": "ann", "inject": "false", "scrape": ""}, pod.Annotations)
+		assert.Equal(t, map[string]string{"owner": "ann", "linkerd.io/inject": "disabled", "scrape": ""}, pod.Annotations)
 	}
 	nodes := only[appsv1.StatefulSet](t, all, "StatefulSet").Spec.Template
-	assert.Equal(t, "on", nodes.Labels["mesh"])
-	assert.Equal(t, "true", nodes.Annotations["inject"])
+	assert.NotContains(t, nodes.Labels, "team")
+	assert.Equal(t, "false", nodes.Annotations["scrape"])
 }
 
 func TestArgoCDPrunesNothingThatHelmKeeps(t *testing.T) {

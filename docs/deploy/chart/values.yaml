@@ -90,18 +90,19 @@ antiAffinity:
 nodeAffinity: {}
 # One without a labelSelector gets that of the nodes' pods.
 topologySpreadConstraints: []
+podAnnotations: {}
+podLabels: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# For the jobs' pods alone, over podAnnotations and podLabels. A job does not end while a mesh's proxy runs in its pod.
+# For the jobs' pods. Of the nodes' podAnnotations and podLabels they get only those with the value "false" or "disabled", which keep a
+# mesh's proxy out. A job does not end while one runs in its pod.
 jobs:
   podAnnotations: {}
   podLabels: {}
 
 # The rest holds for the jobs too.
-podAnnotations: {}
-podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -9,13 +9,25 @@ securityContext: {{- toYaml (.Values.podSecurityContext | default dict) | ninden
 {{- end }}
 {{- end }}
 
+{{/*
+Takes labels or annotations of the nodes' pods, and keeps those that turn something off. Any other could give a job a proxy that never
+ends, or put it behind a Service or under a NetworkPolicy that is meant for the nodes.
+*/}}
+{{- define "leasehold.optOuts" -}}
+{{- $kept := dict -}}
+{{- range $key, $value := . | default dict }}
+{{- if has $value (list "false" "disabled") }}{{ $_ := set $kept $key $value }}{{ end }}
+{{- end }}
+{{- toJson $kept -}}
+{{- end }}
+
 {{/* Takes the context and the component. The chart's labels win, so that no selector of the nodes matches. */}}
 {{- define "leasehold.jobPodMetadata" -}}
 {{- $values := (first .).Values -}}
 {{- $jobs := $values.jobs | default dict -}}
 {{- $own := set (include "leasehold.labels" (first .) | fromYaml) "app.kubernetes.io/component" (last .) -}}
-labels: {{- mergeOverwrite (dict) ($values.podLabels | default dict) ($jobs.podLabels | default dict) $own | toYaml | nindent 2 }}
-{{- with mergeOverwrite (dict) ($values.podAnnotations | default dict) ($jobs.podAnnotations | default dict) }}
+labels: {{- mergeOverwrite (include "leasehold.optOuts" $values.podLabels | fromJson) ($jobs.podLabels | default dict) $own | toYaml | nindent 2 }}
+{{- with mergeOverwrite (include "leasehold.optOuts" $values.podAnnotations | fromJson) ($jobs.podAnnotations | default dict) }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
