@@ -16,12 +16,9 @@ import (
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
-// maxBytes bounds a kubeconfig. It leaves room for a thousand clusters with their certificates.
-const maxBytes = 16 << 20
-
-// ReadFile reads one kubeconfig, and makes the paths in it absolute. Unlike client-go's loader it reads no more than maxBytes.
+// ReadFile reads one kubeconfig, and makes the paths in it absolute. Unlike client-go's loader it refuses a huge file.
 func ReadFile(path string) (*api.Config, error) {
-	data, err := smallfile.ReadUpTo(path, maxBytes)
+	data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +91,7 @@ func CheckFiles(config *api.Config, name string) error {
 		if err != nil || slices.Contains(paths[:i], path) {
 			continue // client-go reports a missing file
 		}
-		data, err := smallfile.Read(path)
+		data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
 		if err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}

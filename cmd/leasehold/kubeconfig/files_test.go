@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
 
 // pipe returns a path as a shell's process substitution does.
@@ -45,6 +47,18 @@ func TestFilesWithoutEndAreRefused(t *testing.T) {
 		_, err = config.Context("")
 		assert.ErrorContains(t, err, "larger than", named)
 	}
+}
+
+func TestALargeTrustStoreIsRead(t *testing.T) {
+	url, ca := apiServer(t)
+	dir := t.TempDir()
+	store := write(t, filepath.Join(dir, "store"), "%s", strings.Repeat(string(ca), 2<<20/len(ca)))
+	config, err := Load(write(t, filepath.Join(dir, "config"), "---\n"+oneContext, url, "certificate-authority: store", ""))
+	require.NoError(t, err)
+	_, err = config.Context("")
+	assert.NoError(t, err)
+	_, err = trust.ReadAuthorities(store)
+	assert.NoError(t, err)
 }
 
 func TestPipesAreReadOnce(t *testing.T) {

@@ -151,7 +151,7 @@ func readBundle(path string) ([]byte, error) {
 	if path == "" {
 		return nil, errors.New("is required: kube-apiserver verifies the nodes with it")
 	}
-	data, err := smallfile.Read(path)
+	data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
 	if err != nil {
 		return nil, err
 	}

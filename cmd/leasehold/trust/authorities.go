@@ -18,7 +18,7 @@ type Authorities struct {
 
 // ReadAuthorities reads a PEM file.
 func ReadAuthorities(path string) (*Authorities, error) {
-	data, err := smallfile.Read(path)
+	data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,12 @@ import (
 	"os"
 )
 
-// Limit is the most bytes of a file of settings, certificates or keys.
-const Limit = 1 << 20
+const (
+	// Limit is the most bytes of a file of settings, certificates or keys.
+	Limit = 1 << 20
+	// BundleLimit is that of a file that may hold thousands of authorities, such as a company's trust store or a kubeconfig.
+	BundleLimit = 16 << 20
+)
 
 // Read is os.ReadFile for a file of at most Limit bytes.
 func Read(path string) ([]byte, error) { return ReadUpTo(path, Limit) }
