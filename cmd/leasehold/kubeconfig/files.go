@@ -16,6 +16,10 @@ import (
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
+// mostMarks bounds the characters that can begin a value of YAML, because the parser takes hundreds of bytes for each value. A
+// cluster with its user and context has fewer than a hundred.
+const mostMarks = 500_000
+
 // ReadFile reads one kubeconfig, and makes the paths in it absolute. Unlike client-go's loader it refuses a huge file.
 func ReadFile(path string) (*api.Config, error) {
 	data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
@@ -31,6 +35,13 @@ func ReadFile(path string) (*api.Config, error) {
 
 // Parse is ReadFile for the content of the file at path.
 func Parse(path string, data []byte) (*api.Config, error) {
+	marks := 0
+	for _, mark := range []string{",", ":", "[", "{", "-", "?"} {
+		marks += bytes.Count(data, []byte(mark))
+	}
+	if marks > mostMarks {
+		return nil, errors.New("has too many values for a kubeconfig")
+	}
 	if err := textfile.CheckAliases(data); err != nil {
 		return nil, err
 	}

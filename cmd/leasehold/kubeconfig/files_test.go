@@ -38,6 +38,8 @@ func TestFilesWithoutEndAreRefused(t *testing.T) {
 	assert.ErrorContains(t, err, "huge: larger than")
 	_, err = Load(write(t, filepath.Join(dir, "aliases"), "x: &s %s\nz: [%s]", strings.Repeat("x", 100_000), strings.Repeat("*s,", 100)))
 	assert.ErrorContains(t, err, "aliases of the document")
+	_, err = Load(write(t, filepath.Join(dir, "numbers"), "x: [%s]", strings.Repeat("1,", 1<<20)))
+	assert.ErrorContains(t, err, "too many values")
 	for _, named := range [][2]string{
 		{"certificate-authority: huge", ""}, {"", "tokenFile: /dev/zero"},
 		{"", "client-certificate: /dev/zero, client-key: config"}, {"", "client-certificate: config, client-key: huge"},
