@@ -1,8 +1,9 @@
 package kubeconfig
 
 import (
-	"bytes"
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,8 +61,8 @@ func (c *Config) SameCluster(name string) ([]Context, error) {
 // sameAuthorityAndPath compares paths because a gateway serves several clusters under one name.
 func sameAuthorityAndPath(a, b Context) bool {
 	path := func(c Context) []string { return strings.Split(c.URL, "/")[3:] }
-	x, y := a.transport.TLS, b.transport.TLS
-	return bytes.Equal(x.CAData, y.CAData) && x.CAFile == y.CAFile && slices.Equal(path(a), path(b))
+	roots := func(c Context) *x509.CertPool { return cmp.Or(c.tls, &tls.Config{}).RootCAs }
+	return roots(a).Equal(roots(b)) && slices.Equal(path(a), path(b))
 }
 
 func (c *Config) nodeNames() []string {

@@ -7,20 +7,24 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/util/cert"
 )
 
 func TestSameClusterLeavesOutTheNodesOfOtherClusters(t *testing.T) {
 	dir := t.TempDir()
 	_, ca := apiServer(t)
 	write(t, filepath.Join(dir, "ours.crt"), "%s", ca)
-	write(t, filepath.Join(dir, "theirs.crt"), "%s%s", ca, ca)
+	write(t, filepath.Join(dir, "copy.crt"), "%s\n", ca)
+	theirs, _, err := cert.GenerateSelfSignedCertKey("foreign", nil, nil)
+	require.NoError(t, err)
+	write(t, filepath.Join(dir, "theirs.crt"), "%s", theirs)
 	first := write(t, filepath.Join(dir, "first"), `
 current-context: cluster
 users: [{name: me, user: {token: a}}, {name: other, user: {token: b}}]
 clusters:
 - {name: one, cluster: {server: "https://one", certificate-authority: ours.crt}}
 - {name: two, cluster: {server: "https://two/", certificate-authority: ours.crt}}
-- {name: ten, cluster: {server: "https://ten", certificate-authority: ours.crt}}
+- {name: ten, cluster: {server: "https://ten", certificate-authority: copy.crt}}
 - {name: spare, cluster: {server: "https://spare", certificate-authority: ours.crt}}
 - {name: foreign, cluster: {server: "https://foreign", certificate-authority: theirs.crt}}
 - {name: gateway, cluster: {server: "https://one/clusters/b", certificate-authority: ours.crt}}

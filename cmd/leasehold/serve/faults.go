@@ -17,14 +17,14 @@ func faultsOf(err error) []error {
 		return nil
 	}
 	var all []error
-	text := ""
+	var text strings.Builder
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, one := range joined.Unwrap() {
 			all = append(all, faultsOf(one)...)
-			text += one.Error() + "\n"
+			text.WriteString(one.Error() + "\n")
 		}
 	}
-	if text != err.Error()+"\n" { // fmt.Errorf can wrap several errors too
+	if text.String() != err.Error()+"\n" { // fmt.Errorf can wrap several errors too
 		return []error{err}
 	}
 	return all
