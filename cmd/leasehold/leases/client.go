@@ -29,6 +29,7 @@ const (
 // client reads Leases from one cluster.
 type client struct {
 	namespace, name, selector string
+	home                      string // the context's namespace
 
 	servers []server     // the first is in use
 	version string       // the resourceVersion read so far; "" if a list is needed
@@ -51,7 +52,7 @@ func newClient(o options) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{namespace: o.namespace, name: o.name, selector: o.selector}
+	c := &client{namespace: o.namespace, name: o.name, selector: o.selector, home: cmp.Or(contexts[0].Namespace, "default")}
 	for _, at := range contexts {
 		connections := &http.Transport{
 			DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
@@ -93,11 +94,15 @@ func (c *client) skipSilent(ctx context.Context) {
 	}
 }
 
-// firstList tries each server once, and once more if the list's version expires between two pages.
+// firstList tries each server once, and once more if the list's version expires between two pages. A user who may not search all
+// namespaces for a name, such as the holder of one lock, gets the context's.
 func (c *client) firstList(ctx context.Context) (all update, err error) {
 	c.skipSilent(ctx)
 	for range len(c.servers) {
 		if all, err = c.list(ctx); needsList(err) {
+			all, err = c.list(ctx)
+		} else if codeOf(err) == http.StatusForbidden && c.name != "" && c.namespace == "" {
+			c.namespace = c.home
 			all, err = c.list(ctx)
 		}
 		if err == nil || permanent(err) {

@@ -103,6 +103,7 @@ func (o options) run(ctx context.Context, c *client, out, messages io.Writer) er
 		return err
 	}
 	b := &board{filter: o.filter}
+	b.filter.namespace = c.namespace
 	b.apply(first)
 	switch {
 	case o.watch && o.output == "table" && terminalOf(out).width > 0:

@@ -78,13 +78,13 @@ a/old                                             6h
 
 func TestVerdictSpeaksOfWhatTheFiltersLeave(t *testing.T) {
 	for want, b := range map[string]*board{
-		"no leases yet":                             boardOf(filter{}),
-		"no lease has these labels":                 boardOf(filter{selector: "a"}),
-		"none of 8 leases matches":                  fleet(filter{holder: "cp-", expired: true}),
-		"well: 2 leases, 1 renewed on time":         fleet(filter{holder: "cp-"}),
-		"well: 1 lease expired more than a day ago": fleet(filter{holder: "report", expired: true}),
-		"EXPIRED: 1, the last 12m ago":              fleet(filter{holder: "rep"}),
-		"AT RISK: a/y has 2s left, and 1 more":      boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
+		"no leases yet":                                      boardOf(filter{}),
+		"no lease has these labels":                          boardOf(filter{selector: "a"}),
+		"none of 8 leases matches":                           fleet(filter{holder: "cp-", expired: true}),
+		"well: 2 leases, 1 renewed on time and none at risk": fleet(filter{holder: "cp-"}),
+		"well: 1 lease expired more than a day ago":          fleet(filter{holder: "report", expired: true}),
+		"EXPIRED: 1, the last 12m ago":                       fleet(filter{holder: "rep"}),
+		"AT RISK: a/y has 2s left, and 1 more":               boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
 	} {
 		assert.Equal(t, want, verdict(b, b.rows()))
 	}

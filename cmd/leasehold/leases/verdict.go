@@ -34,7 +34,7 @@ func verdict(b *board, rows []row) string {
 	case b.filter.expired:
 		return fmt.Sprintf("well: %s expired more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):
-		return fmt.Sprintf("well: %s, %d renewed on time", plural(len(rows), "lease"), onTime)
+		return fmt.Sprintf("well: %s, %d renewed on time and none at risk", plural(len(rows), "lease"), onTime)
 	case onTime == 1:
 		return "well: 1 lease, renewed on time"
 	}

@@ -40,7 +40,7 @@ func (f statusFlags) source() (statusSource, error) {
 		if local, failed := f.local(); failed == nil {
 			return local, nil
 		}
-		return nil, fmt.Errorf("%w; on a node's own machine none is needed: run `leasehold status --data-dir DIR` as the user that runs the server", err)
+		return nil, fmt.Errorf("%w; on a node's own machine none is needed: run `leasehold status --data-dir DIR` as the user that runs the server, or with the package `sudo leasehold status`", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)

@@ -52,6 +52,8 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 		away := s.missing
 		if len(s.silent) > 0 { // the others only wait for these
 			away = s.silent
+		} else {
+			limits += "; nodes that have just started need a few seconds"
 		}
 		return fmt.Sprintf("NOT SERVING: %d of %d nodes are ready and %d are needed; bring back %s: their logs and /readyz say why they are not%s",
 			s.ready, len(nodes), s.needed, strings.Join(away, ", "), limits), false

@@ -7,9 +7,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
+	certutil "k8s.io/client-go/util/cert"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
@@ -82,6 +84,9 @@ the first server. Each node also has a context of its own, node-1 and so on, by 
 			out := output{force: place.force, files: []outputFile{{file, data, 0o600}}}
 			if err := out.tell(cmd); err != nil {
 				return err
+			}
+			if made, err := certutil.ParseCertsPEM(cert); err == nil && len(who.locks) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "the certificate expires on %s: renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
 			}
 			if len(who.groups)+len(who.locks) == 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "this user gets 403 for every Lease until a file of the nodes' --rbac-path names it; --lock LEASE --force gives it a lock without one")

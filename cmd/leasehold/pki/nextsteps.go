@@ -16,6 +16,7 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 	} else {
 		i.tellStepsWithPackage(line, bundles)
 	}
+	line("# Delete your copies of the bundles afterwards. The other files hold keys too: keep them secret and out of git.")
 	dir := ""
 	if i.place.dir != "pki" {
 		dir = " --dir " + shellWord(i.place.dir)

@@ -8,17 +8,37 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
-// AskNodes asks all nodes at once and returns their answers in the order of the contexts.
+// staleAfter is the age at which an answer may be from before an election.
+const staleAfter = time.Second
+
+// AskNodes asks all nodes at once and returns their answers in the order of the contexts. If it has waited for a silent node, it asks the
+// others again: they may have replaced it as their leader.
 func AskNodes(ctx context.Context, contexts []kubeconfig.Context) []Node {
 	nodes := make([]Node, len(contexts))
+	began := time.Now()
+	askAll(ctx, contexts, nodes)
+	if time.Since(began) > staleAfter && ctx.Err() == nil && slices.ContainsFunc(nodes, func(n Node) bool { return n.Error != "" }) {
+		askAll(ctx, contexts, nodes)
+	}
+	identify(nodes, contexts)
+	return nodes
+}
+
+// askAll fills in the nodes that have not failed yet.
+func askAll(ctx context.Context, contexts []kubeconfig.Context, nodes []Node) {
 	var asking sync.WaitGroup
 	for i, at := range contexts {
+		if nodes[i].Error != "" {
+			continue
+		}
 		asking.Go(func() {
 			status, err := askNode(ctx, at)
 			if err != nil {
@@ -39,8 +59,6 @@ func AskNodes(ctx context.Context, contexts []kubeconfig.Context) []Node {
 		})
 	}
 	asking.Wait()
-	identify(nodes, contexts)
-	return nodes
 }
 
 func askNode(ctx context.Context, at kubeconfig.Context) (NodeStatus, error) {
