@@ -101,6 +101,8 @@ func TestNamespacesOutliveAWayBackToAnEarlierRelease(t *testing.T) {
 	for k := 1; k <= 3; k++ {
 		require.NoError(t, os.RemoveAll(c.path(nodeName(k), "data")))
 	}
+	// The earlier dev reads only keys in PKCS #8. It makes new ones if they are missing.
+	require.NoError(t, exec.Command("find", c.dir, "-name", "*.key", "-delete").Run())
 	initial := fmt.Sprintf("node-1=127.0.0.1:%d,node-2=127.0.0.1:%d,node-3=127.0.0.1:%d", c.port+100, c.port+101, c.port+102)
 	out, err := exec.Command(former, "snapshot", "restore", saved, "--data-dir", c.path("node-1", "data"), "--id", "node-1", "--initial-cluster", initial).CombinedOutput()
 	require.NoError(t, err, "%s", out)
