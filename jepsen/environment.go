@@ -23,12 +23,27 @@ func environment(binary, version string) report.Environment {
 
 // commit returns the commit in the server's version output, or else that of the harness.
 func commit(version string) (hash string, dirty bool) {
+	if hash, dirty = serverCommit(version); hash != "" {
+		return hash, dirty
+	}
+	if hash, dirty = harnessCommit(); hash != "" {
+		return hash, dirty
+	}
+	return checkout()
+}
+
+// serverCommit returns the commit in a server's version output, or "".
+func serverCommit(version string) (hash string, dirty bool) {
 	for line := range strings.Lines(version) {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), "commit "); ok {
-			hash, local := strings.CutSuffix(rest, " with local changes")
-			return hash, local
+			return strings.CutSuffix(rest, " with local changes")
 		}
 	}
+	return "", false
+}
+
+// harnessCommit returns the commit in this program's build information, or "".
+func harnessCommit() (hash string, dirty bool) {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, setting := range info.Settings {
 			switch setting.Key {
@@ -39,10 +54,7 @@ func commit(version string) (hash string, dirty bool) {
 			}
 		}
 	}
-	if hash != "" {
-		return hash, dirty
-	}
-	return checkout()
+	return hash, dirty
 }
 
 // checkout returns the commit of the tree in the current directory, for binaries without a commit in their build information. If git

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/report"
 )
@@ -14,7 +15,17 @@ import (
 // NewEntry starts an entry of the ledger, with the harness's commit and this machine.
 func NewEntry(kind string, began time.Time, seed uint64) ledger.Entry {
 	env := environment("", "")
-	return ledger.Entry{Time: began, Commit: env.Commit, Dirty: env.Dirty, Machine: env.Machine, Kind: kind, Seed: seed}
+	return ledger.Entry{Time: began, Commit: env.Commit, Dirty: env.Dirty, Core: coreOf(harnessCommit()), Machine: env.Machine, Kind: kind, Seed: seed}
+}
+
+// coreOf returns the hash of the core in a binary, by the commit that is stamped into it. It returns "" if the binary has no stamp or
+// uncommitted changes, or if the repository lacks the commit.
+func coreOf(commit string, dirty bool) string {
+	if commit == "" || dirty {
+		return ""
+	}
+	core, _ := coresum.OfCommit(commit)
+	return core
 }
 
 // Entry returns the run as an entry of the ledger. It counts only the faults with a visible effect.
@@ -23,10 +34,20 @@ func (o Outcome) Entry(kind string) (ledger.Entry, error) {
 	if err != nil {
 		return ledger.Entry{}, err
 	}
+	spec, err := ReadSpec(o.Dir)
+	if err != nil {
+		return ledger.Entry{}, err
+	}
 	env := r.Run.Environment
 	e := ledger.Entry{Time: r.Run.Began, Commit: env.Commit, Dirty: env.Dirty, Machine: env.Machine, Kind: kind, Seed: r.Run.Seed,
 		Workload: r.Run.Workload, Faults: make(map[string]int), Operations: r.Operations, Seconds: o.Took.Seconds(),
-		Verdict: r.Verdict, Sentence: r.Sentence, Run: filepath.Base(o.Dir), Figures: o.Figures}
+		Verdict: r.Verdict, Sentence: r.Sentence, Run: filepath.Base(o.Dir), Figures: o.Figures, Protocol: spec.Protocol}
+	if spec.Former != "" {
+		e.Former = filepath.Base(spec.Former)
+	}
+	if spec.Remote == nil && spec.bug() == "" && spec.Holders.Store != storeEtcd {
+		e.Core = coreOf(serverCommit(env.Versions["server"]))
+	}
 	for _, f := range r.Faults {
 		if f.Felt > 0 {
 			e.Faults[f.Kind] = f.Felt

@@ -2,7 +2,9 @@ package jepsen
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/report"
 )
@@ -21,10 +24,44 @@ func TestARunBecomesAnEntry(t *testing.T) {
 		Run:        report.Run{Began: began, Workload: "mixed", Seed: 5, Environment: report.Environment{Commit: "abc", Dirty: true, Machine: "m"}},
 		Operations: 12, Report: check.Report{Verdict: check.Pass, Sentence: "PASS"},
 		Faults: []report.Faults{{Kind: "kill", Count: 4, Felt: 2, Failed: 1}, {Kind: "fill", Count: 2, Failed: 2}}}))
+	require.NoError(t, report.WriteJSON(dir, specFile, Spec{Protocol: protocolEtcd, Former: "bin/leasehold-v0.2.0"}))
 	e, err := Outcome{Dir: dir, Took: 4 * time.Second}.Entry(ledger.Run)
 	require.NoError(t, err)
 	sum, err := ledger.Hash(filepath.Join(dir, historyFile))
 	require.NoError(t, err)
 	assert.Equal(t, ledger.Entry{Time: began, Commit: "abc", Dirty: true, Machine: "m", Kind: "run", Workload: "mixed", Faults: map[string]int{"kill": 2},
-		Operations: 12, Seconds: 4, Verdict: check.Pass, Sentence: "PASS", Seed: 5, Run: filepath.Base(dir), History: sum}, e)
+		Operations: 12, Seconds: 4, Verdict: check.Pass, Sentence: "PASS", Seed: 5, Run: filepath.Base(dir), History: sum,
+		Protocol: "etcd", Former: "leasehold-v0.2.0"}, e)
+}
+
+func TestARunCountsForTheCoreThatItsServerNames(t *testing.T) {
+	out, err := exec.Command("git", "rev-parse", "HEAD").Output()
+	if err != nil {
+		t.Skip("the sources are no git repository")
+	}
+	head := strings.TrimSpace(string(out))
+	core, err := coresum.OfCommit(head)
+	require.NoError(t, err)
+	stamped := "leasehold v0.3.0\ncommit " + head
+	for name, c := range map[string]struct {
+		version string
+		spec    Spec
+		core    string
+	}{
+		"a stamped server":       {version: stamped, core: core},
+		"no stamp":               {version: "leasehold v0.2.0"},
+		"uncommitted changes":    {version: stamped + " with local changes"},
+		"an unknown commit":      {version: "commit " + strings.Repeat("1", 40)},
+		"a seeded bug":           {version: stamped, spec: Spec{Env: []string{BugVariable + "=ack-early"}}},
+		"another cluster":        {version: stamped, spec: Spec{Remote: &Remote{}}},
+		"the Leases are in etcd": {version: stamped, spec: Spec{Holders: Holders{Store: storeEtcd}}},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, historyFile), nil, 0o644))
+		require.NoError(t, report.WriteJSON(dir, specFile, c.spec))
+		require.NoError(t, report.WriteJSON(dir, report.ResultsFile, report.Results{Run: report.Run{Environment: environment("", c.version)}}))
+		e, err := Outcome{Dir: dir}.Entry(ledger.Run)
+		require.NoError(t, err)
+		assert.Equal(t, c.core, e.Core, name)
+	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -56,6 +57,9 @@ func checkLedger(path string) error {
 func record(path string, entry ledger.Entry) error {
 	if path == "" {
 		return nil
+	}
+	if entry.Core == "" {
+		fmt.Fprintf(os.Stderr, "%s does not count this run: it needs this repository's Leasehold, built by make from a checkout without changes\n", ledger.Page)
 	}
 	return ledger.Append(path, entry)
 }

@@ -98,7 +98,7 @@ func runSim(ctx context.Context, stdout io.Writer, run func(context.Context, sim
 		return err
 	}
 	if r.Bubbles > 0 {
-		if err := record(ledgerPath, simulation(began, o.Seed, r)); err != nil {
+		if err := record(ledgerPath, simulation(began, o, r)); err != nil {
 			return err
 		}
 	}
@@ -110,10 +110,16 @@ func runSim(ctx context.Context, stdout io.Writer, run func(context.Context, sim
 }
 
 // simulation returns a result as an entry of the ledger.
-func simulation(began time.Time, seed uint64, r sim.Result) ledger.Entry {
-	e := jepsen.NewEntry(ledger.Sim, began, seed)
+func simulation(began time.Time, o sim.Options, r sim.Result) ledger.Entry {
+	e := jepsen.NewEntry(ledger.Sim, began, o.Seed)
 	e.Faults, e.Operations, e.Verdict, e.Sentence = r.Faults, r.Operations, r.Verdict, r.Sentence
 	e.Simulated, e.Seconds = r.Simulated.Seconds(), r.Took.Seconds()
+	switch {
+	case o.Move:
+		e.Figures = ledger.Figures{ledger.MoveSeeds: float64(r.Bubbles)}
+	case o.Seeds > 0:
+		e.Figures = ledger.Figures{ledger.CoreSeeds: float64(r.Bubbles)}
+	}
 	return e
 }
 

@@ -18,7 +18,7 @@ func TestASimulationIsOneLineOfTheLedger(t *testing.T) {
 	began := time.Unix(1_800_000_000, 0)
 	r := sim.Result{Simulated: 3 * time.Hour, Took: time.Minute, Bubbles: 3, Operations: 12, Faults: map[string]int{"delay": 4, "wipe": 1},
 		Verdict: check.Broken, Sentence: "FAIL seed 8: it was lost"}
-	require.NoError(t, record(ledgerPath, simulation(began, 7, r)))
+	require.NoError(t, record(ledgerPath, simulation(began, sim.Options{Seed: 7}, r)))
 
 	entries, err := ledger.Read(ledgerPath)
 	require.NoError(t, err)

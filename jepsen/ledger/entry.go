@@ -28,11 +28,14 @@ type Entry struct {
 	Time       time.Time      `json:"time"` // when the run began, in UTC to the second
 	Commit     string         `json:"commit"`
 	Dirty      bool           `json:"dirty,omitempty"` // with uncommitted changes
+	Core       string         `json:"core,omitempty"`  // hash of the sources of fsm and cluster that ran; "" if they are unknown
 	Machine    string         `json:"machine,omitempty"`
 	Kind       string         `json:"kind"`
 	Workload   string         `json:"workload,omitempty"`
-	Faults     map[string]int `json:"faults,omitempty"` // with a visible effect, by kind
-	Operations int            `json:"operations"`       // checked
+	Protocol   string         `json:"protocol,omitempty"` // "etcd" if the clients used the etcd port
+	Former     string         `json:"former,omitempty"`   // file name of the earlier server, which the nodes ran first
+	Faults     map[string]int `json:"faults,omitempty"`   // with a visible effect, by kind
+	Operations int            `json:"operations"`         // checked
 	Simulated  float64        `json:"simulated,omitempty"`
 	Seconds    float64        `json:"seconds"` // how long the run took; Simulated is the simulated time in seconds
 	Verdict    check.Verdict  `json:"verdict"`

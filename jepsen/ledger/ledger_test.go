@@ -1,24 +1,24 @@
 package ledger_test
 
 import (
-	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 )
 
 func entry(kind string, verdict check.Verdict, operations int) ledger.Entry {
-	return ledger.Entry{Time: time.Date(2026, 12, 1, 2, 3, 4, 5, time.UTC), Commit: "0123456789abcdef", Machine: "2 cores", Kind: kind, Workload: "register", Faults: map[string]int{"kill-leader": 3, "pause": 2},
+	return ledger.Entry{Time: time.Date(2026, 12, 1, 2, 3, 4, 5, time.UTC), Commit: "0123456789abcdef", Core: "c0c0c0c0c0c0c0c0", Machine: "2 cores", Kind: kind, Workload: "register", Faults: map[string]int{"kill-leader": 3, "pause": 2},
 		Operations: operations, Seconds: 60, Verdict: verdict, Sentence: "PASS: all is well <here> | there", Seed: 7, Figures: map[string]float64{ledger.KillsOfAll: 2}}
 }
 
@@ -29,12 +29,9 @@ func write(t *testing.T, path string, entries ...ledger.Entry) {
 	}
 }
 
-func TestThePageIsMadeFromTheLedger(t *testing.T) {
-	entries, err := ledger.Read(filepath.Join("..", ledger.File))
-	require.NoError(t, err)
-	page, err := os.ReadFile(filepath.Join("..", ledger.Page))
-	require.NoError(t, err)
-	assert.Equal(t, string(ledger.Render(entries)), string(page), "run jepsen ledger")
+func TestThePageIsMadeFromTheLedgerAndTheSources(t *testing.T) {
+	_, err := ledger.Verify(filepath.Join("..", ledger.File), "")
+	assert.NoError(t, err, "run go run ./cmd/jepsen ledger")
 }
 
 func TestWhatIsAppendedIsReadBack(t *testing.T) {
@@ -142,58 +139,77 @@ func TestEntriesWithoutFormAreRefused(t *testing.T) {
 
 func zero() float64 { return 0 }
 
-func TestThePageTellsTotalsAndGoals(t *testing.T) {
-	day := entry(ledger.Sim, check.Pass, 40)
-	day.Simulated, day.Figures = 31*86400, nil
-	dirty := entry(ledger.Run, check.Broken, 77)
-	dirty.Dirty = true
-	self, missed := entry(ledger.SelfTest, check.Pass, 9999), entry(ledger.SelfTest, check.Broken, 1)
-	self.Figures, missed.Figures = map[string]float64{ledger.BugsCaught: 10}, map[string]float64{ledger.BugsCaught: 9, ledger.BugsMissed: 1}
-	fast := entry(ledger.Run, check.Pass, 1)
-	fast.Figures = map[string]float64{ledger.FailoverMedian: 1.1, ledger.FailoverWorst: 2.34567, ledger.FailoverKills: 19}
-	page := string(ledger.Render([]ledger.Entry{entry(ledger.Run, check.Pass, 6_000_000), entry(ledger.Run, check.Broken, 10), entry(ledger.Matrix, check.Pass, 1234), day, dirty, self, missed, self, entry(ledger.Run, check.Invalid, 5), fast}))
+// with returns an entry that passed with these figures.
+func with(kind string, seed uint64, figures ledger.Figures) ledger.Entry {
+	e := entry(kind, check.Pass, 1)
+	e.Seed, e.Figures, e.Faults = seed, figures, nil
+	return e
+}
+
+func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
+	earlier, unknown := entry(ledger.Run, check.Broken, 6_000_000), entry(ledger.Run, check.Pass, 77)
+	earlier.Core, unknown.Core = "ea11", ""
+	etcd, upgrade := entry(ledger.Matrix, check.Pass, 234), with(ledger.Run, 1, nil)
+	etcd.Protocol = "etcd"
+	upgrade.Former, upgrade.Faults = "leasehold-v0.2.0", map[string]int{"upgrade": 2}
+	page := string(ledger.Render([]ledger.Entry{earlier, entry(ledger.Run, check.Pass, 1000), etcd, upgrade, entry(ledger.Run, check.Broken, 10),
+		entry(ledger.Run, check.Invalid, 5), with(ledger.SelfTest, 1, ledger.Figures{ledger.BugsCaught: 10}), with(ledger.Sim, 1, nil), unknown}))
 	for _, line := range []string{
-		"| operations checked | 6,001,250 | 40 | 77 |",
-		"| simulated days | 0 | 31 | 0 |",
-		"| kills of all nodes | 8 | 0 | 2 |",
-		"| passed | 3 | 1 | 0 |", "| failed | 1 | 0 | 1 |", "| invalid (showed nothing) | 1 | 0 | 0 |",
-		"must be caught: 3, of which 2 passed",
-		"| trials in a row in which a seeded bug was caught | 10 | at least 150 | not yet |",
-		"| operations checked in a row without a violation | 1,235 | at least 5,000,000 | not yet |", // operations before the failure do not count
-		"| simulated days in a row without a violation | 31 | at least 30 | met |",
-		"| kills of all nodes | 2 | at least 300 | not yet |",
-		"| failover, median |  | at most 1.2 s | not yet: 19 of 50 kills of the leader |",
-		"| failover, worst | 2.346 s | at most 2 s | not yet: 19 of 50 kills of the leader |",
-		"| kill-leader | 15 | 3 |",
-		"| 2026-12-01 02:03 | 0123456789\\* | run | register | 77 | 5 |",
-		`PASS: all is well &lt;here> \| there`,
+		"`c0c0c0c0c0c0`",
+		"| runs that passed, and make up the rows below | 5 |",
+		"| runs that failed or could not be decided | 1 |",
+		"| operations checked with real processes | 1,235 |",
+		"| of them through the etcd port | 234 |",
+		"| faults with a visible effect | 12 |",
+		"| kills of all nodes | 4 |",
+		"| upgrades under load from leasehold-v0.2.0 | 2 |",
+		"| seeded bugs caught | 10 |",
+		`On 2026-12-01, run register with seed 7: PASS: all is well &lt;here> \| there`,
 	} {
 		assert.Contains(t, page, line)
 	}
-	assert.Contains(t, page, "| "+ledger.RestartGap+" |  | at most 0.25 s | not yet: 0 of 100 graceful restarts |")
-	for i, line := range strings.Split(page, "\n") {
-		if strings.HasPrefix(line, "| 2026") {
-			assert.Equal(t, 12, strings.Count(strings.ReplaceAll(line, `\|`, ""), "|"), fmt.Sprint("line ", i))
-		}
+	assert.NotContains(t, page, ledger.LostWrites, "no run measured it")
+}
+
+func TestASeedCountsOnce(t *testing.T) {
+	seeds := func(first uint64, n float64) ledger.Entry {
+		return with(ledger.Sim, first, ledger.Figures{ledger.CoreSeeds: n})
 	}
+	page := string(ledger.Render([]ledger.Entry{seeds(51, 100), seeds(1, 100), seeds(10, 5), seeds(1000, 10),
+		with(ledger.Sim, 900, ledger.Figures{ledger.MoveSeeds: 500}), with(ledger.Sim, 1005, nil)}))
+	assert.Contains(t, page, "| "+ledger.CoreSeeds+" | 160 |")
+	assert.Contains(t, page, "| "+ledger.MoveSeeds+" | 500 |")
 }
 
-func TestTheNewestRunStandsFirst(t *testing.T) {
-	late := entry(ledger.Run, check.Pass, 2)
-	late.Time = late.Time.Add(time.Hour)
-	page := ledger.Render([]ledger.Entry{entry(ledger.Run, check.Pass, 1), late})
-	assert.Less(t, bytes.Index(page, []byte("2026-12-01 03:03")), bytes.Index(page, []byte("2026-12-01 02:03")))
-}
-
-func TestAGoalIsMetByEnoughAndByTheWorstOfAll(t *testing.T) {
+func TestFailoverIsTheMedianOfTheLargestRunAndTheWorstOfAll(t *testing.T) {
 	kills := func(n, median, worst float64) ledger.Entry {
-		e := entry(ledger.Run, check.Pass, 1)
-		e.Figures = map[string]float64{ledger.FailoverKills: n, ledger.FailoverMedian: median, ledger.FailoverWorst: worst}
-		return e
+		return with(ledger.Run, 1, ledger.Figures{ledger.FailoverKills: n, ledger.FailoverMedian: median, ledger.FailoverWorst: worst})
 	}
-	page := string(ledger.Render([]ledger.Entry{kills(50, 1.1, 2.5), kills(3, 0.2, 0.3)}))
-	assert.Contains(t, page, "| failover, median | 1.1 s | at most 1.2 s | met, over 50 kills of the leader |", "a small run is no median")
-	assert.Contains(t, page, "| failover, worst | 2.5 s | at most 2 s | not yet, over 53 kills of the leader |", "an earlier run was slower, and the later one is too small to stand alone")
-	page = string(ledger.Render([]ledger.Entry{kills(50, 1.1, 2.5), kills(40, 1, 1.5), kills(10, 1, 1.4)}))
-	assert.Contains(t, page, "| failover, worst | 1.5 s | at most 2 s | met, over 50 kills of the leader |", "the product has become faster")
+	page := string(ledger.Render([]ledger.Entry{kills(4, 2, 2.34567), kills(50, 1.1, 1.5), kills(3, 0.2, 0.3)}))
+	assert.Contains(t, page, "| kills of the leader | 57 |")
+	assert.Contains(t, page, "| failover, median of the run with most kills (50) | 1.1 s |")
+	assert.Contains(t, page, "| failover, worst | 2.346 s |")
+}
+
+func TestAChangeToTheCoreEmptiesThePageOfACheckout(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{"fsm/apply.go": {}, "cluster/node.go": {}, "jepsen/doc.go": {}}))
+	path := filepath.Join(root, "jepsen", ledger.File)
+	page := func() string {
+		text, err := os.ReadFile(filepath.Join(root, "jepsen", ledger.Page))
+		require.NoError(t, err)
+		return string(text)
+	}
+	e := entry(ledger.Run, check.Pass, 123)
+	var err error
+	e.Core, err = coresum.OfTree(os.DirFS(root))
+	require.NoError(t, err)
+	write(t, path, e, entry(ledger.Run, check.Pass, 1000))
+	assert.Contains(t, page(), "| operations checked with real processes | 123 |")
+
+	require.NoError(t, os.WriteFile(filepath.Join(root, "fsm", "apply.go"), []byte("package fsm\n"), 0o644))
+	_, err = ledger.Verify(path, "")
+	require.ErrorContains(t, err, "LEDGER.md does not match")
+	require.NoError(t, ledger.WritePage(path))
+	assert.Contains(t, page(), "| operations checked with real processes | 0 |")
 }
