@@ -6,8 +6,16 @@ import (
 	"io"
 	"net/http"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/share"
+	"github.com/leasehold/leasehold/httpapi/media"
+	"github.com/leasehold/leasehold/httpapi/object"
 )
+
+// maxBody is the largest accepted request body, in bytes.
+const maxBody = bound.MaxBytes
 
 // readBody reads the body if the verb has one, and waits until the request can afford to work on it.
 func (q *request) readBody() error {
@@ -76,4 +84,37 @@ func (q *request) affordBody(size int64) error {
 	}
 	memory.Idle(slowSender{q})
 	return nil
+}
+
+// decodeObject reads the object that a create or an update sends. Problems with its fields that are not errors become warnings.
+func decodeObject(q *request, options *metav1.PatchOptions) (object.Object, error) {
+	encoding, err := q.encodings.OfBody(q.http.Header.Get("Content-Type"))
+	if err != nil {
+		return nil, err
+	}
+	sent, warnings, err := q.kind.Decode(q.body, encoding, validationOf(options))
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range warnings {
+		q.warn(warning)
+	}
+	q.trail.read(sent)
+	q.kind.SetDefaults(sent)
+	return sent, nil
+}
+
+// read records the metadata of a sent object before the verb changes it.
+func (t *trail) read(sent object.Object) {
+	t.name, t.uid, t.version = sent.GetName(), string(sent.GetUID()), sent.GetResourceVersion()
+}
+
+func validationOf(options *metav1.PatchOptions) media.Validation {
+	switch options.FieldValidation {
+	case metav1.FieldValidationIgnore:
+		return media.Ignore
+	case metav1.FieldValidationStrict:
+		return media.Strict
+	}
+	return media.Warn
 }

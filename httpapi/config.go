@@ -17,7 +17,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 	"github.com/leasehold/leasehold/httpapi/discovery"
-	"github.com/leasehold/leasehold/httpapi/internal/bound"
 )
 
 // Config configures the handler that New returns.
@@ -122,9 +121,6 @@ const (
 	DefaultMaxCacheBytes = 128 << 20
 	DefaultDeadline      = store.DefaultDeadline
 )
-
-// maxBody is the largest accepted request body, in bytes.
-const maxBody = bound.MaxBytes
 
 // Validate returns an error if a required field is missing or a limit is negative.
 func (c *Config) Validate() error {

@@ -7,7 +7,7 @@
 //   - Commit: cluster/store proposes the decision, and has it made again if another change came first. cluster/follow wakes watches.
 //   - Answer: respond.go, and watch.go for watches, write to the client. errors.go alone turns errors into a Status.
 //
-// write.go leads through a write, and read.go through a read. new.go puts the server together.
+// write.go leads through a write, and read.go through a read. server.go puts the server together.
 //
 // The package never asks which node leads. A verb is a function from a request to a response or an error.
 package httpapi

@@ -5,10 +5,45 @@ import (
 	"net/http"
 	"strconv"
 
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/audit"
 	"github.com/leasehold/leasehold/httpapi/bulk"
 	"github.com/leasehold/leasehold/httpapi/media"
 )
+
+// response is the answer of a verb. Exactly one of object, value, document, list and stream is set.
+type response struct {
+	code int
+
+	// object is a stored version. It is rendered once for all requests and watches that return it.
+	object *fsm.Object
+
+	// value is any other API object: a list, a Status, or the result of a dry run, which carries its resourceVersion itself, if it has
+	// one. The response owns it, and rendering may change it.
+	value apiObject
+
+	// document is an encoded body of the type documentType.
+	document     []byte
+	documentType string
+
+	// list is a body of the type documentType that is written in pieces.
+	list *media.JSONList
+
+	// stream writes an answer of unknown length. It runs on the request's goroutine.
+	stream func(w http.ResponseWriter)
+
+	// header is added to the standard headers.
+	header http.Header
+}
+
+// apiObject is an object that is rendered from its Go value and not from stored bytes.
+type apiObject = runtime.Object
+
+func text(code int, body string) *response {
+	return &response{code: code, document: []byte(body), documentType: "text/plain; charset=utf-8"}
+}
 
 // respond writes an answer. It checks the deadline again just before the header goes out: if the process was suspended, the success of a
 // write may come too late for the client to rely on it.
@@ -135,3 +170,29 @@ var closing = []string{"close"}
 var notCached = []string{"no-cache, private"}
 
 var flowUID = []string{"00000000-0000-0000-0000-000000000000"}
+
+// writer records the status code and the size of the answer for the log, the metrics and the pipeline's recover.
+type writer struct {
+	http.ResponseWriter
+	code int // 0 until the header is written
+	size int
+}
+
+func (w *writer) WriteHeader(code int) {
+	if w.code == 0 {
+		w.code = code
+	}
+	w.ResponseWriter.WriteHeader(code)
+}
+
+func (w *writer) Write(p []byte) (int, error) {
+	if w.code == 0 {
+		w.code = http.StatusOK
+	}
+	n, err := w.ResponseWriter.Write(p)
+	w.size += n
+	return n, err
+}
+
+// Unwrap lets http.ResponseController flush and set deadlines.
+func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }

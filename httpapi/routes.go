@@ -1,15 +1,28 @@
 package httpapi
 
 import (
+	"encoding/json"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/gorilla/mux"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/httpapi/discovery"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
+	"github.com/leasehold/leasehold/httpapi/ui"
 )
+
+// routes finds the endpoint of a request. It only calls the router's Match, because the router's ServeHTTP would copy the request to
+// store the variables in a context.
+type routes struct {
+	router    *mux.Router
+	endpoints map[string]endpoint
+	lease     endpoint // of leasePrefix + "{namespace}/leases/{name}"
+}
 
 // newRoutes registers all paths. API paths may end with a slash. A double slash is accepted only where it is registered. Paths are
 // matched unescaped, so %2F counts as a slash.
@@ -55,6 +68,74 @@ func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, 
 	}
 	addPage(t)
 	return t
+}
+
+func (t *routes) add(path string, e endpoint) {
+	t.endpoints[path] = e
+	t.router.Path(path + "{slash:/?}").Name(path)
+}
+
+// addExactly adds a path that does not accept a slash at the end: health, metrics and OpenAPI are not part of the API.
+func (t *routes) addExactly(path string, e endpoint) {
+	t.endpoints[path] = e
+	t.router.Path(path).Name(path)
+}
+
+// find returns what the path and the method of a request ask for.
+func (t *routes) find(r *http.Request) target {
+	found := target{verb: strings.ToLower(r.Method)}
+	if vars := matchLease(r.URL.Path); vars != nil {
+		found.known = true
+		found = t.lease(found, r, vars)
+	} else if match := new(mux.RouteMatch); t.router.Match(r, match) {
+		found.known = true
+		found = t.endpoints[match.Route.GetName()](found, r, match.Vars)
+	} else {
+		found.answer = noSuchPath
+		found.infer(r.URL.Path)
+	}
+	if !found.known && found.key.Resource != "" {
+		found.inferVerb(r)
+	}
+	found.writes = mutates(found.verb) && found.key.Resource != ""
+	return found
+}
+
+const leasePrefix = "/apis/coordination.k8s.io/v1/namespaces/"
+
+// matchLease returns the variables in the path of one Lease, nil for any other path. It spares a renewal the router's regular expressions.
+func matchLease(path string) map[string]string {
+	rest, isAPI := strings.CutPrefix(path, leasePrefix)
+	namespace, rest, _ := strings.Cut(rest, "/")
+	name, isLease := strings.CutPrefix(rest, "leases/")
+	if !isAPI || !isLease || namespace == "" || name == "" || strings.Contains(name, "/") {
+		return nil
+	}
+	return map[string]string{"namespace": namespace, "name": name}
+}
+
+// index answers / with the paths that do not belong to a resource, and sends browsers to the page.
+func (s *server) index(documents discovery.Documents) endpoint {
+	paths := []string{"/healthz", "/livez", "/metrics", "/readyz"}
+	paths = slices.AppendSeq(paths, maps.Keys(documents))
+	paths = slices.AppendSeq(paths, maps.Keys(s.config.Extra))
+	slices.Sort(paths)
+	return func(t target, r *http.Request, vars map[string]string) target {
+		if fromBrowser(r) {
+			return pageFile(ui.Redirect())(t, r, vars)
+		}
+		t.answer = func(*request) (*response, error) {
+			body, err := json.MarshalIndent(metav1.RootPaths{Paths: paths}, "", "  ")
+			return &response{code: http.StatusOK, document: body, documentType: "application/json"}, err
+		}
+		return t
+	}
+}
+
+// fromBrowser reports whether a request opens a page. To accept text/html is not enough: Java's HttpURLConnection does so by default.
+func fromBrowser(r *http.Request) bool {
+	accept := strings.ReplaceAll(r.Header.Get("Accept"), " ", "")
+	return r.Method == http.MethodGet && (accept == "text/html" || strings.HasPrefix(accept, "text/html,application/xhtml+xml"))
 }
 
 // discover serves the path of a discovery document.

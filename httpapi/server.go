@@ -1,14 +1,19 @@
 package httpapi
 
 import (
+	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/httpapi/discovery"
+	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
 	"github.com/leasehold/leasehold/httpapi/shard"
+	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // server answers requests from one store. Its methods that take a request and return a response or an error are the
@@ -30,4 +35,63 @@ type server struct {
 	renderings renderings
 	wasReady   atomic.Bool // written by readiness
 	follower   *follow.Follower
+}
+
+// New returns the handler that serves the API from store.
+func New(config Config, store Store) (http.Handler, error) {
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	config = config.withDefaults()
+	s := &server{
+		config:    config,
+		store:     store,
+		logger:    config.Logger,
+		limits:    newLimits(&config),
+		deadlines: newDeadlines(config.Deadline),
+
+		encodings:  media.Standard,
+		patchTypes: patchTypes,
+		shardOf:    ignoreShard,
+
+		renderings: renderings{limit: func() int { return renderingsLimit(store.State(), config.MaxCacheBytes) }},
+		follower:   config.Follower,
+	}
+	if s.follower == nil {
+		s.follower = follow.New(store)
+	}
+	if config.ShardedListAndWatch {
+		s.shardOf = parseShard
+	}
+	documents, err := config.Documents, error(nil)
+	if documents == nil || config.CBOR {
+		documents, err = discovery.New(config.Version, discovery.Served()...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if config.CBOR {
+		s.encodings = media.WithCBOR
+		s.patchTypes = append(slices.Clip(s.patchTypes), types.ApplyCBORPatchType)
+		if err := documents.AddCBOR(); err != nil {
+			return nil, err
+		}
+	}
+	kinds, err := decide.Served(config.LenientMicroTime)
+	if err != nil {
+		return nil, err
+	}
+	namespaces, err := decide.Namespaces()
+	if err != nil {
+		return nil, err
+	}
+	s.resources = decide.Resources(kinds)
+	s.routes = s.newRoutes(documents, kinds, namespaces)
+	if s.metrics, err = newMetrics(config.Metrics, s.limits, s.follower); err != nil {
+		return nil, err
+	}
+	if err := config.Metrics.Register(newLeaseMetrics(store, append(kinds, namespaces.Whole), wallclock.Now)); err != nil {
+		return nil, err
+	}
+	return s, nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
+	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
 // Store holds the methods of a cluster node that the verbs need. *cluster.Node implements it, and states their contracts.
@@ -30,3 +31,8 @@ func NewWriter(node Store, manager string) (*Writer, error) {
 
 // ErrRefused means that the state which a write was based on has changed. Nothing was written.
 var ErrRefused = store.ErrRefused
+
+// NewQuota returns a quota of limit bytes that spares renewals, takeovers and deletes. All servers of a node should propose through one.
+func NewQuota(node store.Node, limit int64) *store.Quota {
+	return store.NewQuota(node, limit, decide.Spared)
+}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // The way of a write, after pipeline.go has authorized the request and read its body:
@@ -119,4 +121,21 @@ func deleted(kind *decide.Kind, gone *fsm.Object) *metav1.Status {
 			Name: gone.Key.Name, Group: kind.Group, Kind: kind.Resource.Resource, UID: types.UID(gone.UID),
 		},
 	}
+}
+
+// by returns who makes the request's change, and the time.
+func (s *server) by(q *request, manager string) decide.By {
+	by := decide.By{Manager: manager, Now: wallclock.Now()}
+	switch {
+	case q.proven != nil && q.proven.Forwarded:
+		by.Origin = decide.ThroughKubernetes
+	case s.config.GarbageCollected != nil && s.config.GarbageCollected():
+		by.Origin = decide.BesideKubernetes
+	}
+	return by
+}
+
+// manager returns the name of the field manager that owns the fields set by this request.
+func (q *request) manager(options *metav1.PatchOptions) string {
+	return fieldmanager.Name(options.FieldManager, q.http.UserAgent())
 }
