@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/auth/delegated"
 )
@@ -54,21 +55,21 @@ func (who *identities) addCluster(config Config) error {
 		},
 	}
 	who.allRights = rights
-	return who.add("authorization-kubeconfig", justOne(config.Authorization.Kubeconfig), func(files []reloadedFile) error {
+	return who.add("authorization-kubeconfig", reload.Fixed(config.Authorization.Kubeconfig), func(files []reload.File) error {
 		cluster, err := parseKubeconfig(files[0])
 		if err == nil {
 			err = rights.SetCluster(cluster)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", files[0].path, err)
+			return fmt.Errorf("%s: %w", files[0].Path, err)
 		}
 		return nil
 	})
 }
 
 // parseKubeconfig returns the current context of a file. Unlike client-go's loader, it never falls back to another cluster.
-func parseKubeconfig(file reloadedFile) (*rest.Config, error) {
-	config, err := kubeconfig.Parse(file.path, file.data)
+func parseKubeconfig(file reload.File) (*rest.Config, error) {
+	config, err := kubeconfig.Parse(file.Path, file.Data)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
@@ -100,6 +101,6 @@ func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {
 }
 
 func TestKubeconfigWithoutAClusterIsRefused(t *testing.T) {
-	_, err := parseKubeconfig(reloadedFile{"kubeconfig", []byte("apiVersion: v1\nkind: Config\n")})
+	_, err := parseKubeconfig(reload.File{Path: "kubeconfig", Data: []byte("apiVersion: v1\nkind: Config\n")})
 	assert.ErrorContains(t, err, "no current-context")
 }

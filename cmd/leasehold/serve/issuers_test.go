@@ -61,7 +61,7 @@ func TestIssuersAndTheirKeysAreTakenUpWhenTheyChange(t *testing.T) {
 	who.lookTwice()
 	assert.Equal(t, "a:jim", name(second("jim")), "a bad file changes nothing")
 	assert.Contains(t, log.String(), config+": ")
-	assert.True(t, who.parts[0].failed)
+	assert.Len(t, who.unusable(), 1)
 
 	write(config, string(bytes.ReplaceAll([]byte(issuersConfig), []byte("%"), []byte(`""`)))+"anonymous: {enabled: true, conditions: [{path: /readyz}]}\n", 3)
 	who.lookTwice()

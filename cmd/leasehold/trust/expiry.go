@@ -83,16 +83,12 @@ func (k *Keeper) Collect(metrics chan<- prometheus.Metric) {
 	for _, e := range k.expiries() {
 		metrics <- prometheus.MustNewConstMetric(daysLeft, prometheus.GaugeValue, e.at.Sub(now).Hours()/24, e.certificate)
 	}
-	for _, s := range k.sources {
-		s.collect(metrics)
+	for _, s := range k.files.Statuses() {
+		isStale := 0.0
+		if s.Fault != nil {
+			isStale = 1
+		}
+		metrics <- prometheus.MustNewConstMetric(reloadFailures, prometheus.CounterValue, float64(s.Failures), s.Name)
+		metrics <- prometheus.MustNewConstMetric(stale, prometheus.GaugeValue, isStale, s.Name)
 	}
-}
-
-func (s *source[T]) collect(metrics chan<- prometheus.Metric) {
-	isStale := 0.0
-	if s.stale.Load() {
-		isStale = 1
-	}
-	metrics <- prometheus.MustNewConstMetric(reloadFailures, prometheus.CounterValue, float64(s.failures.Load()), s.name)
-	metrics <- prometheus.MustNewConstMetric(stale, prometheus.GaugeValue, isStale, s.name)
 }

@@ -11,10 +11,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-)
 
-// lookEvery is the time between two reads of the files. A change is in use after two reads.
-const lookEvery = 2 * time.Second
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
+)
 
 // Config names the files. Those of the API and of the peers are required.
 type Config struct {
@@ -38,6 +37,9 @@ type Config struct {
 // Keeper holds the last valid content of the files.
 type Keeper struct {
 	config Config
+	files  *reload.Reloader // of all sources
+	faults []error          // of their first read; only Open uses it
+
 	server *source[tls.Certificate]
 	client *source[Authorities] // nil without client certificates
 	peer   *source[peerTrust]
@@ -47,14 +49,12 @@ type Keeper struct {
 	mainClient *source[tls.Certificate] // nil without a certificate for the main etcd
 	mainCA     *source[Authorities]     // nil if the system's authorities are used
 	frontProxy *source[Authorities]     // nil without a front proxy
-	sources    []anySource              // all that are not nil
 
 	overlaps atomic.Pointer[[]Overlap] // written by compareRoles
 	compared inUse                     // what overlaps was computed from; only compareRoles uses it
 
 	warned map[string]time.Time // by certificate: when warn last logged it; only Run and TellExpiry use it
 	now    func() time.Time
-	asked  chan struct{} // makes Run read all files at once
 }
 
 // peerTrust is read as one value, so that a node whose certificate and authorities are replaced together reloads either all of
@@ -67,11 +67,10 @@ type peerTrust struct {
 // Open reads all files, and returns the faults of all of them. An expired certificate is no error, so that a node can start and then
 // reload a new one; Run logs it.
 func Open(config Config) (*Keeper, error) {
-	k := &Keeper{config: config, warned: map[string]time.Time{}, now: time.Now, asked: make(chan struct{}, 1)}
+	k := &Keeper{config: config, files: reload.New(config.Logger), warned: map[string]time.Time{}, now: time.Now}
 	k.server = k.addPair("server", config.Cert, config.Key)
-	at := files{config.PeerCert, config.PeerKey, config.PeerCA}
-	k.peer = &source[peerTrust]{name: "peer", files: []File{at.cert, at.key, at.authorities}, parse: k.parsePeer, warn: func(p *peerTrust) { k.tell(p.authorities) }}
-	k.sources = append(k.sources, k.peer)
+	k.peer = &source[peerTrust]{name: "peer", files: []File{config.PeerCert, config.PeerKey, config.PeerCA}}
+	k.add(k.peer.part(k.parsePeer))
 	k.client = k.addAuthorities("client-ca", config.ClientCA, func(next *Authorities) error { return k.checkApart(next, k.frontProxy.value()) })
 	k.frontProxy = k.addAuthorities("requestheader-client-ca", config.FrontProxyCA, func(next *Authorities) error { return k.checkApart(k.client.value(), next) })
 	if config.EtcdCert.Path != "" && config.EtcdKey.Path != "" && config.EtcdClientCA.Path != "" {
@@ -82,11 +81,7 @@ func Open(config Config) (*Keeper, error) {
 		k.mainClient = k.addPair("move-etcd", config.MainEtcdCert, config.MainEtcdKey)
 	}
 	k.mainCA = k.addAuthorities("move-etcd-ca", config.MainEtcdCA, func(*Authorities) error { return nil })
-	var faults []error
-	for _, s := range k.sources {
-		faults = append(faults, s.open())
-	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(k.faults...); err != nil {
 		return nil, err
 	}
 	k.compareRoles()
@@ -94,45 +89,18 @@ func Open(config Config) (*Keeper, error) {
 }
 
 // Run reloads changed files, and logs certificates that expire soon, until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
-	ticker := time.NewTicker(lookEvery)
-	defer ticker.Stop()
-	for {
-		k.look()
-		select {
-		case <-ticker.C:
-		case <-k.asked:
-			k.reload()
-		case <-ctx.Done():
-			return
-		}
-	}
-}
+func (k *Keeper) Run(ctx context.Context) { k.files.Run(ctx, k.review) }
 
 // Reload makes Run reload changed files at once. It does not wait for that.
-func (k *Keeper) Reload() {
-	select {
-	case k.asked <- struct{}{}:
-	default: // a reload is pending already
-	}
+func (k *Keeper) Reload() { k.files.Ask() }
+
+// review logs overlaps and expiries of the files in use.
+func (k *Keeper) review() {
+	k.compareRoles()
+	k.warn(k.now())
 }
 
-func (k *Keeper) reload() {
-	now := k.now()
-	for _, s := range k.sources {
-		s.reload(now, k.config.Logger)
-	}
-	k.compareRoles()
-}
-
-func (k *Keeper) look() {
-	now := k.now()
-	for _, s := range k.sources {
-		s.look(now, k.config.Logger)
-	}
-	k.compareRoles()
-	k.warn(now)
-}
+func (k *Keeper) add(part reload.Part) { k.faults = append(k.faults, k.files.Add(part)) }
 
 // tell logs the warnings about authorities that are in use from now on.
 func (k *Keeper) tell(a *Authorities) {
@@ -143,15 +111,14 @@ func (k *Keeper) tell(a *Authorities) {
 
 // addPair adds the source of a serving certificate. See timely about certificates that are not valid now.
 func (k *Keeper) addPair(name string, cert, key File) *source[tls.Certificate] {
-	s := &source[tls.Certificate]{name: name, files: []File{cert, key}, warn: func(*tls.Certificate) {}}
-	s.parse = func(data [][]byte) (*tls.Certificate, error) {
-		pair, err := parsePair(cert, key, data[0], data[1])
+	s := &source[tls.Certificate]{name: name, files: []File{cert, key}}
+	k.add(s.part(func(read []reload.File) (*tls.Certificate, error) {
+		pair, err := parsePair(cert, key, read[0].Data, read[1].Data)
 		if err != nil {
 			return nil, err
 		}
 		return pair, k.timely(cert, pair, s.value())
-	}
-	k.sources = append(k.sources, s)
+	}))
 	return s
 }
 
@@ -160,15 +127,18 @@ func (k *Keeper) addAuthorities(name string, file File, check func(*Authorities)
 	if file.Path == "" {
 		return nil
 	}
-	s := &source[Authorities]{name: name, files: []File{file}, warn: k.tell}
-	s.parse = func(data [][]byte) (*Authorities, error) {
-		next, err := parseAuthorities(file, data[0])
+	s := &source[Authorities]{name: name, files: []File{file}}
+	k.add(s.part(func(read []reload.File) (*Authorities, error) {
+		next, err := parseAuthorities(file, read[0].Data)
 		if err != nil {
 			return nil, err
 		}
-		return next, check(next)
-	}
-	k.sources = append(k.sources, s)
+		if err := check(next); err != nil {
+			return nil, err
+		}
+		k.tell(next)
+		return next, nil
+	}))
 	return s
 }
 
@@ -177,10 +147,10 @@ func (k *Keeper) clientSources() []*source[Authorities] {
 	return slices.DeleteFunc([]*source[Authorities]{k.client, k.frontProxy, k.etcdClient}, func(s *source[Authorities]) bool { return s == nil })
 }
 
-func (k *Keeper) parsePeer(data [][]byte) (*peerTrust, error) {
+func (k *Keeper) parsePeer(read []reload.File) (*peerTrust, error) {
 	at := files{k.config.PeerCert, k.config.PeerKey, k.config.PeerCA}
-	pair, pairFault := parsePair(at.cert, at.key, data[0], data[1])
-	authorities, err := parseAuthorities(at.authorities, data[2])
+	pair, pairFault := parsePair(at.cert, at.key, read[0].Data, read[1].Data)
+	authorities, err := parseAuthorities(at.authorities, read[2].Data)
 	if err := errors.Join(pairFault, err); err != nil {
 		return nil, err
 	}
@@ -188,9 +158,12 @@ func (k *Keeper) parsePeer(data [][]byte) (*peerTrust, error) {
 		return nil, err
 	}
 	if current := k.peer.current.Load(); current != nil {
-		err = k.timely(at.cert, pair, current.pair)
+		if err := k.timely(at.cert, pair, current.pair); err != nil {
+			return nil, err
+		}
 	}
-	return &peerTrust{pair, authorities}, err
+	k.tell(authorities)
+	return &peerTrust{pair, authorities}, nil
 }
 
 // timely returns an error if next is not valid now and current is.

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -139,6 +140,18 @@ func (d *desk) told(t *testing.T) string {
 	answer := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
 	return answer.Body.String()
+}
+
+// look is one poll of Run.
+func (k *Keeper) look() {
+	k.files.Poll()
+	k.review()
+}
+
+// reload is what Run does after Reload.
+func (k *Keeper) reload() {
+	k.files.ReadNow()
+	k.review()
 }
 
 // settle calls look twice, after which a change is in use.
@@ -297,11 +310,11 @@ func TestMendedFilesAreTakenUp(t *testing.T) {
 	d := openDesk(t)
 	d.write(t, "server.crt", []byte("half"))
 	d.settle()
-	require.True(t, d.server.stale.Load())
+	require.Len(t, d.Unusable(), 1)
 	before := d.server.current.Load()
 	d.writePair(t, "server", d.ca, "localhost", day)
 	d.settle()
-	assert.False(t, d.server.stale.Load())
+	assert.Empty(t, d.Unusable())
 	assert.NotSame(t, before, d.server.current.Load())
 }
 
@@ -335,7 +348,7 @@ func TestAllThatPeersKnowEachOtherByCanChangeAtOnce(t *testing.T) {
 	d.writePair(t, "peer", next, "n1", day)
 	d.write(t, "peer-ca.crt", next.pem)
 	d.settle()
-	assert.False(t, d.peer.stale.Load(), d.log.String())
+	assert.Empty(t, d.Unusable())
 	assert.True(t, d.peer.current.Load().authorities.certificates[0].Equal(next.certificate))
 }
 
@@ -378,15 +391,16 @@ func TestCertificatesThatEndSoonAreToldOnceADay(t *testing.T) {
 	assert.Regexp(t, `certificate="server"} -[01]\.`, told)
 }
 
-// TestRunTakesUpChanges tests the loop of Run.
 func TestRunTakesUpChanges(t *testing.T) {
-	d := openDesk(t)
-	done := make(chan struct{})
-	go func() { defer close(done); d.Run(t.Context()) }()
-	t.Cleanup(func() { <-done })
-	before := d.server.current.Load()
-	d.writePair(t, "server", d.ca, "localhost", 50*day)
-	require.Eventually(t, func() bool { return d.server.current.Load() != before }, time.Minute, 50*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		d := openDesk(t)
+		go d.Run(t.Context())
+		before := d.server.current.Load()
+		d.writePair(t, "server", d.ca, "localhost", 20*day)
+		time.Sleep(3 * time.Second)
+		assert.NotSame(t, before, d.server.current.Load())
+		assert.Contains(t, d.log.String(), "certificate expires soon")
+	})
 }
 
 func TestReloadTakesUpChangesWithoutASecondLook(t *testing.T) {

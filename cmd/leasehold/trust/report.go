@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -17,21 +16,12 @@ type Unusable struct {
 // Unusable returns all such files.
 func (k *Keeper) Unusable() []Unusable {
 	var all []Unusable
-	for _, s := range k.sources {
-		all = append(all, s.unusable())
+	for _, s := range k.files.Statuses() {
+		if s.Fault != nil {
+			all = append(all, Unusable{s.Name, s.Fault.Error()})
+		}
 	}
-	return slices.DeleteFunc(all, func(u Unusable) bool { return u.Reason == "" })
-}
-
-func (s *source[T]) unusable() Unusable { return Unusable{s.name, s.reason()} }
-
-// reason returns why the files cannot be used, "" if they can.
-func (s *source[T]) reason() string {
-	why, _ := s.why.Load().(string)
-	if !s.stale.Load() {
-		return ""
-	}
-	return cmp.Or(why, "cannot be used")
+	return all
 }
 
 // Expiry is when the first certificate of a file in use expires.

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/auth/jwt"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
@@ -16,7 +17,8 @@ import (
 
 // identities authenticates and authorises requests by files that it reloads when they change.
 type identities struct {
-	*reloads
+	files         *reload.Reloader
+	logger        hclog.Logger
 	authenticator *auth.Authenticator
 	rights        *rbac.Current // the node's own rules
 	allRights     auth.Rights   // with those of --authorization-kubeconfig
@@ -27,14 +29,15 @@ type identities struct {
 // openIdentities reads all files for the first time. The error joins the faults of all of them.
 func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 	who := &identities{
-		reloads:       newReloads(logger),
+		files:         reload.New(logger),
+		logger:        logger,
 		authenticator: auth.New(nil, config.AnonymousAuth),
 		rights:        rbac.NewCurrent(rbac.Shipped()),
 	}
 	who.allRights = who.rights
 	var faults []error
 	if file := config.TokenAuthFile; file != "" {
-		faults = append(faults, who.add("token-auth-file", justOne(file), who.takeTokens))
+		faults = append(faults, who.add("token-auth-file", reload.Fixed(file), who.takeTokens))
 	}
 	if config.AuthenticationConfig != "" {
 		faults = append(faults, who.addIssuers(config))
@@ -52,32 +55,33 @@ func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 	return who, nil
 }
 
+// add reads the files of a flag for the first time. After an error the node must not start.
+func (who *identities) add(flag string, paths func() ([]string, error), use func([]reload.File) error) error {
+	if err := who.files.Add(reload.Part{Name: flag, LogFields: []any{"flag", "--" + flag}, Paths: paths, Use: reload.WholeOnly(use)}); err != nil {
+		return fmt.Errorf("--%s: %w", flag, err)
+	}
+	return nil
+}
+
 // start polls the files for changes until stop is called. stop waits for the last poll.
 func (who *identities) start() (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { who.Run(ctx) })
+	stopPolls := process.Background(context.Background(), func(ctx context.Context) { who.files.Run(ctx, func() {}) })
 	return func() {
-		cancel()
-		running.Wait()
+		stopPolls()
 		who.issuers.Close()
 	}
 }
 
-func justOne(file string) func() ([]string, error) {
-	return func() ([]string, error) { return []string{file}, nil }
-}
-
-func (who *identities) takeTokens(files []reloadedFile) error {
-	tokens, warnings, err := auth.ReadTokens(files[0].data)
+func (who *identities) takeTokens(files []reload.File) error {
+	tokens, warnings, err := auth.ReadTokens(files[0].Data)
 	if err != nil {
-		return fmt.Errorf("%s: %w", files[0].path, err)
+		return fmt.Errorf("%s: %w", files[0].Path, err)
 	}
 	if len(tokens) == 0 {
-		return fmt.Errorf("%s: the file has no token: to accept no tokens, leave --token-auth-file out", files[0].path)
+		return fmt.Errorf("%s: the file has no token: to accept no tokens, leave --token-auth-file out", files[0].Path)
 	}
 	for _, warning := range warnings {
-		who.logger.Warn("token file has a suspicious entry", "file", files[0].path, "warning", warning)
+		who.logger.Warn("token file has a suspicious entry", "file", files[0].Path, "warning", warning)
 	}
 	who.authenticator.SetTokens(tokens)
 	return nil
@@ -87,10 +91,10 @@ func (who *identities) takeTokens(files []reloadedFile) error {
 const maxWarnings = 20
 
 // takeManifests replaces the policy by one made of all files. On an error the old policy stays in force.
-func (who *identities) takeManifests(files []reloadedFile) error {
+func (who *identities) takeManifests(files []reload.File) error {
 	manifests := &rbac.Manifests{}
 	for _, file := range files {
-		if err := manifests.Add(file.path, file.data); err != nil {
+		if err := manifests.Add(file.Path, file.Data); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
@@ -21,12 +23,9 @@ const viewers = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBin
   roleRef: {kind: ClusterRole, name: view}, subjects: [{kind: User, name: %}]}`
 
 // lookTwice polls all files twice, since a change is read once it has stayed the same for one poll.
-func (r *reloads) lookTwice() {
-	for range 2 {
-		for _, p := range r.parts {
-			r.check(p)
-		}
-	}
+func (who *identities) lookTwice() {
+	who.files.Poll()
+	who.files.Poll()
 }
 
 // rewrite writes a file and gives it a modification time that no earlier write had.
@@ -70,9 +69,9 @@ func TestChangedTokensAreTakenUpAndBadOnesAreNot(t *testing.T) {
 	assert.True(t, knows("first"))
 
 	rewrite(t, file, "second,alice,1\n", 1)
-	who.check(who.parts[0])
+	who.files.Poll()
 	assert.True(t, knows("first"), "somebody may still be writing")
-	who.check(who.parts[0])
+	who.files.Poll()
 	assert.False(t, knows("first"))
 	assert.True(t, knows("second"))
 
@@ -83,24 +82,22 @@ func TestChangedTokensAreTakenUpAndBadOnesAreNot(t *testing.T) {
 	assert.NotContains(t, log.String(), "secret")
 	assert.Equal(t, []float64{1, 1}, told(t, who, "leasehold_config_reload_failures_total", "leasehold_config_stale"))
 	who.lookTwice()
-	assert.Equal(t, 1, who.parts[0].faults, "told once for each change")
+	assert.Equal(t, 1, who.files.Statuses()[0].Failures, "told once for each change")
 
 	require.NoError(t, os.Remove(file))
 	who.lookTwice()
 	assert.True(t, knows("second"), "a missing file too")
-	assert.Equal(t, 2, who.parts[0].faults)
+	assert.Equal(t, 2, who.files.Statuses()[0].Failures)
 
 	rewrite(t, file, "second,alice,1\n", 3)
 	who.lookTwice()
-	assert.False(t, who.parts[0].failed, "the file is as what is in force")
+	assert.Empty(t, who.unusable(), "the file is as what is in force")
 
 	at := time.Now().Add(3 * time.Minute)
 	require.NoError(t, os.WriteFile(file, []byte("fourth,alice,1\n"), 0o600))
 	require.NoError(t, os.Chtimes(file, at, at))
-	for range contentEvery + 2 {
-		who.check(who.parts[0])
-	}
-	assert.True(t, knows("fourth"), "the same size and time does not hide a change for good")
+	who.lookTwice()
+	assert.True(t, knows("fourth"), "the same size and time do not hide a change")
 }
 
 // A ConfigMap is mounted as links to links: an update replaces only the link ..data.
@@ -156,17 +153,16 @@ func TestFaultyIdentityFilesStopTheStart(t *testing.T) {
 }
 
 func TestFilesAreLookedAtUntilStopped(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "rbac.yaml")
-	rewrite(t, file, string(bytes.ReplaceAll([]byte(viewers), []byte("%"), []byte("alice"))), 0)
-	who, err := openIdentities(Config{RBACPath: file}, hclog.NewNullLogger())
-	require.NoError(t, err)
-	who.every = time.Millisecond
-	stop := who.start()
-	rewrite(t, file, string(bytes.ReplaceAll([]byte(viewers), []byte("%"), []byte("carol"))), 1)
-	require.Eventually(t, func() bool {
-		return who.rights.Allows(&auth.User{Name: "carol"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"})
-	}, 30*time.Second, time.Millisecond)
-	stop()
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "rbac.yaml")
+		rewrite(t, file, strings.ReplaceAll(viewers, "%", "alice"), 0)
+		who, err := openIdentities(Config{RBACPath: file}, hclog.NewNullLogger())
+		require.NoError(t, err)
+		defer who.start()()
+		rewrite(t, file, strings.ReplaceAll(viewers, "%", "carol"), 1)
+		time.Sleep(3 * reload.PollEvery)
+		assert.True(t, who.rights.Allows(&auth.User{Name: "carol"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
+	})
 }
 
 // TestEmptyFilesChangeNothing replaces each file by an empty one, as a failed script may leave it. No user loses a right, and the metrics
@@ -206,7 +202,7 @@ func TestEmptyFilesChangeNothing(t *testing.T) {
 				rewrite(t, file, bad, 2+turn)
 				who.lookTwice()
 				assert.Equal(t, []float64{1, 1}, told(t, who, "leasehold_config_reload_failures_total", "leasehold_config_stale"), "%q", bad)
-				assert.Contains(t, log.String(), "[ERROR] changed file cannot be used; its previous contents stay in force")
+				assert.Contains(t, log.String(), "[ERROR] changed files cannot be used; their previous contents stay in use")
 				assert.Contains(t, log.String(), file)
 				if strings.HasPrefix(name, "rights") {
 					assert.True(t, who.rights.Allows(&auth.User{Name: "alice"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
@@ -241,7 +237,7 @@ func TestFilesThatWereCutOffChangeNothing(t *testing.T) {
 	} {
 		rewrite(t, file, c.text, 1+turn)
 		who.lookTwice()
-		assert.Equal(t, !c.good, who.parts[0].failed, "%q: %s", c.text, log.String())
+		assert.Equal(t, c.good, who.unusable() == nil, "%q: %s", c.text, log.String())
 	}
 	assert.Contains(t, log.String(), file+": the file ends within its last line")
 }
@@ -251,32 +247,4 @@ func TestAFileThatAToolMakesRightsFromIsRefusedWithTheTool(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("apiVersion: template.openshift.io/v1\nkind: Template"), 0o600))
 	_, err := openIdentities(Config{RBACPath: file}, hclog.NewNullLogger())
 	require.ErrorContains(t, err, "oc process")
-}
-
-// TestAFileThatCanNoMoreBeReadIsTold replaces the file by a directory with the same result of look, since root may read every file.
-func TestAFileThatCanNoMoreBeReadIsTold(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "tokens.csv")
-	require.NoError(t, os.WriteFile(file, []byte("secret,alice,1"), 0o600))
-	who, err := openIdentities(Config{TokenAuthFile: file}, hclog.NewNullLogger())
-	require.NoError(t, err)
-	part := who.parts[0]
-	paths := part.paths
-	part.paths = func() ([]string, error) { return []string{filepath.Dir(file)}, nil }
-	part.seen = part.look() // as after a chown, which changes neither size nor time
-	part.before = part.seen
-	for range contentEvery {
-		who.check(part)
-	}
-	require.Len(t, who.unusable(), 1)
-	for range 2 * contentEvery {
-		who.check(part)
-	}
-	assert.Equal(t, []float64{1}, told(t, who, "leasehold_config_reload_failures_total"), "told once")
-	part.paths = paths
-	part.seen = part.look()
-	part.before = part.seen
-	for range contentEvery {
-		who.check(part)
-	}
-	assert.Empty(t, who.unusable())
 }

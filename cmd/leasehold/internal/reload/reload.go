@@ -1,0 +1,193 @@
+// Package reload keeps a running process up to date with files that change.
+//
+// A change is used once two polls in a row have read the same content: an editor may still be writing. If the content cannot be used, the
+// previous one stays in use, and the log says so every minute. Each poll resolves the paths anew, so a replaced symbolic link counts as a
+// change, as in a mounted Secret. The package starts no goroutine.
+package reload
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// PollEvery is the time between two polls.
+const PollEvery = time.Second
+
+// These count polls. Each is a multiple of the one before.
+const (
+	retryEvery    = 5  // content that cannot be used is tried again, since the cause may be another file or the clock
+	rereadEvery   = 30 // large files are read although their sizes and times are the same
+	complainEvery = 60
+)
+
+// largeBytes is the size of a part's files up to which each poll reads them.
+const largeBytes = 1 << 20
+
+// Part is a set of files that are reloaded together or not at all.
+type Part struct {
+	Name      string
+	LogFields []any // keys and values that name the part in the log
+
+	Paths func() ([]string, error)
+	// Read returns the files in the order of paths. If it is nil, the files may have 64 MiB in all.
+	Read func(paths []string) ([]File, error)
+	// Use puts the files in use, or returns an error and changes nothing.
+	Use func([]File) error
+}
+
+// Status describes a Part.
+type Status struct {
+	Name     string
+	Fault    error     // why the present files cannot be used; nil if they are in use
+	Failures int       // changes that could not be used
+	Loaded   time.Time // when the files in use were loaded
+	Digest   string    // of the files in use, in hex; their names and order do not count
+}
+
+// Reloader polls the files of its parts. Any goroutine may call Ask and Statuses. Only one at a time may call the other methods.
+type Reloader struct {
+	logger hclog.Logger
+	asked  chan struct{} // makes Run call ReadNow
+
+	mu    sync.Mutex // guards the status of each part
+	parts []*part
+}
+
+type part struct {
+	Part
+	status Status
+
+	seen   digest // of the last read
+	used   digest // of the files in use
+	failed digest // of the last content that counted as a failure
+	stamp  string // result of stat before the last read
+	age    int    // polls since seen has changed
+}
+
+// New returns a Reloader without parts.
+func New(logger hclog.Logger) *Reloader {
+	return &Reloader{logger: logger, asked: make(chan struct{}, 1)}
+}
+
+// Add uses the files of a part for the first time, or returns why it cannot. All parts must be added before Run and Statuses.
+func (r *Reloader) Add(config Part) error {
+	p := &part{Part: config, status: Status{Name: config.Name}, age: 1}
+	files, found, err := p.read()
+	if err != nil {
+		return err
+	}
+	if err := p.Use(files); err != nil {
+		return err
+	}
+	p.seen = found
+	r.succeed(p, files)
+	r.parts = append(r.parts, p)
+	return nil
+}
+
+// Run polls until ctx ends. It calls checked at the start and after each look at the files.
+func (r *Reloader) Run(ctx context.Context, checked func()) {
+	ticker := time.NewTicker(PollEvery)
+	defer ticker.Stop()
+	for {
+		checked()
+		select {
+		case <-ticker.C:
+			r.Poll()
+		case <-r.asked:
+			r.ReadNow()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Ask makes Run call ReadNow. It does not wait for that.
+func (r *Reloader) Ask() {
+	select {
+	case r.asked <- struct{}{}:
+	default: // a request is pending already
+	}
+}
+
+// Poll uses the files that have changed and are the same as at the last poll.
+func (r *Reloader) Poll() {
+	for _, p := range r.parts {
+		p.age++
+		stamp, size := p.stat()
+		if size > largeBytes && stamp == p.stamp && p.age%rereadEvery != 1 {
+			continue
+		}
+		p.stamp = stamp
+		files, found, err := p.read()
+		switch {
+		case found != p.seen:
+			p.seen, p.age = found, 0
+		case !p.upToDate() && p.age%retryEvery == 1:
+			r.try(p, files, err)
+		}
+	}
+}
+
+// ReadNow uses changed files without waiting for a second poll, and logs the result for each part.
+func (r *Reloader) ReadNow() {
+	for _, p := range r.parts {
+		files, found, err := p.read()
+		p.seen, p.age = found, 1
+		if p.upToDate() {
+			r.logger.Info("files are unchanged", p.LogFields...)
+			continue
+		}
+		r.try(p, files, err)
+	}
+}
+
+// Statuses returns the Status of each part, in the order in which they were added.
+func (r *Reloader) Statuses() []Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make([]Status, len(r.parts))
+	for i, p := range r.parts {
+		all[i] = p.status
+	}
+	return all
+}
+
+func (p *part) upToDate() bool { return p.seen == p.used && p.status.Fault == nil }
+
+// try uses the result of the last read.
+func (r *Reloader) try(p *part, files []File, err error) {
+	if err == nil && p.seen != p.used {
+		err = p.Use(files)
+	}
+	if err == nil {
+		r.succeed(p, files)
+		r.logger.Info("changed files are in use from now on", p.LogFields...)
+		return
+	}
+	r.fail(p, err)
+	if p.age%complainEvery == 1 {
+		r.logger.With(p.LogFields...).Error("changed files cannot be used; their previous contents stay in use: repair them before a restart", "error", err)
+	}
+}
+
+func (r *Reloader) succeed(p *part, files []File) {
+	p.used, p.failed = p.seen, digest{}
+	content := contentDigest(files)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p.status.Fault, p.status.Loaded, p.status.Digest = nil, time.Now(), content
+}
+
+func (r *Reloader) fail(p *part, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p.status.Fault = err
+	if p.failed != p.seen {
+		p.failed = p.seen
+		p.status.Failures++
+	}
+}

@@ -1,0 +1,66 @@
+package serve
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+)
+
+// unusable returns the flags whose files cannot be used now, so that an older state of them is in force.
+func (who *identities) unusable() []admin.UnusableFile {
+	var all []admin.UnusableFile
+	for _, s := range who.files.Statuses() {
+		if s.Fault != nil {
+			all = append(all, admin.UnusableFile{Flag: s.Name, Reason: s.Fault.Error()})
+		}
+	}
+	return all
+}
+
+// inForce returns, for each flag, a digest of the files that are in force.
+//
+// Only members of the cluster may learn the digests: from the digest of a token file, short tokens can be found by trying.
+func (who *identities) inForce() map[string]string {
+	all := make(map[string]string)
+	for _, s := range who.files.Statuses() {
+		all[s.Name] = s.Digest
+	}
+	return all
+}
+
+var (
+	reloadFailures = prometheus.NewDesc("leasehold_config_reload_failures_total", "Changes of files that could not be used, by the flag that names them.", []string{"flag"}, nil)
+	reloadStale    = prometheus.NewDesc("leasehold_config_stale", "1 if the flag's files are invalid and their previous contents stay in force.", []string{"flag"}, nil)
+	reloadSuccess  = prometheus.NewDesc("leasehold_config_last_success_timestamp_seconds", "When the flag's files were last loaded, in seconds since 1970.", []string{"flag"}, nil)
+	issuerReady    = prometheus.NewDesc("leasehold_token_issuer_ready", "Whether the keys of an issuer of --authentication-config have been read, so that its configured rules are in force.", []string{"issuer"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (who *identities) Describe(descs chan<- *prometheus.Desc) {
+	descs <- reloadFailures
+	descs <- reloadStale
+	descs <- reloadSuccess
+	descs <- issuerReady
+	descs <- reviewsTotal
+}
+
+// Collect implements prometheus.Collector.
+func (who *identities) Collect(metrics chan<- prometheus.Metric) {
+	for _, s := range who.files.Statuses() {
+		stale := 0.0
+		if s.Fault != nil {
+			stale = 1
+		}
+		metrics <- prometheus.MustNewConstMetric(reloadFailures, prometheus.CounterValue, float64(s.Failures), s.Name)
+		metrics <- prometheus.MustNewConstMetric(reloadStale, prometheus.GaugeValue, stale, s.Name)
+		metrics <- prometheus.MustNewConstMetric(reloadSuccess, prometheus.GaugeValue, float64(s.Loaded.UnixMilli())/1000, s.Name)
+	}
+	who.reviews.collect(metrics)
+	for url, err := range who.issuers.Health() {
+		ready := 0.0
+		if err == nil {
+			ready = 1
+		}
+		metrics <- prometheus.MustNewConstMetric(issuerReady, prometheus.GaugeValue, ready, url)
+	}
+}
