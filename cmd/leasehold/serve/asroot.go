@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/backups"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
@@ -26,13 +27,13 @@ func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack f
 		return func() {}
 	}
 	logger.Warn("the node runs as root in another user's data directory, and gives its files to that user", "directory", config.DataDir, "owner", data.Owner())
-	backups, audit := data.Beside(config.BackupDir, backupPrefix(config.ID)), (*process.Borrowed)(nil)
+	saved, audit := data.Beside(config.BackupDir, backups.Prefix(config.ID)), (*process.Borrowed)(nil)
 	if config.Audit.Path != "-" {
 		audit = data.Beside(config.Audit.Path, "")
 	}
 	var once sync.Once
 	giveBack = func() {
-		if err := errors.Join(data.GiveBack(), audit.GiveBack(), backups.GiveBack()); err != nil {
+		if err := errors.Join(data.GiveBack(), audit.GiveBack(), saved.GiveBack()); err != nil {
 			once.Do(func() { logger.Warn("files stay root's", "error", err) })
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
@@ -154,7 +155,7 @@ func (r *report) dataDirectory(config *Config) (inUse bool) {
 		r.note("--data-dir: %s will be made", dir)
 		return false
 	}
-	if isFull(dir) {
+	if nodemetrics.IsFull(dir) {
 		r.warn("--data-dir: the disk of %s is full: the node would wait until there is room", dir)
 	}
 	if inUse, err = cluster.Inspect(dir, config.ID); err != nil {

@@ -17,6 +17,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/backups"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/proxy"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
@@ -70,11 +73,11 @@ func metricReference(t *testing.T) string {
 	api, node := prometheus.NewRegistry(), prometheus.NewRegistry()
 	_, err := httpapi.New(httpapi.Config{Authenticator: &auth.Authenticator{}, Metrics: api}, emptyStore{machine: fsm.New(fsm.Options{})})
 	require.NoError(t, err)
-	node.MustRegister(nodeMetrics{fixedStatus{}}, newMeters(), newHandshakes(nil), version.Collector())
-	node.MustRegister(quotaMetrics(fsm.New(fsm.Options{}), 0)...)
+	node.MustRegister(nodemetrics.Status{Node: emptyStore{}}, nodemetrics.NewMeters(), newHandshakes(nil), version.Collector())
+	node.MustRegister(nodemetrics.Quota(fsm.New(fsm.Options{}), 0)...)
 	etcdPort := etcd.New(etcd.Config{}, nil)
 	defer etcdPort.Shutdown(t.Context())
-	saved := newBackups(nil, nil, &Config{}, nil)
+	saved := backups.New(nil, nil, backups.Config{}, nil)
 
 	return "# Metrics\n\n<!-- Generated from the code by: " + writeMetricPage + " -->\n\n" +
 		"[Monitoring](../operations/monitoring.md#metrics) shows how to scrape them. Nodes and the balancer also serve\n" +
@@ -84,19 +87,19 @@ func metricReference(t *testing.T) string {
 		metricTable("The etcd port", "These need `--etcd-listen`.", describeMetrics(t, etcdPort)) +
 		metricTable("The live move", "These need `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
 		metricTable("Files, clocks, backups and the audit log", "Metrics of backups need `--backup-dir`, those of the audit log `--audit-log-path`.",
-			describeMetrics(t, append(saved.collectors(), &account{}, &identities{}, &trust.Keeper{}, newDiskMetrics("data", nil), audit.NewLog(nil, nil))...)) +
+			describeMetrics(t, append(saved.Collectors(), &account{}, &identities{}, &trust.Keeper{}, nodemetrics.NewDisk("data", ""), audit.NewLog(nil, nil))...)) +
 		metricTable("Controllers", "The leader runs [coordinated elections](../coordinated-leader-election.md) and deletes [expired Leases](../operations/configure.md#expired-leases).",
 			describeMetrics(t, coordinated.NewMetrics(), expired.NewMetrics())) +
-		metricTable("The Raft library", fmt.Sprintf("Each appears when the library writes it, and disappears %.0f minutes after the last write.", raftMetricsKept.Minutes()), raftDocs) +
+		metricTable("The Raft library", fmt.Sprintf("Each appears when the library writes it, and disappears %.0f minutes after the last write.", nodemetrics.RaftKept.Minutes()), nodemetrics.RaftDocs) +
 		metricTable("The balancer", "`leasehold proxy` serves these at `--metrics-listen`.", describeMetrics(t, &proxy.Proxy{}, version.Collector()))
 }
 
-func metricTable(heading, introduction string, docs map[string]metricDoc) string {
+func metricTable(heading, introduction string, docs map[string]nodemetrics.Doc) string {
 	var table strings.Builder
 	fmt.Fprintf(&table, "\n## %s\n\n%s\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n", heading, introduction)
 	for _, name := range slices.Sorted(maps.Keys(docs)) {
 		if doc := docs[name]; !strings.HasPrefix(name, "go_") && !strings.HasPrefix(name, "process_") {
-			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, doc.kind, strings.ReplaceAll(doc.labels, ",", ", "), doc.help)
+			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, doc.Kind, strings.ReplaceAll(doc.Labels, ",", ", "), doc.Help)
 		}
 	}
 	return table.String()
@@ -109,7 +112,7 @@ var (
 
 // describeMetrics documents the metrics of collectors by name. A description has no type, so a registry is gathered for its types. All
 // other metrics count as gauges, unless their names end in _total or _request_duration_seconds.
-func describeMetrics(t *testing.T, collectors ...prometheus.Collector) map[string]metricDoc {
+func describeMetrics(t *testing.T, collectors ...prometheus.Collector) map[string]nodemetrics.Doc {
 	t.Helper()
 	kinds := make(map[string]string)
 	descs := make(chan *prometheus.Desc, 1000)
@@ -124,7 +127,7 @@ func describeMetrics(t *testing.T, collectors ...prometheus.Collector) map[strin
 		}
 	}
 	close(descs)
-	docs := make(map[string]metricDoc)
+	docs := make(map[string]nodemetrics.Doc)
 	for desc := range descs {
 		fields := descFields.FindStringSubmatch(desc.String())
 		require.NotNil(t, fields, desc.String())
@@ -138,7 +141,7 @@ func describeMetrics(t *testing.T, collectors ...prometheus.Collector) map[strin
 		} else if strings.HasSuffix(name, "_request_duration_seconds") {
 			kind = "histogram"
 		}
-		docs[name] = metricDoc{kind, strings.Trim(labelValue.ReplaceAllString(fields[2], "")+","+fields[3], ","), help}
+		docs[name] = nodemetrics.Doc{Kind: kind, Labels: strings.Trim(labelValue.ReplaceAllString(fields[2], "")+","+fields[3], ","), Help: help}
 	}
 	return docs
 }
@@ -149,8 +152,9 @@ type emptyStore struct {
 	machine *fsm.Machine
 }
 
-func (s emptyStore) State() *fsm.State     { return s.machine.State() }
-func (s emptyStore) History() *fsm.History { return s.machine.History() }
+func (s emptyStore) Summary() cluster.Status { return cluster.Status{} }
+func (s emptyStore) State() *fsm.State       { return s.machine.State() }
+func (s emptyStore) History() *fsm.History   { return s.machine.History() }
 
 // metricName returns the name in desc, which only its String method exposes.
 func metricName(desc *prometheus.Desc) string {

@@ -5,10 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,7 +16,6 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
@@ -77,31 +73,4 @@ func TestOnlyACallThatNeverLeftForTheMainEtcdMayBeRepeated(t *testing.T) {
 	assert.Equal(t, 200, code)
 	assert.Contains(t, body, `leasehold_certificate_days_left{certificate="move-etcd"}`)
 	assert.Contains(t, body, `leasehold_move_phase{phase="Own"} 1`)
-}
-
-func TestNoBackupIsSavedOfACopyAndOneAtOnceAfterTheCut(t *testing.T) {
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		store, index := &shelf{machine: fsm.New(fsm.Options{})}, uint64(0)
-		apply := func(command fsm.Command) {
-			index++
-			command.Session, command.Seq = fsm.SessionID{1}, index
-			store.machine.Apply(&raft.Log{Index: index, Data: fsm.AppendCommand([]byte{fsm.EntryHeader}, &command)})
-		}
-		apply(fsm.Command{Op: fsm.OpOpenSession, Node: "n1"})
-		apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
-		b := scheduledBackups(t, dir, store)
-		savedAfter := func(next fsm.Move, d time.Duration) int {
-			synctest.Wait()
-			apply(fsm.MoveCommand(store.State().Revision(), next, nil))
-			time.Sleep(d)
-			all, err := b.kept(time.Now())
-			require.NoError(t, err)
-			return len(all)
-		}
-		assert.Equal(t, 1, savedAfter(fsm.Move{Phase: fsm.Relay}, time.Minute))
-		assert.Equal(t, 2, savedAfter(fsm.Move{Base: 1e12}, time.Minute))
-		assert.Equal(t, 2, savedAfter(fsm.Move{Phase: fsm.Relay}, 3*time.Hour))
-		assert.Zero(t, valueOf(t, b.failures))
-	})
 }

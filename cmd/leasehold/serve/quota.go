@@ -3,8 +3,6 @@ package serve
 import (
 	"context"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
@@ -24,16 +22,4 @@ func newClientNode(node *cluster.Node, quotaBytes int64) clientNode {
 
 func (n clientNode) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
 	return n.quota.Propose(ctx, command)
-}
-
-// quotaMetrics shows a quota and how much of it is used.
-func quotaMetrics(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.Collector {
-	return []prometheus.Collector{
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_stored_bytes", Help: "Size of the stored objects of all kinds, as the quota counts it.",
-		}, func() float64 { return float64(node.State().Bytes()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node refuses creates and growth.",
-		}, func() float64 { return float64(quotaBytes) }),
-	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
@@ -124,7 +125,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		return err
 	}
 	parts.add("traces", stopTracing)
-	raftMetrics, err := collectRaft()
+	raftMetrics, err := nodemetrics.CollectRaft()
 	if err != nil {
 		return err
 	}
@@ -140,10 +141,10 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
 	parts.add("API server", func() { server.Close() }) // it answers health checks while the node opens
 
-	self, costs, leaving := newAccount(config, keeper, who), newMeters(), newRemoval()
+	self, costs, leaving := newAccount(config, keeper, who), nodemetrics.NewMeters(), newRemoval()
 	directory := nodeDirectory(config, ports.peer, keeper, logger)
 	directory.Answer = self.answer
-	directory.Meters = costs.meters()
+	directory.Meters = costs.Reporters()
 	directory.Leave = leaving.leave
 	directory.AwaitDisk = entrance.awaitDisk
 	stopTelling := process.TellSystemdOfWait(ctx, entrance.awaited, logger)
@@ -180,7 +181,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	mover, etcdMetrics := newMover(node, mainEtcd, etcdPort, &config, logger)
 	self.mover.Store(mover)
 	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
-	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, quotaMetrics(node, config.QuotaBytes), []prometheus.Collector{self, nodeMetrics{node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who})
+	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who})
 	door, err := openDoor(store, node, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
 		return err

@@ -1,9 +1,7 @@
 //go:build !linux
 
-package serve
+package nodemetrics
 
 import "errors"
-
-func isFull(string) bool { return false }
 
 func measureDisk(string) (diskSpace, error) { return diskSpace{}, errors.ErrUnsupported }

@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"testing"
@@ -29,12 +29,12 @@ func families(t *testing.T, collectors ...prometheus.Collector) map[string]float
 }
 
 func TestRaftsOwnMetricsAreToldAndNoOthers(t *testing.T) {
-	collector, err := collectRaft()
+	collector, err := CollectRaft()
 	require.NoError(t, err)
 	gometrics.AddSample([]string{"raft", "commitTime"}, 1.5)
 	gometrics.IncrCounterWithLabels([]string{"raft", "state", "leader"}, 1, []gometrics.Label{{Name: "peer_id", Value: "n2"}})
 	gometrics.SetGauge([]string{"other", "thing"}, 7)
-	told := families(t, collector, newMeters())
+	told := families(t, collector, NewMeters())
 	assert.Equal(t, 1.0, told["raft_commitTime"])
 	assert.Equal(t, 1.0, told["raft_state_leader"])
 	assert.NotContains(t, told, "other_thing")
@@ -51,7 +51,7 @@ func TestRaftMetricsGetHelpAndKeepTheirLabels(t *testing.T) {
 	gathered, err := registry.Gather()
 	require.NoError(t, err)
 	require.Len(t, gathered, 1)
-	assert.Equal(t, raftDocs[name].help, gathered[0].GetHelp())
+	assert.Equal(t, RaftDocs[name].Help, gathered[0].GetHelp())
 	require.Len(t, gathered[0].Metric, 2)
 	assert.Equal(t, "n3", gathered[0].Metric[1].Label[0].GetValue())
 }
@@ -76,17 +76,7 @@ func TestRaftQuantilesAreThoseOfRecentSamples(t *testing.T) {
 		for _, q := range summary.Quantile {
 			assert.InDelta(t, 100*q.GetQuantile(), q.GetValue(), 1)
 		}
-		time.Sleep(2 * raftMetricsKept)
+		time.Sleep(2 * RaftKept)
 		assert.Empty(t, families(t, sink))
 	})
-}
-
-func TestMetersCountWhatTheyAreTold(t *testing.T) {
-	m := newMeters()
-	node := m.meters()
-	node.Stored(5, 2*time.Millisecond)
-	node.Entry(3)
-	node.Again(2)
-	node.Again(1)
-	assert.Equal(t, map[string]float64{"leasehold_log_store_duration_seconds": 1, "leasehold_log_store_entries": 1, "leasehold_entry_commands": 1, "leasehold_session_retries_total": 3}, families(t, m))
 }

@@ -14,7 +14,7 @@ import (
 
 // hangingStore blocks backups until ended is closed, as a mount does whose server is gone.
 type hangingStore struct {
-	backupStore
+	*fsm.Machine
 	ended <-chan struct{}
 }
 
@@ -27,7 +27,7 @@ func TestABackupThatHangsDoesNotKeepTheProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		config := &Config{BackupDir: t.TempDir(), BackupInterval: time.Hour, BackupRetain: 1, ShutdownGrace: 20 * time.Second}
 		var told strings.Builder
-		_, stop := startBackups(t.Context(), hangingStore{&shelf{machine: fsm.New(fsm.Options{})}, t.Context().Done()}, nil, config, process.NewLogger(&told, "info", "text"))
+		_, stop := startBackups(t.Context(), hangingStore{fsm.New(fsm.Options{}), t.Context().Done()}, nil, config, process.NewLogger(&told, "info", "text"))
 		synctest.Wait()
 		start := time.Now()
 		stop()

@@ -1,10 +1,10 @@
-package serve
+package nodemetrics
 
-// metricDoc documents a metric: its Prometheus type, its labels separated by commas, and its help text.
-type metricDoc struct{ kind, labels, help string }
+// Doc documents a metric: its Prometheus type, its labels separated by commas, and its help text.
+type Doc struct{ Kind, Labels, Help string }
 
-// raftDocs documents the metrics of the Raft library, which has no help texts.
-var raftDocs = map[string]metricDoc{
+// RaftDocs documents the metrics of the Raft library, which has no help texts.
+var RaftDocs = map[string]Doc{
 	"raft_apply":                           {"counter", "", "Log entries submitted to Raft on this node."},
 	"raft_barrier":                         {"counter", "", "Barrier entries submitted to Raft on this node."},
 	"raft_candidate_electSelf":             {"summary", "", "Time to start an election, in milliseconds."},

@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"cmp"
@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// raftMetricsKept is how long /metrics shows a metric that Raft no longer writes, such as one of a member that has left.
-	raftMetricsKept = 10 * time.Minute
+	// RaftKept is how long /metrics shows a metric that Raft no longer writes, such as one of a member that has left.
+	RaftKept = 10 * time.Minute
 	// A summary's quantiles are those of its last raftSamples samples, as far as they are younger than raftSampleAge.
 	raftSamples   = 1024
 	raftSampleAge = 10 * time.Second
 )
 
-// collectRaft returns the Raft library's own metrics, with _ for each dot in their names: raft_commitTime, raft_leader_lastContact and so on. The
+// CollectRaft returns the Raft library's own metrics, with _ for each dot in their names: raft_commitTime, raft_leader_lastContact and so on. The
 // library writes them to a sink that the whole process shares, so call this once, before Raft starts.
-func collectRaft() (prometheus.Collector, error) {
+func CollectRaft() (prometheus.Collector, error) {
 	sink := newRaftSink()
 	config := gometrics.DefaultConfig("")
 	config.EnableHostname, config.EnableRuntimeMetrics = false, false
@@ -109,7 +109,7 @@ func (s *raftSink) Collect(metrics chan<- prometheus.Metric) {
 	var copies []raftSeries
 	s.mu.Lock()
 	for id, series := range s.series {
-		if now-series.written > raftMetricsKept {
+		if now-series.written > RaftKept {
 			delete(s.series, id)
 			continue
 		}
@@ -132,7 +132,7 @@ func newRaftSeries(kind prometheus.ValueType, name string, labels []gometrics.La
 	for _, label := range labels {
 		constant[label.Name] = strings.ToValidUTF8(label.Value, "?")
 	}
-	return &raftSeries{kind: kind, desc: prometheus.NewDesc(name, cmp.Or(raftDocs[name].help, name), nil, constant)}
+	return &raftSeries{kind: kind, desc: prometheus.NewDesc(name, cmp.Or(RaftDocs[name].Help, name), nil, constant)}
 }
 
 func (r *raftSeries) add(sample raftSample) {

@@ -1,4 +1,7 @@
-package serve
+// Package backups saves the contents of a node's store to a directory, on a schedule, and removes the node's oldest backups there.
+//
+// It removes no file of another node or cluster. A slow or failed backup affects nothing else. The package starts no goroutine.
+package backups
 
 import (
 	"context"
@@ -16,7 +19,6 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
@@ -24,23 +26,28 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-// backupStore is what backups need of a node.
-type backupStore interface {
+// Store is what backups need of a node.
+type Store interface {
 	State() *fsm.State
 	Ready() error
 }
 
-// clusterID is (*cluster.Node).ClusterID.
-type clusterID func(context.Context) (cluster.ClusterID, error)
+// Identify is (*cluster.Node).ClusterID.
+type Identify func(context.Context) (cluster.ClusterID, error)
 
-// backups saves the contents of a node's store to a directory, on a schedule. A slow or failed backup affects nothing else.
-type backups struct {
-	store    backupStore
-	identify clusterID
-	node     string
-	dir      string
-	interval time.Duration
-	retain   int // how many are kept
+// Config says where and how often a node saves backups.
+type Config struct {
+	Node     string // the node's ID
+	Dir      string
+	Interval time.Duration
+	Retain   int // how many are kept
+}
+
+// Schedule saves the backups of one node.
+type Schedule struct {
+	store    Store
+	identify Identify
+	config   Config
 	logger   hclog.Logger
 
 	cluster cluster.ClusterID // set by ready
@@ -50,9 +57,10 @@ type backups struct {
 	failures prometheus.Counter
 }
 
-func newBackups(store backupStore, identify clusterID, config *Config, logger hclog.Logger) *backups {
-	return &backups{
-		store: store, identify: identify, node: config.ID, dir: config.BackupDir, interval: config.BackupInterval, retain: config.BackupRetain, logger: logger,
+// New returns a Schedule. The caller runs it.
+func New(store Store, identify Identify, config Config, logger hclog.Logger) *Schedule {
+	return &Schedule{
+		store: store, identify: identify, config: config, logger: logger,
 		judged: make(map[string]bool),
 		success: prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_backup_last_success_timestamp_seconds",
 			Help: "When this node last saved a backup, in seconds since 1970; 0 if it has saved none since it started."}),
@@ -60,28 +68,20 @@ func newBackups(store backupStore, identify clusterID, config *Config, logger hc
 	}
 }
 
-// startBackups saves backups until stop is called, if --backup-dir is given. It returns their metrics.
-func startBackups(ctx context.Context, store backupStore, identify clusterID, config *Config, logger hclog.Logger) (collectors []prometheus.Collector, stop func()) {
-	if config.BackupDir == "" {
-		return nil, func() {}
-	}
-	b := newBackups(store, identify, config, logger.Named("backups"))
-	return b.collectors(), process.StopWithin(process.Background(ctx, b.run), config.ShutdownGrace, "save a backup", logger)
-}
-
-func (b *backups) collectors() []prometheus.Collector {
+// Collectors returns the metrics of the backups.
+func (b *Schedule) Collectors() []prometheus.Collector {
 	interval := prometheus.GaugeOpts{Name: "leasehold_backup_interval_seconds", Help: "Time between two backups: --backup-interval."}
-	return []prometheus.Collector{b.success, b.failures, prometheus.NewGaugeFunc(interval, b.interval.Seconds)}
+	return []prometheus.Collector{b.success, b.failures, prometheus.NewGaugeFunc(interval, b.config.Interval.Seconds)}
 }
 
-// retryBackup is the pause before a failed backup is retried, unless the interval is shorter.
-const retryBackup = time.Minute
+// retryAfter is the pause before a failed backup is retried, unless the interval is shorter.
+const retryAfter = time.Minute
 
 // clusterIDTimeout bounds the wait for the cluster's ID, which is stored before the first backup.
 const clusterIDTimeout = 10 * time.Second
 
 // ready reports whether a backup can be saved: the node does not lag behind, has more than a move's copy, and knows its cluster.
-func (b *backups) ready(ctx context.Context) bool {
+func (b *Schedule) ready(ctx context.Context) bool {
 	if b.store.Ready() != nil || b.store.State().Move().Phase != fsm.Own {
 		return false
 	}
@@ -98,11 +98,11 @@ func (b *backups) ready(ctx context.Context) bool {
 	return true
 }
 
-// run saves backups until ctx ends. The first is due when the newest in the directory is as old as the interval.
-func (b *backups) run(ctx context.Context) {
+// Run saves backups until ctx ends. The first is due when the newest in the directory is as old as the interval.
+func (b *Schedule) Run(ctx context.Context) {
 	failing, base := false, b.base()
 	for {
-		wait, now := min(retryBackup, b.interval), b.base()
+		wait, now := min(retryAfter, b.config.Interval), b.base()
 		if !b.ready(ctx) {
 			wait = min(time.Second, wait)
 		} else {
@@ -127,24 +127,24 @@ func (b *backups) run(ctx context.Context) {
 }
 
 // base changes at each cut of a move. A backup is then due at once: all earlier ones lack the cluster's Leases, or have revisions far below.
-func (b *backups) base() uint64 { return b.store.State().Move().Base }
+func (b *Schedule) base() uint64 { return b.store.State().Move().Base }
 
 // tell counts each failure. Of several in a row it logs the first, and later that backups are saved again.
-func (b *backups) tell(err error, failing bool, wait time.Duration) {
+func (b *Schedule) tell(err error, failing bool, wait time.Duration) {
 	switch {
 	case err != nil:
 		b.failures.Inc()
 		if !failing {
-			b.logger.Error("backup failed; free disk space or repair the backup directory", "directory", b.dir, "again", wait, "error", err)
+			b.logger.Error("backup failed; free disk space or repair the backup directory", "directory", b.config.Dir, "again", wait, "error", err)
 		}
 	case failing:
-		b.logger.Info("backups are saved again", "directory", b.dir)
+		b.logger.Info("backups are saved again", "directory", b.config.Dir)
 	}
 }
 
 // due returns how long it is until the next backup is due.
-func (b *backups) due(now time.Time) (time.Duration, error) {
-	if err := durable.MkdirAll(b.dir, 0o700); err != nil {
+func (b *Schedule) due(now time.Time) (time.Duration, error) {
+	if err := durable.MkdirAll(b.config.Dir, 0o700); err != nil {
 		return 0, err
 	}
 	all, err := b.kept(now)
@@ -155,11 +155,11 @@ func (b *backups) due(now time.Time) (time.Duration, error) {
 	if newest.After(now) {
 		return 0, nil // the clock was ahead then, so the backup's age is unknown
 	}
-	return b.interval - now.Sub(newest), nil
+	return b.config.Interval - now.Sub(newest), nil
 }
 
 // save saves a backup and then removes the oldest ones beyond retain.
-func (b *backups) save(now time.Time) error {
+func (b *Schedule) save(now time.Time) error {
 	if err := b.removeUnfinished(); err != nil {
 		return err
 	}
@@ -168,9 +168,9 @@ func (b *backups) save(now time.Time) error {
 		return store.ErrMoved
 	}
 	state = cluster.Contents(state)
-	name := backupName(b.node, now, state.Revision(), b.cluster)
-	manifest, err := backup.Save(filepath.Join(b.dir, name), func(w io.Writer) error {
-		_, err := backup.Write(w, state, backup.Manifest{Version: version.Number, Saved: now, Node: b.node, Cluster: b.cluster.Name})
+	name := fileName(b.config.Node, now, state.Revision(), b.cluster)
+	manifest, err := backup.Save(filepath.Join(b.config.Dir, name), func(w io.Writer) error {
+		_, err := backup.Write(w, state, backup.Manifest{Version: version.Number, Saved: now, Node: b.config.Node, Cluster: b.cluster.Name})
 		return err
 	})
 	if err != nil {
@@ -184,15 +184,15 @@ func (b *backups) save(now time.Time) error {
 	}
 	all = slices.DeleteFunc(all, b.foreign)
 	var problems []error
-	for _, old := range all[:max(0, len(all)-b.retain)] {
-		problems = append(problems, os.Remove(filepath.Join(b.dir, old.file)))
+	for _, old := range all[:max(0, len(all)-b.config.Retain)] {
+		problems = append(problems, os.Remove(filepath.Join(b.config.Dir, old.file)))
 	}
 	return errors.Join(problems...)
 }
 
 // foreign reports whether a file has a backup's name, but content that the node cannot have written.
-func (b *backups) foreign(found scheduled) bool {
-	kind := filekind.Of(filepath.Join(b.dir, found.file))
+func (b *Schedule) foreign(found scheduled) bool {
+	kind := filekind.Of(filepath.Join(b.config.Dir, found.file))
 	if slices.Contains([]filekind.Kind{filekind.Backup, filekind.None, filekind.Zeros, filekind.Unreadable}, kind) {
 		return false
 	}
@@ -201,16 +201,16 @@ func (b *backups) foreign(found scheduled) bool {
 }
 
 // removeUnfinished removes partial files of this node's backups. A process that ends while it saves a backup leaves one.
-func (b *backups) removeUnfinished() error {
-	entries, err := os.ReadDir(b.dir)
+func (b *Schedule) removeUnfinished() error {
+	entries, err := os.ReadDir(b.config.Dir)
 	if err != nil {
 		return err
 	}
 	var problems []error
 	for _, entry := range entries {
 		name, unfinished := strings.CutSuffix(entry.Name(), backup.Unfinished)
-		if found, ok := parseBackupName(b.node, name); unfinished && ok && found.cluster == b.cluster.Name {
-			problems = append(problems, os.Remove(filepath.Join(b.dir, entry.Name())))
+		if found, ok := parseName(b.config.Node, name); unfinished && ok && found.cluster == b.cluster.Name {
+			problems = append(problems, os.Remove(filepath.Join(b.config.Dir, entry.Name())))
 		}
 	}
 	return errors.Join(problems...)

@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"math"
@@ -7,11 +7,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/fsm"
 )
 
-// nodeMetrics shows a node's Summary on /metrics, read at each scrape.
-type nodeMetrics struct {
-	node interface{ Summary() cluster.Status }
+// Status shows a node's Summary on /metrics, read at each scrape.
+type Status struct {
+	Node interface{ Summary() cluster.Status }
 }
 
 // nodeGauge is one number of a Status.
@@ -71,16 +72,28 @@ func lastContact(s *cluster.Status) float64 {
 func (g nodeGauge) desc() *prometheus.Desc { return prometheus.NewDesc(g.name, g.help, nil, nil) }
 
 // Describe implements prometheus.Collector.
-func (m nodeMetrics) Describe(descs chan<- *prometheus.Desc) {
+func (m Status) Describe(descs chan<- *prometheus.Desc) {
 	for _, gauge := range nodeGauges() {
 		descs <- gauge.desc()
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
-	status := m.node.Summary()
+func (m Status) Collect(metrics chan<- prometheus.Metric) {
+	status := m.Node.Summary()
 	for _, gauge := range nodeGauges() {
 		metrics <- prometheus.MustNewConstMetric(gauge.desc(), prometheus.GaugeValue, gauge.value(&status))
+	}
+}
+
+// Quota shows a quota and how much of it is used.
+func Quota(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.Collector {
+	return []prometheus.Collector{
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "leasehold_stored_bytes", Help: "Size of the stored objects of all kinds, as the quota counts it.",
+		}, func() float64 { return float64(node.State().Bytes()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node refuses creates and growth.",
+		}, func() float64 { return float64(quotaBytes) }),
 	}
 }

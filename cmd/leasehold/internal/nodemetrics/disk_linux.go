@@ -1,12 +1,6 @@
-package serve
+package nodemetrics
 
 import "golang.org/x/sys/unix"
-
-// isFull reports whether the disk of a directory has no space left for an ordinary user.
-func isFull(dir string) bool {
-	space, err := measureDisk(dir)
-	return err == nil && space.size > 0 && space.available == 0
-}
 
 // measureDisk returns the space on the file system of a directory.
 func measureDisk(dir string) (diskSpace, error) {

@@ -1,4 +1,4 @@
-package serve
+package backups
 
 import (
 	"cmp"
@@ -27,25 +27,26 @@ type scheduled struct {
 }
 
 const (
-	backupTime   = "20060102T150405Z"
-	backupSuffix = ".backup"
+	timeLayout = "20060102T150405Z"
+	suffix     = ".backup"
 )
 
-func backupPrefix(node string) string { return "leasehold-" + url.PathEscape(node) + "-" }
+// Prefix returns how the names of a node's backups begin.
+func Prefix(node string) string { return "leasehold-" + url.PathEscape(node) + "-" }
 
-func backupName(node string, saved time.Time, revision uint64, id cluster.ClusterID) string {
-	return fmt.Sprintf("%s%s-%d-%s%s", backupPrefix(node), saved.UTC().Format(backupTime), revision, id.Name, backupSuffix)
+func fileName(node string, saved time.Time, revision uint64, id cluster.ClusterID) string {
+	return fmt.Sprintf("%s%s-%d-%s%s", Prefix(node), saved.UTC().Format(timeLayout), revision, id.Name, suffix)
 }
 
-// parseBackupName reads the name of one of a node's backups. It reports false for any other file.
-func parseBackupName(node, file string) (scheduled, bool) {
-	rest, ours := strings.CutPrefix(file, backupPrefix(node))
-	rest, whole := strings.CutSuffix(rest, backupSuffix)
+// parseName reads the name of one of a node's backups. It reports false for any other file.
+func parseName(node, file string) (scheduled, bool) {
+	rest, ours := strings.CutPrefix(file, Prefix(node))
+	rest, whole := strings.CutSuffix(rest, suffix)
 	parts := strings.Split(rest, "-")
 	if !ours || !whole || len(parts) < 2 || len(parts) > 3 {
 		return scheduled{}, false
 	}
-	saved, err := time.Parse(backupTime, parts[0])
+	saved, err := time.Parse(timeLayout, parts[0])
 	if err != nil {
 		return scheduled{}, false
 	}
@@ -62,14 +63,14 @@ func parseBackupName(node, file string) (scheduled, bool) {
 
 // kept returns this node's backups of this cluster, oldest first. They are in order of their revisions, since a
 // clock may have been wrong. Of two with the same revision, one with a time in the future counts as the older.
-func (b *backups) kept(now time.Time) ([]scheduled, error) {
-	entries, err := os.ReadDir(b.dir)
+func (b *Schedule) kept(now time.Time) ([]scheduled, error) {
+	entries, err := os.ReadDir(b.config.Dir)
 	if err != nil {
 		return nil, err
 	}
 	var all []scheduled
 	for _, entry := range entries {
-		found, ok := parseBackupName(b.node, entry.Name())
+		found, ok := parseName(b.config.Node, entry.Name())
 		if ok && (found.cluster == b.cluster.Name || found.cluster == "" && b.madeHere(found)) {
 			all = append(all, found)
 		}
@@ -88,11 +89,11 @@ func (b *backups) kept(now time.Time) ([]scheduled, error) {
 
 // madeHere reports whether a backup without a cluster in its name is surely of this cluster: it holds an object that still exists, and no
 // restore lies between.
-func (b *backups) madeHere(found scheduled) bool {
+func (b *Schedule) madeHere(found scheduled) bool {
 	if made, known := b.judged[found.file]; known {
 		return made
 	}
-	_, theirs, err := backup.Read(filepath.Join(b.dir, found.file))
+	_, theirs, err := backup.Read(filepath.Join(b.config.Dir, found.file))
 	if err != nil && !errors.Is(err, backup.ErrDamaged) {
 		return false // it may be readable next time
 	}

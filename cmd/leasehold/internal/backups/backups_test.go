@@ -1,4 +1,4 @@
-package serve
+package backups
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -35,19 +36,19 @@ func (s *shelf) Ready() error {
 	return nil
 }
 
-// in returns a clusterID that returns this name.
-func in(name string) clusterID {
+// in returns a Identify that returns this name.
+func in(name string) Identify {
 	return func(context.Context) (cluster.ClusterID, error) { return cluster.ClusterID{Name: name}, nil }
 }
 
 // scheduledBackups runs backups in simulated time until the test ends.
-func scheduledBackups(t *testing.T, dir string, store *shelf) *backups {
-	b := newBackups(store, in("CLUSTER"), &Config{ID: "n/1", BackupDir: dir, BackupInterval: time.Hour, BackupRetain: 3}, hclog.NewNullLogger())
+func scheduledBackups(t *testing.T, dir string, store *shelf) *Schedule {
+	b := New(store, in("CLUSTER"), Config{Node: "n/1", Dir: dir, Interval: time.Hour, Retain: 3}, hclog.NewNullLogger())
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		b.run(ctx)
+		b.Run(ctx)
 	}()
 	t.Cleanup(func() { cancel(); <-done })
 	return b
@@ -93,7 +94,7 @@ func TestBackupsAreSavedOnScheduleAndTheNewestKept(t *testing.T) {
 func TestANodeThatStartsAgainDoesNotSaveBeforeItsTime(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBackups(&shelf{machine: fsm.New(fsm.Options{})}, in("CLUSTER"), &Config{ID: "n1", BackupDir: dir, BackupInterval: time.Hour, BackupRetain: 3}, hclog.NewNullLogger())
+		b := New(&shelf{machine: fsm.New(fsm.Options{})}, in("CLUSTER"), Config{Node: "n1", Dir: dir, Interval: time.Hour, Retain: 3}, hclog.NewNullLogger())
 		require.True(t, b.ready(t.Context()))
 		due := func() time.Duration {
 			due, err := b.due(time.Now())
@@ -120,5 +121,32 @@ func TestABackupThatFailsKeepsTheOldOnesAndIsTriedAgain(t *testing.T) {
 		names, err := b.kept(time.Now())
 		require.NoError(t, err)
 		assert.Len(t, names, 1)
+	})
+}
+
+func TestNoBackupIsSavedOfACopyAndOneAtOnceAfterTheCut(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		store, index := &shelf{machine: fsm.New(fsm.Options{})}, uint64(0)
+		apply := func(command fsm.Command) {
+			index++
+			command.Session, command.Seq = fsm.SessionID{1}, index
+			store.machine.Apply(&raft.Log{Index: index, Data: fsm.AppendCommand([]byte{fsm.EntryHeader}, &command)})
+		}
+		apply(fsm.Command{Op: fsm.OpOpenSession, Node: "n1"})
+		apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
+		b := scheduledBackups(t, dir, store)
+		savedAfter := func(next fsm.Move, d time.Duration) int {
+			synctest.Wait()
+			apply(fsm.MoveCommand(store.State().Revision(), next, nil))
+			time.Sleep(d)
+			all, err := b.kept(time.Now())
+			require.NoError(t, err)
+			return len(all)
+		}
+		assert.Equal(t, 1, savedAfter(fsm.Move{Phase: fsm.Relay}, time.Minute))
+		assert.Equal(t, 2, savedAfter(fsm.Move{Base: 1e12}, time.Minute))
+		assert.Equal(t, 2, savedAfter(fsm.Move{Phase: fsm.Relay}, 3*time.Hour))
+		assert.Zero(t, valueOf(t, b.failures))
 	})
 }

@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"time"
@@ -8,17 +8,18 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// meters measure a node's work.
-type meters struct {
+// Meters measure a node's work.
+type Meters struct {
 	stored  prometheus.Histogram
 	batch   prometheus.Histogram
 	entries prometheus.Histogram
 	again   prometheus.Counter
 }
 
-func newMeters() *meters {
+// NewMeters returns Meters that have measured nothing.
+func NewMeters() *Meters {
 	powers := prometheus.ExponentialBuckets(1, 2, 11)
-	return &meters{
+	return &Meters{
 		stored: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "leasehold_log_store_duration_seconds", Help: "Time to write entries to the log and sync them.",
 			Buckets: []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5},
@@ -29,8 +30,8 @@ func newMeters() *meters {
 	}
 }
 
-// meters returns the functions by which the node reports its work.
-func (m *meters) meters() cluster.Meters {
+// Reporters returns the functions by which the node reports its work.
+func (m *Meters) Reporters() cluster.Meters {
 	return cluster.Meters{
 		Stored: func(entries int, took time.Duration) {
 			m.stored.Observe(took.Seconds())
@@ -42,14 +43,14 @@ func (m *meters) meters() cluster.Meters {
 }
 
 // Describe implements prometheus.Collector.
-func (m *meters) Describe(descs chan<- *prometheus.Desc) {
+func (m *Meters) Describe(descs chan<- *prometheus.Desc) {
 	for _, c := range []prometheus.Collector{m.stored, m.batch, m.entries, m.again} {
 		c.Describe(descs)
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (m *meters) Collect(metrics chan<- prometheus.Metric) {
+func (m *Meters) Collect(metrics chan<- prometheus.Metric) {
 	for _, c := range []prometheus.Collector{m.stored, m.batch, m.entries, m.again} {
 		c.Collect(metrics)
 	}

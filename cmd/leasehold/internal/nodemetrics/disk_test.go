@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"io/fs"
@@ -17,8 +17,8 @@ func TestDiskMetricsShowTheLastMeasurementAndNeverWait(t *testing.T) {
 			err   error
 		}
 		results := make(chan result)
-		m := newDiskMetrics("data", func() (diskSpace, error) { r := <-results; return r.space, r.err })
-		defer process.Background(t.Context(), m.run)()
+		m := newDisk("data", func() (diskSpace, error) { r := <-results; return r.space, r.err })
+		defer process.Background(t.Context(), m.Run)()
 		defer close(results)
 		after := func(r result) map[string]float64 {
 			results <- r

@@ -1,4 +1,4 @@
-package serve
+package backups
 
 import (
 	"fmt"
@@ -40,13 +40,13 @@ func (s *shelf) create(t *testing.T, name, uid string) {
 }
 
 // backupsOf returns the backups of node n1. They run on no schedule: the test calls save.
-func backupsOf(t *testing.T, dir string, store *shelf, cluster string) *backups {
-	b := newBackups(store, in(cluster), &Config{ID: "n1", BackupDir: dir, BackupInterval: time.Hour, BackupRetain: 2}, hclog.NewNullLogger())
+func backupsOf(t *testing.T, dir string, store *shelf, cluster string) *Schedule {
+	b := New(store, in(cluster), Config{Node: "n1", Dir: dir, Interval: time.Hour, Retain: 2}, hclog.NewNullLogger())
 	require.True(t, b.ready(t.Context()))
 	return b
 }
 
-func files(t *testing.T, b *backups) (names []string) {
+func files(t *testing.T, b *Schedule) (names []string) {
 	all, err := b.kept(time.Now())
 	require.NoError(t, err)
 	for _, one := range all {
@@ -63,7 +63,7 @@ func TestClustersWithNodesOfOneNameShareADirectory(t *testing.T) {
 	due, err := other.due(start)
 	require.NoError(t, err)
 	assert.LessOrEqual(t, due, time.Duration(0), "the other cluster has no backup yet")
-	killed := []string{backupName("n1", start, 1, other.cluster) + backup.Unfinished, backupName("n1", start, 1, one.cluster) + backup.Unfinished}
+	killed := []string{fileName("n1", start, 1, other.cluster) + backup.Unfinished, fileName("n1", start, 1, one.cluster) + backup.Unfinished}
 	for _, name := range killed {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("half"), 0o600))
 	}
@@ -97,7 +97,7 @@ func TestAClockThatWasAheadNeitherStopsBackupsNorCostsNewOnes(t *testing.T) {
 			time.Sleep(time.Hour)
 		}
 		for _, one := range files(t, b) {
-			found, ok := parseBackupName("n1", one)
+			found, ok := parseName("n1", one)
 			require.True(t, ok)
 			assert.False(t, found.saved.After(time.Now()), "those of the wrong clock have gone")
 		}
@@ -136,16 +136,16 @@ func TestBackupsNamedWithoutAClusterBelongToTheOneThatTheyAreOf(t *testing.T) {
 func TestNamesOfOtherNodesAndFilesAreNotTaken(t *testing.T) {
 	saved := time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC)
 	id, _ := in("ONE")(t.Context())
-	name := backupName("n1", saved, 1234, id)
+	name := fileName("n1", saved, 1234, id)
 	assert.Equal(t, "leasehold-n1-20270102T030405Z-1234-ONE.backup", name)
-	found, ok := parseBackupName("n1", name)
+	found, ok := parseName("n1", name)
 	require.True(t, ok)
 	assert.Equal(t, scheduled{name, saved, 1234, "ONE"}, found)
 	for _, other := range []string{
-		backupName("n1-x", saved, 1234, id), backupName("n", saved, 1234, id), name + ".tmp", "leasehold-n1-.backup",
+		fileName("n1-x", saved, 1234, id), fileName("n", saved, 1234, id), name + ".tmp", "leasehold-n1-.backup",
 		"leasehold-n1-20270102T030405Z.backup", "leasehold-n1-20270102T030405Z-x.backup", "leasehold-n1-20270102T030405Z-1-ONE-x.backup",
 	} {
-		_, ok := parseBackupName("n1", other)
+		_, ok := parseName("n1", other)
 		assert.False(t, ok, other)
 	}
 }
@@ -153,10 +153,10 @@ func TestNamesOfOtherNodesAndFilesAreNotTaken(t *testing.T) {
 func TestAFileThatHasOnlyTheNameOfABackupIsNeitherRemovedNorCounted(t *testing.T) {
 	b, start := backupsOf(t, t.TempDir(), shelfOf(t, "a"), "ONE"), time.Now()
 	for _, revision := range []uint64{0, 99} {
-		require.NoError(t, os.WriteFile(filepath.Join(b.dir, backupName("n1", start, revision, b.cluster)), []byte("notes"), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(b.config.Dir, fileName("n1", start, revision, b.cluster)), []byte("notes"), 0o600))
 	}
 	for hour := range 3 {
 		require.NoError(t, b.save(start.Add(time.Duration(hour)*time.Hour)))
 	}
-	assert.Len(t, files(t, b), 2+b.retain)
+	assert.Len(t, files(t, b), 2+b.config.Retain)
 }

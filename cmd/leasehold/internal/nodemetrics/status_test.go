@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"math"
@@ -19,7 +19,7 @@ func (s fixedStatus) Summary() cluster.Status { return cluster.Status(s) }
 
 func TestMetricsTellTheNodesStatus(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
-	require.NoError(t, registry.Register(nodeMetrics{fixedStatus{
+	require.NoError(t, registry.Register(Status{fixedStatus{
 		Role: "leader", Leader: "node-1", Term: 7, Revision: 1234, AppliedIndex: 99, LastContact: 1500 * time.Millisecond,
 	}}))
 	families, err := registry.Gather()
@@ -40,14 +40,14 @@ func TestLastContactIsInfiniteUntilALeaderWasHeardOf(t *testing.T) {
 	for want, status := range map[float64]cluster.Status{
 		0: {Role: "leader"}, 1.5: {Role: "follower", LastContact: 1500 * time.Millisecond}, math.Inf(1): {Role: "candidate"},
 	} {
-		assert.Equal(t, want, families(t, nodeMetrics{fixedStatus(status)})["leasehold_raft_last_contact_seconds"], status.Role)
+		assert.Equal(t, want, families(t, Status{fixedStatus(status)})["leasehold_raft_last_contact_seconds"], status.Role)
 	}
 }
 
 func TestMetricsCountMembersAndVoters(t *testing.T) {
 	members := []cluster.Member{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3"}}
 	for id, votes := range map[string]float64{"n2": 1, "n3": 0, "removed": 0} {
-		values := families(t, nodeMetrics{fixedStatus{ID: id, Members: members}})
+		values := families(t, Status{fixedStatus{ID: id, Members: members}})
 		assert.Equal(t, []float64{3, 2, votes}, []float64{values["leasehold_members"], values["leasehold_voters"], values["leasehold_is_voter"]}, id)
 	}
 }

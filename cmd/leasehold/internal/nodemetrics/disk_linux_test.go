@@ -1,4 +1,4 @@
-package serve
+package nodemetrics
 
 import (
 	"os"
@@ -12,12 +12,12 @@ import (
 
 func TestAFullDiskIsSeen(t *testing.T) {
 	dir := t.TempDir()
-	assert.False(t, isFull(dir))
+	assert.False(t, IsFull(dir))
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {
 		t.Skip("only root can mount a small disk: ", err)
 	}
 	defer func() { require.NoError(t, unix.Unmount(dir, 0)) }()
-	assert.False(t, isFull(dir))
+	assert.False(t, IsFull(dir))
 	assert.ErrorIs(t, os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 1<<20), 0o600), unix.ENOSPC)
-	assert.True(t, isFull(dir))
+	assert.True(t, IsFull(dir))
 }

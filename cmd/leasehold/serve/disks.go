@@ -1,0 +1,37 @@
+package serve
+
+import (
+	"context"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/backups"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+)
+
+// The tasks in this file may hang on a mount, so a node that stops waits for them only for a while.
+
+// startBackups saves backups until stop is called, if --backup-dir is given. It returns their metrics.
+func startBackups(ctx context.Context, store backups.Store, identify backups.Identify, config *Config, logger hclog.Logger) (collectors []prometheus.Collector, stop func()) {
+	if config.BackupDir == "" {
+		return nil, func() {}
+	}
+	schedule := backups.Config{Node: config.ID, Dir: config.BackupDir, Interval: config.BackupInterval, Retain: config.BackupRetain}
+	b := backups.New(store, identify, schedule, logger.Named("backups"))
+	return b.Collectors(), process.StopWithin(process.Background(ctx, b.Run), config.ShutdownGrace, "save a backup", logger)
+}
+
+// startDiskMetrics measures the file systems of the data and of the backups until parts stop.
+func startDiskMetrics(ctx context.Context, config *Config, parts *started) (collectors []prometheus.Collector) {
+	for _, dir := range []struct{ label, path string }{{"data", config.DataDir}, {"backup", config.BackupDir}} {
+		if dir.path == "" {
+			continue
+		}
+		m := nodemetrics.NewDisk(dir.label, dir.path)
+		parts.addWithin(process.ReadGrace, "measurement of the "+dir.label+" disk", process.Background(ctx, m.Run))
+		collectors = append(collectors, m)
+	}
+	return collectors
+}
