@@ -4,13 +4,59 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
+
+// EtcdConfig describes the port on which a kube-apiserver stores its Leases by etcd's protocol.
+type EtcdConfig struct {
+	// Listen is a host:port. Empty: the port is closed.
+	Listen string
+	// CertFile and KeyFile are the port's serving certificate.
+	CertFile, KeyFile string
+	// A client needs a certificate of an authority in ClientCAFile, with one of ClientNames as its common name.
+	ClientCAFile string
+	ClientNames  []string
+	// Prefix is kube-apiserver's --etcd-prefix.
+	Prefix string
+}
+
+func (c *EtcdConfig) register(flags *pflag.FlagSet) {
+	flags.StringVar(&c.Listen, "etcd-listen", "", "host:port that serves Leases by etcd's protocol, for kube-apiserver's --etcd-servers-overrides (default closed)")
+	flags.StringVar(&c.CertFile, "etcd-cert-file", "", "serving certificate of the etcd port, signed by an authority in kube-apiserver's --etcd-cafile, PEM")
+	flags.StringVar(&c.KeyFile, "etcd-key-file", "", "key of the etcd port's certificate, PEM")
+	flags.StringVar(&c.ClientCAFile, "etcd-client-ca-file", "", "authorities of the etcd port's clients, PEM")
+	setting.List(flags, &c.ClientNames, "etcd-client-names", "common names of the certificates that may use the etcd port; each may read and write all Leases")
+	flags.StringVar(&c.Prefix, "etcd-prefix", etcd.DefaultPrefix, "prefix of the keys on the etcd port: the same as kube-apiserver's --etcd-prefix")
+}
+
+func (c *EtcdConfig) validate(found *faults) {
+	open := c.Listen != ""
+	if open {
+		found.address("etcd-listen", c.Listen)
+	}
+	for flag, given := range map[string]bool{
+		"etcd-cert-file": c.CertFile != "", "etcd-key-file": c.KeyFile != "",
+		"etcd-client-ca-file": c.ClientCAFile != "", "etcd-client-names": len(c.ClientNames) > 0,
+	} {
+		switch {
+		case open && !given:
+			found.add(flag, "is required with --etcd-listen")
+		case given && !open:
+			found.add(flag, "means nothing without --etcd-listen")
+		}
+	}
+	if slices.Contains(c.ClientNames, "") {
+		found.add("etcd-client-names", "a name is empty")
+	}
+}
 
 // serveEtcd serves etcd's protocol until shutdown, which may be called twice. It returns no server if listener is nil. If the port fails,
 // it sends one error to failed.
