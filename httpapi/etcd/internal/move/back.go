@@ -102,7 +102,7 @@ func (r *round) mayGoBack() error {
 func (r *round) finish(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Away || Unstarted(r.state):
-		if r.leftOver(gate) {
+		if r.isOurs(gate) {
 			if err := r.Etcd.Remove(ctx, gate); err != nil {
 				return err
 			}

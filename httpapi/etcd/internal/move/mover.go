@@ -104,9 +104,9 @@ func (p *place) ended() mainetcd.Gate  { return mainetcd.Ended(p.Epoch, p.cluste
 func (p *place) nextOpen() mainetcd.Gate   { return mainetcd.Open(p.Epoch+1, p.cluster) }
 func (p *place) nextClosed() mainetcd.Gate { return mainetcd.Closed(p.Epoch+1, p.cluster) }
 
-// leftOver reports whether a gate is this cluster's, while no move is under way. An interrupted command leaves one, and so does a write
-// that etcd gets after the last step.
-func (p *place) leftOver(gate mainetcd.Gate) bool {
+// isOurs reports whether a gate is this cluster's. There can be one while no move is under way: an interrupted command leaves one, and so
+// does a write that etcd gets after the last step.
+func (p *place) isOurs(gate mainetcd.Gate) bool {
 	return strings.HasSuffix(string(gate), " "+p.cluster)
 }
 

@@ -55,7 +55,7 @@ func (r *round) mayStart(ctx context.Context) error {
 	if unable := r.unable(); unable != "" {
 		return refuse("every node must be able to relay: %s", unable)
 	}
-	if gate := r.gate.Gate; gate != "" && !r.leftOver(gate) {
+	if gate := r.gate.Gate; gate != "" && !r.isOurs(gate) {
 		return r.foreignGate("start")
 	}
 	if err := r.checkPrefix(ctx); err != nil {

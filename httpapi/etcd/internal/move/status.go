@@ -89,7 +89,7 @@ func (v *Mover) describe(s *survey) Status {
 	if s.Returned != 0 {
 		status.ReturnedSeconds = max(s.sinceReturn(), time.Millisecond).Seconds()
 	}
-	if s.blind == nil && v.misfit(s.place, s.gate.Gate) == "" && strings.HasSuffix(string(s.gate.Gate), " "+s.cluster) {
+	if s.blind == nil && v.misfit(s.place, s.gate.Gate) == "" && s.isOurs(s.gate.Gate) {
 		status.Gate, status.Sealed = string(s.gate.Gate), s.gate.Sealed
 	}
 	if seen := s.leader; seen != nil {
