@@ -55,7 +55,7 @@ func (s *server) listOptionsBy(q *request, selectable fields.TransformFunc) (*li
 		return nil, badRequest("%v", err)
 	}
 	var err error
-	if options.selector.shard, err = s.shardOf(options.ShardSelector); err != nil {
+	if options.selector.shard, err = s.parseShard(q, options.ShardSelector); err != nil {
 		return nil, err
 	}
 	if q.key.Name == "" {
@@ -140,10 +140,21 @@ func (s *selector) shardInfo() *metav1.ShardInfo {
 	return &metav1.ShardInfo{Selector: s.shard.String()}
 }
 
-// parseShard parses a query's shardSelector. An empty one means none. An invalid one becomes 500, as at kube-apiserver.
-func parseShard(text string) (*shard.Selector, error) {
-	if text == "" {
+// freeShard is the size of a shardSelector up to which it is parsed without a seat, in bytes: about six ranges.
+const freeShard = 512
+
+// parseShard parses a query's shardSelector, if ShardedListAndWatch is on. An empty one means none. An invalid one becomes 500, as at
+// kube-apiserver.
+func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
+	if text == "" || !s.config.ShardedListAndWatch {
 		return nil, nil
+	}
+	if len(text) > freeShard { // the parser takes up to some thousand bytes of memory for each
+		if err := q.sit(); err != nil {
+			return nil, err
+		}
+		q.large.seat.ReleaseAfter(requestTimeout)
+		defer q.rise()
 	}
 	selector, err := shard.Parse(text)
 	if err != nil {
@@ -151,9 +162,6 @@ func parseShard(text string) (*shard.Selector, error) {
 	}
 	return selector, nil
 }
-
-// ignoreShard replaces parseShard if ShardedListAndWatch is off.
-func ignoreShard(string) (*shard.Selector, error) { return nil, nil }
 
 // keyFields are the fields of an object that field selectors can use.
 type keyFields fsm.Key

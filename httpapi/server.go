@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/discovery"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/shard"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
@@ -30,7 +29,6 @@ type server struct {
 
 	encodings  media.Encodings
 	patchTypes []types.PatchType
-	shardOf    func(text string) (*shard.Selector, error) // parses a query's shardSelector
 
 	renderings renderings
 	wasReady   atomic.Bool // written by readiness
@@ -52,16 +50,12 @@ func New(config Config, store Store) (http.Handler, error) {
 
 		encodings:  media.Standard,
 		patchTypes: patchTypes,
-		shardOf:    ignoreShard,
 
 		renderings: renderings{limit: func() int { return renderingsLimit(store.State(), config.MaxCacheBytes) }},
 		follower:   config.Follower,
 	}
 	if s.follower == nil {
 		s.follower = follow.New(store)
-	}
-	if config.ShardedListAndWatch {
-		s.shardOf = parseShard
 	}
 	documents, err := config.Documents, error(nil)
 	if documents == nil || config.CBOR {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/media"
+	"github.com/leasehold/leasehold/httpapi/shard"
 )
 
 func sharded(c *Config) { c.ShardedListAndWatch = true }
@@ -71,7 +72,7 @@ func (d *door) markEnds(t *testing.T) {
 		d.makeLease(t, name)
 		mark := d.store.State().Get(fsm.Key{Resource: "leases", Namespace: "ns", Name: name})
 		unmarked = slices.DeleteFunc(unmarked, func(text string) bool {
-			selector, err := parseShard(text)
+			selector, err := shard.Parse(text)
 			require.NoError(t, err)
 			return selector.Selects("ns", mark.UID)
 		})
@@ -219,6 +220,19 @@ func TestWhatIsNoShardIsAnErrorWithoutAReason(t *testing.T) {
 	assert.Equal(t, 200, d.do(t, "GET", leasesPath+"/a?shardSelector=garbage", "").StatusCode)
 	assert.Equal(t, 200, d.do(t, "GET", leasesPath+"?shardSelector=", "").StatusCode)
 	assert.Equal(t, 422, d.do(t, "GET", leasesPath+"?shardSelector=garbage&resourceVersionMatch=Exact", "").StatusCode)
+}
+
+func TestALongShardSelectorIsParsedOnlyWithASeat(t *testing.T) {
+	d := openDoor(t, sharded, briefWait)
+	code := func(selector string) int {
+		return d.do(t, "GET", leasesPath+"?shardSelector="+url.QueryEscape(selector), "").StatusCode
+	}
+	long := strings.Repeat(wholeShard+"||", 10) + wholeShard
+	assert.Equal(t, 200, code(long))
+	assert.Equal(t, 500, code(strings.Repeat("a.", maxHeader/3)+"a{}"))
+	fill(t, d.limits().costly)
+	assert.Equal(t, 429, code(long))
+	assert.Equal(t, 200, code(wholeShard))
 }
 
 func TestShardSelectorsMeanNothingWithoutTheirGate(t *testing.T) {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 
@@ -60,11 +61,11 @@ func TestParseRefuses(t *testing.T) {
 		strings.Replace(lower, "0x0", "0x9", 1):                 "shard range start 0x9000000000000000 must be less than end 0x8000000000000000",
 		strings.Replace(lower, "0x0", "0x8", 1):                 "must be less than end",
 
-		lower + " && " + upper:               "CEL parse error",
+		lower + " && " + upper:               `unsupported function "_&&_"`,
 		lower + " ||":                        "CEL parse error",
 		lower + ")":                          "CEL parse error",
 		"(" + lower:                          "CEL parse error",
-		"true":                               "CEL parse error",
+		"true":                               "unexpected expression kind 5",
 		"namespace.shardRange()":             "CEL parse error",
 		strings.Replace(lower, "')", ")", 1): "CEL parse error",
 		"shardRange(object.metadata.uid, '0x\n', '')": "CEL parse error",
@@ -75,16 +76,40 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-func TestParseBoundsDepthAndSize(t *testing.T) {
+func TestParseTakesAsManyPlainRangesAsFit(t *testing.T) {
+	for _, one := range []string{lower + " || ", strings.ReplaceAll(upper, "'", `"`) + "\n||", strings.ReplaceAll(named, " ", "") + "||"} {
+		count := maxBytes / len(one)
+		selector, err := Parse(strings.TrimRight(strings.Repeat(one, count), "| "))
+		require.NoError(t, err)
+		assert.Len(t, selector.ranges, count)
+	}
+	_, err := Parse(strings.Repeat(lower+"||", maxBytes/len(lower)) + lower)
+	assert.ErrorContains(t, err, "exceeds the limit")
+}
+
+func TestParseBoundsDepth(t *testing.T) {
 	nested := func(depth int) string { return strings.Repeat("(", depth) + lower + strings.Repeat(")", depth) }
-	_, err := Parse(nested(maxDepth / 2))
+	_, err := Parse(nested(125))
 	require.NoError(t, err)
-	_, err = Parse(nested(1 << 20))
-	require.ErrorContains(t, err, "limit")
-	_, err = Parse(nested(maxDepth))
+	_, err = Parse(nested(250))
 	require.ErrorContains(t, err, "expression recursion limit exceeded")
-	_, err = Parse("shardRange(object" + strings.Repeat(".a", maxDepth+1) + ", '', '')")
-	require.ErrorContains(t, err, "expression recursion limit exceeded")
-	_, err = Parse(lower + strings.Repeat(" ", maxCodePoints) + "|| " + upper)
-	require.ErrorContains(t, err, "exceeds limit")
+}
+
+// The allocated bytes stand for the work, since they do not depend on the machine's load. The largest size is that of a request's header.
+func TestHostileSelectorsAreRefusedWithLittleWork(t *testing.T) {
+	for _, shape := range []struct{ first, repeated, last string }{
+		{"", "(", ""}, {"", "[", ""}, {"", "{", ""}, {"", "f(", ""}, {"", "a?a:", "a"}, {"", "!", "a"}, {"", "-", "1"},
+		{"a", ".a", ""}, {"a", ".a", "{}"}, {"a", ".f()", ""}, {"a", "[a]", ""}, {"a", "+a", ""}, {"f(a", ",a", ")"},
+		{lower, "||a", ""}, {"", "((((((((a))))))))||", lower}, {"", "'", ""}, {"", "\xff", ""},
+	} {
+		for _, size := range []int{maxFreeForm, maxBytes, 1 << 20} {
+			text := shape.first + strings.Repeat(shape.repeated, (size-len(shape.first)-len(shape.last))/len(shape.repeated)) + shape.last
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			_, err := Parse(text)
+			runtime.ReadMemStats(&after)
+			require.Error(t, err, "%d bytes of %q", size, shape)
+			require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(32<<20), "%d bytes of %q", size, shape)
+		}
+	}
 }
