@@ -41,6 +41,7 @@ clusters: [{name: c, cluster: {server: %q, certificate-authority: cluster.crt}}]
 }
 
 func TestClusterDecidesWhatOwnRulesDoNotAllow(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.Authorization.AllowedTTL, j.Authorization.DeniedTTL = time.Hour, time.Hour
 	cluster := j.delegate(func(q question) bool { return q.User == "alice" && q.NonResourceAttributes.Path == "/metrics" })
@@ -76,6 +77,7 @@ func TestAFailedReviewIsToldForAMinute(t *testing.T) {
 }
 
 func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.MaxInFlight = 4
 	asked, answer := make(chan question, 3), make(chan bool)

@@ -30,6 +30,7 @@ func (j *joined) awaitEtcd(client *tls.Config) {
 }
 
 func TestEtcdPortAdmitsOnlyListedNamesOfItsAuthority(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.start()
 	j.awaitEtcd(j.client("etcd-ca", "apiserver"))
@@ -48,6 +49,7 @@ func TestEtcdPortAdmitsOnlyListedNamesOfItsAuthority(t *testing.T) {
 }
 
 func TestEtcdAuthorityChangesWithoutARestart(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.start()
 	former := j.client("etcd-ca", "apiserver")

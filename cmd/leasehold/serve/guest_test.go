@@ -147,6 +147,7 @@ func TestASilentMemberKeepsItsEtcdPort(t *testing.T) {
 }
 
 func TestANodeWithAnEtcdPortDeletesNoNamespace(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.start()
 	j.awaitEtcd(j.client("etcd-ca", "apiserver"))

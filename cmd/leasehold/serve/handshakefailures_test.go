@@ -15,6 +15,7 @@ import (
 )
 
 func TestFailedHandshakesAreLoggedAndCounted(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.start()
 	j.awaitEtcd(j.client("etcd-ca", "apiserver"))

@@ -42,6 +42,7 @@ func (lostAnswers) Txn(context.Context, *pb.TxnRequest) (*pb.TxnResponse, error)
 }
 
 func TestOnlyACallThatNeverLeftForTheMainEtcdMayBeRepeated(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	pair, _, err := trust.ReadPair(j.TLSCertFile, j.TLSKeyFile)
 	require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
@@ -21,17 +22,19 @@ func TestOnlyAnAskedStopExcusesANodeThatDidNotStart(t *testing.T) {
 
 // The request for a node's removal may have been sent to that same node.
 func TestANodeThatIsRemovedDoesNotWaitForTheRequestThatAsksForIt(t *testing.T) {
-	leaving := newRemoval()
-	removed, answered := make(chan struct{}), make(chan struct{})
-	go func() { // what the leader does
-		leaving.leave(t.Context())
-		close(removed)
-	}()
-	<-leaving.asked
-	go func() { // the request
+	synctest.Test(t, func(t *testing.T) {
+		leaving := newRemoval()
+		removed, answered := make(chan struct{}), make(chan struct{})
+		go func() { // what the leader does
+			leaving.leave(t.Context())
+			close(removed)
+		}()
+		<-leaving.asked
+		go func() { // the request
+			<-removed
+			close(answered)
+		}()
+		leaving.empty(func() { <-answered })
 		<-removed
-		close(answered)
-	}()
-	leaving.empty(func() { <-answered })
-	<-removed
+	})
 }

@@ -13,6 +13,7 @@ import (
 )
 
 func TestOnlyTheFrontProxyMayNameAUser(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.start()
 	proxy := j.client("proxy-ca", "proxy")
@@ -35,6 +36,7 @@ func TestOnlyTheFrontProxyMayNameAUser(t *testing.T) {
 }
 
 func TestOneAuthorityForUsersAndProxiesNeedsNames(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.RequestHeader.ClientCAFile = j.ClientCAFile
 	_, err := openTrust(j.Config, hclog.NewNullLogger())
@@ -45,6 +47,7 @@ func TestOneAuthorityForUsersAndProxiesNeedsNames(t *testing.T) {
 }
 
 func TestAggregatorIsToldOnlyOfTheGroupOfLeases(t *testing.T) {
+	t.Parallel()
 	j := newJoined(t)
 	j.start()
 	_, body := j.get(j.client("proxy-ca", "proxy"), "/openapi/v3", "system:aggregator")
