@@ -1,6 +1,8 @@
 # Everything here works with Go and make alone, except what asks for kubectl or a C compiler and says so.
 
 GO      ?= go
+# .ci/run replaces this by a command that also fails when a test skips.
+GOTEST  ?= $(GO) test
 DIR     ?= .leasehold
 PORT    ?= 7443
 ROUNDS  ?= 5
@@ -35,11 +37,14 @@ HOLDERS := --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
 LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
 HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
-# This test takes minutes under the race detector. make test runs it without, make nightly with it.
-DAMAGE  := TestADamagedLogIsRefusedByNameOrReadAsItWas
+# The server that tests with real processes share, so that it is linked once.
+SERVER  := bin/test/leasehold
+# Another range of the simulator's seeds for each day.
+TODAY    = $(shell date -u +%Y%m%d)00000
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-kubernetes kubeadm
 
 .DEFAULT_GOAL := help
-.PHONY: help build instrumented release image run test conformance leaselock seeded race lint clients e2e install-test chart-test kube-storage kubernetes kubeadm bench fuzz nightly sim sim-move jepsen holders holders-kubernetes locks jepsen-night
+.PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
 
 help: ## Show what can be made
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -60,81 +65,97 @@ image: release ## Build the container image from a release (IMAGE, ARCH; needs p
 run: build ## Build, then run three nodes on loopback until interrupted (DIR, PORT)
 	bin/leasehold dev --dir $(DIR) --base-port $(PORT)
 
+# An unchanged server keeps its time, and so go test keeps its cached results.
+test-server:
+	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
+	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
+
+WITH_SERVER := test packages conformance race e2e chart-test nightly-race nightly-e2e
+$(WITH_SERVER): test-server
+$(WITH_SERVER): export LEASEHOLD_TEST_BINARY := $(SERVER)
+
+# Many tests wait for real time, so more of them run at once than a small machine has cores.
 test: ## Test everything that needs no root and no installation
-	$(GO) test -skip $(HELD) ./...
-	$(MAKE) conformance
-	$(MAKE) leaselock
+	$(MAKE) -j 3 --no-print-directory packages conformance leaselock
+
+packages: ## Run the tests of the main module, except the recorded cases
+	$(GOTEST) -p 4 -skip $(HELD) ./...
 
 conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
-	$(GO) test -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/conformance
+	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/conformance
 
 leaselock: ## Test the module leaselock and the timings of docs/adopting.md, with the oldest client-go and with ours (MOVES under random faults)
-	cd $(LOCK) && $(GO) test . -timeout 30m -moves $(MOVES)
-	cd $(E2E) && $(GO) test github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
+	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
+	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
 seeded: ## Test that each seeded fault breaks what it says, in binaries for the chaos harness alone
-	$(GO) test -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
+	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
-race: ## Test fsm and cluster under the race detector (needs a C compiler)
-	$(GO) test -race -skip $(DAMAGE) ./fsm/... ./cluster/...
+race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
+	$(GOTEST) -race -p 3 -timeout 30m ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
 
-lint: ## Check format, vet, staticcheck, and the direction of imports
+lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
 	@unformatted=$$(gofmt -l .); test -z "$$unformatted" || { echo "gofmt wants to change:"; echo "$$unformatted"; exit 1; }
-	$(GO) vet ./...
-	cd $(E2E) && $(GO) vet ./...
-	cd $(KUBE) && $(GO) vet ./...
-	cd $(RELEASE) && $(GO) vet ./...
-	cd $(CHART) && $(GO) vet ./...
-	cd $(LOCK) && $(GO) vet ./...
-	$(GO) tool staticcheck $(CHECKS) ./...
-	staticcheck=$$($(GO) tool -n staticcheck) && cd $(E2E) && $$staticcheck $(CHECKS) github.com/leasehold/leasehold/$(LOCK)
+	set -e; staticcheck=$$($(GO) tool -n staticcheck); for module in . $(E2E) $(KUBE) $(RELEASE) $(CHART) $(LOCK); do \
+		(cd $$module && echo "lint $$module" && $(GO) vet ./... && $$staticcheck $(CHECKS) ./...); \
+	done
 	$(GO) vet -tags $(SEEDED) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
 	$(GO) tool staticcheck -tags $(SEEDED) $(CHECKS) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
-	$(GO) test -count=1 -run '^TestLayout' ./cmd/leasehold
+	$(GOTEST) -count=1 -run '^TestLayout' ./cmd/leasehold
+	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yaml
+
+vulncheck: ## Ask Go's vulnerability database about the code that the programs can reach
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/leasehold ./cmd/jepsen ./cmd/leasehold/leaseholdtest
 
 clients: ## Install the clients, browser, Prometheus and package tools that tests use (as root)
 	.ci/clients
 
 e2e: ## Test real processes with real clients (tests of a client that is not installed skip)
-	cd $(E2E) && $(GO) test -count=1 -timeout 20m ./...
+	cd $(E2E) && $(GOTEST) -count=1 -parallel 4 -timeout 20m ./...
 
 install-test: ## Install from git, and as root the .deb and .rpm into a root of their own; run, upgrade and remove them
-	cd $(RELEASE) && $(GO) test -short -v -count=1 -parallel 8 .
+	cd $(RELEASE) && $(GOTEST) -short -v -count=1 -parallel 8 .
 
 chart-test: ## Render the Helm chart and validate it; as root, run its pods as processes
-	cd $(CHART) && $(GO) test -v -count=1 -parallel 8 .
+	cd $(CHART) && $(GOTEST) -v -count=1 -parallel 8 .
 
 bin/kubernetes-%/bin/kube-apiserver:
 	micromamba create -q -y -p $(CURDIR)/bin/kubernetes-$* -c conda-forge kubernetes-server=$*
 
-.PHONY: gain
 gain: ## Measure the main etcd's load, and a stall of it, before and after a move of the Leases to Leasehold (NODES)
-	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GO) test -count=1 -v -timeout 30m -run '^TestGain$$' .
+	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GOTEST) -count=1 -v -timeout 30m -run '^TestGain$$' .
 
-.PHONY: lock-table
 lock-table: ## Measure leasehold lock beside etcdctl lock, on three nodes with TLS each: a clean hand-over, and faults
-	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestLockTable$$' .
+	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GOTEST) -count=1 -v -timeout 30m -run '^TestLockTable$$' .
 
 kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd
-	cd $(KUBE) && $(GO) test -short -parallel 8 ./storage
-	cd $(KUBE) && $(GO) test -parallel 8 ./relay
+	cd $(KUBE) && $(GOTEST) -short -parallel 8 ./storage
+	cd $(KUBE) && $(GOTEST) -parallel 8 ./relay
 
 kubernetes: $(OTHER:%=%/kube-apiserver) ## Run all storage tests, then build a kube-apiserver and test Leasehold behind it (KUBEFLAGS=-short: no idle test; OTHER=DIR: a second version)
-	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./storage
-	cd $(KUBE) && $(GO) test -count=1 -parallel 8 ./relay
-	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) $(GO) test -count=1 -v -timeout 90m $(KUBEFLAGS) .
+	cd $(KUBE) && $(GOTEST) -count=1 -parallel 8 ./storage
+	cd $(KUBE) && $(GOTEST) -count=1 -parallel 8 ./relay
+	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) $(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
 kubeadm: ## Run docs/kubernetes.md on a kubeadm cluster in namespaces, as root (PARTS, such as Prepare|There; KEEP=DIR; KUBE_BIN=DIR)
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
-		$(GO) test -count=1 -v -timeout 90m $(KUBEFLAGS) -run 'TestKubeadm/^($(PARTS))$$' ./kubeadm
+		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) -run 'TestKubeadm/^($(PARTS))$$' ./kubeadm
 
 sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)
 	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS)
 
 sim-move: build ## Do the same with trials of the live move, against a model of etcd (SEEDS, from SEED on)
 	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS)
+
+smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and seeded bugs (as root)
+	.ci/smoke
+
+sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the move
+	bin/jepsen sim --seed $$(date -u +%Y%m%d) --hours 2
+	bin/jepsen sim --seeds 1000 || { tail -n 200 store/sim/*/trace.log; exit 1; }
+	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
 jepsen: build ## Break a cluster for five minutes and judge it; the pictures are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
@@ -171,14 +192,26 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: kills, races, 35,000 trials, long fuzzing
-	$(GO) test -race -count=3 -timeout 60m ./...
-	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GO) test -count=1 -timeout 120m ./...
-	JEPSEN_CHECK_HISTORIES=3000 $(GO) test -count=1 -timeout 60m ./jepsen/check
-	cd $(RELEASE) && $(GO) test -count=1 -timeout 90m .
+nightly: ## Repeat what finds rare faults: make each nightly-... below and kubeadm, also after one has failed
+	$(MAKE) -k $(NIGHTLY)
+
+nightly-race: ## Run all tests of the main module three times under the race detector
+	$(GOTEST) -race -p 3 -count=3 -timeout 60m ./...
+
+nightly-e2e: ## Run the long forms of make e2e: 20 kills, every kubectl, the whole page, long floods
+	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
+
+nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
+	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m .
+
+nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, 2,000 of leaselock, and 3,000 histories for the checkers
+	$(MAKE) sim SEEDS=30000 SEED=$(TODAY)
+	$(MAKE) sim-move SEEDS=5000 SEED=$(TODAY)
 	$(MAKE) leaselock MOVES=2000
-	$(MAKE) sim SEEDS=30000 SEED=$$(date -u +%Y%m%d)00000
-	$(MAKE) sim-move SEEDS=5000 SEED=$$(date -u +%Y%m%d)00000
-	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))
+	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
+
+nightly-fuzz: ## Fuzz each target for 200,000 executions
 	$(MAKE) fuzz FUZZTIME=200000x
-	$(MAKE) kubeadm
+
+nightly-kubernetes: ## Run make kubernetes, with the oldest tested version too if micromamba is installed
+	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))

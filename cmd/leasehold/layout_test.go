@@ -54,7 +54,7 @@ var bans = []ban{
 
 // topLevel is everything that the repository's root may hold.
 var topLevel = []string{
-	".ci", ".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "SECURITY.md",
+	".ci", ".github", ".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "SECURITY.md",
 	"cluster", "cmd", "docs", "fsm", "go.mod", "go.sum", "httpapi", "jepsen",
 }
 

@@ -44,6 +44,7 @@ type goTest struct {
 func makeTest(t *testing.T) (all, apart goTest) {
 	t.Helper()
 	command := exec.Command("make", "-n", "test")
+	command.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")} // not the settings of a make that runs this test
 	command.Dir = repository
 	out, err := command.Output()
 	require.NoError(t, err)

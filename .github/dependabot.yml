@@ -1,0 +1,14 @@
+# leaselock is left out: it keeps the oldest client-go that it supports.
+version: 2
+updates:
+  - package-ecosystem: gomod
+    directories: [/, /cmd/leasehold/charttest, /cmd/leasehold/e2e, /cmd/leasehold/kubetest, /cmd/leasehold/release]
+    schedule: {interval: monthly}
+    groups:
+      go: {patterns: ["*"]}
+  - package-ecosystem: npm
+    directories: [/cmd/leasehold/e2e/javascript, /jepsen/report/browser]
+    schedule: {interval: monthly}
+  - package-ecosystem: github-actions
+    directory: /
+    schedule: {interval: monthly}

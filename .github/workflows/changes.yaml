@@ -1,0 +1,23 @@
+# What every change must pass: the steps of .ci/run, on five machines.
+name: changes
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - test seeded
+          - race
+          - e2e chart-test
+          - lint kube-storage install-test
+          - smoke sim-smoke
+    uses: ./.github/workflows/steps.yaml
+    with:
+      steps: ${{ matrix.steps }}
