@@ -22,6 +22,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/serve"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm"
@@ -133,7 +134,7 @@ func TestRoutesAndMetricsOfEveryReleaseStay(t *testing.T) {
 // startEverything runs a new cluster with all features on that have metrics, and uses them.
 func startEverything(t *testing.T) *devRun {
 	t.Helper()
-	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: freeBasePort(t), Nodes: 3}}
+	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 3}}
 	c.start("--publish-identity=true", "--coordinated-leader-election=true", "--collect-expired", "default=24h", "--backup-dir", t.TempDir(), "--audit-log-path", filepath.Join(t.TempDir(), "audit.log"))
 	c.write([]change{{http.MethodPost, "/apis/coordination.k8s.io/v1beta1" + candidates, asJSON,
 		`{"metadata":{"name":"a"},"spec":{"leaseName":"elected","binaryVersion":"1.37.0","emulationVersion":"1.37.0","strategy":"OldestEmulationVersion"}}`}})

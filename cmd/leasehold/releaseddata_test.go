@@ -1,20 +1,17 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +20,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // released has a directory for each release, written by that release (releasedwrite_test.go):
@@ -53,7 +51,7 @@ func TestDataOfEveryReleaseAreServed(t *testing.T) {
 			nodes, err := filepath.Glob(filepath.Join(release, "node-*"))
 			require.NoError(t, err)
 			require.NotEmpty(t, nodes)
-			c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: freeBasePort(t), Nodes: len(nodes)}}
+			c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: len(nodes)}}
 			for _, node := range nodes {
 				require.NoError(t, os.CopyFS(c.layout.Path(filepath.Base(node)), os.DirFS(node)))
 			}
@@ -75,7 +73,7 @@ func TestBackupsOfEveryReleaseBeginANewCluster(t *testing.T) {
 		}
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Parallel()
-			c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: freeBasePort(t), Nodes: 1}}
+			c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 1}}
 			c.run("snapshot", "restore", file, "--data-dir", c.layout.Path("node-1", "data"), "--id", "node-1", "--initial-cluster", "node-1="+c.layout.Peer(1))
 			c.start()
 			answers := readAnswers(t, release)
@@ -147,30 +145,10 @@ type devRun struct {
 // start starts the nodes and returns once all serve. They stop at the end of the test, or earlier if the test calls stop.
 func (c *devRun) start(flags ...string) {
 	c.t.Helper()
-	args := []string{"dev", "--dir", c.layout.Dir, "--base-port", fmt.Sprint(c.layout.BasePort), "--nodes", fmt.Sprint(c.layout.Nodes), "--"}
-	running := leaseholdProcess(append(append(args, quiet...), flags...)...)
-	said, err := running.StdoutPipe()
-	require.NoError(c.t, err)
-	var failure bytes.Buffer
-	running.Stderr = &failure
-	require.NoError(c.t, running.Start())
-	stopped := false
-	c.stop = func() {
-		if !stopped {
-			stopped = true
-			_ = running.Process.Signal(os.Interrupt) // fails when it has ended
-			_, _ = io.Copy(io.Discard, said)
-			assert.NoError(c.t, running.Wait(), failure.String())
-		}
-	}
+	flags = slices.Concat([]string{"--nodes", fmt.Sprint(c.layout.Nodes), "--"}, quiet, flags)
+	running := devtest.StartDev(c.t, leaseholdProcess(), c.layout.Dir, c.layout.BasePort, flags...)
+	c.stop = func() { assert.NoError(c.t, running.Stop(3*time.Minute), running.Output()) }
 	c.t.Cleanup(c.stop)
-	for lines := bufio.NewScanner(said); ; {
-		require.True(c.t, lines.Scan(), "the cluster does not serve: %s", &failure)
-		c.t.Log(lines.Text())
-		if strings.HasPrefix(lines.Text(), "ready") {
-			break
-		}
-	}
 	roots, err := os.ReadFile(c.layout.Path("ca.crt"))
 	require.NoError(c.t, err)
 	pool := x509.NewCertPool()
@@ -271,34 +249,4 @@ func revisionOf(t *testing.T, object []byte) uint64 {
 	}
 	require.NoError(t, json.Unmarshal(object, &read), "%s", object)
 	return read.Metadata.ResourceVersion
-}
-
-// The ports that freeBasePort tries: below those that the kernel uses for outgoing connections, and apart from those of other packages'
-// tests.
-const (
-	firstBasePort = 19000
-	basePortStep  = 110
-	basePorts     = 9
-)
-
-var nextBasePort atomic.Int64
-
-// freeBasePort returns a base port such that all ports that dev uses for four nodes are free.
-func freeBasePort(t *testing.T) int {
-	t.Helper()
-	for range basePorts {
-		base := firstBasePort + int((int64(os.Getpid())+nextBasePort.Add(1))%basePorts)*basePortStep
-		free := true
-		for _, offset := range []int{0, 1, 2, 3, dev.BalancerOffset, dev.PeerOffset, dev.PeerOffset + 1, dev.PeerOffset + 2, dev.PeerOffset + 3} {
-			listener, err := net.Listen("tcp", dev.Loopback(base+offset))
-			if free = free && err == nil; err == nil {
-				listener.Close()
-			}
-		}
-		if free {
-			return base
-		}
-	}
-	require.FailNow(t, "no free ports")
-	return 0
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -35,7 +36,7 @@ func TestWriteRelease(t *testing.T) {
 	}
 	dir := filepath.Join(released, *writeRelease)
 	require.NoError(t, os.RemoveAll(dir))
-	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: freeBasePort(t), Nodes: 3}}
+	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 3}}
 	c.start("--history-age", "75s", "--snapshot-bytes", "65536", "--trailing-bytes", "1")
 	kubeconfig := c.layout.Path("kubeconfig")
 

@@ -42,6 +42,7 @@ require (
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/huandu/xstrings v1.5.0 // indirect
 	github.com/json-iterator/go v1.1.12 // indirect
+	github.com/leasehold/leasehold v0.0.0-00010101000000-000000000000
 	github.com/mitchellh/copystructure v1.2.0 // indirect
 	github.com/mitchellh/reflectwalk v1.0.2 // indirect
 	github.com/modern-go/concurrent v0.0.0-20180306012644-bacd9c7ef1dd // indirect
@@ -81,3 +82,5 @@ replace (
 	golang.org/x/term => golang.org/x/term v0.46.0
 	golang.org/x/text => golang.org/x/text v0.42.0
 )
+
+replace github.com/leasehold/leasehold => ../../..

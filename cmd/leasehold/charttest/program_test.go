@@ -1,7 +1,6 @@
 package charttest
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,30 +8,18 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // leasehold is the path of the program. TestMain writes it.
 var leasehold string
 
 func TestMain(m *testing.M) {
-	if err := buildAndRun(m); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
-
-func buildAndRun(m *testing.M) error {
-	dir, err := os.MkdirTemp("", "leasehold-charttest-")
-	if err != nil {
+	devtest.Main(m, func() (err error) {
+		leasehold, err = devtest.Server()
 		return err
-	}
-	defer os.RemoveAll(dir)
-	leasehold = filepath.Join(dir, "leasehold")
-	if out, err := exec.Command("go", "build", "-C", repository, "-o", leasehold, "./cmd/leasehold").CombinedOutput(); err != nil {
-		return fmt.Errorf("build leasehold: %w\n%s", err, out)
-	}
-	m.Run()
-	return nil
+	})
 }
 
 // output returns the standard output of a command that has to succeed.

@@ -10,13 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // alone is a cluster of one node that runs without dev, so that a test controls the environment of its process.
@@ -29,12 +30,12 @@ type alone struct {
 // serveAlone starts a node and returns once it serves. The shell runs the commands in before first, such as one that sets limits.
 func serveAlone(t *testing.T, before string, flags ...string) *alone {
 	t.Helper()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.ours("pki", "init", "--dir", c.dir)
 	c.ours("pki", "node", "--dir", c.dir, "--id", "n1", "--name", "127.0.0.1")
 	require.NoError(t, os.WriteFile(c.path("admin.token"), []byte("secret"), 0o600))
 	require.NoError(t, os.WriteFile(c.path("tokens.csv"), []byte("secret,admin,1,system:masters\n"), 0o600))
-	local := func(offset int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port+offset)) }
+	local := func(offset int) string { return devtest.Loopback(c.port + offset) }
 	own := func(name string) string { return c.path("n1", name) }
 	process := exec.Command("sh", append([]string{"-c", before + `exec "$0" "$@"`, leasehold, "serve", "--id", "n1", "--identity", "n1", "--data-dir", own("data"),
 		"--listen", local(0), "--tls-cert-file", own("server.crt"), "--tls-private-key-file", own("server.key"), "--client-ca-file", c.path("ca.crt"), "--token-auth-file", c.path("tokens.csv"),
@@ -84,7 +85,7 @@ func TestConnectionsLeaveANodeTheFilesThatItNeeds(t *testing.T) {
 	}
 	write(0)
 	for range 400 {
-		conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(node.port)))
+		conn, err := net.Dial("tcp", devtest.Loopback(node.port))
 		require.NoError(t, err)
 		defer conn.Close()
 	}
@@ -104,7 +105,7 @@ func TestConnectionsLeaveTheBalancerTheFilesThatItNeeds(t *testing.T) {
 	t.Parallel()
 	node := serveAlone(t, "")
 	go func() { _, _ = io.Copy(io.Discard, node.log) }()
-	at := net.JoinHostPort("127.0.0.1", strconv.Itoa(node.port+50))
+	at := devtest.Loopback(node.port + 50)
 	balancer := exec.Command("sh", "-c", `ulimit -n 100; exec "$0" "$@"`, leasehold, "proxy", "--listen", at, "--ca-file", node.path("ca.crt"), "--backends", fmt.Sprintf("127.0.0.1:%d", node.port))
 	require.NoError(t, balancer.Start())
 	t.Cleanup(func() { _ = balancer.Process.Kill(); _ = balancer.Wait() })

@@ -2,24 +2,23 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // partitionable is a cluster whose nodes were started one by one with leasehold serve, and reach each other through
 // relays. There is one relay for each direction of a pair, since a relay cannot tell which node connects.
 type partitionable struct {
 	*cluster
-	links map[[2]int]*relay // from, to
+	links map[[2]int]*devtest.Relay // from, to
 }
 
 // startPartitionable makes certificates, tokens and a cluster with dev, and then runs the nodes without dev.
@@ -27,10 +26,10 @@ func startPartitionable(t *testing.T) *partitionable {
 	t.Helper()
 	c := startCluster(t, unpublished)
 	c.stop()
-	p := &partitionable{c, map[[2]int]*relay{}}
+	p := &partitionable{c, map[[2]int]*devtest.Relay{}}
 	for from := 1; from <= 3; from++ {
 		for _, to := range others(from) {
-			p.links[[2]int{from, to}] = startRelay(t, p.peer(to))
+			p.links[[2]int{from, to}] = devtest.StartRelay(t, p.peer(to))
 		}
 	}
 	for k := 1; k <= 3; k++ {
@@ -47,7 +46,7 @@ func startPartitionable(t *testing.T) *partitionable {
 }
 
 func (p *partitionable) peer(k int) string {
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(p.port+100+k-1))
+	return devtest.Loopback(p.port + 100 + k - 1)
 }
 
 // serve runs node k until the end of the test.
@@ -55,7 +54,7 @@ func (p *partitionable) serve(k int) {
 	p.t.Helper()
 	members := []string{nodeName(k) + "=" + p.peer(k)}
 	for _, other := range others(k) {
-		members = append(members, nodeName(other)+"="+p.links[[2]int{k, other}].address())
+		members = append(members, nodeName(other)+"="+p.links[[2]int{k, other}].Address())
 	}
 	log, err := os.OpenFile(p.path(nodeName(k), "log"), os.O_APPEND|os.O_WRONLY, 0)
 	require.NoError(p.t, err)
@@ -75,21 +74,15 @@ func (p *partitionable) serve(k int) {
 		unpublished,
 		"--peer-advertise", "none") // each other node reaches it through another relay
 	node.Stdout, node.Stderr = log, log
-	require.NoError(p.t, node.Start())
-	p.t.Cleanup(func() {
-		_ = node.Process.Signal(syscall.SIGTERM) // fails when it has ended
-		killer := time.AfterFunc(patience, func() { _ = node.Process.Kill() })
-		defer killer.Stop()
-		_ = node.Wait() // the log has the reason
-	})
+	devtest.Start(p.t, node)
 }
 
 // cut separates node k from the others; heal reconnects it.
-func (p *partitionable) cut(k int) { p.each(k, (*relay).cut) }
+func (p *partitionable) cut(k int) { p.each(k, (*devtest.Relay).Cut) }
 
-func (p *partitionable) heal(k int) { p.each(k, (*relay).heal) }
+func (p *partitionable) heal(k int) { p.each(k, (*devtest.Relay).Heal) }
 
-func (p *partitionable) each(k int, do func(*relay)) {
+func (p *partitionable) each(k int, do func(*devtest.Relay)) {
 	for _, other := range others(k) {
 		do(p.links[[2]int{k, other}])
 		do(p.links[[2]int{other, k}])

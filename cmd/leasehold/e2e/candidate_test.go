@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // candidate is a process that takes part in an election.
@@ -80,8 +82,12 @@ func (one *candidate) await(t *testing.T, line string) {
 // candidateBinary, managerBinary and coordinatedBinary are the paths of the commands that take part in elections, built once.
 var candidateBinary, managerBinary, coordinatedBinary string
 
-func buildCandidates(dir string) ([]byte, error) {
+func buildCandidates() error {
+	dir := devtest.Dir()
 	candidateBinary, managerBinary = filepath.Join(dir, "candidate"), filepath.Join(dir, "manager")
 	coordinatedBinary = filepath.Join(dir, "coordinated")
-	return exec.Command("go", "build", "-o", dir, "./candidate", "./manager", "./coordinated").CombinedOutput()
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, "./candidate", "./manager", "./coordinated").CombinedOutput(); err != nil {
+		return fmt.Errorf("build the candidates: %w\n%s", err, out)
+	}
+	return nil
 }

@@ -15,6 +15,8 @@ import (
 	coordinationv1beta1 "k8s.io/api/coordination/v1beta1"
 	"k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // noElections switches coordinated leader election off, for tests that use LeaseCandidates as ordinary objects.
@@ -131,7 +133,7 @@ func TestElectionSurvivesTheHolderAndTheLeader(t *testing.T) {
 // TestCoordinationIsSwitchedOff expects that LeaseCandidates are served, but that none is elected.
 func TestCoordinationIsSwitchedOff(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 1
 	c.start(noElections)
 	c.startInstance("component", "a-1.0", "1.0.0")

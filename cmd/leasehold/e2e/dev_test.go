@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 func TestDevKeepsItsContract(t *testing.T) {
@@ -25,13 +27,13 @@ func TestDevKeepsItsContract(t *testing.T) {
 		assert.True(t, n.Ready)
 	}
 	for _, offset := range []int{50, 100, 101, 102} {
-		conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port+offset)))
+		conn, err := net.Dial("tcp", devtest.Loopback(c.port+offset))
 		require.NoError(t, err, "port P+%d", offset)
 		conn.Close()
 	}
 	assert.Contains(t, c.file("node-1", "log"), "[DEBUG]", "flags after -- reach the nodes")
 	assert.Contains(t, c.said(), "try: kubectl --kubeconfig "+c.path("kubeconfig"))
-	browse := c.awaitLine("browse: https://127.0.0.1:" + strconv.Itoa(c.port+50) + "/ui/")
+	browse := c.dev.AwaitLine(t, "browse: https://127.0.0.1:"+strconv.Itoa(c.port+50)+"/ui/")
 	assert.Contains(t, browse, c.path("admin.token"))
 	assert.NotContains(t, c.said(), c.file("admin.token"))
 
@@ -45,8 +47,8 @@ func TestDevKeepsItsContract(t *testing.T) {
 
 func TestDevSaysWhichPortIsTakenBeforeItStartsAnything(t *testing.T) {
 	t.Parallel()
-	base := freePorts(t)
-	listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+101)))
+	base := devtest.Ports(t)
+	listener, err := net.Listen("tcp", devtest.Loopback(base+101))
 	require.NoError(t, err)
 	defer listener.Close()
 	dir := t.TempDir()
@@ -59,7 +61,7 @@ func TestDevSaysWhichPortIsTakenBeforeItStartsAnything(t *testing.T) {
 func TestDevRefusesASecondOneOnItsDirectory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	out, err := exec.Command(leasehold, "dev", "--dir", c.dir, "--base-port", strconv.Itoa(freePorts(t))).CombinedOutput()
+	out, err := exec.Command(leasehold, "dev", "--dir", c.dir, "--base-port", strconv.Itoa(devtest.Ports(t))).CombinedOutput()
 	require.Error(t, err)
 	assert.Contains(t, string(out), "in use by another leasehold dev")
 }
@@ -87,8 +89,8 @@ func TestNodesStopWhenDevIsKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	pids := []int{c.pid(1), c.pid(2), c.pid(3)}
-	require.NoError(t, c.dev.Process.Kill())
-	<-c.ended
+	require.NoError(t, c.dev.Command.Process.Kill())
+	<-c.dev.Ended
 	for _, pid := range pids {
 		require.Eventually(t, func() bool { return syscall.Kill(pid, 0) == syscall.ESRCH }, patience, 50*time.Millisecond)
 	}

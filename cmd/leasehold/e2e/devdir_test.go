@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // TestDevWritesWhatClientsNeed uses the files that dev writes: it trusts only that CA, and checks the rights of each token.
@@ -115,7 +117,7 @@ func TestTwoDevClustersLiveSideBySide(t *testing.T) {
 // TestDevRunsAsManyNodesAsAsked also checks that the directory keeps the number of nodes.
 func TestDevRunsAsManyNodesAsAsked(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 5
 	c.start()
 	status := c.status()

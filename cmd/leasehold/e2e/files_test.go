@@ -15,13 +15,15 @@ import (
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // TestNodesFilesAreTheirOwnersAlone makes a cluster write all kinds of files, at the most verbose log level. No other user may read any
 // of them, and only the files for credentials may contain credentials.
 func TestNodesFilesAreTheirOwnersAlone(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 1
 	c.start("--log-level", "trace", "--snapshot-bytes", "65536", "--audit-log-path", c.path("audit.log"))
 	leases := c.leases(t, 1, "files")

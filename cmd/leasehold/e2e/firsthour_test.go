@@ -2,12 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -16,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // manual is where operators read.
@@ -69,7 +69,8 @@ type reader struct {
 // follow starts three nodes by the manual's init and the steps that it prints. They run until the end of the test.
 func follow(t *testing.T) *reader {
 	t.Helper()
-	port := freePorts(t)
+	port := devtest.Ports(t)
+	address := devtest.Loopback
 	r := &reader{t: t, dir: t.TempDir(), places: strings.NewReplacer(address(7443), address(port), address(7444), address(port+1), address(7445), address(port+2))}
 	steps, err := r.command(documented(t, manual+"install.md", "## Without the package")[0]).Output()
 	require.NoError(t, err)
@@ -86,8 +87,6 @@ func follow(t *testing.T) *reader {
 	require.Len(t, r.stops, 3)
 	return r
 }
-
-func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 func (r *reader) command(text string) *exec.Cmd {
 	cmd := exec.Command("sh", "-c", r.exports+r.places.Replace(text))

@@ -54,7 +54,7 @@ require (
 	golang.org/x/term v0.46.0 // indirect
 	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/time v0.15.0 // indirect
-	golang.org/x/tools v0.49.0 // indirect
+	golang.org/x/tools v0.51.0 // indirect
 	gomodules.xyz/jsonpatch/v2 v2.4.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/evanphx/json-patch.v4 v4.13.0 // indirect
@@ -69,6 +69,7 @@ require (
 )
 
 require (
+	github.com/leasehold/leasehold v0.0.0-00010101000000-000000000000
 	github.com/leasehold/leasehold/cmd/leasehold/leaselock v0.0.0-00010101000000-000000000000
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	k8s.io/api v0.37.2
@@ -77,3 +78,5 @@ require (
 )
 
 replace github.com/leasehold/leasehold/cmd/leasehold/leaselock => ../leaselock
+
+replace github.com/leasehold/leasehold => ../../..

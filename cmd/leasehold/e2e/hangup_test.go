@@ -14,18 +14,20 @@ import (
 	"unsafe"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // TestHangupsEndNobody sends SIGHUP to dev, which passes it on to its node and its balancer.
 func TestHangupsEndNobody(t *testing.T) {
 	t.Parallel()
 	undoNohup()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 1
 	c.start()
 	node := c.pid(1)
 	for times := range 2 {
-		require.NoError(t, c.dev.Process.Signal(syscall.SIGHUP))
+		require.NoError(t, c.dev.Command.Process.Signal(syscall.SIGHUP))
 		require.Eventually(t, func() bool {
 			return strings.Count(c.file("node-1", "log"), "SIGHUP: reading certificates") == times+1 &&
 				strings.Count(c.file("balancer", "log"), "authorities are in use") == times+1
@@ -42,14 +44,11 @@ func TestDevStopsWhenItsTerminalCloses(t *testing.T) {
 	undoNohup()
 	terminal, end := openTerminal(t)
 	dir := t.TempDir()
-	dev := exec.Command(leasehold, "dev", "--dir", dir, "--base-port", strconv.Itoa(freePorts(t)), "--nodes", "1")
+	dev := exec.Command(leasehold, "dev", "--dir", dir, "--base-port", strconv.Itoa(devtest.Ports(t)), "--nodes", "1")
 	dev.Stdin, dev.Stdout, dev.Stderr = end, end, end
 	dev.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	require.NoError(t, dev.Start())
+	running := devtest.Start(t, dev)
 	require.NoError(t, end.Close())
-	ended := make(chan struct{})
-	go func() { defer close(ended); _ = dev.Wait() }()
-	t.Cleanup(func() { _ = dev.Process.Signal(syscall.SIGTERM); <-ended })
 
 	said := bufio.NewScanner(terminal)
 	for said.Scan() && !strings.HasPrefix(said.Text(), "ready") {
@@ -58,7 +57,7 @@ func TestDevStopsWhenItsTerminalCloses(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "node-1", "pid"))
 	require.NoError(t, terminal.Close())
 	select {
-	case <-ended:
+	case <-running.Ended:
 	case <-time.After(patience):
 		require.FailNow(t, "dev outlives its terminal")
 	}

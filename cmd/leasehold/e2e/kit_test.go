@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -9,19 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // patience bounds every wait. Machines that run tests are busy.
@@ -33,15 +31,11 @@ type cluster struct {
 	dir  string
 	port int
 	size int // how many nodes
-	dev  *exec.Cmd
 
 	former string // a binary to run in place of the one under test
 
-	mu    sync.Mutex // guards lines
-	lines []string   // what dev has printed
-	news  chan struct{}
-	ended chan struct{} // closed after err is set
-	err   error
+	dev    *devtest.Process
+	stderr *bytes.Buffer // of dev; read it only after dev has ended
 }
 
 // unpublished stops nodes from writing identity Leases, for tests that count every revision.
@@ -51,7 +45,7 @@ const unpublished = "--publish-identity=false"
 // end of the test. More serve flags may follow.
 func startCluster(t *testing.T, serveFlags ...string) *cluster {
 	t.Helper()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.start(serveFlags...)
 	return c
 }
@@ -63,90 +57,28 @@ func newCluster(t *testing.T, dir string, port int) *cluster {
 // start runs dev and returns once dev reports that all nodes serve.
 func (c *cluster) start(serveFlags ...string) {
 	c.t.Helper()
-	args := []string{"dev", "--dir", c.dir, "--base-port", strconv.Itoa(c.port)}
+	var flags []string
 	if c.size != 3 {
-		args = append(args, "--nodes", strconv.Itoa(c.size))
+		flags = append(flags, "--nodes", strconv.Itoa(c.size))
 	}
 	if len(serveFlags) > 0 {
-		args = append(append(args, "--"), serveFlags...)
+		flags = append(append(flags, "--"), serveFlags...)
 	}
-	c.dev = exec.Command(cmp.Or(c.former, leasehold), args...)
-	c.lines, c.news, c.ended = nil, make(chan struct{}, 1), make(chan struct{})
-	stdout, err := c.dev.StdoutPipe()
-	require.NoError(c.t, err)
-	var stderr bytes.Buffer
-	c.dev.Stderr = &stderr
-	require.NoError(c.t, c.dev.Start())
-	dev, ended := c.dev, c.ended
-	go func() {
-		defer close(ended)
-		c.read(stdout)
-		if c.err = dev.Wait(); stderr.Len() > 0 {
-			c.err = fmt.Errorf("%w: %s", c.err, stderr.String())
-		}
-	}()
-	c.t.Cleanup(func() {
-		_ = dev.Process.Signal(os.Interrupt)
-		<-ended
-		if c.t.Failed() {
-			c.tellLogs()
-		}
-	})
-	c.awaitLine("ready")
+	server := exec.Command(cmp.Or(c.former, leasehold))
+	c.stderr = new(bytes.Buffer)
+	server.Stderr = io.MultiWriter(c.stderr, c.t.Output())
+	c.dev = devtest.StartDev(c.t, server, c.dir, c.port, flags...)
 }
 
-func (c *cluster) read(stdout io.Reader) {
-	scanner := bufio.NewScanner(stdout)
-	for scanner.Scan() {
-		c.mu.Lock()
-		c.lines = append(c.lines, scanner.Text())
-		c.mu.Unlock()
-		select {
-		case c.news <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// said returns everything that dev has printed.
-func (c *cluster) said() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return strings.Join(c.lines, "\n")
-}
-
-// awaitLine waits until dev has printed a line that starts with prefix.
-func (c *cluster) awaitLine(prefix string) string {
-	c.t.Helper()
-	deadline := time.After(patience)
-	for {
-		for line := range strings.Lines(c.said()) {
-			if strings.HasPrefix(line, prefix) {
-				return strings.TrimSpace(line)
-			}
-		}
-		select {
-		case <-c.news:
-		case <-c.ended:
-			if !strings.Contains("\n"+c.said(), "\n"+prefix) {
-				require.FailNow(c.t, "dev ended", "waiting for %q: %v\n%s", prefix, c.err, c.said())
-			}
-		case <-deadline:
-			require.FailNow(c.t, "dev did not say "+prefix, c.said())
-		}
-	}
-}
+// said returns everything that dev has printed on its standard output.
+func (c *cluster) said() string { return c.dev.Output() }
 
 // stop interrupts dev as Ctrl-C does, and waits until it has stopped everything.
 func (c *cluster) stop() {
 	c.t.Helper()
-	require.NoError(c.t, c.dev.Process.Signal(os.Interrupt))
-	select {
-	case <-c.ended:
-		require.NoError(c.t, c.err, c.said())
-	case <-time.After(patience):
-		require.FailNow(c.t, "dev did not stop", c.said())
-	}
+	require.NoError(c.t, c.dev.Command.Process.Signal(os.Interrupt))
+	require.NoError(c.t, c.dev.Wait(c.t))
+	require.Empty(c.t, c.stderr.String())
 }
 
 // path returns one of the cluster's files.
@@ -251,14 +183,6 @@ func (c *cluster) leader() (leader, follower int) {
 	return leader, follower
 }
 
-func (c *cluster) tellLogs() {
-	c.t.Logf("dev said:\n%s", c.said())
-	for k := 1; k <= c.size; k++ {
-		log := c.file(fmt.Sprintf("node-%d", k), "log")
-		c.t.Logf("node-%d logged, at the end:\n%s", k, log[max(0, len(log)-4000):])
-	}
-}
-
 // kubectl runs kubectl with one of the cluster's contexts, and returns what it printed; it must succeed.
 func (c *cluster) kubectl(context string, args ...string) string {
 	c.t.Helper()
@@ -295,38 +219,4 @@ func (c *cluster) kubectlCommand(at string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(ctx, kubectlName(), args...)
 	command.Env = append(os.Environ(), "HOME="+c.dir)
 	return command
-}
-
-// portSlots are the ranges of ports that freePorts tries: below those that the kernel gives to outgoing connections.
-const (
-	firstPort = 20000
-	portSlot  = 200
-	portSlots = 60
-)
-
-// nextSlot gives each test of this process another range of ports, since the tests run in parallel.
-var nextSlot atomic.Int64
-
-// freePorts returns a base port such that all ports that dev uses from there on are free.
-func freePorts(t *testing.T) int {
-	t.Helper()
-	for range portSlots {
-		slot := (int64(os.Getpid()) + nextSlot.Add(1)) % portSlots
-		if base := firstPort + int(slot)*portSlot; portsAreFree(base) {
-			return base
-		}
-	}
-	require.FailNow(t, "no free ports")
-	return 0
-}
-
-func portsAreFree(base int) bool {
-	for _, offset := range []int{0, 1, 2, 50, 60, 61, 62, 63, 100, 101, 102} {
-		listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+offset)))
-		if err != nil {
-			return false
-		}
-		listener.Close()
-	}
-	return true
 }

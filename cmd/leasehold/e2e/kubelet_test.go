@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +18,8 @@ import (
 	"k8s.io/client-go/util/connrotation"
 	nodelease "k8s.io/component-helpers/apimachinery/lease"
 	"k8s.io/utils/clock"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // nodeLeases is the namespace of the Leases that kubelets renew.
@@ -84,7 +85,7 @@ func TestKubeletGoesOnAfterItsNetworkFailed(t *testing.T) {
 	lease := c.watchLease(t, 2, nodeLeases, owner.Name)
 	k := startKubelet(t, c, 2*time.Second)
 	lease.awaitRenewals(3)
-	k.network.cut()
+	k.network.Cut()
 	for range 2 {
 		select {
 		case <-k.closed:
@@ -92,7 +93,7 @@ func TestKubeletGoesOnAfterItsNetworkFailed(t *testing.T) {
 			require.FailNow(t, "kubelet did not close its connections")
 		}
 	}
-	k.network.heal()
+	k.network.Heal()
 	lease.awaitRenewals(5)
 	assertRenewals(t, lease.versions())
 }
@@ -118,7 +119,7 @@ func assertRenewals(t *testing.T, versions []coordinationv1.Lease) {
 type kubelet struct {
 	traffic
 	t       *testing.T
-	network *relay
+	network *devtest.Relay
 	closed  chan struct{} // gets a value after connections were closed
 	stop    func()
 }
@@ -126,9 +127,9 @@ type kubelet struct {
 // startKubelet renews every 100 ms rather than every 10 s.
 func startKubelet(t *testing.T, c *cluster, requestTimeout time.Duration) *kubelet {
 	t.Helper()
-	k := &kubelet{t: t, network: startRelay(t, net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port))), closed: make(chan struct{}, 1)}
+	k := &kubelet{t: t, network: devtest.StartRelay(t, devtest.Loopback(c.port)), closed: make(chan struct{}, 1)}
 	config := k.over(c.config(t, nodeName(1)))
-	config.Host = "https://" + k.network.address()
+	config.Host = "https://" + k.network.Address()
 	config.ContentType, config.AcceptContentTypes = protobuf, protobuf+",application/json"
 	config.Timeout = requestTimeout
 	dialer := connrotation.NewDialer((&net.Dialer{Timeout: requestTimeout}).DialContext)

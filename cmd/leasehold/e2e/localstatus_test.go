@@ -2,11 +2,9 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,13 +12,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // serveThree starts three nodes that each have a token file of their own, and returns them once all are ready.
 func serveThree(t *testing.T) (*cluster, []*exec.Cmd) {
 	t.Helper()
-	c := newCluster(t, t.TempDir(), freePorts(t))
-	at := func(offset int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port+offset)) }
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
+	at := func(offset int) string { return devtest.Loopback(c.port + offset) }
 	c.ours("pki", "init", "--dir", c.dir)
 	c.ours("kubeconfig", "--dir", c.dir, "--user", "admin", "--group", "system:masters", "--out", c.path("kubeconfig"),
 		"--server", "https://"+at(0), "--server", "https://"+at(1), "--server", "https://"+at(2))

@@ -3,19 +3,18 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // joinNode starts node k beside those of dev, with the cluster's authorities, and makes it join through node by. It runs until the end of
@@ -24,7 +23,7 @@ func (c *cluster) joinNode(k, by int, flags ...string) {
 	c.t.Helper()
 	id := nodeName(k)
 	c.ours("pki", "node", "--dir", c.dir, "--id", id, "--name", "127.0.0.1")
-	local := func(offset int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port+offset)) }
+	local := func(offset int) string { return devtest.Loopback(c.port + offset) }
 	command := exec.Command(leasehold, append([]string{"serve", "--id", id, "--identity", id, "--data-dir", c.path(id, "data"),
 		"--listen", local(k - 1), "--tls-cert-file", c.path(id, "server.crt"), "--tls-private-key-file", c.path(id, "server.key"),
 		"--client-ca-file", c.path("ca.crt"), "--token-auth-file", c.path("tokens.csv"),
@@ -32,18 +31,9 @@ func (c *cluster) joinNode(k, by int, flags ...string) {
 		"--peer-ca-file", c.path("peer-ca.crt"), "--join", local(100 + by - 1)}, flags...)...)
 	log, err := os.Create(c.path(id, "log"))
 	require.NoError(c.t, err)
+	defer log.Close()
 	command.Stderr = log
-	require.NoError(c.t, command.Start())
-	c.t.Cleanup(func() {
-		_ = command.Process.Signal(os.Interrupt)
-		_ = command.Wait()
-		if c.t.Failed() {
-			_, _ = log.Seek(0, io.SeekStart)
-			text, _ := io.ReadAll(log)
-			c.t.Logf("%s logged:\n%s", id, text)
-		}
-		log.Close()
-	})
+	devtest.Start(c.t, command)
 }
 
 // awaitReady waits until node k serves.

@@ -159,8 +159,8 @@ func newFlooded(t *testing.T, protocol string, lasts time.Duration, flags ...str
 // restartWithin kills node k and starts it in its control group, which it inherits from dev.
 func (f *flooded) restartWithin(k int) {
 	f.kill(k)
-	f.groups[k-1].add(f.t, f.dev.Process.Pid)
-	defer f.own.add(f.t, f.dev.Process.Pid)
+	f.groups[k-1].add(f.t, f.dev.Command.Process.Pid)
+	defer f.own.add(f.t, f.dev.Command.Process.Pid)
 	f.restart(k)
 	f.pids[k-1] = f.pid(k)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 func TestAlertsPassTheirCasesInPromtool(t *testing.T) {
@@ -78,7 +80,7 @@ func TestAlertsFireOnFaultsAndPanelsHaveData(t *testing.T) {
 // are in memory, so that the host's disk raises no alert.
 func startWatchedCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	mountInMemory(t, c.dir, "2g", 0)
 	c.size = 2
 	etcdAt := func(address string) []string {

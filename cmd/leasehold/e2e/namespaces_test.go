@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,6 +15,8 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 func newNamespace(name string) *corev1.Namespace {
@@ -81,12 +82,8 @@ func TestNamespacesAreMadeAndDeletedByClientGo(t *testing.T) {
 // because that release refuses a log in segments.
 func TestNamespacesOutliveAWayBackToAnEarlierRelease(t *testing.T) {
 	t.Parallel()
-	const release = "v0.2.0-dev.20fcdfd"
-	root := filepath.Join("..", "..", "..")
-	if out, err := exec.Command(filepath.Join(root, ".ci", "former"), release).CombinedOutput(); err != nil {
-		t.Skipf("the earlier release cannot be built from this checkout: %v\n%s", err, out)
-	}
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	former := devtest.Former(t, "v0.2.0-dev.20fcdfd")
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.start(unpublished)
 	made := clientset(t, c.config(t, "cluster"))
 	installInto(t, made, "kept")
@@ -96,8 +93,6 @@ func TestNamespacesOutliveAWayBackToAnEarlierRelease(t *testing.T) {
 	c.ours("snapshot", "save", saved, "--kubeconfig", c.path("kubeconfig"))
 	c.stop()
 
-	former, err := filepath.Abs(filepath.Join(root, "bin", "leasehold-"+release))
-	require.NoError(t, err)
 	for k := 1; k <= 3; k++ {
 		require.NoError(t, os.RemoveAll(c.path(nodeName(k), "data")))
 	}

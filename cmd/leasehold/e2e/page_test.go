@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // TestPageInABrowser runs the checks in javascript/page. With LEASEHOLD_E2E_PAGE=full, outages and terms take their real time.
@@ -27,7 +29,7 @@ func TestPageInABrowser(t *testing.T) {
 
 func TestPageLoadsOverHTTP1(t *testing.T) {
 	s := browserScript(t)
-	c := newCluster(t, t.TempDir(), freePorts(t))
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 1
 	c.start("--prefer-http2=false", unpublished)
 	s.check(t, c, 1, "page/loading")

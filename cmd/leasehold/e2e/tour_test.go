@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // tourBlock matches a block of the README's tour: "sh tour:start" is a command that keeps running, "sh tour" is for the second terminal.
@@ -34,7 +36,7 @@ func TestReadmeTour(t *testing.T) {
 		}
 	}
 	require.Contains(t, start, "--base-port 7443", "the tour's port")
-	start = strings.ReplaceAll(start, "7443", strconv.Itoa(freePorts(t)))
+	start = strings.ReplaceAll(start, "7443", strconv.Itoa(devtest.Ports(t)))
 	clone := repositoryAnew(t)
 
 	first := shell(t, clone, start)

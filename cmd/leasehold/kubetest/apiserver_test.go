@@ -11,6 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // apiserver is a kube-apiserver. Its address and its clients outlive restarts.
@@ -24,7 +26,7 @@ type apiserver struct {
 
 // newAPIServer uses the kubeconfig that leasehold dev writes, with a free port in place of kube-apiserver's default.
 func newAPIServer(t *testing.T, kubeconfig, etcdURL string) *apiserver {
-	port := freePorts(t, 0)
+	port := devtest.Ports(t)
 	config, err := clientcmd.BuildConfigFromFlags("https://"+loopback(port), kubeconfig)
 	require.NoError(t, err)
 	config.QPS = -1

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // mainEtcd is the etcd in which kube-apiserver keeps all other objects.
@@ -16,7 +18,7 @@ type mainEtcd struct {
 }
 
 func newMainEtcd(t *testing.T) *mainEtcd {
-	port := freePorts(t, 0, 1)
+	port := devtest.Ports(t)
 	return &mainEtcd{dir: filepath.Join(t.TempDir(), "etcd"), url: "http://" + loopback(port), peerURL: "http://" + loopback(port+1)}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 const (
@@ -30,18 +32,12 @@ type leasehold struct {
 }
 
 func newLeasehold(t *testing.T) *leasehold {
-	return &leasehold{dir: t.TempDir(), port: freePorts(t, 0, 1, 2, 50, 100, 101, 102, 199, 200, 201, 202)}
+	return &leasehold{dir: t.TempDir(), port: devtest.Ports(t)}
 }
 
 func (l *leasehold) start(t *testing.T) {
-	dev := []string{"dev", "--kubernetes", "--dir", l.dir, "--base-port", strconv.Itoa(l.port), "--"}
-	l.process = start(t, "leasehold", append(dev, l.serveFlags...)...)
-	t.Cleanup(func() {
-		for k := 1; k <= nodes && t.Failed(); k++ {
-			logTail(t, l.path(nodeID(k), "log"))
-		}
-	})
-	l.awaitOutput(t, "ready:")
+	flags := append([]string{"--kubernetes", "--"}, l.serveFlags...)
+	l.process = newProcess(t, devtest.StartDev(t, programCommand("leasehold"), l.dir, l.port, flags...))
 }
 
 // restore replaces the stopped cluster by one with the objects of a backup.

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/client-go/rest"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // etcdMembers is a main etcd of three members that serve TLS and require kube-apiserver's certificate.
@@ -32,7 +34,7 @@ const memberPeerOffset, memberMetricsOffset = 10, 20
 
 func newEtcdMembers(t *testing.T, l *leasehold) *etcdMembers {
 	return &etcdMembers{
-		port: freePorts(t, 0, 1, 2, 10, 11, 12, 20, 21, 22),
+		port: devtest.Ports(t),
 		ca:   l.path("ca.crt"), clientCA: l.path("kube-apiserver", "etcd-client-ca.crt"),
 		server: l.path("kube-apiserver", "apiserver"), client: l.path("kube-apiserver", "etcd-client"),
 	}

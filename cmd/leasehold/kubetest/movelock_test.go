@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // TestControllerMovesItsLockThereAndBack follows "Move a controller" in docs/adopting.md, from a kube-apiserver with its own etcd.
@@ -100,15 +102,12 @@ func (c *controller) start(lock string) {
 	journal, err := os.OpenFile(filepath.Join(c.dir, "journal"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(c.t, err)
 	defer journal.Close()
-	log, err := os.Create(filepath.Join(c.dir, r.name))
-	require.NoError(c.t, err)
-	defer log.Close()
 	command := exec.Command(filepath.Join(c.dir, "mover"), "--cluster=cluster", "--leasehold=leasehold", "--lock="+lock, "--name="+r.name)
-	command.Dir, command.Env, command.Stdout, command.Stderr = c.dir, []string{}, journal, log
+	command.Dir, command.Env, command.Stdout = c.dir, []string{}, journal
 	if os.Getuid() == 0 {
 		command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	}
-	r.process = launch(c.t, command, log.Name())
+	r.process = newProcess(c.t, devtest.Start(c.t, command))
 	r.awaitOutput(c.t, "starting")
 	c.replicas = append(c.replicas, r)
 }

@@ -3,18 +3,15 @@ package kubetest
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 const (
@@ -25,37 +22,31 @@ const (
 
 // process is a running program whose output goes to a file.
 type process struct {
+	running *devtest.Process
 	cmd     *exec.Cmd
 	logFile string
-	ended   chan struct{}
+	ended   <-chan struct{}
 }
 
 // start runs a program until the test ends. If the test has failed, it shows the end of the output.
 func start(t *testing.T, program string, args ...string) *process {
 	t.Helper()
-	log, err := os.Create(filepath.Join(t.TempDir(), program+".log"))
-	require.NoError(t, err)
-	defer log.Close()
-	cmd := exec.Command(programs[program], args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	// With this variable, kube-apiserver panics if its cache differs from the store.
-	cmd.Env = []string{"KUBE_WATCHCACHE_CONSISTENCY_CHECKER=true"}
-	return launch(t, cmd, log.Name())
+	return newProcess(t, devtest.Start(t, programCommand(program, args...)))
 }
 
-func launch(t *testing.T, cmd *exec.Cmd, logFile string) *process {
-	t.Helper()
-	p := &process{cmd: cmd, logFile: logFile, ended: make(chan struct{})}
-	require.NoError(t, p.cmd.Start())
-	go func() {
-		defer close(p.ended)
-		_ = p.cmd.Wait()
-	}()
+func programCommand(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(programs[program], args...)
+	// With this variable, kube-apiserver panics if its cache differs from the store.
+	cmd.Env = []string{"KUBE_WATCHCACHE_CONSISTENCY_CHECKER=true"}
+	return cmd
+}
+
+func newProcess(t *testing.T, running *devtest.Process) *process {
+	p := &process{running: running, cmd: running.Command, logFile: running.Log, ended: running.Ended}
 	t.Cleanup(func() {
-		if t.Failed() {
-			logTail(t, p.logFile)
+		if !t.Failed() { // otherwise devtest shows the log first
+			p.stop()
 		}
-		p.stop()
 	})
 	return p
 }
@@ -63,16 +54,7 @@ func launch(t *testing.T, cmd *exec.Cmd, logFile string) *process {
 // await returns once check succeeds. It fails the test if the process ends first.
 func (p *process) await(t *testing.T, check func() error) {
 	t.Helper()
-	deadline := time.After(patience)
-	for err := check(); err != nil; err = check() {
-		select {
-		case <-p.ended:
-			t.Fatalf("%s has ended (%s): %v", p.cmd.Path, p.cmd.ProcessState, err)
-		case <-deadline:
-			t.Fatalf("waited in vain for %s: %v", p.cmd.Path, err)
-		case <-time.After(poll):
-		}
-	}
+	p.running.Await(t, check)
 }
 
 func (p *process) awaitOutput(t *testing.T, text string) {
@@ -86,11 +68,7 @@ func (p *process) awaitOutput(t *testing.T, text string) {
 }
 
 // stop asks the process to end, and kills it after 30 s.
-func (p *process) stop() {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	defer time.AfterFunc(30*time.Second, func() { _ = p.cmd.Process.Kill() }).Stop()
-	<-p.ended
-}
+func (p *process) stop() { _ = p.running.Stop(30 * time.Second) }
 
 // run requires a program to succeed, and returns its output.
 func run(t *testing.T, program string, args ...string) string {
@@ -116,36 +94,7 @@ func readFile(t *testing.T, file string) string {
 	return strings.TrimSpace(string(data))
 }
 
-func logTail(t *testing.T, file string) {
-	data, _ := os.ReadFile(file)
-	lines := strings.Split(string(data), "\n")
-	t.Logf("%s ends with:\n%s", file, strings.Join(lines[max(0, len(lines)-25):], "\n"))
-}
+// freePorts returns the first of a block of ports that holds all offsets.
+func freePorts(t *testing.T, _ ...int) int { return devtest.Ports(t) }
 
-// freePorts returns a base port from which the offsets are free. A listener on the last port of the block keeps other
-// tests out of it. The blocks lie below the ports of outgoing connections, which could take one while its server restarts.
-func freePorts(t *testing.T, offsets ...int) int {
-	const first, end, block = 10500, 19500, 250
-	for base := first; base < end; base += block {
-		claim, err := net.Listen("tcp", loopback(base+block-1))
-		if err != nil {
-			continue
-		}
-		t.Cleanup(func() { claim.Close() })
-		if !slices.ContainsFunc(offsets, func(offset int) bool { return isTaken(base + offset) }) {
-			return base
-		}
-	}
-	t.Fatal("no free ports")
-	return 0
-}
-
-func isTaken(port int) bool {
-	listener, err := net.Listen("tcp", loopback(port))
-	if err == nil {
-		listener.Close()
-	}
-	return err != nil
-}
-
-func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+func loopback(port int) string { return devtest.Loopback(port) }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"k8s.io/klog/v2"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // tools maps programs to their packages, whose versions go.mod fixes.
@@ -23,25 +25,14 @@ var programs = map[string]string{"unshare": "unshare"}
 
 func TestMain(m *testing.M) {
 	klog.SetLogger(klog.Logger{}) // client-go reports each restart that the tests cause
-	dir, err := os.MkdirTemp("", "leasehold-kubetest-")
-	if err == nil {
-		err = providePrograms(dir)
-	}
-	code := 1
-	if err == nil {
-		code = m.Run()
-	} else {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	os.RemoveAll(dir)
-	os.Exit(code)
+	devtest.Main(m, providePrograms)
 }
 
-func providePrograms(dir string) (err error) {
+func providePrograms() (err error) {
 	given := os.Getenv("LEASEHOLD_KUBETEST_BIN")
 	for name, source := range tools {
 		if given == "" {
-			programs[name], err = build(".", source, filepath.Join(dir, name))
+			programs[name], err = build(".", source, filepath.Join(devtest.Dir(), name))
 		} else if programs[name], err = exec.LookPath(filepath.Join(given, name)); err != nil {
 			err = fmt.Errorf("LEASEHOLD_KUBETEST_BIN: %w", err)
 		}
@@ -52,7 +43,7 @@ func providePrograms(dir string) (err error) {
 	if err := findOptionalPrograms(given); err != nil {
 		return err
 	}
-	programs["leasehold"], err = build("../../..", "./cmd/leasehold", filepath.Join(dir, "leasehold"))
+	programs["leasehold"], err = devtest.Server()
 	return err
 }
 

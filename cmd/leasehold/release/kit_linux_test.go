@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,29 +11,21 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 const patience = 2 * time.Minute
 
-// shared is the directory of the files that several tests use.
-var shared string
-
-func TestMain(m *testing.M) {
-	var err error
-	if shared, err = os.MkdirTemp("", "leasehold-release-test-"); err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(shared)
-	m.Run()
-}
+func TestMain(m *testing.M) { devtest.Main(m) }
 
 // packOnce packs a binary whose packages are compiled as for any other test. The flags of a release would compile them all again.
 var packOnce = sync.OnceValues(func() (r release, err error) {
-	binary := filepath.Join(shared, "leasehold")
-	if _, err := output(repository, nil, "go", "build", "-ldflags=-s -w", "-o", binary, "./cmd/leasehold"); err != nil {
+	binary, err := devtest.Server()
+	if err != nil {
 		return r, err
 	}
-	if r, err = newRelease(binary, time.Unix(1_800_000_000, 0).UTC(), filepath.Join(shared, "dist")); err != nil {
+	if r, err = newRelease(binary, time.Unix(1_800_000_000, 0).UTC(), filepath.Join(devtest.Dir(), "dist")); err != nil {
 		return r, err
 	}
 	if err := r.pack(host, binary); err != nil {
@@ -85,21 +75,9 @@ func gitURL(t *testing.T) string {
 // runDev runs a command line of leasehold dev in dir until the cluster is ready, and stops it.
 func runDev(t *testing.T, dir string, as *syscall.Credential, line ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	dev := exec.CommandContext(ctx, line[0], line[1:]...)
-	dev.Dir, dev.Stderr, dev.SysProcAttr = dir, t.Output(), &syscall.SysProcAttr{Credential: as}
-	out, err := dev.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, dev.Start())
-	ready := false
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		t.Log(lines.Text())
-		if strings.HasPrefix(lines.Text(), "ready: 3 nodes") {
-			ready = true
-			require.NoError(t, dev.Process.Signal(syscall.SIGTERM))
-		}
-	}
-	require.NoError(t, dev.Wait())
-	require.True(t, ready)
+	command := exec.Command(line[0], line[1:]...)
+	command.Dir, command.SysProcAttr = dir, &syscall.SysProcAttr{Credential: as}
+	dev := devtest.Start(t, command)
+	dev.AwaitLine(t, "ready: 3 nodes")
+	require.NoError(t, dev.Stop(patience))
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // The test's root has an empty package database, so dependencies are not checked.
@@ -56,11 +58,11 @@ var packTwoVersions sync.Once
 // twoVersions returns a directory with packages of one binary as v1.2.3-dev and as v1.2.3, and the manual.
 func twoVersions(t *testing.T) string {
 	r := packed(t)
-	r.out = filepath.Join(shared, "versions")
+	r.out = filepath.Join(devtest.Dir(), "versions")
 	packTwoVersions.Do(func() {
 		require.NoError(t, os.Mkdir(r.out, 0o755))
 		sh(t, `cp "$1/docs/operations/install.md" "$2"`, repository, r.out)
-		contents, err := r.contents(filepath.Join(shared, "leasehold"))
+		contents, err := r.contents(filepath.Join(devtest.Dir(), "leasehold"))
 		require.NoError(t, err)
 		for _, r.version = range []string{"v1.2.3-dev", "v1.2.3"} {
 			require.NoError(t, r.writePackages(host, contents))

@@ -3,8 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +11,8 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 func TestArchiveMatchesItsSumAndItsBillOfMaterials(t *testing.T) {
@@ -68,21 +68,5 @@ func TestInstalledFromAGitURLItRunsDev(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	sh(t, `cd "$2"; git clone -q --depth 1 "$1" sources; GOBIN="$2" go -C sources install ./cmd/leasehold; rm -rf sources`, gitURL(t), dir)
-	runDev(t, dir, nil, filepath.Join(dir, "leasehold"), "dev", "--base-port", freeBasePort(t))
-}
-
-// freeBasePort returns a --base-port whose ports are free, below those that the kernel hands out.
-func freeBasePort(t *testing.T) string {
-	for range 100 {
-		base := 10000 + rand.IntN(10000)
-		taken := func(offset int) bool {
-			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base+offset))
-			return err != nil || listener.Close() != nil
-		}
-		if !slices.ContainsFunc([]int{0, 1, 2, 50, 100, 101, 102}, taken) {
-			return fmt.Sprint(base)
-		}
-	}
-	t.Fatal("no free ports")
-	return ""
+	runDev(t, dir, nil, filepath.Join(dir, "leasehold"), "dev", "--base-port", fmt.Sprint(devtest.Ports(t)))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"debug/elf"
 	"debug/macho"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // skipIfShort leaves out a test that compiles everything with the flags of a release.
@@ -64,7 +67,7 @@ func TestGoInstallByModulePathRunsDev(t *testing.T) {
 	sh(t, `go -C "$1" mod download`, repository)
 	_, err := output(dir, variables, "go", "install", "-modcacherw", "github.com/leasehold/leasehold/cmd/leasehold@"+sh(t, "git rev-parse HEAD"))
 	require.NoError(t, err)
-	runDev(t, dir, nil, filepath.Join(dir, "leasehold"), "dev", "--base-port", freeBasePort(t))
+	runDev(t, dir, nil, filepath.Join(dir, "leasehold"), "dev", "--base-port", fmt.Sprint(devtest.Ports(t)))
 }
 
 // The test runs the image's file system, since many machines that can build an image cannot start a container.
@@ -83,7 +86,7 @@ func TestImageRunsDevWithoutRoot(t *testing.T) {
 
 // exportImage builds the image in a store of its own, and returns a directory that has its files as image.tar.
 func exportImage(t *testing.T) string {
-	dir := filepath.Join(shared, "i") // podman limits the length of --runroot
+	dir := filepath.Join(devtest.Dir(), "i") // podman limits the length of --runroot
 	podman := "podman --storage-driver vfs --events-backend none --root " + dir + "/store --runroot " + dir + "/run --tmpdir " + dir + "/tmp"
 	sh(t, `umask 077; git clone -q "$1" "$2/sources"; make -C "$2/sources" image ENGINE="$3" IMAGE=leasehold`, gitURL(t), dir, podman)
 	assert.Contains(t, sh(t, podman+" inspect -f '{{.Config.User}} {{.Config.Entrypoint}} {{.Config.WorkingDir}}' localhost/leasehold"),

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // examples are the scenes that run the blocks of docs/lock.md.
@@ -27,7 +29,7 @@ func (s *scene) example(heading string) string {
 	block := regexp.MustCompile("(?ms)^#+ " + heading + "$.*?^```\\w*\n(.*?)^```$").FindSubmatch(page)
 	require.NotNil(s.t, block, heading)
 	paths := regexp.MustCompile(`/usr/local/bin/|/etc/\w+/`).ReplaceAllString(string(block[1]), s.dir+"/")
-	return strings.NewReplacer("/usr/bin/leasehold", filepath.Join(programs, "leasehold"), " lock ", " lock "+s.lease+"-").Replace(paths)
+	return strings.NewReplacer("/usr/bin/leasehold", filepath.Join(devtest.Dir(), "leasehold"), " lock ", " lock "+s.lease+"-").Replace(paths)
 }
 
 // service stops the unit as systemd does with KillMode=mixed: SIGTERM goes to the main process alone.
@@ -61,7 +63,7 @@ func (s *scene) cronJob() {
 	hosts[0].status()
 	for _, p := range append(hosts, host()) {
 		assert.Zero(s.t, p.status())
-		assert.Empty(s.t, p.said(), "cron would send mail")
+		assert.Empty(s.t, p.Output(), "cron would send mail")
 	}
 	assert.Equal(s.t, "ran\n", s.read("runs"))
 }

@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"k8s.io/klog/v2"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 )
 
@@ -35,11 +36,11 @@ func TestLock(t *testing.T) {
 	scenes := map[string]func(*scene){
 		"ACleanExitHandsOver":                      func(s *scene) { s.t.Log("after", s.cleanHandOver()) },
 		"ACleanExitHandsOverWithoutAWatch":         func(s *scene) { s.t.Log("after", s.cleanHandOver(s.withoutWatch())) },
-		"ASilentLinkEndsTheCommand":                func(s *scene) { s.cutOff((*link).silence) },
-		"ARefusedLinkEndsTheCommand":               func(s *scene) { s.cutOff(func(l *link) { l.refuse() }) },
+		"ASilentLinkEndsTheCommand":                func(s *scene) { s.cutOff((*devtest.Relay).Cut) },
+		"ARefusedLinkEndsTheCommand":               func(s *scene) { s.cutOff((*devtest.Relay).Close) },
 		"AnOutageOfFiveSecondsEndsNothing":         (*scene).shortOutage,
-		"TheFirstNodeMayFreeze":                    func(s *scene) { s.firstNodeFails((*link).silence) },
-		"TheFirstNodeMayDie":                       func(s *scene) { s.firstNodeFails(func(l *link) { l.refuse() }) },
+		"TheFirstNodeMayFreeze":                    func(s *scene) { s.firstNodeFails((*devtest.Relay).Cut) },
+		"TheFirstNodeMayDie":                       func(s *scene) { s.firstNodeFails((*devtest.Relay).Close) },
 		"AnElectorFollowsAHolderThatIsCutOff":      (*scene).electorFollows,
 		"AnElectorThatIsCutOffGetsItsTime":         func(s *scene) { s.electorLeads(5 * time.Second) },
 		"OneKeyRunsOnce":                           (*scene).oneKey,
@@ -83,7 +84,7 @@ func (s *scene) strike(signal syscall.Signal, whom, grandchild string) {
 	s.handOver("A", "B")
 	s.logTimes(at)
 	if signal == syscall.SIGSTOP || whom == "Guard" {
-		_ = a.command.Process.Signal(syscall.SIGCONT) // fails if it has ended
+		_ = a.Command.Process.Signal(syscall.SIGCONT) // fails if it has ended
 		assert.Equal(s.t, statusLost, a.status())
 		s.awaitWorkUntil("B", guard.Now()+time.Second)
 	}
@@ -93,38 +94,38 @@ func (s *scene) logTimes(fault time.Duration) {
 	s.t.Logf("A ended after %.1f s, B started after %.1f s", max(0, s.last("A").at-fault).Seconds(), (s.awaitWork("B").at - fault).Seconds())
 }
 
-func (s *scene) cutOff(cut func(*link)) {
+func (s *scene) cutOff(cut func(*devtest.Relay)) {
 	l := s.link(s.address())
-	a := s.holder("work A deaf", s.via(l.address()))
+	a := s.holder("work A deaf", s.via(l.Address()))
 	s.waiter("B")
 	at := guard.Now()
 	cut(l)
 	s.handOver("A", "B")
 	s.logTimes(at)
 	assert.Equal(s.t, statusLost, a.status())
-	assert.Contains(s.t, a.said(), "lost, and the command was ended: https://"+l.address())
+	assert.Contains(s.t, a.Output(), "lost, and the command was ended: https://"+l.Address())
 }
 
 func (s *scene) shortOutage() {
 	l := s.link(s.address())
-	s.holder("work A", s.via(l.address()))
+	s.holder("work A", s.via(l.Address()))
 	s.waiter("B")
 	s.awaitWorkUntil("A", guard.Now()+12*time.Second) // the starts of the other scenes could lengthen the outage
 	at := guard.Now()
-	l.silence()
+	l.Cut()
 	s.awaitWorkUntil("A", at+5*time.Second)
-	l.heal()
+	l.Heal()
 	s.awaitWorkUntil("A", at+17*time.Second)
 	assert.Empty(s.t, s.lines("B"))
 }
 
-func (s *scene) firstNodeFails(fail func(*link)) {
+func (s *scene) firstNodeFails(fail func(*devtest.Relay)) {
 	first := s.link(s.address())
-	addresses := []string{first.address()}
+	addresses := []string{first.Address()}
 	for range 3 { // one after the other, these would use up the holder's time
 		silent := s.link(s.address())
-		silent.silence()
-		addresses = append(addresses, silent.address())
+		silent.Cut()
+		addresses = append(addresses, silent.Address())
 	}
 	nodes := s.via(append(addresses, s.address())...)
 	s.holder("work A", nodes)
@@ -160,11 +161,11 @@ func (s *scene) elect(name, address string, timeout time.Duration) {
 
 func (s *scene) electorFollows() {
 	l := s.link(s.address())
-	s.holder("work A deaf", s.via(l.address()))
+	s.holder("work A deaf", s.via(l.Address()))
 	s.elect("B", s.address(), 0)
 	s.awaitWorkUntil("A", guard.Now()+3*time.Second)
 	at := guard.Now()
-	l.silence()
+	l.Cut()
 	s.handOver("A", "B")
 	s.logTimes(at)
 }
@@ -172,11 +173,11 @@ func (s *scene) electorFollows() {
 // electorLeads cuts off an elector, which then works on for 12 s and the timeout of its release, which is at most 10 s.
 func (s *scene) electorLeads(timeout time.Duration) {
 	l := s.link(s.address())
-	s.elect("A", l.address(), timeout)
+	s.elect("A", l.Address(), timeout)
 	s.awaitWork("A")
 	s.waiter("B")
 	at := guard.Now()
-	l.silence()
+	l.Cut()
 	s.handOver("A", "B")
 	s.logTimes(at)
 }
@@ -234,7 +235,7 @@ func (s *scene) deletion() {
 	at := guard.Now()
 	require.NoError(s.t, s.leases().Delete(s.t.Context(), s.lease, metav1.DeleteOptions{}))
 	assert.Equal(s.t, statusLost, a.status())
-	assert.Contains(s.t, a.said(), "taken or deleted")
+	assert.Contains(s.t, a.Output(), "taken or deleted")
 	s.handOver("A", "B")
 	s.logTimes(at)
 	assert.Greater(s.t, s.awaitWork("B").at-at, 15*time.Second)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -31,7 +30,7 @@ func (s *scene) expect(line string, status int, output string) {
 	s.t.Helper()
 	p := s.start(s.shell(`L="leasehold lock $LEASE"; ` + line))
 	assert.Equal(s.t, status, p.status(), line)
-	assert.Regexp(s.t, output, p.said(), line)
+	assert.Regexp(s.t, output, p.Output(), line)
 }
 
 func (s *scene) statuses() {
@@ -68,9 +67,9 @@ func (s *scene) signals() {
 	a.awaitOutput("ready")
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
 		got := "got " + strings.TrimPrefix(unix.SignalName(signal), "SIG")
-		before := strings.Count(a.said(), got)
+		before := strings.Count(a.Output(), got)
 		s.signal(signal, a.pid())
-		s.await(got, func() bool { return strings.Count(a.said(), got) > before })
+		s.await(got, func() bool { return strings.Count(a.Output(), got) > before })
 	}
 }
 
@@ -102,7 +101,7 @@ func (s *scene) strays() {
 	a.awaitOutput("ready")
 	s.signal(syscall.SIGTERM, a.pid())
 	assert.Equal(s.t, 128+15, a.status())
-	assert.Contains(s.t, a.said(), "got TERM")
+	assert.Contains(s.t, a.Output(), "got TERM")
 }
 
 func (s *scene) foreignProc() {
@@ -127,16 +126,16 @@ func (s *scene) terminal() {
 	command.Stdin, command.Stdout, command.Stderr, command.SysProcAttr.Setctty = slave, slave, slave, true
 	bash := s.start(command)
 	slave.Close()
-	screen, err := os.Create(filepath.Join(s.dir, bash.output))
+	screen, err := os.Create(bash.Log)
 	require.NoError(s.t, err)
 	go func() { _, _ = io.Copy(screen, master); screen.Close() }()
 	// press types keys and waits for output that is not their echo.
 	press := func(keys, output string) {
 		s.t.Helper()
-		before := len(bash.said())
+		before := len(bash.Output())
 		_, err := master.WriteString(keys)
 		require.NoError(s.t, err)
-		s.await(output, func() bool { return strings.Contains(bash.said()[before:], output) })
+		s.await(output, func() bool { return strings.Contains(bash.Output()[before:], output) })
 	}
 	bash.awaitOutput("outer> ")
 	s.write("ask", `echo "ready"; while read line; do echo "read $line"; done`)
@@ -163,7 +162,7 @@ func (s *scene) terminal() {
 	for _, shell := range []string{"eval", "sh -c", "bash -c"} {
 		press(shell+" 'for i in 1 2; do $L ./ask; echo next$i; done'\n", "ready")
 		press("\x03", "outer> ")
-		assert.NotContains(s.t, bash.said(), "next1", "Ctrl-C must end the loop")
+		assert.NotContains(s.t, bash.Output(), "next1", "Ctrl-C must end the loop")
 	}
 
 	s.write("late", `echo ready; until [ -e go ]; do sleep 0.1; done; echo through`)

@@ -1,9 +1,7 @@
 package lock
 
 import (
-	"bufio"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -19,39 +17,21 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 )
 
 // tick is the time between two lines of the work.
 const tick = 50 * time.Millisecond
 
-// programs is a directory with leasehold, and with this binary under the name work.
-var programs string
-
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "work" {
 		work(os.Args[1], os.Args[2:])
 		return
 	}
-	code := 1
-	if err := providePrograms(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	} else {
-		code = m.Run()
-	}
-	os.RemoveAll(programs)
-	os.Exit(code)
-}
-
-func providePrograms() (err error) {
-	if programs, err = os.MkdirTemp("", "leasehold-lock-"); err != nil {
-		return err
-	}
-	script := `go build -o "$0" ../.. && cp "$1" "$0/work" && chmod -R a+rX "$0"`
-	if out, err := exec.Command("sh", "-c", script, programs, os.Args[0]).CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return nil
+	devtest.Main(m, func() error {
+		return exec.Command("install", "-m", "755", os.Args[0], filepath.Join(devtest.Dir(), "work")).Run()
+	})
 }
 
 // work appends a line to the file log at each tick. SIGUSR1 ends it cleanly. A deaf one ignores SIGTERM, and a slow one goes on for 30 s.
@@ -95,10 +75,13 @@ type server struct {
 }
 
 func startServer(t *testing.T) *server {
+	leasehold, err := devtest.Server()
+	require.NoError(t, err)
 	s := &server{}
 	file := os.Getenv("LEASEHOLD_LOCK_KUBECONFIG")
 	if file == "" {
-		s.startDev(t)
+		s.dev, s.port = t.TempDir(), devtest.Ports(t)
+		devtest.StartDev(t, exec.Command(leasehold), s.dev, s.port)
 		file = filepath.Join(s.dev, "kubeconfig")
 	}
 	config, err := clientcmd.LoadFromFile(file)
@@ -109,22 +92,6 @@ func startServer(t *testing.T) *server {
 	return s
 }
 
-func (s *server) startDev(t *testing.T) {
-	s.dev, s.port = t.TempDir(), freePorts(t)
-	dev := exec.Command(filepath.Join(programs, "leasehold"), "dev", "--dir", s.dev, "--base-port", strconv.Itoa(s.port))
-	dev.Stderr = os.Stderr
-	out, err := dev.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, dev.Start())
-	t.Cleanup(func() {
-		_ = dev.Process.Signal(os.Interrupt)
-		_ = dev.Wait()
-	})
-	for lines := bufio.NewScanner(out); !strings.HasPrefix(lines.Text(), "ready"); {
-		require.True(t, lines.Scan(), "leasehold dev has ended")
-	}
-}
-
 func (s *server) address() string { return strings.TrimPrefix(s.cluster.Server, "https://") }
 
 // raftLeader returns the leader's process, and addresses of which the first dies with it. For another server, LEASEHOLD_LOCK_LEADER
@@ -132,7 +99,7 @@ func (s *server) address() string { return strings.TrimPrefix(s.cluster.Server, 
 func (s *server) raftLeader(t *testing.T) (pid int, addresses []string) {
 	text := os.Getenv("LEASEHOLD_LOCK_LEADER")
 	if addresses = []string{s.address()}; s.dev != "" {
-		out, _ := exec.Command(filepath.Join(programs, "leasehold"), "status", "--kubeconfig", filepath.Join(s.dev, "kubeconfig")).Output()
+		out, _ := exec.Command(filepath.Join(devtest.Dir(), "leasehold"), "status", "--kubeconfig", filepath.Join(s.dev, "kubeconfig")).Output()
 		leader := -1
 		for line := range strings.Lines(string(out)) {
 			if fields := strings.Fields(line); slices.Contains(fields, "leader") && strings.HasPrefix(fields[0], "node-") {
@@ -149,21 +116,4 @@ func (s *server) raftLeader(t *testing.T) (pid int, addresses []string) {
 	pid, err := strconv.Atoi(text)
 	require.NoError(t, err, "LEASEHOLD_LOCK_LEADER")
 	return pid, addresses
-}
-
-// freePorts returns a base port for leasehold dev, below the ports of outgoing connections and apart from those of other packages.
-func freePorts(t *testing.T) int {
-	for base := 8200; base < 10400; base += 200 {
-		taken := slices.ContainsFunc([]int{0, 1, 2, 50, 100, 101, 102}, func(offset int) bool {
-			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base+offset))
-			return err != nil || listener.Close() != nil
-		})
-		if claim, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", base+199)); err == nil {
-			if t.Cleanup(func() { claim.Close() }); !taken {
-				return base
-			}
-		}
-	}
-	require.FailNow(t, "no free ports")
-	return 0
 }

@@ -21,6 +21,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 const (
@@ -48,7 +50,7 @@ func (s *server) together(t *testing.T, scenes map[string]func(*scene)) {
 }
 
 func (s *server) scene(t *testing.T) *scene {
-	dir, err := os.MkdirTemp(programs, "scene-")
+	dir, err := os.MkdirTemp(devtest.Dir(), "scene-")
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(dir, 0o777))
 	sc := &scene{s, t, "lock-" + strings.ToLower(rand.Text()), dir}
@@ -111,7 +113,7 @@ func (s *scene) leases() coordination.LeaseInterface {
 func (s *scene) shell(script string, args ...string) *exec.Cmd {
 	command := exec.Command("bash", append([]string{"-c", script, "bash"}, args...)...)
 	command.Dir = s.dir
-	command.Env = []string{"PATH=" + programs + ":" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + filepath.Join(s.dir, "kubeconfig"), "LEASE=" + s.lease}
+	command.Env = []string{"PATH=" + devtest.Dir() + ":" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + filepath.Join(s.dir, "kubeconfig"), "LEASE=" + s.lease}
 	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if os.Getuid() == 0 {
 		command.SysProcAttr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
@@ -122,27 +124,12 @@ func (s *scene) shell(script string, args ...string) *exec.Cmd {
 // process is a program that a scene has started.
 type process struct {
 	*scene
-	command *exec.Cmd
-	output  string // the name of a file
-	ended   chan struct{}
+	*devtest.Process
 }
 
 func (s *scene) start(command *exec.Cmd) *process {
-	p := &process{s, command, rand.Text(), make(chan struct{})}
-	if command.Stdout == nil {
-		output, err := os.Create(filepath.Join(s.dir, p.output))
-		require.NoError(s.t, err)
-		defer output.Close()
-		command.Stdout, command.Stderr = output, output
-	}
-	require.NoError(s.t, command.Start())
-	go func() { _ = command.Wait(); close(p.ended) }()
-	s.t.Cleanup(func() {
-		_ = command.Process.Kill()
-		if <-p.ended; s.t.Failed() {
-			s.t.Logf("%q: %v\n%s", command.Args[2:], command.ProcessState, p.said())
-		}
-	})
+	p := &process{s, devtest.Start(s.t, command)}
+	s.t.Cleanup(func() { _ = command.Process.Kill() }) // it may be stopped, or ignore SIGTERM
 	return p
 }
 
@@ -165,24 +152,18 @@ func (s *scene) waiter(name string, flags ...string) *process {
 	return p
 }
 
-func (p *process) said() string { return p.read(p.output) }
-
 func (p *process) awaitOutput(text string) {
 	p.t.Helper()
-	p.await(text, func() bool { return strings.Contains(p.said(), text) })
+	p.await(text, func() bool { return strings.Contains(p.Output(), text) })
 }
 
 func (p *process) status() int {
 	p.t.Helper()
-	select {
-	case <-p.ended:
-	case <-time.After(patience):
-		require.FailNow(p.t, "the process does not end")
-	}
-	return p.command.ProcessState.ExitCode()
+	_ = p.Wait(p.t)
+	return p.Command.ProcessState.ExitCode()
 }
 
-func (p *process) pid() int { return p.command.Process.Pid }
+func (p *process) pid() int { return p.Command.Process.Pid }
 
 // child returns the only child of a process.
 func (s *scene) child(parent int) (pid int) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 )
 
@@ -53,23 +54,23 @@ func TestTable(t *testing.T) {
 		at := func(percent int) float64 { return times[len(times)*percent/100].Seconds() * 1000 }
 		cells.Store("clean exit"+name, fmt.Sprintf("%.1f ms (quartiles %.1f, %.1f)", at(50), at(25), at(75)))
 	}
-	each := func(do func(*link)) func(*process, []*link) {
-		return func(_ *process, links []*link) {
+	each := func(do func(*devtest.Relay)) func(*process, []*devtest.Relay) {
+		return func(_ *process, links []*devtest.Relay) {
 			for _, l := range links {
 				do(l)
 			}
 		}
 	}
-	send := func(signal syscall.Signal) func(*process, []*link) {
-		return func(a *process, _ []*link) { a.signal(signal, a.pid()) }
+	send := func(signal syscall.Signal) func(*process, []*devtest.Relay) {
+		return func(a *process, _ []*devtest.Relay) { a.signal(signal, a.pid()) }
 	}
-	fault := func(line string, strike func(*process, []*link)) func(*scene, tool) string {
+	fault := func(line string, strike func(*process, []*devtest.Relay)) func(*scene, tool) string {
 		return func(s *scene, tool tool) string { return s.timeFault(tool, line, strike) }
 	}
 	output := func(line string) func(*scene, tool) string {
 		return func(s *scene, tool tool) string {
 			p := tool.start(s, tool.addresses, line)
-			return fmt.Sprintf("status %d, %q", p.status(), p.said())
+			return fmt.Sprintf("status %d, %q", p.status(), p.Output())
 		}
 	}
 	rows := []struct {
@@ -79,8 +80,8 @@ func TestTable(t *testing.T) {
 		{"clean exit", nil},
 		{"kill -9 wrapper", fault("work A", send(syscall.SIGKILL))},
 		{"SIGSTOP wrapper", fault("work A", send(syscall.SIGSTOP))},
-		{"server silent", fault("work A", each((*link).silence))},
-		{"server refuses connections", fault("work A", each(func(l *link) { l.refuse() }))},
+		{"server silent", fault("work A", each((*devtest.Relay).Cut))},
+		{"server refuses connections", fault("work A", each((*devtest.Relay).Close))},
 		{"SIGTERM, script with a child", fault("sh -c 'work A; :'", send(syscall.SIGTERM))},
 		{"exit 7", output("sh -c 'exit 7'")},
 		{"stdin", output("cat")},
@@ -113,7 +114,7 @@ func (s *scene) timeHandOver(tool tool) time.Duration {
 	require.NoError(s.t, end.Close())
 	printed := func(p *process) time.Duration {
 		require.Zero(s.t, p.status())
-		nanoseconds, err := strconv.Atoi(strings.TrimSpace(p.said()))
+		nanoseconds, err := strconv.Atoi(strings.TrimSpace(p.Output()))
 		require.NoError(s.t, err)
 		return time.Duration(nanoseconds)
 	}
@@ -121,12 +122,12 @@ func (s *scene) timeHandOver(tool tool) time.Duration {
 }
 
 // timeFault returns when A's command ended and when B's started, in seconds after a fault. It looks for 40 s.
-func (s *scene) timeFault(tool tool, line string, strike func(a *process, links []*link)) string {
-	var links []*link
+func (s *scene) timeFault(tool tool, line string, strike func(a *process, links []*devtest.Relay)) string {
+	var links []*devtest.Relay
 	var addresses []string
 	for i, address := range tool.addresses {
 		links = append(links, s.link(address))
-		addresses = append(addresses, links[i].address())
+		addresses = append(addresses, links[i].Address())
 	}
 	a := tool.start(s, addresses, line)
 	first := s.awaitWork("A")

@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +15,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // mainEtcd is a real etcd.
@@ -26,25 +26,10 @@ type mainEtcd struct {
 	urls    []string
 }
 
-var lastPort atomic.Int32
-
-// freeAddress returns an address below the kernel's ephemeral ports, which no outgoing connection takes before it is bound.
-func freeAddress(t *testing.T) string {
-	for range 1000 {
-		address := fmt.Sprint("127.0.0.1:", 12000+os.Getpid()%8*1000+int(lastPort.Add(1)%1000))
-		if listener, err := net.Listen("tcp", address); err == nil {
-			require.NoError(t, listener.Close())
-			return address
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
-
 func startEtcd(t *testing.T, size int, maxRequestBytes uint) *mainEtcd {
 	var configs []*embed.Config
 	var initial []string
-	e := &mainEtcd{}
+	e, port := &mainEtcd{}, devtest.Ports(t)
 	for i := range size {
 		c := embed.NewConfig()
 		c.Name, c.Dir, c.UnsafeNoFsync, c.ZapLoggerBuilder = fmt.Sprint("e", i), t.TempDir(), true, embed.NewZapLoggerBuilder(zap.NewNop())
@@ -52,7 +37,7 @@ func startEtcd(t *testing.T, size int, maxRequestBytes uint) *mainEtcd {
 		if maxRequestBytes > 0 {
 			c.MaxRequestBytes = maxRequestBytes
 		}
-		c.ListenClientUrls, c.ListenPeerUrls = []url.URL{{Scheme: "http", Host: freeAddress(t)}}, []url.URL{{Scheme: "http", Host: freeAddress(t)}}
+		c.ListenClientUrls, c.ListenPeerUrls = []url.URL{{Scheme: "http", Host: devtest.Loopback(port + 2*i)}}, []url.URL{{Scheme: "http", Host: devtest.Loopback(port + 2*i + 1)}}
 		c.AdvertiseClientUrls, c.AdvertisePeerUrls = c.ListenClientUrls, c.ListenPeerUrls
 		configs, initial = append(configs, c), append(initial, c.Name+"="+c.ListenPeerUrls[0].String())
 		e.urls = append(e.urls, c.ListenClientUrls[0].String())

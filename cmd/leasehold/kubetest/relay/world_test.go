@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/operate"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
@@ -102,7 +103,9 @@ func newWorld(t *testing.T, o options) *world {
 			return nil, errors.New("not running")
 		}
 	}})
+	port := devtest.Ports(t)
 	for number := 1; number <= 3; number++ {
+		w.ports[number-1] = devtest.Loopback(port + number)
 		w.serve(number)
 		t.Cleanup(func() { w.unserve(number) })
 	}
@@ -136,9 +139,6 @@ func (w *world) serve(number int) {
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(n.Node, "node")},
 	}}, n.Node)
 	require.NoError(w.t, err)
-	if w.ports[number-1] == "" {
-		w.ports[number-1] = freeAddress(w.t)
-	}
 	listener, err := net.Listen("tcp", w.ports[number-1])
 	require.NoError(w.t, err)
 	ctx, cancel := context.WithCancel(context.Background())

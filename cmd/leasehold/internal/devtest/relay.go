@@ -1,8 +1,7 @@
-package e2e
+package devtest
 
 import (
 	"errors"
-
 	"net"
 	"sync"
 	"testing"
@@ -10,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// relay forwards TCP connections to one address. While it is cut it forwards nothing, and neither end gets an error: connections stay
-// open, new ones are accepted, and bytes that were sent meanwhile arrive after heal, as over a network.
-type relay struct {
+// Relay forwards TCP connections to one address. While it is cut it forwards nothing, and neither end gets an error: connections stay
+// open, new ones are accepted, and bytes that were sent meanwhile arrive after Heal, as over a network.
+type Relay struct {
 	listener net.Listener
 	to       string
 	running  sync.WaitGroup
@@ -23,20 +22,22 @@ type relay struct {
 	closed bool
 }
 
-func startRelay(t *testing.T, to string) *relay {
+// StartRelay runs a relay to an address until the end of the test.
+func StartRelay(t *testing.T, to string) *Relay {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	r := &relay{listener: listener, to: to, open: make(chan struct{}), conns: map[net.Conn]struct{}{}}
+	r := &Relay{listener: listener, to: to, open: make(chan struct{}), conns: map[net.Conn]struct{}{}}
 	close(r.open)
 	r.running.Go(r.accept)
-	t.Cleanup(r.close)
+	t.Cleanup(r.Close)
 	return r
 }
 
-func (r *relay) address() string { return r.listener.Addr().String() }
+// Address returns where the relay listens.
+func (r *Relay) Address() string { return r.listener.Addr().String() }
 
-func (r *relay) accept() {
+func (r *Relay) accept() {
 	for {
 		from, err := r.listener.Accept()
 		if err != nil {
@@ -46,7 +47,7 @@ func (r *relay) accept() {
 	}
 }
 
-func (r *relay) pass(from net.Conn) {
+func (r *Relay) pass(from net.Conn) {
 	if !r.own(from) {
 		return
 	}
@@ -75,26 +76,27 @@ func (r *relay) pass(from net.Conn) {
 }
 
 // passable returns a channel that is closed while the relay forwards bytes.
-func (r *relay) passable() <-chan struct{} {
+func (r *Relay) passable() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.open
 }
 
-func (r *relay) cut() {
+// Cut holds back all bytes until Heal.
+func (r *Relay) Cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open = make(chan struct{})
 }
 
-// heal ends a cut. It must follow a call of cut.
-func (r *relay) heal() {
+// Heal ends a cut. It must follow a call of Cut.
+func (r *Relay) Heal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.open)
 }
 
-func (r *relay) own(conn net.Conn) bool {
+func (r *Relay) own(conn net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -105,14 +107,15 @@ func (r *relay) own(conn net.Conn) bool {
 	return true
 }
 
-func (r *relay) disown(conn net.Conn) {
+func (r *Relay) disown(conn net.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	conn.Close()
 	delete(r.conns, conn)
 }
 
-func (r *relay) close() {
+// Close closes the port and all connections. It may be called again.
+func (r *Relay) Close() {
 	r.mu.Lock()
 	r.closed = true
 	select {
