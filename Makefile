@@ -75,7 +75,7 @@ $(WITH_SERVER): test-server
 $(WITH_SERVER): export LEASEHOLD_TEST_BINARY := $(SERVER)
 
 # Many tests wait for real time, so more of them run at once than a small machine has cores.
-test: ## Test everything that needs no root and no installation
+test: ## Test the server, the commands, the harness and leaselock; needs no root and no installation
 	$(MAKE) -j 3 --no-print-directory packages conformance leaselock
 
 packages: ## Run the tests of the main module, except the recorded cases

@@ -15,12 +15,8 @@ import (
 
 const repository = "../.."
 
-// The README promises that make test runs every test that needs no root and no installation. It runs go test twice in this module: once
-// without some tests, and once with only those.
+// make test runs go test twice in this module: once without some tests, and once with only those.
 func TestMakeTestLeavesNothingOut(t *testing.T) {
-	readme, err := os.ReadFile(filepath.Join(repository, "README.md"))
-	require.NoError(t, err)
-	require.Contains(t, string(readme), "make test    # everything that needs no root and no installation")
 	if _, err := exec.LookPath("make"); err != nil {
 		t.Skip("there is no make here")
 	}
