@@ -20,6 +20,8 @@ const (
 	longestFault = 25 * time.Second
 	// longestDwell bounds how long a command works on once all seats are taken.
 	longestDwell = 500 * time.Millisecond
+	// linger is how long a fault lasts after a successor has begun. A healed wrapper kills its command at once, which would hide an overlap.
+	linger = time.Second
 	// acquisition is about the time from the end of one command to the start of the next on a busy machine. An idle one needs an eighth.
 	acquisition = 80 * time.Millisecond
 	// fileSuffix ends the name of a lock's file.
@@ -40,6 +42,7 @@ type lock struct {
 	first   *fault       // nil once it has struck
 
 	lastBy   time.Time // when the last command must have begun; zero until the nodes are healed
+	hadLast  bool      // the last command has begun
 	finished bool
 }
 
@@ -62,12 +65,15 @@ func (l *lock) step() {
 	l.read()
 	l.working = slices.DeleteFunc(l.working, func(c *contender) bool { return !c.tell("") })
 	l.seated = slices.DeleteFunc(l.seated, l.leaves)
+	faulty := slices.ContainsFunc(l.seated, func(c *contender) bool { return !c.healAt.IsZero() })
 	switch now := time.Now(); {
-	case l.finished:
+	case l.finished, l.hadLast && faulty:
+	case l.hadLast:
+		l.finish()
 	case !l.lastBy.IsZero() && now.After(l.lastBy):
 		l.note("-", "stuck")
 		l.finish()
-	case l.holder != nil && l.holder.healAt.IsZero() && len(l.seated) == seats && now.After(l.actAt):
+	case l.holder != nil && !faulty && len(l.seated) == seats && now.After(l.actAt):
 		l.endTurn()
 	}
 }
@@ -88,12 +94,12 @@ func (l *lock) read() {
 	}
 }
 
-// begins heals the other contenders, so that they wake beside a successor.
+// begins has the other contenders healed soon, so that they wake beside a successor.
 func (l *lock) begins(next *contender) {
 	l.note(next.name, "seen")
 	for _, c := range l.seated {
-		if c != next {
-			l.heal(c)
+		if c != next && !c.healAt.IsZero() {
+			c.healAt = time.Now().Add(linger)
 		}
 		if c.began {
 			c.mustEnd()
@@ -101,9 +107,7 @@ func (l *lock) begins(next *contender) {
 	}
 	next.began, l.holder, l.working = true, next, append(l.working, next)
 	l.dwell()
-	if !l.lastBy.IsZero() && l.first == nil && !l.finished {
-		l.finish()
-	}
+	l.hadLast = !l.lastBy.IsZero() && l.first == nil
 }
 
 func (l *lock) dwell() {

@@ -2,9 +2,11 @@ package locks
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -52,4 +54,31 @@ func TestAnUnsafeWrapperIsCaughtAndLeavesNoProcess(t *testing.T) {
 		}
 		return true
 	}), "a process is left")
+}
+
+// fatalLink kills a contender's processes when it is healed, as a wrapper does that learns late of its loss.
+type fatalLink struct {
+	noLink
+	group int
+}
+
+func (l fatalLink) Heal() error { return syscall.Kill(-l.group, syscall.SIGKILL) }
+
+func TestACommandThatRunsUntilItsFaultIsHealedIsCaught(t *testing.T) {
+	if _, err := exec.LookPath("flock"); err != nil {
+		t.Skip(err)
+	}
+	late := fault{name: "silent", lasts: true, strike: func(c *contender) {
+		c.link = fatalLink{group: c.wrapper.Pid}
+		send(syscall.SIGKILL, c.wrapper) // frees the lock, and leaves the command running
+	}}
+	dir, healed := t.TempDir(), make(chan struct{})
+	close(healed)
+	o := Options{Binary: "testdata/unsafe", Dir: dir, Secrets: dir, NewLink: func() (Link, error) { return noLink{}, nil }, Now: func() int64 { return 0 }}
+	require.NoError(t, runLocks(t.Context(), healed, o, []fault{late}))
+
+	j, err := Judge(os.DirFS(dir), 0)
+	require.NoError(t, err)
+	require.Positive(t, j.Overlaps)
+	assert.Contains(t, fmt.Sprint(j.Result.Findings), "(silent) still ran")
 }
