@@ -1,10 +1,17 @@
 package sim
 
 import (
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/jepsen/check"
 )
@@ -15,6 +22,36 @@ func TestSomeTrialsOfTheMovePass(t *testing.T) {
 	assert.Equal(t, check.Pass, r.Verdict, r.Sentence)
 	assert.Len(t, r.Reached, len(moveDueWithin))
 	assert.Positive(t, r.Events, r.Sentence)
+}
+
+// A write fails as soon as the node has died, but the reset reaches the reader only after the link's delay.
+func TestTimeGoesOnWhenAClientCallsANodeThatHasJustDied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, node := newNetwork([]string{"client", "node"}, 10*ms, 1), &process{id: "node"}
+		server := grpc.NewServer()
+		defer server.Stop()
+		go func() { _ = server.Serve(network.listen(node, serviceEtcd)) }()
+		conn, err := dialEtcdPort(network, &process{id: "client"}, node.id)
+		require.NoError(t, err)
+		defer conn.Close()
+		call := func() codes.Code {
+			stream, err := pb.NewWatchClient(conn).Watch(t.Context())
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			return status.Code(err)
+		}
+		require.Equal(t, codes.Unimplemented, call())
+		time.Sleep(time.Second)
+
+		network.hangUp(node)
+		var calls sync.WaitGroup
+		for range 3 { // gRPC notices the failure of one write at the next
+			calls.Go(func() { assert.Equal(t, codes.Unavailable, call()) })
+			synctest.Wait()
+		}
+		calls.Wait()
+	})
 }
 
 func TestALongRunOfMovesMustCrashALeaderInEveryState(t *testing.T) {

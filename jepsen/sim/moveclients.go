@@ -43,35 +43,12 @@ type apiServer struct {
 	informers []*informer
 }
 
-// paceAttempts lets simulated time pass between the attempts of a call. gRPC repeats one without a pause while its connection closes.
-func paceAttempts(ctx context.Context, method string, request, response any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	return invoke(ctx, method, request, response, conn, append(options, grpc.PerRPCCredentials(new(attempts)))...)
-}
-
-// attempts counts those of one call. gRPC asks for credentials at each.
-type attempts int
-
-func (a *attempts) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	if *a++; *a > 3 {
-		time.Sleep(ms)
-	}
-	return nil, nil
-}
-
-func (*attempts) RequireTransportSecurity() bool { return false }
-
 // newAPIServer creates the Leases in the main etcd.
 func newAPIServer(t *moveTrial) *apiServer {
 	a := &apiServer{trial: t, conns: make(map[string]*grpc.ClientConn), known: make(map[string]*mvccpb.KeyValue)}
 	self := &process{id: nemesis.Client}
 	for _, id := range t.bed.nodes {
-		conn, err := grpc.NewClient("passthrough:///"+id, grpc.WithTransportCredentials(insecure.NewCredentials()),
-			grpc.WithContextDialer(func(ctx context.Context, id string) (net.Conn, error) {
-				return t.bed.network.dial(ctx, self, id, serviceEtcd)
-			}),
-			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * ms, MaxDelay: 100 * ms, Multiplier: 1}, MinConnectTimeout: 2 * time.Second}),
-			grpc.WithUnaryInterceptor(paceAttempts),
-			grpc.WithStaticStreamWindowSize(1<<20), grpc.WithStaticConnWindowSize(1<<20)) // saves the pings
+		conn, err := dialEtcdPort(t.bed.network, self, id)
 		t.fail(err)
 		a.conns[id] = conn
 	}
@@ -80,6 +57,31 @@ func newAPIServer(t *moveTrial) *apiServer {
 		t.fail(a.write(t.ctx, direct, a.keys[i]))
 	}
 	return a
+}
+
+func dialEtcdPort(n *network, from *process, id string) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+id, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, id string) (net.Conn, error) {
+			conn, err := n.dial(ctx, from, id, serviceEtcd)
+			if err != nil {
+				return nil, err
+			}
+			return brittleConn{conn}, nil
+		}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * ms, MaxDelay: 100 * ms, Multiplier: 1}, MinConnectTimeout: 2 * time.Second}),
+		grpc.WithStaticStreamWindowSize(1<<20), grpc.WithStaticConnWindowSize(1<<20)) // saves the pings
+}
+
+// brittleConn closes itself when a write fails. Until a read fails too, gRPC repeats each new call without a pause, and simulated time
+// would stand still.
+type brittleConn struct{ net.Conn }
+
+func (c brittleConn) Write(p []byte) (int, error) {
+	count, err := c.Conn.Write(p)
+	if err != nil {
+		_ = c.Close()
+	}
+	return count, err
 }
 
 func (a *apiServer) close() {
