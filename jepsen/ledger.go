@@ -28,7 +28,7 @@ func coreOf(commit string, dirty bool) string {
 	return core
 }
 
-// Entry returns the run as an entry of the ledger. It counts only the faults with a visible effect.
+// Entry returns the run as an entry of the ledger.
 func (o Outcome) Entry(kind string) (ledger.Entry, error) {
 	r, err := report.ReadResults(o.Dir)
 	if err != nil {
@@ -38,22 +38,14 @@ func (o Outcome) Entry(kind string) (ledger.Entry, error) {
 	if err != nil {
 		return ledger.Entry{}, err
 	}
-	env := r.Run.Environment
-	e := ledger.Entry{Time: r.Run.Began, Commit: env.Commit, Dirty: env.Dirty, Machine: env.Machine, Kind: kind, Seed: r.Run.Seed,
-		Workload: r.Run.Workload, Faults: make(map[string]int), Operations: r.Operations, Seconds: o.Took.Seconds(),
-		Verdict: r.Verdict, Sentence: r.Sentence, Run: filepath.Base(o.Dir), Figures: o.Figures, Protocol: spec.Protocol}
+	e, err := ledger.Of(r, kind, o.Dir, o.Took.Seconds())
+	e.Figures, e.Protocol = o.Figures, spec.Protocol
 	if spec.Former != "" {
 		e.Former = filepath.Base(spec.Former)
 	}
 	if spec.Remote == nil && spec.bug() == "" && spec.Holders.Store != storeEtcd {
-		e.Core = coreOf(serverCommit(env.Versions["server"]))
+		e.Core = coreOf(serverCommit(r.Run.Environment.Versions["server"]))
 	}
-	for _, f := range r.Faults {
-		if f.Felt > 0 {
-			e.Faults[f.Kind] = f.Felt
-		}
-	}
-	e.History, err = ledger.Hash(filepath.Join(o.Dir, historyFile))
 	return e, err
 }
 

@@ -7,12 +7,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/report"
 )
 
 // Kinds of entries. Other kinds are allowed. They count as runs of real processes.
@@ -44,6 +47,30 @@ type Entry struct {
 	Run        string         `json:"run,omitempty"`     // its folder in the store, if it has one
 	History    string         `json:"history,omitempty"` // SHA-256 of history.jsonl in that folder
 	Figures    Figures        `json:"figures,omitempty"`
+	// Deprecated: only old lines have this hash of the line and its predecessor. git shows changes to the ledger.
+	Hash string `json:"hash,omitempty"`
+}
+
+// Of returns the entry of a run with its folder in dir, which took that many seconds. It counts only the faults with a visible effect.
+// The caller adds Core, Protocol, Former and Figures.
+func Of(r report.Results, kind, dir string, took float64) (Entry, error) {
+	env := r.Run.Environment
+	e := Entry{Time: r.Run.Began, Commit: env.Commit, Dirty: env.Dirty, Machine: env.Machine, Kind: kind, Seed: r.Run.Seed,
+		Workload: r.Run.Workload, Faults: make(map[string]int), Operations: r.Operations, Seconds: took, Verdict: r.Verdict, Sentence: r.Sentence}
+	for _, f := range r.Faults {
+		if f.Felt > 0 {
+			e.Faults[f.Kind] = f.Felt
+		}
+	}
+	if kind == Sim {
+		e.Simulated = r.Seconds
+	}
+	history, err := Hash(filepath.Join(dir, "history.jsonl"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return e, nil
+	}
+	e.Run, e.History = filepath.Base(dir), history
+	return e, err
 }
 
 // Figures are the measurements of a run, by name: counts, and times in seconds. No verdict depends on them.
@@ -84,7 +111,7 @@ func (e *Entry) validate() error {
 	return nil
 }
 
-// parse reads one line. It ignores unknown fields, such as the "hash" of older lines.
+// parse reads one line. It ignores unknown fields.
 func parse(line []byte) (Entry, error) {
 	var e Entry
 	if !bytes.HasSuffix(line, []byte("\n")) {
