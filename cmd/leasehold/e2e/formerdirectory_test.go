@@ -15,6 +15,7 @@ import (
 // A node of a restored cluster is started with its directory from before the restore. It exits with a status other than 0, and the
 // commands in its log repair it.
 func TestANodeWithADirectoryFromBeforeARestoreSaysWhatHelps(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	saved, former := c.path("saved.backup"), filepath.Join(t.TempDir(), "former")
 	c.ours("snapshot", "save", saved, "--kubeconfig", c.path("kubeconfig"))

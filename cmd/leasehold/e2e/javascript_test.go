@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,14 +22,18 @@ var javaScripts = map[string]struct {
 
 func TestJavaScriptClient(t *testing.T) {
 	t.Parallel()
+	// Parallel subtests would wait until all other tests have started, and these take long.
+	var clients sync.WaitGroup
 	for client, version := range javaScripts {
-		t.Run(client, func(t *testing.T) {
-			t.Parallel()
-			s := javaScript(t, client)
-			c := startCluster(t, "--history-bytes", "1048576", noElections)
-			s.check(t, c, version.checks, "verbs", "patches", "times", "pages", "watches", "connections", "informers", "candidates")
+		clients.Go(func() {
+			t.Run(client, func(t *testing.T) {
+				s := javaScript(t, client)
+				c := startCluster(t, "--history-bytes", "1048576", noElections)
+				s.check(t, c, version.checks, "verbs", "patches", "times", "pages", "watches", "connections", "informers", "candidates")
+			})
 		})
 	}
+	clients.Wait()
 }
 
 // javaScript returns the checks for one version of the client.

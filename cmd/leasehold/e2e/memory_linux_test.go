@@ -25,7 +25,7 @@ const (
 )
 
 // TestNoFloodEndsANodeWithLittleMemory runs each node in a control group of 512 MiB, on default flags. LEASEHOLD_E2E_MEMORY adds
-// more kinds of flood, and is the duration of each. -v shows the peaks.
+// more kinds of flood, and is the duration of each. -v shows the peaks. It is not parallel: the floods would starve other clusters.
 func TestNoFloodEndsANodeWithLittleMemory(t *testing.T) {
 	full := os.Getenv("LEASEHOLD_E2E_MEMORY") != ""
 	lasts, err := time.ParseDuration(cmp.Or(os.Getenv("LEASEHOLD_E2E_MEMORY"), "2s"))

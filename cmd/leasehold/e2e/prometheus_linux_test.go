@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 const monitoringDir = "../../../docs/deploy/monitoring"
@@ -138,17 +139,8 @@ func (p prometheus) put(name, text string) {
 // runBeside runs a program until the end of the test.
 func (c *cluster) runBeside(program string, args ...string) {
 	c.t.Helper()
-	var log bytes.Buffer
-	command := exec.Command(program, args...)
-	command.Stderr = &log
-	require.NoError(c.t, command.Start())
-	c.t.Cleanup(func() {
-		_ = command.Process.Kill() // fails when it has ended
-		_ = command.Wait()         // the log has the reason
-		if c.t.Failed() {
-			c.t.Logf("%s logged:\n%s", program, &log)
-		}
-	})
+	beside := devtest.Start(c.t, exec.Command(program, args...))
+	c.t.Cleanup(func() { _ = beside.Stop(0) })
 }
 
 func (c *cluster) addressAt(offset int) string { return fmt.Sprintf("127.0.0.1:%d", c.port+offset) }

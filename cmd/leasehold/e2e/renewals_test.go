@@ -14,7 +14,8 @@ import (
 
 const errRefused = syscall.ECONNREFUSED
 
-// renewals are many renewers that run at the same time.
+// renewals are many renewers that run at the same time. A test that rejects their errors or needs their full rate is not parallel: nodes
+// that get no processor lose their quorum.
 type renewals struct {
 	renewers []*renewer
 	stopNow  context.CancelFunc
