@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -23,8 +24,20 @@ import (
 // patience bounds every wait. It is long, because machines that run tests are busy.
 const patience = 60 * time.Second
 
-// binary is the server, built once for all tests.
+const repository = "../.."
+
+// binary is the server: LEASEHOLD_TEST_BINARY, as in cmd/leasehold/internal/devtest, or else one that is built once for all tests.
 var binary string
+
+// visitServer opens the server and the directories of its sources, so that a change voids a cached result. A test must call it: go test
+// does not see what TestMain reads.
+var visitServer = sync.OnceValue(func() error {
+	for _, name := range []string{"go.mod", "cmd", "cluster", "fsm", "httpapi"} {
+		_ = filepath.WalkDir(filepath.Join(repository, name), func(string, fs.DirEntry, error) error { return nil })
+	}
+	_, err := os.Stat(binary)
+	return err
+})
 
 func TestMain(m *testing.M) {
 	if err := testbed.Enter(testbed.Mode(cmp.Or(os.Getenv(sceneMode), string(testbed.Auto)))); err != nil {
@@ -36,6 +49,12 @@ func TestMain(m *testing.M) {
 
 func runTests(m *testing.M) int {
 	if os.Getenv(sceneMode) != "" {
+		return m.Run()
+	}
+	if binary = os.Getenv("LEASEHOLD_TEST_BINARY"); binary != "" {
+		if !filepath.IsAbs(binary) {
+			binary, _ = filepath.Abs(filepath.Join(repository, binary)) // visitServer reports a wrong path
+		}
 		return m.Run()
 	}
 	dir, err := os.MkdirTemp("", "testbed")
@@ -66,6 +85,7 @@ type bed struct {
 // open starts a cluster that is closed at the end of the test.
 func open(t *testing.T, options testbed.Options) *bed {
 	t.Helper()
+	require.NoError(t, visitServer())
 	b := &bed{t: t, dir: t.TempDir()}
 	options.Binary, options.Dir = cmp.Or(options.Binary, binary), b.dir
 	options.OnExit = func(e testbed.Exit) {
