@@ -7,7 +7,9 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,32 +65,70 @@ func over2(method, path string, more ...string) []string {
 	return append([]string{":method", method, ":scheme", "https", ":authority", "door", ":path", path, "authorization", "Bearer " + adminToken}, more...)
 }
 
-// TestStreamsOpenedAndResetAreCheap opens as many streams as it can, and resets each at once.
+// TestStreamsOpenedAndResetAreCheap opens watches and resets each at once, so that they never count as concurrent streams.
 func TestStreamsOpenedAndResetAreCheap(t *testing.T) {
+	const (
+		rounds         = 4
+		streams        = 3 * maxStreams // in each round; net/http closes the connection when four times maxStreams wait for a handler
+		bytesPerStream = 32 << 10
+	)
 	d := openDoor(t)
+	watches, handlers := d.limits().watches, &countedHandler{Handler: d.server.Config.Handler}
+	d.server.Config.Handler = handlers
 	f := d.speak(t)
-	ended := make(chan error, 1)
-	go func() { ended <- f.drain() }()
-	opened := 0
-	for stream := uint32(1); stream < 40000; stream += 2 {
-		if f.open(stream, true, over2("GET", leasesPath+"?watch=true")...) != nil || f.WriteRSTStream(stream, http2.ErrCodeCancel) != nil {
-			break // the server has closed the connection
+	f.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+	watch := over2("GET", leasesPath+"?watch=true")
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	stream := uint32(1)
+	for range rounds {
+		for i := range streams {
+			require.NoError(t, f.open(stream, true, watch...))
+			if i == streams-1 { // the answer shows that the server has read the whole round, and accepts these requests
+				require.Equal(t, "200", f.statusOf(t, stream))
+			}
+			require.NoError(t, f.WriteRSTStream(stream, http2.ErrCodeCancel))
+			stream += 2
 		}
-		opened++
 	}
-	_ = f.connection.Close()
-	<-ended
-	t.Logf("%d streams", opened)
+	require.Eventually(t, func() bool { return handlers.running.Load() == 0 }, time.Minute, 20*time.Millisecond, "a reset ends its handler")
+	runtime.ReadMemStats(&after)
+
+	allocated := (after.TotalAlloc - before.TotalAlloc) / (rounds * streams)
+	t.Logf("%d streams: %d calls of the handler, %d bytes allocated for each stream", rounds*streams, handlers.calls.Load(), allocated)
+	assert.Greater(t, handlers.calls.Load(), int64(rounds), "no stream that was reset at once reached the handler")
+	assert.False(t, handlers.tooMany.Load(), "more than maxStreams handlers ran at once")
+	assert.Less(t, allocated, uint64(bytesPerStream))
+	held, _ := watches.Held()
+	assert.Zero(t, held, "closed watches free their slots")
 	d.isWell(t)
-	d.hasNoWatches(t)
 }
 
-// hasNoWatches waits until no watch is counted: closed watches must free their slots.
-func (d *door) hasNoWatches(t *testing.T) {
-	require.Eventually(t, func() bool {
-		open, _ := d.limits().watches.Held()
-		return open == 0
-	}, 30*time.Second, 20*time.Millisecond)
+type countedHandler struct {
+	http.Handler
+	calls, running atomic.Int64
+	tooMany        atomic.Bool // more than maxStreams calls have run at once
+}
+
+func (h *countedHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.calls.Add(1)
+	defer h.running.Add(-1)
+	if h.running.Add(1) > maxStreams {
+		h.tooMany.Store(true)
+	}
+	h.Handler.ServeHTTP(w, r)
+}
+
+// statusOf returns the status code of a stream's answer, and skips the frames of other streams. ReadMetaHeaders must be set.
+func (f *frames) statusOf(t *testing.T, stream uint32) string {
+	for {
+		frame, err := f.ReadFrame()
+		require.NoError(t, err)
+		if answer, ok := frame.(*http2.MetaHeadersFrame); ok && answer.StreamID == stream {
+			return answer.PseudoValue("status")
+		}
+	}
 }
 
 // TestFramesThatCostLittleToSendAreNoBurden sends floods of cheap frames. Invalid frames end the connection.
