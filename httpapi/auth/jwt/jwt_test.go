@@ -44,6 +44,22 @@ type house struct {
 }
 
 func openHouse(t *testing.T) *house {
+	h := newHouse(t)
+	h.EnableHTTP2 = true
+	h.StartTLS()
+	return h
+}
+
+// openHouseForBubble returns a house for clients in a synctest bubble, and must be called outside of it. It keeps no connection open,
+// since the bubble's time stands still while a goroutine reads from one.
+func openHouseForBubble(t *testing.T) *house {
+	h := newHouse(t)
+	h.Config.SetKeepAlivesEnabled(false)
+	h.StartTLS()
+	return h
+}
+
+func newHouse(t *testing.T) *house {
 	h := &house{}
 	mux := http.NewServeMux()
 	discovery := func(w http.ResponseWriter, _ *http.Request) {
@@ -74,8 +90,6 @@ func openHouse(t *testing.T) *house {
 	})
 	mux.HandleFunc("/claims/", func(w http.ResponseWriter, r *http.Request) { (*h.claims.Load())(w, r) })
 	h.Server = httptest.NewUnstartedServer(mux)
-	h.EnableHTTP2 = true
-	h.StartTLS()
 	t.Cleanup(h.Close)
 	return h
 }

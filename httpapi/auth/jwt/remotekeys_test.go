@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -111,13 +112,13 @@ func TestKeysOfUnknownTypesHinderNoOthers(t *testing.T) {
 
 // Groups are a distributed claim: each user's are requested from the same URL, with an access token of the user. The claim's own issuer rotates its key.
 func TestDistributedClaimsOfManyUsersAreNotPaced(t *testing.T) {
-	h, directory := openHouse(t), openHouse(t)
-	testDistributedClaims(t, h, directory)
+	h, directory := openHouseForBubble(t), openHouseForBubble(t)
+	synctest.Test(t, func(t *testing.T) { testDistributedClaims(t, h, directory) })
 }
 
 func TestAnIssuerCanSignItsOwnDistributedClaims(t *testing.T) {
-	h := openHouse(t)
-	testDistributedClaims(t, h, h)
+	h := openHouseForBubble(t)
+	synctest.Test(t, func(t *testing.T) { testDistributedClaims(t, h, h) })
 }
 
 func testDistributedClaims(t *testing.T, h, directory *house) {
@@ -137,9 +138,10 @@ func testDistributedClaims(t *testing.T, h, directory *house) {
 		}
 		return found.Groups, nil
 	}
-	began := time.Now()
-	require.Eventually(t, func() bool { _, err := groups("first"); return err == nil }, patience, 10*time.Millisecond, "the directory's keys are fetched in the background")
-	assert.Less(t, time.Since(began), 9*time.Second, "Kubernetes' authenticator tries again every 10 s")
+	synctest.Wait()
+	// The first token starts the discovery of the directory in the background. No time passes, so the first attempt must succeed.
+	_, _ = groups("first")
+	synctest.Wait()
 
 	for i := range 50 {
 		user := fmt.Sprint("user-", i)
