@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,6 +19,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
+
+var damageSeed = flag.Uint64("damage-seed", 1, "seed of the damage that tests do to files")
+
+// seededRandom returns the source of a test's damage, and logs how to repeat it.
+func seededRandom(t *testing.T) *rand.Rand {
+	t.Helper()
+	t.Logf("-damage-seed %d", *damageSeed)
+	return rand.New(rand.NewPCG(*damageSeed, 0))
+}
 
 // contentOf returns a digest of everything that a node reads of its stores.
 func contentOf(t testing.TB, s *Stores) string {
@@ -34,23 +45,64 @@ func contentOf(t testing.TB, s *Stores) string {
 	require.NoError(t, err)
 	last, err := s.Log.LastIndex()
 	require.NoError(t, err)
+	var line []byte
 	for index := first; index <= last; index++ {
 		var entry raft.Log
-		err := s.Log.GetLog(index, &entry)
-		fmt.Fprintf(sum, "%d %d %d %q %v\n", entry.Index, entry.Term, entry.Type, entry.Data, err)
+		if err := s.Log.GetLog(index, &entry); err != nil {
+			fmt.Fprintln(sum, err)
+		}
+		line = line[:0]
+		for _, number := range []uint64{entry.Index, entry.Term, uint64(entry.Type), uint64(len(entry.Data))} {
+			line = binary.AppendUvarint(line, number)
+		}
+		line = append(line, entry.Data...)
+		sum.Write(line)
 	}
 	return fmt.Sprintf("%d-%d %x", first, last, sum.Sum(nil)[:8])
+}
+
+// memoryDir returns a temporary directory, in memory if the system has a place for that. A sync costs nothing there.
+func memoryDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "raftstore")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
+	return dir
+}
+
+// mustOpenWithSmallSegments saves each later start from reading megabytes of zeros.
+func mustOpenWithSmallSegments(t testing.TB, dir string) *Stores {
+	t.Helper()
+	small := func(name string, value, _ int64) int64 {
+		if name == "SegmentBytes" {
+			return 16 << 10
+		}
+		return value
+	}
+	s, err := Options{Vary: small}.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+	require.NoError(t, err)
+	return s
 }
 
 // filledDir returns the data directory of a node that has stopped, and the digest of its content. Entries take about 100 bytes.
 func filledDir(t testing.TB, entries uint64, open func(testing.TB, string) *Stores) (dir, content string) {
 	t.Helper()
-	dir = t.TempDir()
+	dir = memoryDir(t)
 	s := open(t, dir)
 	require.NoError(t, s.Stable.Set([]byte(KeyForming), []byte(`{"node-1":"A","node-2":"B"}`)))
 	require.NoError(t, s.Stable.Set([]byte(keyOwner), []byte("node-2")))
 	require.NoError(t, s.Stable.Set([]byte(KeyAddresses), []byte(`{"node-1":"h1:1"}`)))
-	fillStores(t, s, 1, entries)
+	// The last entries have a transaction each, so that the file has older pages with the same keys.
+	batch := make([]*raft.Log, entries-min(entries, 300))
+	for i := range batch {
+		batch[i] = &raft.Log{Index: uint64(i + 1), Term: 2, Data: fmt.Appendf(nil, "data of entry %d", i+1)}
+	}
+	for some := range slices.Chunk(batch, 100) {
+		require.NoError(t, s.Log.StoreLogs(some))
+	}
+	fillStores(t, s, uint64(len(batch))+1, entries)
 	require.NoError(t, s.Log.DeleteRange(1, entries/3))
 	snapshot(t, s, entries/2)
 	content = contentOf(t, s)
@@ -83,66 +135,74 @@ func pageNumbers(file []byte, pages []int) map[int]bool {
 // error with the name of the file, or the node reads what was written. It never panics, neither here nor in a goroutine
 // of bolt's, which would end this test.
 func TestADamagedLogIsRefusedByNameOrReadAsItWas(t *testing.T) {
-	for entries, open := range map[uint64]func(testing.TB, string) *Stores{6: mustOpenStores, 5: mustOpenUnmigrated, 300: mustOpenUnmigrated, 6000: mustOpenUnmigrated} {
-		dir, content := filledDir(t, entries, open)
-		path := filepath.Join(dir, BoltFile)
-		require.NoError(t, unseal(path)) // a node that was killed leaves no checksum
-		whole, err := os.ReadFile(path)
-		require.NoError(t, err)
-		var used []int // offsets of the pages that are not empty
-		for at := 0; at < len(whole); at += os.Getpagesize() {
-			if bytes.ContainsFunc(whole[at:at+os.Getpagesize()], func(r rune) bool { return r != 0 }) {
-				used = append(used, at)
-			}
-		}
-		try := func(what string, data []byte) (refused bool) {
-			t.Helper()
-			require.NoError(t, os.Remove(path))
-			require.NoError(t, os.WriteFile(path, data, 0o600))
-			s, err := OpenUnmigrated(dir, func(err error) { assert.NoError(t, err, what) }, hclog.NewNullLogger())
-			if err != nil {
-				require.ErrorIs(t, err, ErrDamaged, what)
-				require.ErrorContains(t, err, path, what)
-				require.ErrorContains(t, err, "leasehold repair", what)
-				return true
-			}
-			require.Equal(t, content, contentOf(t, s), what)
-			require.NoError(t, s.Close())
-			require.NoError(t, unseal(path))
-			return false
-		}
-		require.False(t, try("whole", whole))
+	t.Run("6 entries in segments", func(t *testing.T) { testDamagedLog(t, 6, 150, mustOpenWithSmallSegments) })
+	t.Run("5 entries", func(t *testing.T) { testDamagedLog(t, 5, 300, mustOpenUnmigrated) })
+	t.Run("300 entries", func(t *testing.T) { testDamagedLog(t, 300, 300, mustOpenUnmigrated) })
+	t.Run("6000 entries", func(t *testing.T) { testDamagedLog(t, 6000, 100, mustOpenUnmigrated) })
+}
 
-		refused, numbers := 0, pageNumbers(whole, used)
-		for range map[uint64]int{6: 150, 5: 300, 300: 300, 6000: 100}[entries] {
-			at := used[rand.IntN(len(used))]
-			switch rand.IntN(3) {
-			case 0:
-				at += rand.IntN(boltHeader)
-			case 1:
-				at += rand.IntN(512) // mostly elements
-			case 2:
-				at += rand.IntN(os.Getpagesize())
-			}
-			if numbers[at] {
-				continue
-			}
-			flipped := bytes.Clone(whole)
-			flipped[at] ^= 1 << rand.IntN(8)
-			if try(fmt.Sprintf("%d entries, byte %d is %#x instead of %#x", entries, at, flipped[at], whole[at]), flipped) {
-				refused++
-			}
+func testDamagedLog(t *testing.T, entries uint64, flips int, open func(testing.TB, string) *Stores) {
+	random := seededRandom(t)
+	dir, content := filledDir(t, entries, open)
+	path := filepath.Join(dir, BoltFile)
+	require.NoError(t, unseal(path)) // a node that was killed leaves no checksum
+	whole, err := os.ReadFile(path)
+	require.NoError(t, err)
+	var used []int // offsets of the pages that are not empty
+	for at := 0; at < len(whole); at += os.Getpagesize() {
+		if bytes.ContainsFunc(whole[at:at+os.Getpagesize()], func(r rune) bool { return r != 0 }) {
+			used = append(used, at)
 		}
-		assert.Positive(t, refused)
-		for range 20 {
-			end := rand.IntN(used[len(used)-1] + 1)
-			assert.True(t, try(fmt.Sprintf("%d entries, %d bytes left of %d", entries, end, len(whole)), whole[:end]), "%d bytes left", end)
+	}
+	try := func(what string, data []byte) (refused bool) {
+		t.Helper()
+		require.NoError(t, os.Remove(path))
+		require.NoError(t, os.WriteFile(path, data, 0o600))
+		s, err := OpenUnmigrated(dir, func(err error) { assert.NoError(t, err, what) }, hclog.NewNullLogger())
+		if err != nil {
+			require.ErrorIs(t, err, ErrDamaged, what)
+			require.ErrorContains(t, err, path, what)
+			require.ErrorContains(t, err, "leasehold repair", what)
+			return true
 		}
+		require.Equal(t, content, contentOf(t, s), what)
+		require.NoError(t, s.Close())
+		require.NoError(t, unseal(path))
+		return false
+	}
+	require.False(t, try("whole", whole))
+
+	refused, numbers := 0, pageNumbers(whole, used)
+	for range flips {
+		at := used[random.IntN(len(used))]
+		switch random.IntN(3) {
+		case 0:
+			at += random.IntN(boltHeader)
+		case 1:
+			at += random.IntN(512) // mostly elements
+		case 2:
+			at += random.IntN(os.Getpagesize())
+		}
+		if numbers[at] {
+			continue
+		}
+		was := whole[at]
+		whole[at] ^= 1 << random.IntN(8)
+		if try(fmt.Sprintf("byte %d is %#x instead of %#x", at, whole[at], was), whole) {
+			refused++
+		}
+		whole[at] = was
+	}
+	assert.Positive(t, refused)
+	for range 20 {
+		end := random.IntN(used[len(used)-1] + 1)
+		assert.True(t, try(fmt.Sprintf("%d bytes left of %d", end, len(whole)), whole[:end]), "%d bytes left", end)
 	}
 }
 
 // If a node has stopped in good order, any changed bit in its log is noticed.
 func TestAnyDamageToTheLogOfAStoppedNodeIsRefused(t *testing.T) {
+	random := seededRandom(t)
 	dir, content := filledDir(t, 20, mustOpenUnmigrated)
 	path := filepath.Join(dir, BoltFile)
 	whole, err := os.ReadFile(path)
@@ -163,13 +223,13 @@ func TestAnyDamageToTheLogOfAStoppedNodeIsRefused(t *testing.T) {
 	root := int(meta.root) * os.Getpagesize()
 	for at := root; at < root+512; at++ { // the root page, which refers to the newest pages and not to older ones
 		flipped := bytes.Clone(whole)
-		flipped[at] ^= 1 << rand.IntN(8)
+		flipped[at] ^= 1 << random.IntN(8)
 		refused(flipped, "byte %d is %#x instead of %#x", at, flipped[at], whole[at])
 	}
 	for range 200 {
-		at := rand.IntN(len(whole))
+		at := random.IntN(len(whole))
 		flipped := bytes.Clone(whole)
-		flipped[at] ^= 1 << rand.IntN(8)
+		flipped[at] ^= 1 << random.IntN(8)
 		refused(flipped, "byte %d is %#x instead of %#x", at, flipped[at], whole[at])
 		refused(whole[:at], "%d bytes", at)
 	}
@@ -180,7 +240,7 @@ func TestAnyDamageToTheLogOfAStoppedNodeIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	for at := range seal {
 		flipped := bytes.Clone(seal)
-		flipped[at] ^= 1 << rand.IntN(8)
+		flipped[at] ^= 1 << random.IntN(8)
 		require.NoError(t, os.WriteFile(path+boltSum, flipped, 0o600))
 		require.NoError(t, verifyBolt(path, &raft.SnapshotMeta{Index: 10}))
 	}
@@ -195,6 +255,7 @@ func TestAnyDamageToTheLogOfAStoppedNodeIsRefused(t *testing.T) {
 // If a bit of a snapshot is changed, or one of its files is cut off anywhere, the start or the reading of the state
 // fails with the name of the snapshot, or the snapshot means what it meant before.
 func TestADamagedSnapshotIsRefusedByNameOrReadAsItWas(t *testing.T) {
+	random := seededRandom(t)
 	dir, _ := filledDir(t, 20, mustOpenUnmigrated)
 	s := mustOpenUnmigrated(t, dir)
 	_, wire := raft.NewInmemTransport("node-1")
@@ -229,12 +290,12 @@ func TestADamagedSnapshotIsRefusedByNameOrReadAsItWas(t *testing.T) {
 		require.NoError(t, err)
 		for range 150 {
 			other := bytes.Clone(whole)
-			at := rand.IntN(len(whole))
+			at := random.IntN(len(whole))
 			what := fmt.Sprintf("%s cut at %d", filepath.Base(path), at)
-			if rand.IntN(5) == 0 {
+			if random.IntN(5) == 0 {
 				other = other[:at]
 			} else {
-				other[at] ^= 1 << rand.IntN(8)
+				other[at] ^= 1 << random.IntN(8)
 				what = fmt.Sprintf("%s with %#x instead of %#x at %d", filepath.Base(path), other[at], whole[at], at)
 			}
 			require.NoError(t, os.WriteFile(path, other, 0o600))
