@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,14 +17,14 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
-// lossyConn delays every third write, as TCP does after two lost packets.
+// lossyConn delays some writes, as TCP does after two lost packets.
 type lossyConn struct {
 	net.Conn
-	lossy func() bool
+	lost func() bool
 }
 
 func (c lossyConn) Write(p []byte) (int, error) {
-	if c.lossy() && rand.N(3) == 0 {
+	if c.lost() {
 		time.Sleep(600 * time.Millisecond)
 	}
 	return c.Conn.Write(p)
@@ -43,6 +44,8 @@ func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var roles atomic.Pointer[[2]string]
+				var drawing sync.Mutex // guards random
+				random := rand.New(rand.NewPCG(1, 0))
 				c := clustertest.New(t, scene.size, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 					from, dial := config.ID, config.Dial
 					config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
@@ -50,7 +53,12 @@ func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.
 						if err != nil {
 							return nil, err
 						}
-						return lossyConn{conn, func() bool { r := roles.Load(); return r != nil && scene.lossy(from, to, r[0], r[1]) }}, nil
+						return lossyConn{conn, func() bool {
+							drawing.Lock()
+							defer drawing.Unlock()
+							r := roles.Load()
+							return r != nil && scene.lossy(from, to, r[0], r[1]) && random.IntN(3) == 0
+						}}, nil
 					}
 				}})
 				c.WaitReady()

@@ -232,8 +232,9 @@ func BenchmarkCount(b *testing.B) {
 func BenchmarkGet(b *testing.B) {
 	m, _ := filled(b, 100_000)
 	keys := make([]Key, 4096)
+	random := rand.New(rand.NewPCG(1, 0))
 	for i := range keys {
-		keys[i] = leaseKey(1 + rand.IntN(100_000))
+		keys[i] = leaseKey(1 + random.IntN(100_000))
 	}
 	b.ReportAllocs()
 	i := 0

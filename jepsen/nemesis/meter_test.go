@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -45,7 +46,9 @@ func TestMeterCountsWhatClientsWentThrough(t *testing.T) {
 	assert.Equal(t, 530*time.Millisecond/13, mean)
 }
 
-func TestMeterTellsHowNodesDateObjects(t *testing.T) {
+func TestMeterTellsHowNodesDateObjects(t *testing.T) { synctest.Test(t, meterTellsHowNodesDateObjects) }
+
+func meterTellsHowNodesDateObjects(t *testing.T) {
 	m := NewMeter()
 	before := time.Now()
 	created := func(offset time.Duration) *history.Answer {
@@ -55,8 +58,8 @@ func TestMeterTellsHowNodesDateObjects(t *testing.T) {
 	done(m, "1", "n1", 3, 4, history.OK, created(0))
 	off, ok := m.dated("n1", before)
 	require.True(t, ok)
-	assert.InDelta(t, -time.Hour, off, float64(2*time.Second))
-	_, ok = m.dated("n1", time.Now())
+	assert.InDelta(t, -time.Hour, off, float64(time.Second))
+	_, ok = m.dated("n1", time.Now().Add(time.Second))
 	assert.False(t, ok, "nothing was created since")
 	_, ok = m.dated("n2", before)
 	assert.False(t, ok)

@@ -180,13 +180,14 @@ func TestTheLogNamesWhoIsHeldBackButSeldom(t *testing.T) {
 
 func TestNothingIsLeftAfterAnyUse(t *testing.T) {
 	play(t, Config{Capacity: 8, Reserve: 2, MaxWaiting: 10, ReclaimAfter: time.Millisecond}, func(t *testing.T, s *scene) {
-		some := func() time.Duration { return rand.N(4 * time.Millisecond).Round(time.Millisecond) }
 		var workers sync.WaitGroup
 		for i := range 40 {
 			workers.Go(func() {
+				random := rand.New(rand.NewPCG(1, uint64(i)))
+				some := func() time.Duration { return time.Duration(random.IntN(5)) * time.Millisecond }
 				var a asker
 				for range 100 {
-					if s.Take(t.Context(), &a.Ticket, Claim{User: strconv.Itoa(i % 7 / 3), Weight: 1 + rand.Int64N(3), Until: time.Now().Add(some())}) == nil {
+					if s.Take(t.Context(), &a.Ticket, Claim{User: strconv.Itoa(i % 7 / 3), Weight: 1 + random.Int64N(3), Until: time.Now().Add(some())}) == nil {
 						held, _ := s.Held()
 						assert.LessOrEqual(t, held, int64(10))
 						a.Idle(&a)
