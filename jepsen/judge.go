@@ -94,7 +94,7 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 	}
 	discountOverload(verdict.Results, f.Overloads)
 	verdict.Sum()
-	outcome := Outcome{Dir: dir, Report: verdict, Coverage: nemesis.Cover(h), Figures: figures}
+	outcome := Outcome{Dir: dir, Began: f.Began, Mode: f.Mode, Report: verdict, Coverage: nemesis.Cover(h), Figures: figures}
 	err = report.WriteFile(dir, timelineFile, func(out io.Writer) error { return check.WriteTimeline(h, verdict, out) })
 	return outcome, errors.Join(err, report.Write(dir, h, verdict, report.Run{
 		Name: filepath.Base(dir), Began: f.Began, Workload: spec.Work(), Nemesis: strings.Join(spec.Faults(), ","),

@@ -59,7 +59,9 @@ type Options struct {
 // Outcome is the result of a run.
 type Outcome struct {
 	Dir      string
+	Began    time.Time
 	Took     time.Duration
+	Mode     string // of the testbed
 	Report   check.Report
 	Coverage nemesis.Coverage
 	Figures  ledger.Figures

@@ -21,7 +21,7 @@ const goneFor = 20e9
 
 // judgeCoordination judges the leases whose holders the server elects from candidates. Each holder was a candidate (C1). Once no fault is
 // active and no candidate comes or goes, the right candidate holds the lease (C2), and some candidate does (C3), within
-// electedWithin. No candidate is elected long after it left, and no lease is deleted while it has a candidate (C4). The right
+// Coordination. No candidate is elected long after it left, and no lease is deleted while it has a candidate (C4). The right
 // candidate has the lowest emulation version, and among equals the lowest binary version.
 func judgeCoordination(l *log) Result {
 	r := l.reporter("coordination", "C1", "C2", "C3", "C4")
@@ -41,14 +41,14 @@ func judgeCoordination(l *log) Result {
 		lease := coordinated{reporter: r, key: key, entries: l.objects[key].entries}
 		lease.judgeVersions(all)
 		for _, s := range l.stablePeriods(all) {
-			if s.to-s.from > electedWithin && len(s.candidates) > 0 {
+			if s.to-s.from > int64(l.options.Coordination) && len(s.candidates) > 0 {
 				calm++
 				lease.judgeHolders(s)
 			}
 		}
 	}
 	if len(perKey) > 0 && calm == 0 {
-		r.note(Invalid, "validity", between(0, l.h.End), "no coordinated lease had a calm time of more than %s, so it was not judged whom the server chooses", length(electedWithin))
+		r.note(Invalid, "validity", between(0, l.h.End), "no coordinated lease had a calm time of more than %s, so it was not judged whom the server chooses", length(int64(l.options.Coordination)))
 	}
 	r.result.Note = english.Number(calm) + " calm times of leases"
 	return r.done()
@@ -89,7 +89,7 @@ func (c *coordinated) judgeVersions(events []*history.Event) {
 			}
 		}
 		// A candidate reports that it stands soon after it created its LeaseCandidate.
-		if at, ok := stood[e.Holder]; !ok || at > e.seen+electedWithin {
+		if at, ok := stood[e.Holder]; !ok || at > e.seen+int64(c.options.Coordination) {
 			c.broke("C1", e.proof(), "%q holds %s at revision %d and was no candidate", e.Holder, c.key, e.Revision)
 		}
 	}
@@ -145,10 +145,10 @@ func (l *log) stablePeriods(all []*history.Event) (found []stablePeriod) {
 	return found
 }
 
-// judgeHolders judges the holders during a stablePeriod that is longer than electedWithin.
+// judgeHolders judges the holders during a stablePeriod that is longer than Coordination.
 func (c *coordinated) judgeHolders(s stablePeriod) {
 	right := bestCandidate(s.candidates)
-	due := s.from + electedWithin
+	due := s.from + int64(c.options.Coordination)
 	// The version that clients knew at due, and all later ones.
 	next := search(c.entries, func(e *entry) bool { return e.seen > due })
 	for at := due; at < s.to; next++ {

@@ -14,13 +14,13 @@ import (
 // fewCalls is the number of unanswered calls in a row to one node that is accepted, however long they take.
 const fewCalls = 5
 
-// judgeLiveness judges that each call ends within longestCall, and that the cluster and its nodes answer within Recovery.
+// judgeLiveness judges that each call ends within Patience, and that the cluster and its nodes answer within Recovery.
 func judgeLiveness(l *log) Result {
 	r := l.reporter("liveness", "D5")
 	var acks []int64 // times of answers
 	var unserved []*operation
 	for _, op := range l.ops {
-		if op.Settled == history.Never && l.h.End-op.Invoked > longestCall {
+		if op.Settled == history.Never && l.h.End-op.Invoked > int64(l.options.Patience) {
 			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "%s, called at %s, was never answered nor given up in %s", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
 		}
 		if !history.Writes(op.F) {

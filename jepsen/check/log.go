@@ -45,7 +45,8 @@ type object struct {
 	key     string
 	entries []*entry // by revision
 	written bool     // operations of the history write it
-	elected bool     // it is a lease that electors hold; their writes are not in the history
+	elected bool     // it is a lease that electors hold
+	foreign bool     // it has writers, such as electors, whose writes are not in the history
 	// uncertainSince is when the first write was called whose outcome or revision is unknown, or history.Never.
 	uncertainSince int64
 }

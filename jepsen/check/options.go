@@ -37,11 +37,22 @@ type Options struct {
 
 	// Own lists the key prefixes to judge. An empty list means all keys.
 	Own []string
+	// Foreign lists the prefixes of keys that writers outside the history change, besides the leases that electors hold.
+	Foreign []string
 	// Peer means that the server is a kube-apiserver. Only the guarantees of Kubernetes are judged.
 	Peer bool
 
 	// Recovery is how long writes may stay unacknowledged after a fault last touched the leader or a majority. Default 10 s.
 	Recovery time.Duration
+	// Settle is how long a write without an answer may still take effect after its client gave up and the last fault ended. Default 5 s.
+	Settle time.Duration
+	// Patience is how long a call may stay open. Default 60 s.
+	Patience time.Duration
+	// Slow is the lag from which the reader of a watch counts as slow. If such a reader misses an event, W10 is broken and not W3. Default 5 s.
+	Slow time.Duration
+	// Coordination is how long the server may take to elect the right candidate once no fault is active and no candidate comes or goes.
+	// Default 40 s: client-go waits up to 30 s before it repeats a failed watch.
+	Coordination time.Duration
 	// Remembers means that nodes keep minutes of past revisions, so that a node must not answer 410 for a recent one.
 	Remembers bool
 
@@ -58,19 +69,6 @@ type Options struct {
 	Findings int
 }
 
-// Bounds on time, in nanoseconds of the history.
-const (
-	// lateEffect is how long a write without an answer may still take effect after its client gave up and the last fault ended.
-	lateEffect = int64(5 * time.Second)
-	// longestCall is how long a call may stay open.
-	longestCall = int64(60 * time.Second)
-	// slowReader is the lag from which the reader of a watch counts as slow. If such a reader misses an event, W10 is broken and not W3.
-	slowReader = int64(5 * time.Second)
-	// electedWithin is how long the server may take to elect the right candidate once no fault is active and no candidate comes or goes.
-	// client-go waits up to 30 s before it repeats a failed watch.
-	electedWithin = int64(40 * time.Second)
-)
-
 // End is the end of a node's process that the harness had not ended.
 type End struct {
 	Node string
@@ -79,6 +77,10 @@ type End struct {
 
 func (o Options) withDefaults() Options {
 	o.Recovery = cmp.Or(o.Recovery, 10*time.Second)
+	o.Settle = cmp.Or(o.Settle, 5*time.Second)
+	o.Patience = cmp.Or(o.Patience, 60*time.Second)
+	o.Slow = cmp.Or(o.Slow, 5*time.Second)
+	o.Coordination = cmp.Or(o.Coordination, 40*time.Second)
 	o.LinearOperations = cmp.Or(o.LinearOperations, 1_000_000)
 	o.LinearTimeout = cmp.Or(o.LinearTimeout, 60*time.Second)
 	o.Findings = cmp.Or(o.Findings, 20)
@@ -87,5 +89,9 @@ func (o Options) withDefaults() Options {
 
 // own reports whether a key is to be judged.
 func (o *Options) own(key string) bool {
-	return len(o.Own) == 0 || slices.ContainsFunc(o.Own, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	return len(o.Own) == 0 || hasAnyPrefix(key, o.Own)
+}
+
+func hasAnyPrefix(key string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }

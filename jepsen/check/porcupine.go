@@ -142,7 +142,7 @@ func fitsModel(o *object, ops []*operation) bool {
 	withoutEntry := func(op *operation) bool {
 		return op.Outcome == history.OK && history.Writes(op.F) && op.F != history.Delete && !op.Request.Same && op.entry == nil
 	}
-	return !o.elected && !slices.ContainsFunc(o.entries, unexplained) && !slices.ContainsFunc(ops, withoutEntry)
+	return !o.foreign && !slices.ContainsFunc(o.entries, unexplained) && !slices.ContainsFunc(ops, withoutEntry)
 }
 
 // constrainsState reports whether an operation shows or may change the current state of its object.

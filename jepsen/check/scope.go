@@ -29,7 +29,7 @@ func (l *log) firstMissing(s scope, revision uint64, answered int64, shown map[s
 		if shown[o.key] || o.uncertain(answered) {
 			continue
 		}
-		if e := o.at(revision); s.matches(e) && (!o.elected || l.covering(e.Revision, revision) != nil) {
+		if e := o.at(revision); s.matches(e) && (!o.foreign || l.covering(e.Revision, revision) != nil) {
 			return e
 		}
 	}

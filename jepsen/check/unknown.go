@@ -24,7 +24,7 @@ func (b *logBuilder) resolveUnknown() {
 		}
 		watched := since < op.Invoked
 		switch v := op.Version(); {
-		case unanswered && max(op.Settled, b.faults.healed) <= until-lateEffect && (watched || op.object != nil && b.complete(op.object, b.knownBefore(op.Invoked), final)):
+		case unanswered && max(op.Settled, b.faults.healed) <= until-int64(b.options.Settle) && (watched || op.object != nil && b.complete(op.object, b.knownBefore(op.Invoked), final)):
 			resolved++
 		case v != nil && v.UID != "" && op.Returned < until && watched:
 			b.broke("D1", op.proof(), "lost: %s was %s, but no watch saw the object with uid %s go, although watches of everything came to revision %d", op, op.outcome(), v.UID, final)

@@ -59,7 +59,7 @@ func buildLog(h *history.History, options Options) (*log, Result) {
 func (b *logBuilder) object(key string) *object {
 	o := b.objects[key]
 	if o == nil {
-		o = &object{key: key, uncertainSince: history.Never, elected: b.elected[key]}
+		o = &object{key: key, uncertainSince: history.Never, elected: b.elected[key], foreign: b.elected[key] || hasAnyPrefix(key, b.options.Foreign)}
 		b.objects[key] = o
 	}
 	return o

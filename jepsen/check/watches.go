@@ -83,7 +83,7 @@ func (w *watchCheck) judgeEvent(c history.Arrival) {
 	w.tested("W1", "W2", "W3", "W4", "W5")
 	w.advance(c, c.Version.Revision)
 	e := w.byRevision[c.Version.Revision]
-	w.testedIf(e != nil && c.Time-e.seen >= slowReader, "W10")
+	w.testedIf(e != nil && c.Time-e.seen >= int64(w.options.Slow), "W10")
 	switch {
 	case e == nil:
 		if o := w.objects[c.Version.Key]; o == nil || !o.uncertain(c.Time) { // otherwise it may be a deletion whose answer had no revision
@@ -101,7 +101,7 @@ func (w *watchCheck) judgeEvent(c history.Arrival) {
 func (w *watchCheck) judgeType(c history.Arrival, e *entry) {
 	want := "MODIFIED"
 	switch before, now := w.scope.matches(e.prev), w.scope.matches(e); {
-	case e.prev == nil && (!now || e.object.elected || e.writer == nil):
+	case e.prev == nil && (!now || e.object.foreign || e.writer == nil):
 		return // the object may have existed before the history began
 	case !before && !now:
 		w.wrongEvent("W5", c, "which is not in the group %q and was not before", w.scope.group)
@@ -141,7 +141,7 @@ func (w *watchCheck) advance(c history.Arrival, revision uint64) {
 		guarantee, how = "W7", "got a bookmark of"
 	case atStart:
 		guarantee, how = "W6", fmt.Sprintf("was to begin after %d, and began with revision", w.start)
-	case c.Time-e.seen >= slowReader:
+	case c.Time-e.seen >= int64(w.options.Slow):
 		guarantee, how = "W10", fmt.Sprintf("read %s late, and went on with revision", length(c.Time-e.seen))
 	}
 	proof := between(min(e.seen, c.Time), c.Time, c.Index, e.line, w.stream.Index).about(e.Key)

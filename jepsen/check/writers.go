@@ -25,7 +25,7 @@ func (b *logBuilder) findWriter(e *entry, o observation) {
 	switch earlier := op.entry; {
 	case earlier != nil && b.resent[e.ID]:
 		guarantee, sentence = "V5", fmt.Sprintf("a write that changes nothing made a change: %s shows the work of %s, as revision %d did before", e.name(), op, earlier.Revision)
-	case earlier != nil && e.object.elected && earlier.object == e.object: // electors change the object and leave the ID on it
+	case earlier != nil && e.object.foreign && earlier.object == e.object: // electors change the object and leave the ID on it
 	case earlier != nil:
 		guarantee, sentence = "A1", fmt.Sprintf("%s took effect twice, as %s and as %s", op, earlier.name(), e.name())
 	case op.object != nil && op.object != e.object:
@@ -117,7 +117,7 @@ func (b *logBuilder) failedWithEffect(op *operation, e *entry) {
 }
 
 // needsWriter reports whether an operation of the history must have made the entry, and not an elector or another client.
-func (e *entry) needsWriter() bool { return !e.object.elected && (e.ID != "" || e.object.written) }
+func (e *entry) needsWriter() bool { return !e.object.foreign && (e.ID != "" || e.object.written) }
 
 // setWriter records that an operation, and no other, made the entry.
 func (e *entry) setWriter(op *operation) {

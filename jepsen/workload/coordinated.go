@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -17,8 +18,8 @@ import (
 )
 
 const (
-	// steadyTime is how long candidates stay as they are at the end. It is longer than the checkers give the server to elect the right one.
-	steadyTime = 55 * time.Second
+	// CoordinatedSpan is how long candidates stay as they are at the end. It is longer than the checkers give the server to elect the right one.
+	CoordinatedSpan = 55 * time.Second
 	// watchTimeout bounds each request of a candidate, watches included, so that it leaves a node that hangs.
 	watchTimeout = 10 * time.Second
 	// withdrawTime is how long a candidate tries to delete its LeaseCandidate. After that the server must notice by itself that it left.
@@ -33,7 +34,7 @@ const (
 var coordinatedTiming = Timing{LeaseDuration: 6 * time.Second, RenewDeadline: 4 * time.Second, RetryPeriod: time.Second, Timeout: 2 * time.Second}
 
 // coordinated runs client-go's candidates and electors for leases whose holder the server elects. One of their hosts is paused at times.
-// Candidates come and go, each time with other versions. When ctx ends, all stay for steadyTime, which shows whom the server elects.
+// Candidates come and go, each time with other versions. When ctx ends, all stay for Standstill, which shows whom the server elects.
 func coordinated(ctx context.Context, p *part) {
 	if !p.ClientGo {
 		return
@@ -51,7 +52,7 @@ func coordinated(ctx context.Context, p *part) {
 		}
 	}
 	<-ctx.Done()
-	time.Sleep(steadyTime)
+	time.Sleep(cmp.Or(p.Standstill, CoordinatedSpan))
 }
 
 // candidate is a host's candidate for one coordinated lease.

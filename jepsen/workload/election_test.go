@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/leasehold/leasehold/jepsen/history"
 	"github.com/leasehold/leasehold/jepsen/workload"
@@ -105,4 +106,30 @@ func TestACandidateThatCannotRenewYields(t *testing.T) {
 	require.NotZero(t, renewed)
 	require.NotZero(t, yielded)
 	assert.LessOrEqual(t, yielded-renewed, (workload.BriskTiming.RetryPeriod + workload.BriskTiming.RenewDeadline).Nanoseconds(), "at its deadline, though it waits for an answer")
+}
+
+func TestCandidatesStayForTheStandstill(t *testing.T) {
+	// One of these handlers sleeps until the real time of the last error, which is decades ahead of the simulated time.
+	handlers := utilruntime.ErrorHandlers
+	utilruntime.ErrorHandlers = nil
+	defer func() { utilruntime.ErrorHandlers = handlers }()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		f.fault = func(w http.ResponseWriter, r *http.Request, _ http.HandlerFunc) bool {
+			candidates := strings.Contains(r.URL.Path, "leasecandidates")
+			if candidates {
+				refuse(w, http.StatusNotFound, "NotFound")
+			}
+			return candidates
+		}
+		w, err := workload.New(workload.Options{Endpoints: nodes(f), Recorder: history.NewRecorder(new(bytes.Buffer), nil),
+			Rate: 1, Clients: 1, Prefix: "t", ClientGo: true, Standstill: 3 * workload.CoordinatedSpan}, "coordinated")
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		require.NoError(t, w.Run(ctx))
+		assert.Greater(t, time.Since(began), 3*workload.CoordinatedSpan)
+		time.Sleep(5 * time.Minute) // client-go does not wait for its informers, which end after their backoff
+	})
 }

@@ -42,6 +42,8 @@ type Options struct {
 	SlowEvery time.Duration
 	// Elections is the timing of all electors. The zero value is BriskTiming.
 	Elections Timing
+	// Standstill is how long candidates for coordinated leases stay as they are at the end. 0 is CoordinatedSpan.
+	Standstill time.Duration
 	// Ending bounds the time that Run takes after its context ended. 0 is a minute.
 	Ending time.Duration
 	// Weight is the number of bytes of text in a heavy object. Sixty times Weight must be more than the buffers between a server and a
