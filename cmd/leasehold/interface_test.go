@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -35,7 +34,8 @@ import (
 //	exits.txt    1 status --kubeconfig missing     (exit status, arguments)
 //	routes.txt   200 GET /healthz                  (answer to an administrator)
 //	metrics.txt  apiserver_request_total counter code,resource,...
-//	NAME.api     the exported Go API of the package, as apidiff -w has it; NAME has - for /
+//
+// goapi_test.go describes the files with the Go API.
 
 func TestFlagsOfEveryReleaseAreTaken(t *testing.T) {
 	for release, lines := range releasedLines(t, "flags.txt") {
@@ -187,34 +187,6 @@ func (c *devRun) metrics() map[string][]string {
 	return found
 }
 
-func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(released, "v*", "*.api"))
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		absolute, err := filepath.Abs(file)
-		require.NoError(t, err)
-		name := strings.ReplaceAll(strings.TrimSuffix(filepath.Base(file), ".api"), "-", "/")
-		command := apidiff(t, name, "-incompatible", absolute)
-		var messages strings.Builder // of go itself, such as downloads
-		command.Stderr = &messages
-		changes, err := command.Output()
-		require.NoError(t, err, messages.String())
-		// fsm.LevelNewest names the newest feature level, so its value rises with each.
-		assert.Empty(t, regexp.MustCompile(`(?m)^- LevelNewest: value changed .*\n`).ReplaceAllString(string(changes), ""), file)
-	}
-}
-
-// apidiff returns a command that runs in the directory of a package, since that may be a module of its own.
-func apidiff(t *testing.T, dir string, arguments ...string) *exec.Cmd {
-	t.Helper()
-	tool, err := exec.Command("go", "tool", "-n", "apidiff").Output()
-	require.NoError(t, err)
-	command := exec.Command(strings.TrimSpace(string(tool)), append(arguments, module+"/"+dir)...)
-	command.Dir = filepath.Join(repository, dir)
-	return command
-}
-
 // releasedLines returns the lines of a file of each release that has it.
 func releasedLines(t *testing.T, name string) map[string][]string {
 	t.Helper()
@@ -248,12 +220,7 @@ func writeInterface(t *testing.T, dir string) {
 	} {
 		routes = append(routes, c.routeLine(route))
 	}
-	for _, name := range []string{"fsm", "cluster", "httpapi", "cmd/leasehold/leaseholdtest", "cmd/leasehold/leaselock"} {
-		file, err := filepath.Abs(filepath.Join(dir, strings.ReplaceAll(name, "/", "-")+".api"))
-		require.NoError(t, err)
-		out, err := apidiff(t, name, "-w", file).CombinedOutput()
-		require.NoError(t, err, "%s", out)
-	}
+	writeGoAPI(t, repository, dir)
 	found := c.metrics()
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		if unsteady.MatchString(name) {
