@@ -94,7 +94,4 @@ func readFile(t *testing.T, file string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// freePorts returns the first of a block of ports that holds all offsets.
-func freePorts(t *testing.T, _ ...int) int { return devtest.Ports(t) }
-
 func loopback(port int) string { return devtest.Loopback(port) }
