@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -68,9 +69,9 @@ func over2(method, path string, more ...string) []string {
 // TestStreamsOpenedAndResetAreCheap opens watches and resets each at once, so that they never count as concurrent streams.
 func TestStreamsOpenedAndResetAreCheap(t *testing.T) {
 	const (
-		rounds         = 4
+		rounds         = 3
 		streams        = 3 * maxStreams // in each round; net/http closes the connection when four times maxStreams wait for a handler
-		bytesPerStream = 32 << 10
+		bytesPerStream = 16 << 10
 	)
 	d := openDoor(t)
 	watches, handlers := d.limits().watches, &countedHandler{Handler: d.server.Config.Handler}
@@ -83,14 +84,21 @@ func TestStreamsOpenedAndResetAreCheap(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	stream := uint32(1)
 	for range rounds {
-		for i := range streams {
-			require.NoError(t, f.open(stream, true, watch...))
-			if i == streams-1 { // the answer shows that the server has read the whole round, and accepts these requests
-				require.Equal(t, "200", f.statusOf(t, stream))
+		func() {
+			handlers.held.Lock()
+			defer handlers.held.Unlock()
+			for range streams {
+				require.NoError(t, f.open(stream, true, watch...))
+				require.NoError(t, f.WriteRSTStream(stream, http2.ErrCodeCancel))
+				stream += 2
 			}
-			require.NoError(t, f.WriteRSTStream(stream, http2.ErrCodeCancel))
-			stream += 2
-		}
+			require.NoError(t, f.WritePing(false, [8]byte{}))
+			nextFrame[*http2.PingFrame](t, f, 0) // the server has read the whole round
+		}()
+		require.NoError(t, f.open(stream, true, watch...))
+		require.Equal(t, "200", nextFrame[*http2.MetaHeadersFrame](t, f, stream).PseudoValue("status"), "the connection still serves")
+		require.NoError(t, f.WriteRSTStream(stream, http2.ErrCodeCancel))
+		stream += 2
 	}
 	require.Eventually(t, func() bool { return handlers.running.Load() == 0 }, time.Minute, 20*time.Millisecond, "a reset ends its handler")
 	runtime.ReadMemStats(&after)
@@ -108,7 +116,8 @@ func TestStreamsOpenedAndResetAreCheap(t *testing.T) {
 type countedHandler struct {
 	http.Handler
 	calls, running atomic.Int64
-	tooMany        atomic.Bool // more than maxStreams calls have run at once
+	tooMany        atomic.Bool  // more than maxStreams calls have run at once
+	held           sync.RWMutex // calls wait while it is locked, as on a busy server
 }
 
 func (h *countedHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -117,16 +126,18 @@ func (h *countedHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.running.Add(1) > maxStreams {
 		h.tooMany.Store(true)
 	}
+	h.held.RLock()
+	defer h.held.RUnlock()
 	h.Handler.ServeHTTP(w, r)
 }
 
-// statusOf returns the status code of a stream's answer, and skips the frames of other streams. ReadMetaHeaders must be set.
-func (f *frames) statusOf(t *testing.T, stream uint32) string {
+// nextFrame skips frames until one of type F comes on a stream.
+func nextFrame[F http2.Frame](t *testing.T, f *frames, stream uint32) F {
 	for {
 		frame, err := f.ReadFrame()
 		require.NoError(t, err)
-		if answer, ok := frame.(*http2.MetaHeadersFrame); ok && answer.StreamID == stream {
-			return answer.PseudoValue("status")
+		if wanted, ok := frame.(F); ok && frame.Header().StreamID == stream {
+			return wanted
 		}
 	}
 }
