@@ -70,7 +70,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test packages conformance race e2e chart-test nightly-race nightly-e2e
+WITH_SERVER := test packages conformance race e2e chart-test install-test nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export LEASEHOLD_TEST_BINARY := $(SERVER)
 
@@ -209,11 +209,12 @@ nightly-e2e: ## Run the long forms of make e2e: 20 kills, every kubectl, the who
 nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
 	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m .
 
-nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, 2,000 of leaselock, and 3,000 histories for the checkers
+nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, 2,000 of leaselock, 3,000 histories for the checkers, and new damage to logs
 	$(MAKE) sim SEEDS=30000 SEED=$(TODAY)
 	$(MAKE) sim-move SEEDS=5000 SEED=$(TODAY)
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
+	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY)
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions
 	$(MAKE) fuzz FUZZTIME=200000x

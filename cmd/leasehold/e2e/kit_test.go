@@ -208,8 +208,7 @@ func (c *cluster) tryKubectl(context, input string, args ...string) (string, err
 	return string(out), err
 }
 
-// kubectlCommand returns a command of kubectl that has not been started. Without kubectl the test is skipped, unless
-// LEASEHOLD_E2E_REQUIRE_KUBECTL is set.
+// kubectlCommand returns a command of kubectl that has not been started. Without kubectl the test is skipped.
 func (c *cluster) kubectlCommand(at string, args ...string) *exec.Cmd {
 	c.t.Helper()
 	needKubectl(c.t)

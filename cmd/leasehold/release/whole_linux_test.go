@@ -73,7 +73,7 @@ func TestGoInstallByModulePathRunsDev(t *testing.T) {
 // The test runs the image's file system, since many machines that can build an image cannot start a container.
 func TestImageRunsDevWithoutRoot(t *testing.T) {
 	skipIfShort(t)
-	need(t, "podman")
+	sh(t, "podman --version") // .ci/skips lists this test for -short, so a skip here would pass unseen
 	inOwnRoot(t, exportImage, func() {
 		sh(t, `mkdir -p /image/proc /image/dev; tar -xpf /in/image.tar -C /image; mount --bind /proc /image/proc; mount --rbind /dev /image/dev`)
 		assert.Equal(t, "1777\n755\n644", sh(t, "cd /image; stat -c %a tmp etc/ssl/certs etc/ssl/certs/ca-certificates.crt"))
