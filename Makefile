@@ -1,8 +1,8 @@
 # Everything here works with Go and make alone, except what asks for kubectl or a C compiler and says so.
 
 GO      ?= go
-# .ci/run replaces this by a command that also fails when a test skips.
-GOTEST  ?= $(GO) test
+# make lint runs vet. .ci/run replaces this by a command that also fails when a test skips.
+GOTEST  ?= $(GO) test -vet=off
 DIR     ?= .leasehold
 PORT    ?= 7443
 ROUNDS  ?= 5
@@ -72,7 +72,7 @@ test-server:
 
 WITH_SERVER := test packages conformance race e2e chart-test install-test nightly-race nightly-e2e
 $(WITH_SERVER): test-server
-$(WITH_SERVER): export LEASEHOLD_TEST_BINARY := $(SERVER)
+$(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
 # Many tests wait for real time, so more of them run at once than a small machine has cores.
 test: ## Test the server, the commands, the harness and leaselock; needs no root and no installation
@@ -94,6 +94,7 @@ seeded: ## Test that each seeded fault breaks what it says, in binaries for the 
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
 	$(GOTEST) -race -p 3 -timeout 30m ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
 
+lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
 	@unformatted=$$(gofmt -l .); test -z "$$unformatted" || { echo "gofmt wants to change:"; echo "$$unformatted"; exit 1; }
 	set -e; staticcheck=$$($(GO) tool -n staticcheck); for module in . $(E2E) $(KUBE) $(RELEASE) $(CHART) $(LOCK); do \

@@ -26,7 +26,7 @@ const patience = 60 * time.Second
 
 const repository = "../.."
 
-// binary is the server: LEASEHOLD_TEST_BINARY, as in cmd/leasehold/internal/devtest, or else one that is built once for all tests.
+// binary is the server: TEST_LEASEHOLD_BINARY, as in cmd/leasehold/internal/devtest, or else one that is built once for all tests.
 var binary string
 
 // visitServer opens the server and the directories of its sources, so that a change voids a cached result. A test must call it: go test
@@ -51,7 +51,7 @@ func runTests(m *testing.M) int {
 	if os.Getenv(sceneMode) != "" {
 		return m.Run()
 	}
-	if binary = os.Getenv("LEASEHOLD_TEST_BINARY"); binary != "" {
+	if binary = os.Getenv("TEST_LEASEHOLD_BINARY"); binary != "" {
 		if !filepath.IsAbs(binary) {
 			binary, _ = filepath.Abs(filepath.Join(repository, binary)) // visitServer reports a wrong path
 		}

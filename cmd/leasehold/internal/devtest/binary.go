@@ -6,9 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +18,7 @@ import (
 
 // binaryVariable names a server that is built already from the present sources. It must lie in the repository, where go test notices
 // that it changes. A relative path begins at the repository's root.
-const binaryVariable = "LEASEHOLD_TEST_BINARY"
+const binaryVariable = "TEST_LEASEHOLD_BINARY"
 
 // dir is written by Main, before the tests run.
 var dir string
@@ -38,6 +40,9 @@ func run(m *testing.M, prepare []func() error) (code int, err error) {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return 1, err
 	}
+	if signal.Ignored(syscall.SIGHUP) { // under nohup: a child would ignore it too, unless this process catches it
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	for _, step := range prepare {
 		if err := step(); err != nil {
 			return 1, err
@@ -49,7 +54,7 @@ func run(m *testing.M, prepare []func() error) (code int, err error) {
 // Dir returns a directory that lasts for all tests of the package. Every user may read it.
 func Dir() string { return dir }
 
-// Server returns the file leasehold in Dir, which every user may run. It is a copy of LEASEHOLD_TEST_BINARY, or else it is built once,
+// Server returns the file leasehold in Dir, which every user may run. It is a copy of TEST_LEASEHOLD_BINARY, or else it is built once,
 // without the test's own flags such as -race.
 //
 // A change of the server voids a cached result only if a test of the main module makes the first call: go test does not see what
