@@ -37,6 +37,8 @@ HOLDERS := --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
 LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
 HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
+# These tests run none of the product in their own process, so the race detector would watch only the test.
+OUTSIDE := '^Test((Gated)?ThreeNodes|Lock|ReleasesHoldNothingOfTheSeededFaults|GoAPIOfEveryReleaseCompiles)$$'
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 # Another range of the simulator's seeds for each day.
@@ -92,7 +94,7 @@ seeded: ## Test that each seeded fault breaks what it says, in binaries for the 
 	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
-	$(GOTEST) -race -p 3 -timeout 30m ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
+	$(GOTEST) -race -p 3 -timeout 30m -skip $(OUTSIDE) ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
 
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows

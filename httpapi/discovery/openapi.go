@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi/media"
@@ -37,6 +38,28 @@ type indexEntry struct {
 
 // addOpenAPI adds the descriptions; every group and version that is served must have one.
 func (d Documents) addOpenAPI(groups []group) error {
+	descriptions, err := openAPI()
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		for _, v := range g.versions {
+			if descriptions["/openapi/v3"+v.path()] == nil {
+				return fmt.Errorf("%s is not described in openapi/v3: add it to specgen", v)
+			}
+		}
+	}
+	maps.Copy(d, descriptions)
+	return nil
+}
+
+// openAPI returns the descriptions, which all servers of a process share: compressing them is most of the work of starting a server.
+var openAPI = sync.OnceValues(func() (Documents, error) {
+	d := Documents{}
+	return d, d.readOpenAPI()
+})
+
+func (d Documents) readOpenAPI() error {
 	v2, err := described("openapi/v2", protobufV2, "Accept-Encoding", "Accept")
 	if err != nil {
 		return err
@@ -62,13 +85,6 @@ func (d Documents) addOpenAPI(groups []group) error {
 	})
 	if err != nil {
 		return err
-	}
-	for _, g := range groups {
-		for _, v := range g.versions {
-			if d["/openapi/v3"+v.path()] == nil {
-				return fmt.Errorf("%s is not described in openapi/v3: add it to specgen", v)
-			}
-		}
 	}
 	whole, err := all.document()
 	if err != nil {
