@@ -44,7 +44,7 @@ func makeTest(t *testing.T) (all, apart goTest) {
 	command.Dir = repository
 	out, err := command.Output()
 	require.NoError(t, err)
-	require.Contains(t, string(out), "cd cmd/leasehold/leaselock && go test .")
+	require.Contains(t, string(out), "cd cmd/leasehold/leaselock && go test -vet=off . ")
 	var runs []goTest
 	for line := range strings.Lines(string(out)) {
 		_, arguments, ok := strings.Cut(line, "go test ")
