@@ -151,11 +151,11 @@ kubeadm: ## Run docs/kubernetes.md on a kubeadm cluster in namespaces, as root (
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
 		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) -run 'TestKubeadm/^($(PARTS))$$' ./kubeadm
 
-sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on)
-	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS)
+sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on; LEDGER=FILE records them)
+	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)
 
-sim-move: build ## Do the same with trials of the live move, against a model of etcd (SEEDS, from SEED on)
-	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS)
+sim-move: build ## Do the same with trials of the live move, against a model of etcd (SEEDS, SEED, LEDGER)
+	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)
 
 smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and seeded bugs (as root)
 	.ci/smoke
