@@ -3,16 +3,18 @@
 package sim
 
 import (
+	"regexp"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/fsm/seeded"
+	"github.com/leasehold/leasehold/jepsen/check"
 )
 
+// A fault can fail a trial in other ways first: without the claim, a late seal makes the next cut wait for ever. The search goes on then.
 func TestSeededFaultsOfTheMoveAreCaught(t *testing.T) {
-	const wrongData = "not linearizable|not exact|an informer .* differs|although that write was refused|the version of" // any may show first
+	wrongData := regexp.MustCompile("not linearizable|not exact|an informer .* differs|although that write was refused|the version of")
 	for name, fault := range map[string]*bool{
 		"move-ungated-write": &seeded.MoveUngatedWrite,
 		"move-ungated-read":  &seeded.MoveUngatedRead,
@@ -22,11 +24,17 @@ func TestSeededFaultsOfTheMoveAreCaught(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			*fault = true
 			defer func() { *fault = false }()
-			r, err := run(t.Context(), t, Options{Seed: 1, Seeds: 500, Move: true, Scratch: t.TempDir()})
-			require.NoError(t, err)
-			require.NotEmpty(t, r.Failures, r.Sentence)
-			assert.Regexp(t, wrongData, r.Failures[0].Report.Sentence)
-			t.Log(r.Sentence)
+			for b, err := range trials(t.Context(), t, Options{Seed: 1, Seeds: 500, Move: true, Scratch: t.TempDir()}.withDefaults()) {
+				require.NoError(t, err)
+				if b.Report.Verdict == check.Pass {
+					continue
+				}
+				t.Logf("seed %d: %s", b.Seed, b.Report.Sentence)
+				if wrongData.MatchString(b.Report.Sentence) {
+					return
+				}
+			}
+			t.Error("no trial showed wrong data")
 		})
 	}
 }
