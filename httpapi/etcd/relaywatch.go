@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,6 +26,8 @@ const (
 	lookSpacing = 10 * time.Millisecond
 	// lastEventsWait is how long a stream waits after the cut for etcd's last events, without which its watches would have to list anew.
 	lastEventsWait = 250 * time.Millisecond
+	// dueEventWait is how much longer it waits for an event that etcd is sure to send. A list from kube-apiserver's watch cache waits 3 s.
+	dueEventWait = 2 * time.Second
 )
 
 // relayedStream joins a client's stream of watches to one of the main etcd.
@@ -35,6 +38,7 @@ type relayedStream struct {
 	// refusals has an entry for each watch that etcd has yet to confirm: the response that ends it, or nil. etcd confirms them in order.
 	refusals chan *pb.WatchResponse
 	sent     atomic.Int64   // the revision of the last event that the client got
+	allFrom  atomic.Int64   // the first revision of a watch of all Leases; 0 if there is none
 	open     mainetcd.Found // the last look of passResponses that found the gate open
 	lookedAt time.Time
 }
@@ -86,6 +90,7 @@ func (s *relayedStream) passRequests(ctx context.Context, serving, stopping <-ch
 	}
 	if isRefusal(err) {
 		controllers.Pause(ctx, lastEventsWait)
+		s.awaitDueEvent(ctx)
 	}
 	return err
 }
@@ -102,6 +107,9 @@ func (s *relayedStream) admit(ctx context.Context, create *pb.WatchCreateRequest
 		// As in read. The client of a watch that narrow refuses lists anew, and gets the reason then.
 		refusal = &pb.WatchResponse{Canceled: true, CompactRevision: gate.Now}
 		create.Key, create.RangeEnd, create.StartRevision = s.noKey(), nil, 0
+	}
+	if prefix := s.main.Prefix(mainetcd.Leases); string(create.Key) == prefix && string(create.RangeEnd) == mainetcd.End(prefix) {
+		s.allFrom.Store(cmp.Or(create.StartRevision, gate.Now+1))
 	}
 	select {
 	case s.refusals <- refusal:
@@ -179,7 +187,19 @@ func (s *relayedStream) awaitEnd(ctx context.Context) error {
 	for m.Phase == fsm.Own && uint64(s.sent.Load()) < max(m.Last, m.LastCandidate) && time.Now().Before(until) && ctx.Err() == nil {
 		time.Sleep(5 * time.Millisecond)
 	}
+	s.awaitDueEvent(ctx)
 	return rpctypes.ErrGRPCStopped
+}
+
+// awaitDueEvent waits while the copy has a change that a watch of all Leases has yet to get. That watch is a kube-apiserver's cache, which
+// would otherwise fill anew, and refuse lists meanwhile.
+func (s *relayedStream) awaitDueEvent(ctx context.Context) {
+	for until := time.Now().Add(dueEventWait); time.Now().Before(until) && ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+		m, from := s.own.node.State().Move(), s.allFrom.Load()
+		if last := int64(m.Last); m.Epoch != s.move.Epoch || from == 0 || from > last || s.sent.Load() >= last {
+			return
+		}
+	}
 }
 
 func isRefusal(err error) bool {

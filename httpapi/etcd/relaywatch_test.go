@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -57,6 +59,31 @@ func (e *scriptedEtcd) RecvMsg(message any) error {
 	}
 }
 
+// relayWatch opens a watch through a node that relays.
+func relayWatch(t *testing.T, request *pb.WatchCreateRequest) (*loneNode, *scriptedEtcd, watchStream) {
+	node := newLoneNode(t, fsm.FirstRevision)
+	node.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
+	recordMove(t, node, 1, fsm.Move{Phase: fsm.Relay, Epoch: 1})
+	main := &scriptedEtcd{responses: make(chan *pb.WatchResponse, 1)}
+	main.setGate("open 1 ", 1, 10)
+	return node, main, serve(t, etcd.Config{Main: etcd.NewMain(main, main, "")}, node).watch(request)
+}
+
+func recordMove(t *testing.T, node *loneNode, seq uint64, record fsm.Move) {
+	command := fsm.MoveCommand(node.State().Revision(), record, nil)
+	command.Seq = seq
+	require.Equal(t, fsm.Accepted, node.apply(command).Outcome)
+}
+
+func revisionsUntilEnd(stream watchStream) (revisions []int64) {
+	for response, err := stream.Recv(); err == nil; response, err = stream.Recv() {
+		for _, event := range response.Events {
+			revisions = append(revisions, event.Kv.ModRevision)
+		}
+	}
+	return revisions
+}
+
 func TestANodeThatMissedTheCutRelaysNoEventFromAfterIt(t *testing.T) {
 	for _, c := range []struct {
 		name, gate        string
@@ -68,24 +95,37 @@ func TestANodeThatMissedTheCutRelaysNoEventFromAfterIt(t *testing.T) {
 		{"open again", "open 2 ", 4, 50, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			node := newLoneNode(t, fsm.FirstRevision)
-			node.apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
-			start := fsm.MoveCommand(node.State().Revision(), fsm.Move{Phase: fsm.Relay, Epoch: 1}, nil)
-			start.Seq = 1
-			require.Equal(t, fsm.Accepted, node.apply(start).Outcome)
-			main := &scriptedEtcd{responses: make(chan *pb.WatchResponse, 1)}
-			main.setGate("open 1 ", 1, 10)
-			stream := serve(t, etcd.Config{Main: etcd.NewMain(main, main, "")}, node).watch(allLeasesFrom(31))
-
+			_, main, stream := relayWatch(t, allLeasesFrom(31))
 			main.setGate(c.gate, c.version, c.revision)
 			main.responses <- &pb.WatchResponse{Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: 35}}, {Kv: &mvccpb.KeyValue{ModRevision: 45}}}}
-			var relayed []int64
-			for response, err := stream.Recv(); err == nil; response, err = stream.Recv() {
-				for _, event := range response.Events {
-					relayed = append(relayed, event.Kv.ModRevision)
-				}
-			}
-			assert.Equal(t, c.relayed, relayed)
+			assert.Equal(t, c.relayed, revisionsUntilEnd(stream))
+		})
+	}
+}
+
+func TestAfterTheCutAWatchCacheGetsTheLastEventOfASlowEtcd(t *testing.T) {
+	namespace := &pb.WatchCreateRequest{Key: []byte(leases + "ns/"), RangeEnd: []byte(leases + "ns0"), StartRevision: 31}
+	for name, c := range map[string]struct {
+		watch   *pb.WatchCreateRequest
+		last    uint64
+		delay   time.Duration
+		relayed []int64
+	}{
+		"all Leases":                {allLeasesFrom(31), 35, 1500 * time.Millisecond, []int64{35}},
+		"all Leases from now on":    {allLeasesFrom(0), 35, 1500 * time.Millisecond, []int64{35}},
+		"an etcd that stays silent": {allLeasesFrom(31), 35, 3 * time.Second, nil},
+		"no change since it began":  {allLeasesFrom(31), 30, time.Second, nil},
+		"one namespace":             {namespace, 35, time.Second, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node, main, stream := relayWatch(t, c.watch)
+				main.setGate("closed 1 ", 2, 40)
+				recordMove(t, node, 2, fsm.Move{Phase: fsm.Own, Epoch: 1, Cursor: 40, Last: c.last, Base: 1_000_000})
+				time.Sleep(c.delay)
+				main.responses <- &pb.WatchResponse{Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: 35}}}}
+				assert.Equal(t, c.relayed, revisionsUntilEnd(stream))
+			})
 		})
 	}
 }
