@@ -154,7 +154,11 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 			return nil, err
 		}
 		q.large.seat.ReleaseAfter(requestTimeout)
-		defer q.rise()
+		if q.writes { // its body is decoded next
+			defer q.large.seat.ReleaseAfter(q.limits.wait / 4)
+		} else {
+			defer q.rise()
+		}
 	}
 	selector, err := shard.Parse(text)
 	if err != nil {

@@ -3,10 +3,12 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
+	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -233,6 +235,18 @@ func TestALongShardSelectorIsParsedOnlyWithASeat(t *testing.T) {
 	fill(t, d.limits().costly)
 	assert.Equal(t, 429, code(long))
 	assert.Equal(t, 200, code(wholeShard))
+}
+
+func TestADeletionKeepsItsSeatAfterALongShardSelector(t *testing.T) {
+	d := openDoor(t, sharded)
+	for _, writes := range []bool{false, true} {
+		q := &request{http: httptest.NewRequest("DELETE", leasesPath, nil), arrived: time.Now()}
+		q.limits, q.writes = d.limits(), writes
+		_, err := (&server{config: Config{ShardedListAndWatch: true}}).parseShard(q, strings.Repeat(wholeShard+"||", 10)+wholeShard)
+		require.NoError(t, err)
+		assert.Equal(t, writes, q.large.seat.Held())
+		q.rise()
+	}
 }
 
 func TestShardSelectorsMeanNothingWithoutTheirGate(t *testing.T) {
