@@ -45,7 +45,7 @@ func (s *source[T]) part(parse func([]reload.File) (*T, error)) reload.Part {
 		paths = append(paths, file.Path)
 	}
 	return reload.Part{
-		Name: s.name, LogFields: []any{"certificate", s.name},
+		Name: s.name, LogFields: []any{"certificate", s.name, "files", s.files},
 		Paths: reload.Fixed(paths...), Read: s.read,
 		Use: func(files []reload.File) error {
 			value, err := parse(files)

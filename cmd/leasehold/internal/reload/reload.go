@@ -134,14 +134,18 @@ func (r *Reloader) Poll() {
 
 // ReadNow uses changed files without waiting for a second poll, and logs the result for each part.
 func (r *Reloader) ReadNow() {
+	var refused []func()
 	for _, p := range r.parts {
 		files, found, err := p.read()
 		p.seen, p.age = found, 1
 		if p.upToDate() {
 			r.logger.Info("files are unchanged", p.LogFields...)
-			continue
+		} else if r.use(p, files, err) != nil {
+			refused = append(refused, func() { r.try(p, files, err) })
 		}
-		r.try(p, files, err)
+	}
+	for _, tryAgain := range refused { // the cause may have been the former content of a later part
+		tryAgain()
 	}
 }
 
@@ -158,14 +162,21 @@ func (r *Reloader) Statuses() []Status {
 
 func (p *part) upToDate() bool { return p.seen == p.used && p.status.Fault == nil }
 
-// try uses the result of the last read.
-func (r *Reloader) try(p *part, files []File, err error) {
+// use puts the result of the last read in use, or returns why it cannot.
+func (r *Reloader) use(p *part, files []File, err error) error {
 	if err == nil && p.seen != p.used {
 		err = p.Use(files)
 	}
 	if err == nil {
 		r.succeed(p, files)
 		r.logger.Info("changed files are in use from now on", p.LogFields...)
+	}
+	return err
+}
+
+// try is use, and notes a failure.
+func (r *Reloader) try(p *part, files []File, err error) {
+	if err = r.use(p, files, err); err == nil {
 		return
 	}
 	r.fail(p, err)

@@ -57,6 +57,17 @@ func (w *watched) poll(times int) {
 func (w *watched) status() Status  { return w.Statuses()[0] }
 func (w *watched) complaints() int { return strings.Count(w.log.String(), "[ERROR]") }
 
+func TestReadNowUsesAPartThatNeedsTheChangeOfALaterOne(t *testing.T) {
+	w := watch(t)
+	require.NoError(t, w.Add(Part{Paths: Fixed(w.path), Use: func([]File) error { w.refusal = nil; return nil }}))
+	w.refusal = errors.New("it conflicts with the other part")
+	w.write("two")
+	w.ReadNow()
+	assert.Equal(t, "two", w.inUse)
+	assert.Zero(t, w.status().Failures)
+	assert.Zero(t, w.complaints())
+}
+
 func TestAChangeIsUsedOnceItRests(t *testing.T) {
 	w := watch(t)
 	for _, text := range []string{"t", "tw", "two"} {
