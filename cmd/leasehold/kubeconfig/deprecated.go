@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/client-go/tools/clientcmd/api"
 	clientcmd "k8s.io/client-go/tools/clientcmd/api/v1"
 	"sigs.k8s.io/yaml"
 )
@@ -38,18 +39,40 @@ func Read(path string) (File, error) {
 	}
 	file := File{Current: raw.CurrentContext}
 	for _, named := range raw.Contexts {
-		if user := config.merged.AuthInfos[named.Context.AuthInfo]; user != nil && (user.Exec != nil || user.AuthProvider != nil || user.Username != "") {
+		user := cmp.Or(config.merged.AuthInfos[named.Context.AuthInfo], &api.AuthInfo{})
+		if user.Exec != nil || user.AuthProvider != nil || user.Username != "" {
 			return File{}, fmt.Errorf("%s: context %s: only bearer tokens and client certificates are understood", path, named.Name)
 		}
 		context, err := config.Context(named.Name)
 		if err != nil {
 			return File{}, err
 		}
-		context.Token = strings.TrimSpace(context.transport.BearerToken) // also one from a file
-		context.TLS = cmp.Or(context.tls.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
+		if err := context.expose(user); err != nil {
+			return File{}, fmt.Errorf("%s: context %s: %w", path, named.Name, err)
+		}
 		file.Contexts = append(file.Contexts, context)
 	}
 	return file, nil
+}
+
+// expose fills in Token and TLS. A token from a file wins.
+func (c *Context) expose(user *api.AuthInfo) error {
+	if c.Token = user.Token; user.TokenFile != "" {
+		token, err := os.ReadFile(user.TokenFile)
+		if err != nil {
+			return err
+		}
+		c.Token = strings.TrimSpace(string(token))
+	}
+	c.TLS = cmp.Or(c.tls.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
+	if c.TLS.GetClientCertificate == nil {
+		return nil
+	}
+	certificate, err := c.TLS.GetClientCertificate(&tls.CertificateRequestInfo{})
+	if err == nil {
+		c.TLS.Certificates, c.TLS.GetClientCertificate = []tls.Certificate{*certificate}, nil
+	}
+	return err
 }
 
 // Context returns the context of that name, or the current one for "".

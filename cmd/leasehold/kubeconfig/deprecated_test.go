@@ -2,6 +2,7 @@ package kubeconfig
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/pem"
 	"net/http/httptest"
 	"os"
@@ -27,7 +28,7 @@ func TestReadReturnsContextsWithTokenAndTLS(t *testing.T) {
 		return Read(path)
 	}
 
-	file, err := readWith("tokenFile: token")
+	file, err := readWith("token: inline\n    tokenFile: token")
 	require.NoError(t, err)
 	require.Len(t, file.Nodes(), 2)
 	assert.Equal(t, "https://two", file.Nodes()[0].URL, "in the file's order")
@@ -39,6 +40,15 @@ func TestReadReturnsContextsWithTokenAndTLS(t *testing.T) {
 	connection.Close()
 	_, err = file.Context("missing")
 	assert.ErrorContains(t, err, `no context "missing"`)
+
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "pair"), append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), ca...), 0o600))
+	file, err = readWith("client-certificate: pair\n    client-key: pair")
+	require.NoError(t, err)
+	require.Len(t, file.Contexts[0].TLS.Certificates, 1)
+	assert.Equal(t, server.Certificate().Raw, file.Contexts[0].TLS.Certificates[0].Certificate[0])
+	assert.Empty(t, current.TLS.Certificates)
 
 	_, err = readWith("exec: {command: missing-plugin}")
 	assert.ErrorContains(t, err, "only bearer tokens and client certificates")
