@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/jepsen"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 )
 
@@ -49,6 +51,9 @@ func checkLedger(path string) error {
 	}
 	if err := ledger.Check(path); err != nil {
 		return fmt.Errorf("--ledger: %w", err)
+	}
+	if jepsen.NewEntry("", time.Time{}, 0).Dirty {
+		fmt.Fprintf(os.Stderr, "%s will not count this run: commit all changes, those of the ledger too, and build again\n", ledger.Page)
 	}
 	return nil
 }

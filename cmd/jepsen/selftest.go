@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/jepsen"
 	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/ledger"
 )
 
 func selftestCommand() *cobra.Command {
@@ -87,7 +89,12 @@ func selftest(cmd *cobra.Command, f *runFlags, bugs []jepsen.Bug, seeds int) err
 	caught := 0
 	for _, bug := range bugs {
 		if err := jepsen.Control(cmd.Context(), bug, f.spec.Seed, f.spec, options); err != nil {
-			return err
+			if cmd.Context().Err() != nil {
+				return err
+			}
+			entry := jepsen.NewEntry(ledger.SelfTest, time.Now(), f.spec.Seed)
+			entry.Verdict, entry.Sentence = check.Unknown, err.Error()
+			return errors.Join(err, record(f.ledger, entry))
 		}
 		var trials []jepsen.Trial
 		for i := range seeds {

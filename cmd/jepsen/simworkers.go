@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -98,6 +99,9 @@ func (p *workerPool) worker(ctx context.Context, first uint64, count int) (done 
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
+	}
+	if runtime.GOOS == "linux" {
+		self = "/proc/self/exe" // a build may have replaced the file, and the ledger names the commit of this process
 	}
 	scratch, err := scratchDir()
 	if err != nil {

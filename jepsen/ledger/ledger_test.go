@@ -158,6 +158,7 @@ func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
 		"`c0c0c0c0c0c0`",
 		"| runs that passed, and make up the rows below | 5 |",
 		"| runs that failed or could not be decided | 1 |",
+		"| runs that could not be done or showed too little | 1 |",
 		"| operations checked with real processes | 1,235 |",
 		"| of them through the etcd port | 234 |",
 		"| faults with a visible effect | 12 |",
@@ -173,12 +174,15 @@ func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
 
 func TestASeedCountsOnce(t *testing.T) {
 	seeds := func(first uint64, n float64) ledger.Entry {
-		return with(ledger.Sim, first, ledger.Figures{ledger.CoreSeeds: n})
+		e := with(ledger.Sim, first, ledger.Figures{ledger.CoreSeeds: n})
+		e.Simulated = 86400
+		return e
 	}
 	page := string(ledger.Render([]ledger.Entry{seeds(51, 100), seeds(1, 100), seeds(10, 5), seeds(1000, 10),
 		with(ledger.Sim, 900, ledger.Figures{ledger.MoveSeeds: 500}), with(ledger.Sim, 1005, nil)}))
 	assert.Contains(t, page, "| "+ledger.CoreSeeds+" | 160 |")
 	assert.Contains(t, page, "| "+ledger.MoveSeeds+" | 500 |")
+	assert.NotContains(t, page, "simulated days", "they would count a repeated seed twice")
 }
 
 func TestFailoverIsTheMedianOfTheLargestRunAndTheWorstOfAll(t *testing.T) {
