@@ -161,7 +161,7 @@ smoke: build instrumented ## Run the chaos harness briefly with each workload, a
 	.ci/smoke
 
 sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the move
-	bin/jepsen sim --seed $$(date -u +%Y%m%d) --hours 2
+	bin/jepsen sim --hours 2
 	bin/jepsen sim --seeds 1000 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
@@ -212,9 +212,10 @@ nightly-e2e: ## Run the long forms of make e2e: 20 kills, every kubectl, the who
 nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
 	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m .
 
-nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, 2,000 of leaselock, 3,000 histories for the checkers, and new damage to logs
+nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, two simulated hours, 2,000 of leaselock, 3,000 histories for the checkers, and new damage to logs
 	$(MAKE) sim SEEDS=30000 SEED=$(TODAY)
 	$(MAKE) sim-move SEEDS=5000 SEED=$(TODAY)
+	bin/jepsen sim --seed $(TODAY) --hours 2 $(LEDGER:%=--ledger %)
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
 	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY)

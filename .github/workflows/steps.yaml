@@ -27,6 +27,11 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # the steps run as root, whose cache is elsewhere
+      - name: Install micromamba, for other versions of Kubernetes
+        if: contains(inputs.steps, 'kubernetes') || contains(inputs.steps, 'kubeadm')
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Run the steps as root
         env:
           STEPS: ${{ inputs.steps }}

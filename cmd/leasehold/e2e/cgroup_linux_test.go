@@ -15,7 +15,7 @@ import (
 // cgroup is the directory of a control group with the memory controller.
 type cgroup string
 
-// limitedGroups makes groups with a memory limit below that of the test, which it returns too. It skips the test if it cannot. Call it
+// limitedGroups makes groups with a memory limit, and returns the test's own group too. It skips the test if it cannot. Call it
 // before the processes start, so that they end before their groups are removed.
 func limitedGroups(t *testing.T, count int, bytes int64) (own cgroup, groups []cgroup) {
 	listed, err := os.ReadFile("/proc/self/cgroup")
@@ -28,8 +28,12 @@ func limitedGroups(t *testing.T, count int, bytes int64) (own cgroup, groups []c
 		t.Skip("this process is in no control group")
 	}
 	own = cgroup(filepath.Join(root, string(found[1])))
+	parent := string(own)
+	if limitFile == "memory.max" {
+		parent = root // with cgroup v2, no other group can both hold processes and limit its children
+	}
 	for range count {
-		dir, err := os.MkdirTemp(string(own), "leasehold-e2e-")
+		dir, err := os.MkdirTemp(parent, "leasehold-e2e-")
 		if err != nil {
 			t.Skipf("no control group can be made: %v", err)
 		}
