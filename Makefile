@@ -193,8 +193,8 @@ bench: build ## Measure rounds of every mode against echo, on a cluster of its o
 # In executions rather than in time: a run that its time ends is sometimes reported as one that failed. Go's minimising of
 # what merely reaches new code takes up to a minute for each find, and nobody looks at the result.
 fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
-	@set -e; for package in $$($(GO) list ./...); do \
-		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
+	@set -e; for package in $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}' ./...); do \
+		for target in $$(sed -n 's/^func \(Fuzz[^(]*\)(.*/\1/p' $$package/*_test.go); do \
 			echo "fuzz $$package $$target"; \
 			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $${FUZZTIME:-3000x} -fuzzminimizetime 10x $$package; \
 		done; \
