@@ -150,7 +150,7 @@ func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
 	earlier, unknown := entry(ledger.Run, check.Broken, 6_000_000), entry(ledger.Run, check.Pass, 77)
 	earlier.Core, unknown.Core = "ea11", ""
 	etcd, upgrade := entry(ledger.Matrix, check.Pass, 234), with(ledger.Run, 1, nil)
-	etcd.Protocol = "etcd"
+	etcd.Protocol, etcd.Sentence = "etcd", "PASS no guarantee was broken in 2,000 operations (1,020 acknowledged writes, 3 without an answer)"
 	upgrade.Former, upgrade.Faults = "leasehold-v0.2.0", map[string]int{"upgrade": 2}
 	page := string(ledger.Render([]ledger.Entry{earlier, entry(ledger.Run, check.Pass, 1000), etcd, upgrade, entry(ledger.Run, check.Broken, 10),
 		entry(ledger.Run, check.Invalid, 5), with(ledger.SelfTest, 1, ledger.Figures{ledger.BugsCaught: 10}), with(ledger.Sim, 1, nil), unknown}))
@@ -159,7 +159,8 @@ func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
 		"| runs that passed, and make up the rows below | 5 |",
 		"| runs that failed or could not be decided | 1 |",
 		"| runs that could not be done or showed too little | 1 |",
-		"| operations checked with real processes | 1,235 |",
+		"| operations checked with real processes, refused ones included | 1,235 |",
+		"| of them acknowledged writes | 1,020 |",
 		"| of them through the etcd port | 234 |",
 		"| faults with a visible effect | 12 |",
 		"| kills of all nodes | 4 |",
@@ -209,11 +210,11 @@ func TestAChangeToTheCoreEmptiesThePageOfACheckout(t *testing.T) {
 	e.Core, err = coresum.OfTree(os.DirFS(root))
 	require.NoError(t, err)
 	write(t, path, e, entry(ledger.Run, check.Pass, 1000))
-	assert.Contains(t, page(), "| operations checked with real processes | 123 |")
+	assert.Contains(t, page(), "| operations checked with real processes, refused ones included | 123 |")
 
 	require.NoError(t, os.WriteFile(filepath.Join(root, "fsm", "apply.go"), []byte("package fsm\n"), 0o644))
 	_, err = ledger.Verify(path, "")
 	require.ErrorContains(t, err, "LEDGER.md does not match")
 	require.NoError(t, ledger.WritePage(path))
-	assert.Contains(t, page(), "| operations checked with real processes | 0 |")
+	assert.Contains(t, page(), "| operations checked with real processes, refused ones included | 0 |")
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,8 +51,9 @@ func render(entries []Entry, core string) []byte {
 // processes writes the rows about runs of real processes.
 func (p *page) processes(runs []Entry) {
 	operations := func(e Entry) float64 { return float64(e.Operations) }
-	p.count("operations checked with real processes", sum(runs, operations))
+	p.count("operations checked with real processes, refused ones included", sum(runs, operations))
 	p.count("of them through the etcd port", sum(where(runs, func(e Entry) bool { return e.Protocol == "etcd" }), operations))
+	p.count("of them acknowledged writes", sum(runs, acknowledged))
 	p.count("faults with a visible effect", sum(runs, func(e Entry) (faults float64) {
 		for _, n := range e.Faults {
 			faults += float64(n)
@@ -82,6 +84,16 @@ func (p *page) processes(runs []Entry) {
 	for _, former := range slices.Sorted(maps.Keys(upgrades)) {
 		p.countAny("upgrades under load from "+cmp.Or(former, "the same version"), upgrades[former])
 	}
+}
+
+var acknowledgedWrites = regexp.MustCompile(`\(([0-9,]+) acknowledged writes`)
+
+// acknowledged returns the number of acknowledged writes, which an entry has only in its sentence.
+func acknowledged(e Entry) (n float64) {
+	if found := acknowledgedWrites.FindStringSubmatch(e.Sentence); found != nil {
+		n, _ = strconv.ParseFloat(strings.ReplaceAll(found[1], ",", ""), 64)
+	}
+	return n
 }
 
 func (p *page) count(title string, n float64) { p.row(title, number(n)) }
