@@ -260,11 +260,12 @@ func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
 	assert.False(t, good)
 	for _, says := range []string{
 		"--max-in-flight (" + s.path("serve.yaml") + ":", `"soon" is not a duration`, s.path("none"), s.path("tokens.csv") + ": line 1", s.path("ca") + " (--client-ca-file): line ",
-		"do not belong together", "--listen: ", "faults: 7, warnings: 0",
+		"do not belong together", "--listen: ", "faults: 7, ",
 	} {
 		assert.Contains(t, report, says)
 	}
 	assert.Equal(t, 7, strings.Count(report, "fault: "), report)
+	assert.Equal(t, strings.Count(report, "warning: environment variable"), strings.Count(report, "warning: "), "only the caller's variables may cause warnings")
 }
 
 func TestACheckWarnsOfWhatAStartTakes(t *testing.T) {

@@ -222,12 +222,12 @@ func (c *conversation) send(ctx context.Context, step Step) (*response, error) {
 // on a busy machine.
 var errUnknownOutcome = errors.New("504 without Retry-After")
 
-// insist repeats a request while the answer is 503 with Retry-After: the node had no leader, and has done nothing. This happens on a busy
-// machine, but never with a single kube-apiserver.
+// insist repeats a request while the answer is 429 or 503 with Retry-After: the node had no room or no leader, and has done nothing. This
+// happens on a busy machine, and in no recorded case.
 func (c *conversation) insist(ctx context.Context, send func() (*http.Response, error)) (*http.Response, error) {
 	for {
 		got, err := send()
-		if err != nil || got.StatusCode != http.StatusServiceUnavailable {
+		if err != nil || got.StatusCode != http.StatusServiceUnavailable && got.StatusCode != http.StatusTooManyRequests {
 			return got, err
 		}
 		seconds, err := strconv.Atoi(got.Header.Get("Retry-After"))
@@ -236,7 +236,7 @@ func (c *conversation) insist(ctx context.Context, send func() (*http.Response, 
 		}
 		_ = got.Body.Close()
 		if err := pause(ctx, time.Duration(seconds)*time.Second); err != nil {
-			return nil, fmt.Errorf("503 to the end: %w", err)
+			return nil, fmt.Errorf("%d to the end: %w", got.StatusCode, err)
 		}
 		c.again.Add(1)
 	}

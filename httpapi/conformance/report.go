@@ -12,7 +12,7 @@ type Report struct {
 	Differences            []Difference
 	Messages, Headers      Score
 	Occurred               []Occurrence
-	// Again counts the repetitions because the server was busy: of a request after 503 with Retry-After, or of a whole case after 504
+	// Again counts the repetitions because the server was busy: of a request after 429 or 503 with Retry-After, or of a whole case after 504
 	// without, when the outcome of the request is unknown.
 	Again int
 	// Answers are the server's answers, by the case's ID.
@@ -68,7 +68,7 @@ func (r *Report) Write(w io.Writer) error {
 		fmt.Fprintf(out, "exception %s: %d answers (%s)\n", o.Exception.Name, o.Answers, o.Exception.Rule)
 	}
 	if r.Again > 0 {
-		fmt.Fprintf(out, "asked again after 503 or 504: %d times\n", r.Again)
+		fmt.Fprintf(out, "asked again after 429, 503 or 504: %d times\n", r.Again)
 	}
 	fmt.Fprintf(out, "messages: %d of %d equal\n", r.Messages.Equal, r.Messages.Total)
 	fmt.Fprintf(out, "lesser headers: %d of %d equal\n", r.Headers.Equal, r.Headers.Total)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -197,13 +198,17 @@ func TestEmptyFilesChangeNothing(t *testing.T) {
 
 				rewrite(t, file, c.good, 1)
 				var log bytes.Buffer
-				who, err := openIdentities(c.config, hclog.New(&hclog.LoggerOptions{Output: &log}))
+				var logging sync.Mutex // the issuers log in the background
+				who, err := openIdentities(c.config, hclog.New(&hclog.LoggerOptions{Output: &log, Mutex: &logging}))
 				require.NoError(t, err)
 				rewrite(t, file, bad, 2+turn)
 				who.lookTwice()
+				logging.Lock()
+				logged := log.String()
+				logging.Unlock()
 				assert.Equal(t, []float64{1, 1}, told(t, who, "leasehold_config_reload_failures_total", "leasehold_config_stale"), "%q", bad)
-				assert.Contains(t, log.String(), "[ERROR] changed files cannot be used; their previous contents stay in use")
-				assert.Contains(t, log.String(), file)
+				assert.Contains(t, logged, "[ERROR] changed files cannot be used; their previous contents stay in use")
+				assert.Contains(t, logged, file)
 				if strings.HasPrefix(name, "rights") {
 					assert.True(t, who.rights.Allows(&auth.User{Name: "alice"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
 				}

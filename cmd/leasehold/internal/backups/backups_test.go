@@ -77,6 +77,7 @@ func TestBackupsAreSavedOnScheduleAndTheNewestKept(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "somebody else's"), nil, 0o600))
 		for hour := range 5 {
+			synctest.Wait()
 			names, err := b.kept(time.Now())
 			require.NoError(t, err)
 			require.Len(t, names, min(hour+1, 3))
@@ -118,6 +119,7 @@ func TestABackupThatFailsKeepsTheOldOnesAndIsTriedAgain(t *testing.T) {
 		assert.EqualValues(t, 6, valueOf(t, b.failures))
 		require.NoError(t, os.Remove(dir))
 		time.Sleep(2 * time.Minute)
+		synctest.Wait()
 		names, err := b.kept(time.Now())
 		require.NoError(t, err)
 		assert.Len(t, names, 1)
@@ -140,6 +142,7 @@ func TestNoBackupIsSavedOfACopyAndOneAtOnceAfterTheCut(t *testing.T) {
 			synctest.Wait()
 			apply(fsm.MoveCommand(store.State().Revision(), next, nil))
 			time.Sleep(d)
+			synctest.Wait()
 			all, err := b.kept(time.Now())
 			require.NoError(t, err)
 			return len(all)
