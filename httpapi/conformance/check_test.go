@@ -136,6 +136,7 @@ func TestABusyServerIsAskedAgain(t *testing.T) {
 		return report
 	}
 	for _, name := range []string{"write", "watch"} {
+		assert.True(t, report(name, http.StatusTooManyRequests, "0", 4).OK())
 		once := report(name, http.StatusServiceUnavailable, "0", 4)
 		assert.True(t, once.OK(), "%v", once.Differences)
 		assert.Equal(t, 4, once.Again, "each of the requests")
