@@ -101,10 +101,21 @@ func (c *cluster) pid(k int) int {
 	return pid
 }
 
-// signal sends a signal to node k: SIGKILL kills it, SIGSTOP pauses it.
+// signal sends a signal to node k.
 func (c *cluster) signal(k int, signal syscall.Signal) {
 	c.t.Helper()
 	require.NoError(c.t, syscall.Kill(c.pid(k), signal))
+}
+
+// pause stops the process of node k until resume.
+func (c *cluster) pause(k int) {
+	c.t.Helper()
+	devtest.Pause(c.t, c.pid(k))
+}
+
+func (c *cluster) resume(k int) {
+	c.t.Helper()
+	c.signal(k, syscall.SIGCONT)
 }
 
 // kill sends SIGKILL to node k, and waits until dev has noticed.

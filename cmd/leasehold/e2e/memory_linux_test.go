@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -68,7 +67,7 @@ func (f *flooded) withLargeLeases(full bool) {
 func (f *flooded) withSnapshot() {
 	f.fillWithLarge("x")
 	_, follower := f.leader()
-	f.signal(follower, syscall.SIGSTOP)
+	f.pause(follower)
 	ctx, cancel := context.WithTimeout(f.t.Context(), 5*patience)
 	defer cancel()
 	var written atomic.Int64
@@ -82,7 +81,7 @@ func (f *flooded) withSnapshot() {
 		}
 		return code
 	})
-	f.signal(follower, syscall.SIGCONT)
+	f.resume(follower)
 	f.flood("list and write while it catches up", 100, func(ctx context.Context, i int64) int {
 		return []func(context.Context, int64) int{f.write, f.list}[i%2](ctx, i/2)
 	})

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -131,6 +132,21 @@ func (p *Process) Stop(grace time.Duration) error {
 	defer time.AfterFunc(grace, func() { _ = p.Command.Process.Kill() }).Stop()
 	<-p.Ended
 	return p.err
+}
+
+// Pause sends SIGSTOP to a process, and returns when all its threads have stopped: on a busy machine some run on after the signal. Only
+// Linux shows the threads, so elsewhere it returns at once.
+func Pause(t *testing.T, pid int) {
+	t.Helper()
+	require.NoError(t, syscall.Kill(pid, syscall.SIGSTOP))
+	runs := func(thread string) bool {
+		stat, err := os.ReadFile(thread)                             // fails if it has ended since
+		return err == nil && !strings.Contains(string(stat), ") T ") // the state follows the name in brackets: proc(5)
+	}
+	require.Eventually(t, func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is well-formed
+		return !slices.ContainsFunc(threads, runs)
+	}, patience, time.Millisecond, "process %d does not stop", pid)
 }
 
 func tail(file string) string {

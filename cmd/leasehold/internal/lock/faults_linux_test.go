@@ -79,7 +79,9 @@ func (s *scene) strike(signal syscall.Signal, whom, grandchild string) {
 	s.waiter("B")
 	struck := map[string][]int{"Wrapper": {a.pid()}, "Guard": {s.child(a.pid())}, "Both": {s.child(a.pid()), a.pid()}}[whom]
 	at := guard.Now()
-	s.signal(syscall.SIGSTOP, struck...) // so that neither reacts to the other's end
+	for _, pid := range struck {
+		devtest.Pause(s.t, pid) // so that neither reacts to the other's end
+	}
 	s.signal(signal, struck...)
 	s.handOver("A", "B")
 	s.logTimes(at)
@@ -289,7 +291,7 @@ func (s *scene) lateAcquisition() {
 	flag, written, answer := s.firstWriteAnswered()
 	late := s.lock("work late", flag)
 	s.awaitClosed(written)
-	s.signal(syscall.SIGSTOP, late.pid())
+	devtest.Pause(s.t, late.pid())
 	answer()
 	s.holder("work A")
 	s.signal(syscall.SIGCONT, late.pid())
