@@ -41,6 +41,7 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 OUTSIDE := '^Test((Gated)?ThreeNodes|Lock|ReleasesHoldNothingOfTheSeededFaults|GoAPIOfEveryReleaseCompiles)$$'
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
+FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
 NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-kubernetes kubeadm
@@ -192,11 +193,15 @@ bench: build ## Measure rounds of every mode against echo, on a cluster of its o
 
 # In executions rather than in time: a run that its time ends is sometimes reported as one that failed. Go's minimising of
 # what merely reaches new code takes up to a minute for each find, and nobody looks at the result.
+# Only this module is instrumented. go test -fuzz instruments every library too, and scanning their counters takes most of each execution.
 fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 	@set -e; for package in $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}' ./...); do \
-		for target in $$(sed -n 's/^func \(Fuzz[^(]*\)(.*/\1/p' $$package/*_test.go); do \
+		targets=$$(sed -n 's/^func \(Fuzz[^(]*\)(.*/\1/p' $$package/*_test.go); \
+		[ -z "$$targets" ] || $(GO) test -c -vet=off -gcflags=./...=-d=libfuzzer -o $(FUZZER) $$package; \
+		for target in $$targets; do \
 			echo "fuzz $$package $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $${FUZZTIME:-3000x} -fuzzminimizetime 10x $$package; \
+			(cd $$package && "$(CURDIR)/$(FUZZER)" -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $${FUZZTIME:-3000x} \
+				-test.fuzzminimizetime 10x -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/$$($(GO) list)"); \
 		done; \
 	done
 
