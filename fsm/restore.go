@@ -76,6 +76,9 @@ func readSnapshot(from io.Reader) (*view, sessions, error) {
 			}
 		}
 	}
+	if err := r.checkHistory(); err != nil {
+		return nil, sessions{}, err
+	}
 	if seeded.RVReuse {
 		r.view.state.revision = FirstRevision
 		r.view.window = window{oldest: FirstRevision, newest: FirstRevision}
@@ -104,7 +107,7 @@ func (r *restoring) readHead() error {
 	if r.level > LevelFirst {
 		v.readLevel(c)
 	}
-	if c.failed || v.state.revision < v.window.oldest {
+	if c.failed || v.state.revision < v.window.oldest || v.level > LevelNewest {
 		return r.damaged("head")
 	}
 	for node, incarnation := range incarnations {
@@ -120,7 +123,7 @@ func (r *restoring) readHead() error {
 
 func (r *restoring) readSession(c *cursor) error {
 	id, node, mark := c.session(), c.string(), c.uvarint()
-	if r.sessions.begin(id, node) != Accepted || len(r.sessions.ended) > 0 {
+	if r.sessions.open[id] != nil || r.sessions.begin(id, node) != Accepted || len(r.sessions.ended) > 0 {
 		return r.damaged("two sessions of one node")
 	}
 	restored := r.sessions.find(id)
@@ -188,6 +191,28 @@ func (r *restoring) readEvent(c *cursor) error {
 		event.Object.Data = event.Previous.Data
 	}
 	w.append(event)
+	return nil
+}
+
+// checkHistory refuses events that do not lead to the objects. History.At could not undo them.
+func (r *restoring) checkHistory() error {
+	w := &r.view.window
+	before := map[string]*Object{} // by id: the version before the events that were checked, nil for none
+	for revision := w.newest; revision > w.oldest; revision-- {
+		event := w.event(revision)
+		id := string(event.Object.Key.appendID(nil))
+		after, seen := before[id]
+		if !seen {
+			after = r.view.state.root.find(id)
+		}
+		if (after == nil) != (event.Type == Deleted) || after != nil && (after.Revision != revision || after.Key != event.Object.Key) {
+			return r.damaged(fmt.Sprintf("event %d contradicts what follows it", revision))
+		}
+		if previous := event.Previous; previous != nil && previous.Revision > w.oldest && w.event(previous.Revision).Object.Key != previous.Key {
+			return r.damaged(fmt.Sprintf("event %d contradicts event %d", revision, previous.Revision))
+		}
+		before[id] = event.Previous
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -84,6 +85,78 @@ func TestTornSnapshotIsRefused(t *testing.T) {
 	}
 	refuse("goes on", append(bytes.Clone(snapshot), 0))
 	require.Equal(t, before, snapshotOf(t, m), "a refused snapshot changes nothing")
+}
+
+func TestSnapshotWhoseEventsContradictItsObjectsIsRefused(t *testing.T) {
+	x, y := Key{"leases", "a", "x"}, Key{"leases", "a", "y"}
+	version := func(key Key, revision uint64) *Object { return &Object{Key: key, Revision: FirstRevision + revision} }
+	event := func(kind EventType, object, previous *Object) Event {
+		return Event{Type: kind, Revision: object.Revision, Object: object, Previous: previous}
+	}
+	x0, x1, x2, y2 := version(x, 0), version(x, 1), version(x, 2), version(y, 2)
+	for name, c := range map[string]struct {
+		objects []*Object
+		events  []Event
+	}{
+		"an added object is missing":          {nil, []Event{event(Added, x1, nil)}},
+		"a modified object is missing":        {nil, []Event{event(Modified, x1, x0)}},
+		"a deleted object is there":           {[]*Object{x0}, []Event{event(Deleted, x1, x0)}},
+		"an object is older than its event":   {[]*Object{x0}, []Event{event(Modified, x1, x0)}},
+		"an object is added twice":            {[]*Object{x2}, []Event{event(Added, x1, nil), event(Added, x2, nil)}},
+		"a deleted object is modified":        {[]*Object{x2}, []Event{event(Deleted, x1, x0), event(Modified, x2, x1)}},
+		"a change passes over the one before": {[]*Object{x2}, []Event{event(Modified, x1, x0), event(Modified, x2, x0)}},
+		"a previous version has no event":     {[]*Object{x1, y2}, []Event{event(Added, x1, nil), event(Modified, y2, version(y, 1))}},
+		"another key has the same id":         {[]*Object{version(Key{"leases", "a/b", "c"}, 1)}, []Event{event(Added, version(Key{"leases", "a", "b/c"}, 1), nil)}},
+	} {
+		records := headRecord(uint64(len(c.events)), 0, uint64(len(c.objects)))
+		for _, object := range c.objects {
+			records = object.appendTo(records)
+		}
+		for _, e := range c.events {
+			records = e.Object.appendTo(append(records, byte(e.Type), inline))
+			if e.Previous == nil {
+				records = append(records, absent)
+			} else {
+				records = e.Previous.appendTo(append(records, inline))
+			}
+		}
+		err := New(Options{}).Restore(checksummed(t, LevelFirst, records))
+		assert.ErrorIs(t, err, ErrSnapshot, name)
+		assert.ErrorContains(t, err, "contradicts", name)
+	}
+}
+
+func TestSnapshotWithOneSessionTwiceIsRefused(t *testing.T) {
+	record := sharedSession{sessionOne, &session{node: "n1"}}
+	require.NoError(t, New(Options{}).Restore(checksummed(t, LevelFirst, record.appendTo(headRecord(0, 1, 0)))))
+	twice := record.appendTo(record.appendTo(headRecord(0, 2, 0)))
+	require.ErrorIs(t, New(Options{}).Restore(checksummed(t, LevelFirst, twice)), ErrSnapshot)
+}
+
+func TestSnapshotWithAnUnknownLevelInItsHeadIsRefused(t *testing.T) {
+	of := func(level uint64) io.ReadCloser {
+		return checksummed(t, LevelNewest, (&view{level: level}).appendLevel(headRecord(0, 0, 0)))
+	}
+	require.NoError(t, New(Options{}).Restore(of(LevelNewest)))
+	require.ErrorIs(t, New(Options{}).Restore(of(LevelNewest+1)), ErrSnapshot)
+}
+
+// headRecord returns the first record of a snapshot whose history begins after FirstRevision.
+func headRecord(events, sessions, objects uint64) (record []byte) {
+	for _, number := range []uint64{9, 1, FirstRevision + events, FirstRevision, 1 << 20, sessions, 0, objects} {
+		record = binary.AppendUvarint(record, number)
+	}
+	return appendMap(record, nil)
+}
+
+// checksummed returns a snapshot of any records, with correct checksums.
+func checksummed(t *testing.T, level uint64, records []byte) io.ReadCloser {
+	var data bytes.Buffer
+	w, err := newBlockWriter(&data, level)
+	require.NoError(t, err)
+	w.buffer = append(w.buffer, records...)
+	require.NoError(t, w.end())
+	return io.NopCloser(&data)
 }
 
 // wide returns a machine whose snapshot takes several blocks.
@@ -220,19 +293,14 @@ func FuzzRestoreRecords(f *testing.F) {
 	snapshot := snapshotOf(f, lively(f))
 	f.Add(snapshot[len(snapshotMagic)+1+blockHead : len(snapshot)-blockHead])
 	f.Fuzz(func(t *testing.T, records []byte) {
-		var data bytes.Buffer
-		w, err := newBlockWriter(&data, LevelFirst)
-		require.NoError(t, err)
-		w.buffer = append(w.buffer, records...)
-		require.NoError(t, w.end())
 		m := New(Options{})
-		if err := m.Restore(io.NopCloser(&data)); err != nil {
+		if err := m.Restore(checksummed(t, LevelFirst, records)); err != nil {
 			require.ErrorIs(t, err, ErrSnapshot)
 			return
 		}
 		again := restored(t, Options{}, snapshotOf(t, m))
 		require.Equal(t, snapshotOf(t, m), snapshotOf(t, again))
-		_, err = m.History().At(m.History().Oldest())
+		_, err := m.History().At(m.History().Oldest())
 		require.NoError(t, err)
 	})
 }
