@@ -14,6 +14,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -220,9 +221,15 @@ func objectFault(object runtime.Object) string {
 	if err != nil {
 		return err.Error()
 	}
-	nameFault := validation.NameIsDNSSubdomain
-	if _, ok := object.(*coordinationv1.Lease); !ok {
-		nameFault = func(name string, _ bool) []string { return utilvalidation.IsConfigMapKey(name) }
+	_, isLease := object.(*coordinationv1.Lease)
+	nameFault := func(name string, prefix bool) []string {
+		switch {
+		case prefix: // as in kube-apiserver, an update may set any generateName that can start a path segment
+			return content.IsPathSegmentPrefix(name)
+		case isLease:
+			return validation.NameIsDNSSubdomain(name, false)
+		}
+		return utilvalidation.IsConfigMapKey(name)
 	}
 	found := validation.ValidateObjectMetaAccessor(accessor, true, nameFault, field.NewPath("metadata"))
 	if accessor.GetUID() == "" || accessor.GetResourceVersion() == "" || accessor.GetCreationTimestamp().Time.IsZero() {
