@@ -59,9 +59,10 @@ func (d *fuzzed) checkWritten(t *testing.T, c call, answer *recorded, before hol
 	wrote := !after.equal(before)
 	where, ofResource := c.place()
 	collection := c.method == http.MethodDelete && where.name == ""
+	other := otherPath.FindStringSubmatch(c.target)
 	switch {
 	case !wrote:
-	case !ofResource:
+	case !ofResource && other == nil:
 		t.Fatalf("%s %s wrote something", c.method, c.target)
 	case c.method != http.MethodPost && c.method != http.MethodPut && c.method != http.MethodPatch && c.method != http.MethodDelete:
 		t.Fatalf("a %s wrote something", c.method)
@@ -72,13 +73,25 @@ func (d *fuzzed) checkWritten(t *testing.T, c call, answer *recorded, before hol
 	case after.revision != before.revision+1 && !collection:
 		t.Fatalf("one request made %d versions", after.revision-before.revision)
 	}
-	if wrote {
+	switch {
+	case !wrote:
+	case !ofResource: // only the deletion of their namespace touches Leases and LeaseCandidates
+		changed, removed := difference(before, after)
+		namespace, _ := url.PathUnescape(other[1]) // net/http has refused what cannot be unescaped
+		elsewhere := func(object *fsm.Object) bool { return c.method != http.MethodDelete || object.Key.Namespace != namespace }
+		if slices.ContainsFunc(append(changed, removed...), elsewhere) {
+			t.Fatalf("%s %s wrote %d objects and removed %d", c.method, c.target, len(changed), len(removed))
+		}
+	default:
 		d.checkElsewhere(t, where, before, after)
-	}
-	if wrote && answer.code < 300 && !collection {
-		d.checkChange(t, c, answer, before, after)
+		if answer.code < 300 && !collection {
+			d.checkChange(t, c, answer, before, after)
+		}
 	}
 }
+
+// otherPath matches the paths of Namespaces and Events. Its group is the namespace, if that is the whole path.
+var otherPath = regexp.MustCompile(`^/(?:api|apis/events\.k8s\.io)/v1/namespaces(?:/([^/?]+)/?(?:\?|$))?`)
 
 // checkStock checks that the bytes of stored versions have not been changed in place.
 func (d *fuzzed) checkStock(t *testing.T) {
@@ -196,13 +209,16 @@ func (d *fuzzed) checkRoundTrips(t *testing.T, where place, key fsm.Key) {
 		if err != nil {
 			t.Fatalf("what is stored cannot be read: %v", err)
 		}
-		if !apiequality.Semantic.DeepEqual(object, truth) {
-			t.Fatalf("as %s it is\n%+v\nand in protobuf\n%+v", encoding.mediaType, object, truth)
-		}
 		var written bytes.Buffer
 		err = encoding.serializer.Encode(truth, &written)
 		if !unwritable.Match(got.body.Bytes()) && (err != nil || !bytes.Equal(written.Bytes(), got.body.Bytes())) {
 			t.Fatalf("%s (%v):\n%s\napimachinery writes\n%s", encoding.mediaType, err, got.body.Bytes(), written.Bytes())
+		}
+		if hasZeroTime(truth) && !strings.HasSuffix(encoding.mediaType, "protobuf") {
+			continue
+		}
+		if !apiequality.Semantic.DeepEqual(object, truth) {
+			t.Fatalf("as %s it is\n%+v\nand in protobuf\n%+v", encoding.mediaType, object, truth)
 		}
 		back := d.send(call{
 			method: http.MethodPut, target: where.of(key) + "?fieldValidation=Strict", body: got.body.String(),
@@ -252,6 +268,12 @@ var mangled = regexp.MustCompile(`\\ufffd|"(-\d|\d{5,}-)[-\d]*T`)
 
 // unwritable matches YAML that apimachinery cannot write, or writes differently.
 var unwritable = regexp.MustCompile(`\\(x7F|x[89][0-9A-F]|N|uFEFF|uFFF[EF])`)
+
+// hasZeroTime reports whether an optional time is present but zero. Only protobuf tells that from an absent one.
+func hasZeroTime(object runtime.Object) bool {
+	text, _ := json.Marshal(object) // empty if the object is mangled
+	return bytes.Contains(text, []byte(`Time":null`)) || bytes.Contains(text, []byte(`"time":null`))
+}
 
 func isMangled(object runtime.Object) bool {
 	text, err := json.Marshal(object)
