@@ -33,8 +33,8 @@ var serverErrors = []struct {
 	}, regexp.MustCompile(`.`)},
 }
 
-// holdsLease tells whether a body has only fields of a Lease, and lists without duplicates. A server can process such a body without an
-// error.
+// holdsLease tells whether a body has only fields of a Lease, and lists without duplicates or empty elements. A server can process such
+// a body without an error.
 func (c call) holdsLease() bool {
 	lease := new(coordinationv1.Lease)
 	if strings.HasSuffix(c.header.Get("Content-Type"), "cbor") {
@@ -61,7 +61,7 @@ func (c call) holdsLease() bool {
 		seen[string(owner.UID)] = true
 	}
 	for _, finalizer := range lease.Finalizers {
-		if seen[finalizer] {
+		if finalizer == "" || seen[finalizer] {
 			return false
 		}
 		seen[finalizer] = true

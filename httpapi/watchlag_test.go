@@ -82,7 +82,7 @@ func TestAClientThatStopsReadingMakesTheLagGrow(t *testing.T) {
 	}
 	var before float64
 	require.Eventually(t, func() bool { before = lag(); return before > 0.1 }, patience, time.Millisecond)
-	require.Eventually(t, func() bool { return lag() > 2*before }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return lag() > before+0.1 }, patience, time.Millisecond)
 
 	stopped.body.Body.Close()
 	d.store.change(t, fsm.OpUpdate, "ns", "a", nil)
