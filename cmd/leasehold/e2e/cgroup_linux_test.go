@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,8 +55,13 @@ func (g cgroup) add(t *testing.T, pid int) {
 }
 
 // takePeak returns the highest resident memory of a process since the last call, in MiB, and false if the process has ended.
-func takePeak(pid int) (int, bool) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+func takePeak(t *testing.T, pid int) (int, bool) {
+	var status []byte
+	require.Eventually(t, func() bool {
+		var err error
+		status, err = os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		return !errors.Is(err, syscall.EMFILE) // a flood's connections can use up the test's descriptors, and close after its end
+	}, patience, 10*time.Millisecond)
 	found := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(status)
 	if found == nil {
 		return 0, false

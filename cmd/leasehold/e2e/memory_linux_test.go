@@ -206,7 +206,7 @@ func (f *flooded) run(ctx context.Context, name string, workers int, request fun
 	var peaks [3]int
 	for i, pid := range f.pids {
 		var runs bool
-		peaks[i], runs = takePeak(pid)
+		peaks[i], runs = takePeak(f.t, pid)
 		require.True(f.t, runs, "%s: node %d has ended; answers %v", name, i+1, answers)
 	}
 	f.t.Logf("%s: peaks %v MiB, answers %v", name, peaks, answers)
