@@ -86,7 +86,7 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	case memberAdd:
 		err = n.announceMember(ctx, request)
 	case memberJoin:
-		err = n.joinMember(ctx, request)
+		err = n.joinMember(ctx, term.number, request)
 	case memberPromote:
 		err = n.promoteMember(ctx, term.number, request.ID)
 	case memberRemove:
@@ -110,8 +110,9 @@ func (n *Node) announceMember(ctx context.Context, request memberRequest) error 
 	return n.record(ctx, request.ID, fsm.Member{Address: request.Address, Nonvoter: request.Nonvoter})
 }
 
-// joinMember makes a node that asked to join a non-voter. The node's certificate has proved that it is request.ID.
-func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
+// joinMember makes a node that asked to join a non-voter. The node's certificate has proved that it is request.ID. A node asks no
+// more after a success, so the configuration that lists it must be committed by then.
+func (n *Node) joinMember(ctx context.Context, term uint64, request memberRequest) error {
 	// An OpLevel may be on its way although its request has ended. A node that is too old already costs no entry.
 	if n.machine.Level() <= request.Level && request.Level < fsm.LevelNewest {
 		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady}); err != nil {
@@ -139,7 +140,7 @@ func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
 	}
 	n.addresses.show(request.ID, request.Address)
 	if n.configured(request.ID) {
-		return nil
+		return n.confirmLog(ctx, term)
 	}
 	n.transport.Forget(raft.ServerID(request.ID)) // drops the progress of a former data directory of this ID
 	r := n.core()
@@ -148,6 +149,18 @@ func (n *Node) joinMember(ctx context.Context, request memberRequest) error {
 		n.logger.Info("member joined as non-voter", "member", request.ID, "address", request.Address)
 	}
 	return err
+}
+
+// confirmLog returns nil only if all that this node's log held before the call is committed. Raft shows the latest configuration in
+// that log, which the next leader may drop.
+func (n *Node) confirmLog(ctx context.Context, term uint64) error {
+	if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady}); err != nil {
+		return err
+	}
+	if n.core().CurrentTerm() != term { // another leader may have cut the log in between
+		return fmt.Errorf("%w: %w", errUncertain, errNotLeader)
+	}
+	return nil
 }
 
 // promoteMember makes a non-voter a voter, now or once it has caught up.

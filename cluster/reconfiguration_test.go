@@ -91,3 +91,33 @@ func TestAnOlderNodeDoesNotJoinBehindALevelThatIsOnItsWay(t *testing.T) {
 		c.Close()
 	})
 }
+
+// A node that hears that it has joined asks no more. The next leader may drop an entry that is not committed, and would never call it.
+func TestANodeIsNotAdmittedByAConfigurationThatIsNotCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate atomic.Pointer[chan struct{}]
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			config.Logs = gatedLogs{config.Logs, &gate, raft.LogConfiguration}
+		}})
+		c.WaitReady()
+		leader := c.Leader()
+		_, err := c.Node(leader).AddMember(patient(t), "node-4", "", false)
+		require.NoError(t, err)
+
+		closed := make(chan struct{})
+		gate.Store(&closed)
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		require.Error(t, c.Node(leader).AdmitAtLevel(ctx, "node-4", fsm.LevelNewest))
+		c.Isolate(leader)
+		close(closed)
+		require.Error(t, c.Node(leader).AdmitAtLevel(patient(t), "node-4", fsm.LevelNewest), "no other node has the entry")
+
+		c.Heal()
+		c.WaitReady()
+		for range 2 { // the second time it is a member already
+			require.NoError(t, c.Node(c.Leader()).AdmitAtLevel(patient(t), "node-4", fsm.LevelNewest))
+		}
+		c.Close()
+	})
+}
