@@ -183,7 +183,7 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 		return joinAnswer{}, errors.New("the question names no node")
 	case proven != nil && !slices.Contains(proven, question.ID):
 		return joinAnswer{}, fmt.Errorf("the certificate names %v, not %s", proven, question.ID)
-	case !question.Only && !n.formed() && n.known(question.ID) == question.Incarnation:
+	case !question.Only && !n.formed() && n.forming.known()[question.ID] == question.Incarnation:
 		// This node has formed the cluster with the node that asks, and waits for its vote. Until then no leader exists
 		// that could add it.
 		return joinAnswer{Addresses: n.addresses.known()}, nil

@@ -1,0 +1,25 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// A join records a node before Raft's configuration lists it, so the record alone does not make it a member.
+func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
+	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses)}
+	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
+	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
+	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
+	question := joinQuestion{Version: helloVersion, ID: "joining", Incarnation: "one", Level: fsm.LevelNewest}
+	_, err := n.considerJoining(t.Context(), nil, question)
+	require.ErrorContains(t, err, "has not caught up")
+
+	n.forming.incarnations = map[string]string{"joining": "one"}
+	_, err = n.considerJoining(t.Context(), nil, question)
+	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
+}
