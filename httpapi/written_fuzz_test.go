@@ -78,7 +78,9 @@ func (d *fuzzed) checkWritten(t *testing.T, c call, answer *recorded, before hol
 	case !ofResource: // only the deletion of their namespace touches Leases and LeaseCandidates
 		changed, removed := difference(before, after)
 		namespace, _ := url.PathUnescape(other[1]) // net/http has refused what cannot be unescaped
-		elsewhere := func(object *fsm.Object) bool { return c.method != http.MethodDelete || object.Key.Namespace != namespace }
+		elsewhere := func(object *fsm.Object) bool {
+			return c.method != http.MethodDelete || object.Key.Namespace != namespace
+		}
 		if slices.ContainsFunc(append(changed, removed...), elsewhere) {
 			t.Fatalf("%s %s wrote %d objects and removed %d", c.method, c.target, len(changed), len(removed))
 		}
