@@ -19,12 +19,12 @@ export default {
         await hold('hands/lock', holder, { acquired: at(renewals[0]), renewed: at(renewal), seconds: holder === 'd' ? 3000 : 15 });
       }
     }
-    await sleep(Math.max(0, at(67) - Date.now())); // the release below is dated back, but not to before the acquisition
     await tab.load('lease=hands/lock');
     await tab.signIn();
     await timed('from signing in to the history', () => tab.sees(holders, ['d', 'nobody', 'c', 'b', 'a']));
     await tab.sees(times, [`${clock(60)} – now`, ...[[55, 60], [40, 55], [20, 40], [0, 20]].map((ends) => ends.map(clock).join(' – '))]);
-    await hold('hands/lock', '', { renewed: Date.now() - 5000 });
+    await hold('hands/lock', '', { renewed: Date.now() });
+    await sleep(1500); // the page leaves out a hand-over of less than a second
     await hold('hands/lock', 'e');
     await tab.sees(holders, ['e', 'nobody', 'd', 'nobody', 'c', 'b', 'a']);
     await tab.sees('#periods .expired', ['nobody']);
