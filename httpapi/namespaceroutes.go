@@ -27,7 +27,7 @@ func (s *server) namespace(k *decide.Kind) endpoint {
 	one := s.one(k)
 	return func(t target, r *http.Request, vars map[string]string) target {
 		t = one(t, r, vars)
-		if t.verb == "delete" {
+		if r.Method == http.MethodDelete {
 			t.answer = s.deleteNamespace
 		}
 		return t

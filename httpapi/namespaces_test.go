@@ -80,6 +80,13 @@ func TestANamespaceThatNobodyMadeIsDeletedByTheVersionInWhichItWasSeen(t *testin
 	assert.Equal(t, 409, d.do(t, "DELETE", namespacesPath+"/ns", body).StatusCode, "the delete has made it")
 }
 
+func TestAMethodInLowerCaseDeletesNoNamespace(t *testing.T) {
+	d := openDoor(t)
+	d.store.change(t, fsm.OpCreate, "ns", "a", nil)
+	assert.Equal(t, 405, d.do(t, "delete", namespacesPath+"/ns", "").StatusCode)
+	assert.Equal(t, 200, d.do(t, "GET", leasesPath+"/a", "").StatusCode)
+}
+
 // The events of a watch must reproduce the list of namespaces at every revision, wherever the watch begins.
 func TestWatchOfNamespacesAgreesWithTheirLists(t *testing.T) {
 	d := openDoor(t)

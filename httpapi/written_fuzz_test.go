@@ -226,7 +226,8 @@ func (d *fuzzed) checkRoundTrips(t *testing.T, where place, key fsm.Key) {
 			method: http.MethodPut, target: where.of(key) + "?fieldValidation=Strict", body: got.body.String(),
 			header: as(adminToken, "Content-Type", encoding.mediaType),
 		})
-		if back.code != http.StatusOK || d.node.State().Revision() != revision {
+		// As in kube-apiserver, a key that is not UTF-8 can change managedFields once.
+		if back.code != http.StatusOK || d.node.State().Revision() != revision && !isMangled(truth) {
 			t.Fatalf("written back as %s what was read is answered %d: %s", encoding.mediaType, back.code, back.body.Bytes())
 		}
 	}
