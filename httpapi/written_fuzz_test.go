@@ -219,7 +219,7 @@ func (d *fuzzed) checkRoundTrips(t *testing.T, where place, key fsm.Key) {
 		if hasZeroTime(truth) && !strings.HasSuffix(encoding.mediaType, "protobuf") {
 			continue
 		}
-		if !apiequality.Semantic.DeepEqual(object, truth) {
+		if !apiequality.Semantic.DeepEqual(withEscapedFields(object), withEscapedFields(truth)) {
 			t.Fatalf("as %s it is\n%+v\nand in protobuf\n%+v", encoding.mediaType, object, truth)
 		}
 		back := d.send(call{
@@ -231,6 +231,19 @@ func (d *fuzzed) checkRoundTrips(t *testing.T, where place, key fsm.Key) {
 			t.Fatalf("written back as %s what was read is answered %d: %s", encoding.mediaType, back.code, back.body.Bytes())
 		}
 	}
+}
+
+// withEscapedFields returns a copy whose managedFields, which are JSON in protobuf too, spell <, > and & as encoding/json does.
+func withEscapedFields(object runtime.Object) runtime.Object {
+	object = object.DeepCopyObject()
+	for _, entry := range object.(metav1.Object).GetManagedFields() {
+		if entry.FieldsV1 != nil {
+			var escaped bytes.Buffer
+			json.HTMLEscape(&escaped, entry.FieldsV1.GetRawBytes())
+			entry.FieldsV1.SetRawBytes(escaped.Bytes())
+		}
+	}
+	return object
 }
 
 // objectFault returns what is wrong with a stored object, by apimachinery's rules for metadata and the limits for a Lease's numbers, or
