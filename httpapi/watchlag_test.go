@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"fmt"
 	"strconv"
 	"strings"
@@ -75,18 +76,22 @@ func TestAClientThatStopsReadingMakesTheLagGrow(t *testing.T) {
 	first := d.store.change(t, fsm.OpCreate, "ns", "a", large)
 	path := fmt.Sprintf("%s?watch=true&resourceVersion=%d", leasesPath, first)
 	live, stopped := d.follow(t, path), d.follow(t, path)
-	const changes = 32 // more than the stopped client and its connection buffer
+	lines := bufio.NewReader(live.body.Body)
+	update := func(labels map[string]string) {
+		d.store.change(t, fsm.OpUpdate, "ns", "a", labels)
+		_, err := lines.ReadBytes('\n') // decoding a MiB is slow under the race detector
+		require.NoError(t, err)
+	}
+	const changes = 8 // twice the 4 MiB that an HTTP/2 client of net/http buffers for a stream
 	for range changes {
-		d.store.change(t, fsm.OpUpdate, "ns", "a", large)
-		live.next()
+		update(large)
 	}
 	var before float64
 	require.Eventually(t, func() bool { before = lag(); return before > 0.1 }, patience, time.Millisecond)
 	require.Eventually(t, func() bool { return lag() > before+0.1 }, patience, time.Millisecond)
 
 	stopped.body.Body.Close()
-	d.store.change(t, fsm.OpUpdate, "ns", "a", nil)
-	live.next()
+	update(nil)
 	require.Eventually(t, func() bool { return lag() == 0 }, patience, time.Millisecond, "the one that reads has all")
 	told := metricsOf(t, d, "leasehold_watch_delivery_seconds_count ")
 	require.Len(t, told, 1)
