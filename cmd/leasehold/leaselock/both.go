@@ -13,7 +13,7 @@ import (
 // Both returns a lock that an elector holds only while it holds from and to. It therefore excludes electors that use either alone.
 // Roll out Both to all replicas, and only then to alone.
 //
-//   - Both servers must answer. The two writes of a renewal together get a sixth of the lease duration.
+//   - Both servers must answer. The two writes of a renewal together get an eighth of the lease duration.
 //   - A release clears only this elector's holds. After a failed renewal it clears nothing, and the locks expire.
 //   - The locks must have the same identity. Otherwise Both logs the cause and returns a lock that has no identity and fails every call.
 //   - One elector may use the result, without coordinated leader election. Nothing else may use from and to.
@@ -26,8 +26,8 @@ func Both(from, to resourcelock.Interface) resourcelock.Interface {
 }
 
 // writeShare divides the lease duration into the time for both writes. A rival counts from the first write, and the elector from
-// the end of the second. client-go's default timings leave 3 s of 15 for that difference.
-const writeShare = 6
+// the end of the second. client-go's default timings leave 3 s of 15 for that difference, and rivals lose one by comparing whole seconds.
+const writeShare = 8
 
 type both struct {
 	parts [2]*part
@@ -72,7 +72,9 @@ func (b *both) Update(ctx context.Context, record resourcelock.LeaderElectionRec
 		return b.fail(ctx, errors.New("both locks must be read before they are written"))
 	}
 	limit := time.Duration(record.LeaseDurationSeconds) * time.Second / writeShare
-	deadline := time.Now().Add(limit)
+	// client-go repeats a record whose answer was lost. A rival sees the repetition only if it has another time.
+	record.RenewTime.Time = time.Now()
+	deadline := record.RenewTime.Add(limit)
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for _, p := range b.parts {

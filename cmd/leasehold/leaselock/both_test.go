@@ -177,7 +177,7 @@ func TestOnlyMultiLockOverwritesARivalThatCameAfterItsRead(t *testing.T) {
 
 // Each write is answered within the timeout, but a rival has counted since the first.
 func TestSlowWritesBeforeACutGiveNoOverlap(t *testing.T) {
-	for _, delay := range []time.Duration{1200 * time.Millisecond, 2400 * time.Millisecond, 4900 * time.Millisecond} {
+	for _, delay := range []time.Duration{900 * time.Millisecond, 2400 * time.Millisecond, 4900 * time.Millisecond} {
 		for cut := 2 * time.Second; cut < 15*time.Second; cut += 500 * time.Millisecond {
 			w := simulate(t, func(w *world) {
 				a := w.replica("a", defaults).run(both)

@@ -45,7 +45,7 @@ func ExampleBoth() {
 
 	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
 		Lock:          leaselock.Both(newLock(clusterConfig, identity), newLock(leaseConfig, identity)),
-		LeaseDuration: 20 * time.Second,
+		LeaseDuration: 25 * time.Second,
 		RenewDeadline: 10 * time.Second,
 		RetryPeriod:   2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{

@@ -3,6 +3,7 @@
 package leaselock_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
 var moves = flag.Int("moves", 25, "how many moves there and back to simulate for each timing")
@@ -43,6 +45,24 @@ func TestRandomFaultsCatchMultiLock(t *testing.T) {
 	t.Fatal("no overlap")
 }
 
+// showingEachWrite gives each write of a lock another second, so that standbys notice all of them.
+func showingEachWrite(kind kind) kind {
+	return func(from, to resourcelock.Interface) resourcelock.Interface {
+		return &counting{Interface: kind(from, to)}
+	}
+}
+
+type counting struct {
+	resourcelock.Interface
+	writes int64
+}
+
+func (c *counting) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	c.writes++
+	record.RenewTime.Time = time.Unix(c.writes, 0)
+	return c.Interface.Update(ctx, record)
+}
+
 // moveUnderFaults rolls three replicas to the new lock and back. It reports whether one led whenever the faults had paused.
 // The seed fixes the faults, but not the jitter of the electors.
 func moveUnderFaults(w *world, seed uint64, middle kind, timings timings) (live bool) {
@@ -56,7 +76,11 @@ func moveUnderFaults(w *world, seed uint64, middle kind, timings timings) (live 
 		own := timings
 		own.release = timings.release && stage[i]%2 == 1 // client-go's own release is not safe
 		started++
-		replicas[i] = w.replica(fmt.Sprint("r", started), own).run(stages[stage[i]])
+		kind := stages[stage[i]]
+		if stage[i]%2 == 0 && timings.lease <= time.Second+timings.retry+2*timings.renew { // too short for a slow renewal of a single lock
+			kind = showingEachWrite(kind)
+		}
+		replicas[i] = w.replica(fmt.Sprint("r", started), own).run(kind)
 	}
 	restartEnded := func() {
 		for i, r := range replicas {

@@ -57,6 +57,56 @@ func cutAtEachPhase(t *testing.T, timings timings, late time.Duration) (overlaps
 	return overlaps
 }
 
+// cutAfterASlowRenewal delays the answers of one renewal, then cuts the leader off, and counts the runs with an overlap. A standby sees no
+// change in a first renewal within the second of the acquisition, or in a write that client-go repeats after a lost answer.
+func cutAfterASlowRenewal(t *testing.T, kind kind, timings timings, lost bool, delay time.Duration) (overlaps int) {
+	for _, wait := range []time.Duration{0, timings.retry} {
+		for cut := time.Second; cut < timings.renew+timings.retry; cut += timings.retry * 3 / 4 {
+			overlaps += len(simulate(t, func(w *world) {
+				a := w.replica("a", timings)
+				a.from.set(fault{answer: 900 * time.Millisecond, onlyWrites: true})
+				a.run(kind)
+				w.after(50 * time.Millisecond)
+				w.replica("b", eager(timings)).run(oldAlone)
+				a.set(healthy)
+				w.after(wait)
+				a.from.set(fault{answer: delay})
+				if lost {
+					a.from.set(fault{answer: time.Hour, onlyWrites: true})
+				}
+				w.after(time.Second)
+				a.from.set(fault{answer: delay})
+				w.after(cut)
+				a.set(silent)
+				require.Equal(w.t, []string{"b"}, w.after(2*timings.lease))
+			}).overlaps)
+		}
+	}
+	return overlaps
+}
+
+// cutAfterSlowRenewals tries delays just below the limits of a renewal, with and without a lost answer.
+func cutAfterSlowRenewals(t *testing.T, kind kind, timings timings) (overlaps int) {
+	for _, delay := range []time.Duration{1800 * time.Millisecond, 2400 * time.Millisecond, 4900 * time.Millisecond} {
+		overlaps += cutAfterASlowRenewal(t, kind, timings, false, delay) + cutAfterASlowRenewal(t, kind, timings, true, delay)
+	}
+	return overlaps
+}
+
+func TestLeaseDurationMustCoverASlowRenewalToo(t *testing.T) {
+	for _, timings := range advised(t) {
+		assert.Zero(t, cutAfterSlowRenewals(t, oldAlone, timings), "%+v", timings)
+	}
+	short := defaults
+	short.lease = 22 * time.Second
+	assert.NotZero(t, cutAfterSlowRenewals(t, oldAlone, short))
+	assert.Zero(t, cutAfterASlowRenewal(t, oldAlone, defaults, false, 900*time.Millisecond))
+}
+
+func TestBothSurvivesASlowRenewalWithTheDefaultTimings(t *testing.T) {
+	assert.Zero(t, cutAfterSlowRenewals(t, both, defaults))
+}
+
 func TestAdvisedTimingsGiveNoOverlapAtAnyPhaseOfACut(t *testing.T) {
 	for _, timings := range advised(t) {
 		assert.Zero(t, cutAtEachPhase(t, timings, 0), "%+v", timings)

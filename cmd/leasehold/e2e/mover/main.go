@@ -51,7 +51,7 @@ func run(cluster, leasehold, lock, name string) error {
 		LeaderElectionID:        "my-controller",
 		LeaderElectionNamespace: "kube-system",
 		LeaderElectionConfig:    leaseConfig,
-		LeaseDuration:           ptr.To(20 * time.Second),
+		LeaseDuration:           ptr.To(25 * time.Second),
 	}
 	switch lock {
 	case "old":
