@@ -2,6 +2,6 @@ apiVersion: v2
 name: leasehold
 description: A replicated server of Kubernetes Leases
 type: application
-version: 0.3.0-dev
-appVersion: v0.3.0-dev
+version: 0.3.0
+appVersion: v0.3.0
 keywords: [lease, leader-election, raft]
