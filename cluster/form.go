@@ -163,7 +163,7 @@ func (n *Node) bootstrap(incarnations map[string]string) error {
 	}
 	var members raft.Configuration
 	for _, id := range n.config.initialIDs() {
-		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raftAddress(id, incarnations[id])})
 	}
 	// This does what raft.BootstrapCluster does, which could not finish after a crash halfway.
 	term, err := n.stores.Stable.GetUint64([]byte(raftstore.KeyCurrentTerm))

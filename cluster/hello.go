@@ -143,6 +143,10 @@ func (n *Node) check(id, incarnation string) error {
 }
 
 func (n *Node) identity(asking string) identity {
+	known := n.known(asking)
+	if n.formed() && !n.configured(asking) { // its join was cut off, so no leader will call it
+		known = ""
+	}
 	return identity{
 		Forming:     n.forming.known(),
 		ID:          n.config.ID,
@@ -150,7 +154,7 @@ func (n *Node) identity(asking string) identity {
 		Empty:       n.core() == nil,
 		Formed:      n.formed(),
 		Restored:    n.life.now().phase == restoring,
-		Known:       n.known(asking),
+		Known:       known,
 		Level:       fsm.LevelNewest,
 		Version:     n.config.Version,
 		Initial:     n.forms(),

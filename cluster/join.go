@@ -184,8 +184,7 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 	case proven != nil && !slices.Contains(proven, question.ID):
 		return joinAnswer{}, fmt.Errorf("the certificate names %v, not %s", proven, question.ID)
 	case !question.Only && !n.formed() && n.forming.known()[question.ID] == question.Incarnation:
-		// This node has formed the cluster with the node that asks, and waits for its vote. Until then no leader exists
-		// that could add it.
+		// This node has formed the cluster with the node that asks, and may need its vote before a leader can answer.
 		return joinAnswer{Addresses: n.addresses.known()}, nil
 	case question.Only && n.life.now().phase == restoring:
 		return joinAnswer{}, fmt.Errorf("a new cluster begins here with a restored state, and node %s holds data from before: %w", question.ID, errFormer)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -113,9 +114,10 @@ func (n *Node) announceMember(ctx context.Context, request memberRequest) error 
 // joinMember makes a node that asked to join a non-voter. The node's certificate has proved that it is request.ID. A node asks no
 // more after a success, so the configuration that lists it must be committed by then.
 func (n *Node) joinMember(ctx context.Context, term uint64, request memberRequest) error {
-	// An OpLevel may be on its way although its request has ended. A node that is too old already costs no entry.
-	if n.machine.Level() <= request.Level && request.Level < fsm.LevelNewest {
-		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady}); err != nil {
+	// An OpLevel or OpForget may be on its way although its request has ended, and a refusal by a deposed leader would end the node.
+	// A node that is too old already costs no entry.
+	if n.machine.Level() <= request.Level {
+		if err := n.confirmLog(ctx, term); err != nil {
 			return err
 		}
 	}
@@ -123,8 +125,9 @@ func (n *Node) joinMember(ctx context.Context, term uint64, request memberReques
 		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version knows no more than %d", ErrRefused, needed, request.Level)
 	}
 	known, announced := n.machine.Member(request.ID)
+	configuredAs, _ := n.configuredAs(request.ID)
 	switch {
-	case known.Incarnation != "" && known.Incarnation != request.Incarnation:
+	case known.Incarnation != "" && known.Incarnation != request.Incarnation, configuredAs != "" && configuredAs != request.Incarnation:
 		return ErrWiped
 	case announced:
 		request.Nonvoter = request.Nonvoter || known.Nonvoter
@@ -144,7 +147,7 @@ func (n *Node) joinMember(ctx context.Context, term uint64, request memberReques
 	}
 	n.transport.Forget(raft.ServerID(request.ID)) // drops the progress of a former data directory of this ID
 	r := n.core()
-	err := n.reconfigured(ctx, r.AddNonvoter(raft.ServerID(request.ID), raft.ServerAddress(request.ID), anyIndex, enqueueTimeout))
+	err := n.reconfigured(ctx, r.AddNonvoter(raft.ServerID(request.ID), raftAddress(request.ID, request.Incarnation), anyIndex, enqueueTimeout))
 	if err == nil {
 		n.logger.Info("member joined as non-voter", "member", request.ID, "address", request.Address)
 	}
@@ -186,8 +189,10 @@ func (n *Node) promoteMember(ctx context.Context, term uint64, id string) error 
 }
 
 func (n *Node) makeVoter(ctx context.Context, id string) error {
-	r := n.core()
-	err := n.reconfigured(ctx, r.AddVoter(raft.ServerID(id), raft.ServerAddress(id), anyIndex, enqueueTimeout))
+	incarnation, _ := n.machine.Incarnation(id)
+	configuredAs, _ := n.configuredAs(id)
+	address := raftAddress(id, cmp.Or(configuredAs, incarnation))
+	err := n.reconfigured(ctx, n.core().AddVoter(raft.ServerID(id), address, anyIndex, enqueueTimeout))
 	if err == nil {
 		n.logger.Info("member is a voter now", "member", id)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// keepMembers keeps the members up to date while this node leads term. It promotes non-voters once they have caught up, and
-// records the addresses that members report.
+// keepMembers keeps the members up to date while this node leads term. It promotes non-voters once they have caught up,
+// records the addresses that members report, and adds the incarnations that an earlier version left out of Raft's configuration.
 func (n *Node) keepMembers(ctx context.Context, term uint64) {
 	ticker := time.NewTicker(n.config.ElectionTimeout / 2)
 	defer ticker.Stop()
@@ -60,9 +60,14 @@ func (n *Node) keepMembersOnce(ctx context.Context, term, committed uint64) {
 		case at != "" && at != member.Address && member.Incarnation != "":
 			member.Address = at
 			err = n.record(ctx, id, member)
+		case server.Address == raftAddress(id, "") && member.Incarnation != "": // AddNonvoter leaves a voter its vote
+			err = n.reconfigured(ctx, n.core().AddNonvoter(server.ID, raftAddress(id, member.Incarnation), anyIndex, enqueueTimeout))
 		}
 		if err != nil && ctx.Err() == nil {
 			n.logger.Warn("looking after a member failed; it is tried again", "member", id, "error", err)
+		}
+		if ctx.Err() != nil { // the last change may not be decided
+			return
 		}
 	}
 }

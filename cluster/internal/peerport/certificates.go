@@ -49,15 +49,11 @@ func (p *Port) serverTLS() *tls.Config {
 
 // clientTLS returns the TLS configuration for a connection to node id, or to any node if id is empty. It verifies the
 // certificate chain itself, because crypto/tls accepts only DNS names, and an ID need not be one.
-func (p *Port) clientTLS(id, protocol string) *tls.Config {
-	protocols := []string{protocol}
-	if protocol == protocolRaft {
-		protocols = append(protocols, p.mark(id))
-	}
+func (p *Port) clientTLS(id, protocol string, marks ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		Certificates:       []tls.Certificate{*p.config.Certificate()},
-		NextProtos:         protocols,
+		NextProtos:         append([]string{protocol}, marks...),
 		InsecureSkipVerify: true, // VerifyConnection does it
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if state.NegotiatedProtocol != protocol {

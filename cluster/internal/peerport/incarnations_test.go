@@ -23,7 +23,16 @@ func TestWhoLooksForAnotherDirectoryMustBeKnown(t *testing.T) {
 		"a node of another cluster":    {node("other A", "other B"), node("B", "A"), errMistaken},
 		"and the other way round":      {node("A", "B"), node("other B", "other A"), errMistaken},
 	} {
-		assert.ErrorIs(t, c.called.recognize("a", []string{protocolRaft, c.caller.mark("b")}), c.refused, name)
+		assert.ErrorIs(t, c.called.recognize("a", []string{protocolRaft, c.caller.mark("b", "")}), c.refused, name)
 	}
 	assert.NoError(t, node("B", "A").recognize("a", []string{protocolRaft}), "v0.1.0")
+}
+
+func TestOnlyTheIncarnationThatACallerNamesAnswers(t *testing.T) {
+	caller := &Port{config: Config{Incarnation: "A"}}
+	for _, knows := range []string{"A", ""} {
+		called := &Port{config: Config{Incarnation: "B", IncarnationOf: func(string) string { return knows }}}
+		assert.NoError(t, called.recognize("a", []string{protocolRaft, caller.mark("b", "B")}))
+		assert.ErrorIs(t, called.recognize("a", []string{protocolRaft, caller.mark("b", "other")}), errMistaken)
+	}
 }

@@ -133,7 +133,7 @@ func (p *Port) DialCall(ctx context.Context, id string) (net.Conn, error) {
 	return p.dial(ctx, id, protocolCall)
 }
 
-func (p *Port) dial(ctx context.Context, id, protocol string) (net.Conn, error) {
+func (p *Port) dial(ctx context.Context, id, protocol string, marks ...string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
@@ -149,7 +149,7 @@ func (p *Port) dial(ctx context.Context, id, protocol string) (net.Conn, error) 
 	}
 	var problems []error
 	for i, address := range places {
-		conn, err := p.dialAt(ctx, len(places)-i, address, p.clientTLS(id, protocol))
+		conn, err := p.dialAt(ctx, len(places)-i, address, p.clientTLS(id, protocol, marks...))
 		if err == nil {
 			return conn, nil
 		}

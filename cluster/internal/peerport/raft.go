@@ -16,7 +16,7 @@ func (p *Port) AcceptRaft(ctx context.Context) (net.Conn, error) {
 	return nil, errClosed
 }
 
-// DialRaft opens a connection for Raft to a member.
-func (p *Port) DialRaft(ctx context.Context, id string) (net.Conn, error) {
-	return p.dial(ctx, id, protocolRaft)
+// DialRaft opens a connection for Raft to a member. Unless incarnation is empty, a node with another data directory refuses it.
+func (p *Port) DialRaft(ctx context.Context, id, incarnation string) (net.Conn, error) {
+	return p.dial(ctx, id, protocolRaft, p.mark(id, incarnation))
 }

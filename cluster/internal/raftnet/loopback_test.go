@@ -26,7 +26,7 @@ func listenLoopback(t *testing.T) *raft.NetworkTransport {
 func loopbackTransport(t *testing.T) *raft.NetworkTransport {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	return newNetworkTransport(plainLayer{listener}, hclog.NewNullLogger())
+	return newNetworkTransport(plainLayer{listener}, nil, hclog.NewNullLogger())
 }
 
 // plainLayer is TCP without TLS, for tests.

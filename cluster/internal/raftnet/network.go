@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,13 +22,27 @@ const (
 )
 
 // Network returns the library's transport on the peer port, for New to wrap. The port must outlive it.
-func Network(port Port, logger hclog.Logger) *raft.NetworkTransport {
-	return newNetworkTransport(newLayer(port), logger)
+func Network(port Port, incarnations Incarnations, logger hclog.Logger) *raft.NetworkTransport {
+	return newNetworkTransport(newLayer(port), incarnations, logger)
 }
 
-func newNetworkTransport(layer raft.StreamLayer, logger hclog.Logger) *raft.NetworkTransport {
+// Incarnations returns the only incarnation of a member that may answer a call of Raft, "" for any. While started is false, calls fail.
+type Incarnations func(id string) (incarnation string, started bool)
+
+// ServerAddr implements raft.ServerAddressProvider. The library asks before each call and pools connections by the result, so no call
+// takes a connection to a former incarnation.
+func (of Incarnations) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	incarnation, started := of(string(id))
+	if !started {
+		return "", nil // after an error the library would dial the ID
+	}
+	return raft.ServerAddress(incarnation + "/" + string(id)), nil
+}
+
+func newNetworkTransport(layer raft.StreamLayer, addresses raft.ServerAddressProvider, logger hclog.Logger) *raft.NetworkTransport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  layer,
+		ServerAddressProvider:   addresses,
 		MaxPool:                 pooledConnections,
 		Timeout:                 networkTimeout,
 		Logger:                  hangUpLogger{logger},
@@ -53,15 +68,15 @@ func (l hangUpLogger) Error(message string, args ...any) {
 type Port interface {
 	// AcceptRaft waits for the next connection that a member has opened for Raft, until ctx ends or the port closes.
 	AcceptRaft(ctx context.Context) (net.Conn, error)
-	// DialRaft opens a connection for Raft to a member.
-	DialRaft(ctx context.Context, id string) (net.Conn, error)
+	// DialRaft opens a connection for Raft to a member, and to no other incarnation than the given one.
+	DialRaft(ctx context.Context, id, incarnation string) (net.Conn, error)
 	// Addr returns this node's ID as an address.
 	Addr() net.Addr
 }
 
 var errLayerClosed = fmt.Errorf("raft's part of the peer port is closed: %w", net.ErrClosed)
 
-// layer is raft's part of the peer port. Its address is this node's ID, and it dials IDs. It closes its connections
+// layer is raft's part of the peer port. Its address is this node's ID, and it dials what ServerAddr returns. It closes its connections
 // itself: raft's transport leaves them open when it is closed, each with a goroutine that reads from it.
 type layer struct {
 	port Port
@@ -86,10 +101,14 @@ func (l *layer) Accept() (net.Conn, error) {
 	return l.own(&steadyConn{Conn: conn})
 }
 
-func (l *layer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	incarnation, id, started := strings.Cut(string(address), "/")
+	if !started {
+		return nil, errors.New("this node is still starting")
+	}
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
-	conn, err := l.port.DialRaft(ctx, string(id))
+	conn, err := l.port.DialRaft(ctx, id, incarnation)
 	if err != nil {
 		return nil, err
 	}

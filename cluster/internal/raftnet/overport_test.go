@@ -22,7 +22,7 @@ func TestRaftRunsOverThePeerPort(t *testing.T) {
 	machines := make(map[string]*raft.MockFSM)
 	nodes := make(map[string]*raft.Raft)
 	for id, port := range ports {
-		inner := Network(port, hclog.NewNullLogger())
+		inner := Network(port, anyIncarnation, hclog.NewNullLogger())
 		transport := New(inner, raft.ServerID(id), hclog.NewNullLogger())
 		store := raft.NewInmemStore()
 		snapshots := raft.NewInmemSnapshotStore()
@@ -54,4 +54,24 @@ func TestRaftRunsOverThePeerPort(t *testing.T) {
 	for _, node := range nodes {
 		require.NoError(t, node.Shutdown().Error())
 	}
+}
+
+func anyIncarnation(string) (string, bool) { return "", true }
+
+func TestACallTakesNoConnectionToAFormerIncarnation(t *testing.T) {
+	ports := openPorts(t, "a", "b")
+	incarnation, started := "", false
+	caller := Network(ports["a"], func(string) (string, bool) { return incarnation, started }, hclog.NewNullLogger())
+	defer caller.Close()
+	called := Network(ports["b"], anyIncarnation, hclog.NewNullLogger())
+	defer called.Close()
+	called.SetHeartbeatHandler(func(call raft.RPC) { call.Respond(new(raft.AppendEntriesResponse), nil) })
+	call := func() error {
+		return caller.AppendEntries("b", "b", &raft.AppendEntriesRequest{RPCHeader: headerOf("a"), Term: 1}, new(raft.AppendEntriesResponse))
+	}
+	require.ErrorContains(t, call(), "still starting")
+	started = true
+	require.NoError(t, call())
+	incarnation = "of a replacement"
+	require.Error(t, call())
 }

@@ -16,7 +16,7 @@ func answering(t *testing.T, address string) (at raft.ServerAddress, stop func()
 	t.Helper()
 	listener, err := net.Listen("tcp", address)
 	require.NoError(t, err)
-	peer := newNetworkTransport(plainLayer{listener}, hclog.NewNullLogger())
+	peer := newNetworkTransport(plainLayer{listener}, nil, hclog.NewNullLogger())
 	done := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() {

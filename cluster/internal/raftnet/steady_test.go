@@ -18,9 +18,9 @@ import (
 // must be able to elect another leader.
 func TestASnapshotThatStopsComingIsGivenUp(t *testing.T) {
 	ports := openPorts(t, "a", "b")
-	leader := Network(ports["a"], hclog.NewNullLogger())
+	leader := Network(ports["a"], anyIncarnation, hclog.NewNullLogger())
 	defer leader.Close()
-	follower := Network(ports["b"], hclog.NewNullLogger())
+	follower := Network(ports["b"], anyIncarnation, hclog.NewNullLogger())
 	defer follower.Close()
 	sent := make(chan error)
 	frozen, thaw := io.Pipe()

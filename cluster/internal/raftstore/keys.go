@@ -4,7 +4,7 @@ package raftstore
 const (
 	KeyCurrentTerm   = "CurrentTerm"  // Raft's, as the next two
 	keyVoteTerm      = "LastVoteTerm" // held back by voteStore, which writes term and candidate as keyVote
-	keyVoteCandidate = "LastVoteCand"
+	KeyVoteCandidate = "LastVoteCand"
 	keyVote          = "LeaseholdVote"
 	keyOwner         = "LeaseholdNode"      // ID of the node whose data it is
 	keySegments      = "LeaseholdSegments"  // list of the log's segments

@@ -1,0 +1,212 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// sighting is a log that notes whether a line had a text.
+type sighting struct {
+	text string
+	seen atomic.Bool
+}
+
+func (s *sighting) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), s.text) {
+		s.seen.Store(true)
+	}
+	return len(line), nil
+}
+
+func listenAt(t *testing.T, address string) net.Listener {
+	listener, err := net.Listen("tcp", address)
+	require.NoError(t, err)
+	return listener
+}
+
+// Only a and the new c have the write. b and the old c look like a majority.
+func TestAReplacedDirectoryThatComesBackDoesNotVote(t *testing.T) {
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
+	require.NoError(t, err)
+	v.close("c")
+	replaced, replacement := v.dirs["c"], t.TempDir()
+	v.dirs["c"] = replacement
+	v.join("c", listenAt(t, addresses["c"]), addresses["a"])
+	v.await("a", "c", "voter")
+	require.NoError(t, v.nodes["b"].Barrier(patient(t)))
+	v.close("b")
+	_, err = v.nodes["a"].Propose(patient(t), create("acknowledged", "value"))
+	require.NoError(t, err)
+	v.close("a", "c")
+
+	v.dirs["c"] = replaced
+	refusal := &sighting{text: "looks for this node with another data directory"}
+	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: refusal}) })
+	v.open("b", listenAt(t, addresses["b"]), addresses)
+	require.Eventually(t, func() bool { return refusal.seen.Load() || v.nodes["b"].Ready() == nil }, clustertest.Patience, 10*time.Millisecond)
+	assert.Error(t, v.nodes["b"].Ready())
+
+	v.close("c")
+	v.dirs["c"] = replacement
+	v.open("c", listenAt(t, addresses["c"]), addresses)
+	v.awaitReady("b", "c")
+	require.NoError(t, v.nodes["b"].Barrier(patient(t)))
+	require.Equal(t, "value", stored(v.nodes["b"], "acknowledged"))
+}
+
+// After a restart only b's log knows of the replacement, not its machine, and no other node can win.
+func TestAReplacementVotesForAMemberThatHasNotAppliedItsRecord(t *testing.T) {
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	v.close("c")
+	_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
+	require.NoError(t, err)
+	require.NoError(t, v.nodes["b"].Barrier(patient(t)))
+	require.NoError(t, v.nodes["b"].Raft().Snapshot().Error())
+	v.dirs["c"] = t.TempDir()
+	v.join("c", listenAt(t, addresses["c"]), addresses["a"])
+	v.await("c", "c", "voter")
+	v.close("c")
+	_, err = v.nodes["a"].Propose(patient(t), create("acknowledged", "value"))
+	require.NoError(t, err)
+	v.close("a", "b")
+
+	v.open("b", listenAt(t, addresses["b"]), addresses)
+	v.open("c", listenAt(t, addresses["c"]), addresses)
+	v.awaitReady("b", "c")
+	require.NoError(t, v.nodes["c"].Barrier(patient(t)))
+	require.Equal(t, "value", stored(v.nodes["c"], "acknowledged"))
+}
+
+// A replacement for the first node of a cluster that has grown holds such a log while it catches up.
+func TestANodeDoesNotElectItselfWithTheVoteOfAFormerDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		incarnation := "first"
+		c := clustertest.New(t, 1, clustertest.Options{Memory: true, Change: func(config *cluster.Config) { config.Incarnation = incarnation }})
+		c.WaitReady()
+		c.Stop(1)
+		incarnation = "second"
+		c.Start(1)
+		time.Sleep(time.Minute)
+		assert.NotEqual(t, raft.Leader, c.Node(1).Raft().State())
+		c.Stop(1)
+		incarnation = "first"
+		c.Start(1)
+		c.WaitReady()
+		c.Close()
+	})
+}
+
+func TestALeaderAddsTheIncarnationsThatAnEarlierVersionLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
+		c.WaitReady()
+		leader := c.Node(c.Leader())
+		require.NoError(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelNewest))
+		r := leader.Raft()
+		servers := r.GetConfiguration().Configuration().Servers
+		for _, server := range servers {
+			require.Equal(t, fmt.Sprintf("%s/%s", server.ID, memberOf(t, leader, string(server.ID)).Incarnation), string(server.Address))
+			require.NoError(t, r.AddNonvoter(server.ID, raft.ServerAddress(server.ID), 0, 0).Error())
+		}
+		time.Sleep(5 * time.Second)
+		require.Equal(t, servers, r.GetConfiguration().Configuration().Servers)
+		c.Close()
+	})
+}
+
+// The caller of a removal gives up while the disk writes OpForget. Without a record, a wiped directory could take the member's place.
+func TestANodeThatJoinsBehindItsRemovalIsRecordedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate atomic.Pointer[chan struct{}]
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			config.Logs = gatedLogs{config.Logs, &gate, raft.LogCommand}
+		}})
+		c.WaitReady()
+		leader := c.Node(c.Leader())
+		require.NoError(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelNewest))
+
+		closed := make(chan struct{})
+		gate.Store(&closed)
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, err := leader.RemoveMember(ctx, "node-4", false)
+		require.ErrorIs(t, err, cluster.ErrUnknownOutcome)
+		time.AfterFunc(50*time.Millisecond, func() { close(closed) })
+		require.NoError(t, leader.AdmitAtLevel(patient(t), "node-4", fsm.LevelNewest))
+		assert.Equal(t, "of node-4", memberOf(t, leader, "node-4").Incarnation)
+		c.Close()
+	})
+}
+
+// ErrWiped ends the node that asks. The other members may have removed its former directory meanwhile.
+func TestALeaderThatIsCutOffTellsNoNodeThatItWasWiped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
+		c.WaitReady()
+		leader, id := c.Leader(), fmt.Sprintf("node-%d", c.Follower())
+		require.ErrorIs(t, c.Node(leader).AdmitAtLevel(patient(t), id, fsm.LevelNewest), cluster.ErrWiped)
+		c.Isolate(leader)
+		err := c.Node(leader).AdmitAtLevel(patient(t), id, fsm.LevelNewest)
+		assert.Error(t, err)
+		assert.NotErrorIs(t, err, cluster.ErrWiped)
+		c.Close()
+	})
+}
+
+// The cluster has recorded the node, but Raft's configuration does not list it.
+func TestANodeWhoseJoinWasCutOffIsToldToJoinAgain(t *testing.T) {
+	v := newVillage(t, "a", "b", "c", "d")
+	addresses := v.formed()
+	ports, own := v.ports("d")
+	v.join("d", ports["d"], own["d"])
+	v.close("d")
+	incarnation, err := cluster.IncarnationOf(v.dirs["d"])
+	require.NoError(t, err)
+	require.NoError(t, v.nodes["a"].RaiseLevel(patient(t), fsm.LevelMembers))
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		leader := v.nodes[v.nodes["a"].Status().Leader]
+		require.NotNil(c, leader)
+		require.NoError(c, leader.Commit(patient(t), fsm.Command{Op: fsm.OpMember, Node: "d", Incarnation: incarnation}))
+	}, clustertest.Patience, 10*time.Millisecond)
+	for id := range addresses {
+		require.NoError(t, v.nodes[id].Barrier(patient(t)))
+	}
+
+	addresses["d"] = own["d"]
+	v.open("d", listenAt(t, own["d"]), addresses)
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		assert.ErrorContains(t, v.nodes["d"].Ready(), "start this node with --join")
+	}, clustertest.Patience, 10*time.Millisecond)
+	v.close("d")
+	v.join("d", listenAt(t, own["d"]), addresses["a"])
+	v.await("a", "d", "voter")
+}
+
+func memberOf(t *testing.T, n *cluster.Node, id string) cluster.MemberStatus {
+	members, err := n.Members(patient(t))
+	require.NoError(t, err)
+	for _, member := range members {
+		if member.ID == id {
+			return member
+		}
+	}
+	return cluster.MemberStatus{}
+}
