@@ -19,6 +19,13 @@ func (n *Node) Campaign(id string) error {
 	return n.transport.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &req, &resp)
 }
 
+// AskForVote sends a request for a vote from this node.
+func (n *Node) AskForVote(voter raft.ServerID, req *raft.RequestVoteRequest) (granted bool, err error) {
+	var resp raft.RequestVoteResponse
+	err = n.transport.RequestVote(voter, raft.ServerAddress(voter), req, &resp)
+	return resp.Granted, err
+}
+
 // RoundRunning reports whether a read round of this leader is under way.
 func (n *Node) RoundRunning() bool {
 	n.rounds.mu.Lock()

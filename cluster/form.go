@@ -45,6 +45,9 @@ func (n *Node) admit(ctx context.Context) error {
 	if len(n.config.Initial) == 0 {
 		return errors.New("the data directory is empty and no initial members are given, nor a member to join by")
 	}
+	if err := n.keepAdmission(0); err != nil { // a join before may have brought no entry
+		return err
+	}
 	if begun := n.forming.known(); begun != nil {
 		return n.bootstrap(begun)
 	}

@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
 // Raft tells members apart by ID, but a replacement may take the ID of a removed member. A vote belongs to one data directory, so a
@@ -35,24 +32,4 @@ func (n *Node) configuredAs(id string) (incarnation string, started bool) {
 		}
 	}
 	return "", true
-}
-
-var errForeignVote = errors.New("this node has not caught up: its log gives the vote of its ID to a former data directory")
-
-// ownVoteGuard keeps a replacement from electing itself with the vote of the directory that it replaces. While it catches up, its
-// newest configuration may be one from before the removal. Raft gives up an election if it cannot store its own vote (electSelf).
-type ownVoteGuard struct {
-	raft.StableStore
-	node *Node
-}
-
-func (g ownVoteGuard) Set(key, value []byte) error {
-	if own := &g.node.config; string(key) == raftstore.KeyVoteCandidate && string(value) == own.ID {
-		if incarnation, started := g.node.configuredAs(own.ID); !started {
-			return errors.New("this node is still starting")
-		} else if incarnation != "" && incarnation != own.Incarnation {
-			return errForeignVote
-		}
-	}
-	return g.StableStore.Set(key, value)
 }

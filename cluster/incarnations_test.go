@@ -95,21 +95,81 @@ func TestAReplacementVotesForAMemberThatHasNotAppliedItsRecord(t *testing.T) {
 	require.Equal(t, "value", stored(v.nodes["c"], "acknowledged"))
 }
 
-// A replacement for the first node of a cluster that has grown holds such a log while it catches up.
-func TestANodeDoesNotElectItselfWithTheVoteOfAFormerDirectory(t *testing.T) {
+// The replacement is cut off after one entry, which lists its ID as a voter.
+func TestAReplacementStandsForNoElectionUntilItHasItsAdmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		incarnation := "first"
-		c := clustertest.New(t, 1, clustertest.Options{Memory: true, Change: func(config *cluster.Config) { config.Incarnation = incarnation }})
+		joins := clustertest.NewNetwork(true)
+		var c *clustertest.Cluster
+		var replaced, whole atomic.Bool
+		c = clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			id := config.ID
+			config.MaxAppendEntries = 1
+			config.JoinListener, _ = joins.Listen(id, "join")
+			config.JoinDial = func(ctx context.Context, at string) (net.Conn, error) { return joins.Dial(ctx, id, at, "join") }
+			if replaced.Load() {
+				config.Join = []string{"node-1"}
+				config.Logs = notingLogs{config.Logs, func() {
+					if !whole.Load() {
+						c.Isolate(3)
+					}
+				}}
+			}
+		}})
 		c.WaitReady()
-		c.Stop(1)
-		incarnation = "second"
-		c.Start(1)
+		c.Stop(3)
+		_, err := c.Node(1).RemoveMember(patient(t), "node-3", false)
+		require.NoError(t, err)
+		c.Wipe(3)
+		replaced.Store(true)
+		for range 2 { // a restart changes nothing
+			c.Start(3)
+			time.Sleep(time.Minute)
+			require.EqualValues(t, 1, c.Node(3).Raft().LastIndex())
+			assert.Equal(t, raft.Follower, c.Node(3).Raft().State())
+			c.Stop(3)
+		}
+
+		whole.Store(true)
+		c.Heal()
+		c.Start(3)
 		time.Sleep(time.Minute)
-		assert.NotEqual(t, raft.Leader, c.Node(1).Raft().State())
-		c.Stop(1)
-		incarnation = "first"
-		c.Start(1)
+		require.Equal(t, "voter", memberOf(t, c.Node(3), "node-3").Role)
+		c.Isolate(3)
+		time.Sleep(time.Minute)
+		assert.Equal(t, raft.Candidate, c.Node(3).Raft().State())
+		c.Close()
+	})
+}
+
+// notingLogs calls stored after each write.
+type notingLogs struct {
+	raft.LogStore
+	stored func()
+}
+
+func (l notingLogs) StoreLogs(entries []*raft.Log) error {
+	defer l.stored()
+	return l.LogStore.StoreLogs(entries)
+}
+
+// The old directory stands in the term that its replacement has won, as after a freeze during a transfer of the leadership.
+func TestAReplacedDirectoryDoesNotGetTheVotesOfItsReplacement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
 		c.WaitReady()
+		leader := c.Node(c.Leader())
+		id, voter := []byte(leader.Status().Leader), raft.ServerID(fmt.Sprintf("node-%d", c.Follower()))
+		ask := func(lastIndex uint64) bool {
+			granted, err := leader.AskForVote(voter, &raft.RequestVoteRequest{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id},
+				Term:      100, LastLogTerm: 99, LastLogIndex: lastIndex,
+			})
+			require.NoError(t, err)
+			return granted
+		}
+		require.True(t, ask(1000))
+		assert.True(t, ask(1000), "a request may be repeated")
+		assert.False(t, ask(5))
 		c.Close()
 	})
 }

@@ -38,6 +38,7 @@ type joinAnswer struct {
 	Incarnation string            `json:"incarnation,omitempty"` // of that member
 	Revision    uint64            `json:"revision,omitempty"`    // that its state has reached
 	Addresses   map[string]string `json:"addresses,omitempty"`   // of the members, if the node that asks is one now
+	Admission   uint64            `json:"admission,omitempty"`   // see admission.go; 0 for a voter, and from versions up to v0.3.0
 	Refusal     string            `json:"refusal,omitempty"`
 	Code        string            `json:"code,omitempty"` // of the refusal, where it is one of refusals
 }
@@ -61,7 +62,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			answer, err := n.askToJoin(ctx, address, false)
 			if err == nil {
 				n.logger.Info("joined the cluster", "by", answer.ID)
-				return n.addresses.keep(n.stores.Stable, answer.Addresses)
+				return errors.Join(n.keepAdmission(answer.Admission), n.addresses.keep(n.stores.Stable, answer.Addresses))
 			}
 			if errors.Is(err, ErrWiped) || ctx.Err() != nil {
 				return err
@@ -198,7 +199,7 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 		Op: memberJoin, ID: question.ID, Address: question.Address, Incarnation: question.Incarnation,
 		Level: question.Level, Nonvoter: question.Nonvoter,
 	})
-	return joinAnswer{Addresses: answer.Addresses}, err
+	return joinAnswer{Addresses: answer.Addresses, Admission: answer.Admission}, err
 }
 
 // stillMember returns ErrNotMember or ErrWiped if the node that asks is no longer a member. It waits for a read barrier

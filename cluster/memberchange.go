@@ -46,6 +46,7 @@ const (
 type memberAnswer struct {
 	Members   []MemberStatus    `json:"members,omitempty"`
 	Addresses map[string]string `json:"addresses,omitempty"` // join: where the members are
+	Admission uint64            `json:"admission,omitempty"` // join: see admission.go
 	Refusal   string            `json:"refusal,omitempty"`
 	Code      string            `json:"code,omitempty"`
 }
@@ -80,6 +81,7 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 		return memberAnswer{}, fmt.Errorf("%w: an earlier change of the members is not decided yet: %w", errNotApplied, err)
 	}
 
+	var admission uint64
 	var err error
 	switch request.Op {
 	case memberLevel: // as a change of the members, so that no node of an older version joins meanwhile
@@ -87,7 +89,9 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	case memberAdd:
 		err = n.announceMember(ctx, request)
 	case memberJoin:
-		err = n.joinMember(ctx, term.number, request)
+		if err = n.joinMember(ctx, term.number, request); !n.votes(request.ID) {
+			admission = n.lastAdmission
+		}
 	case memberPromote:
 		err = n.promoteMember(ctx, term.number, request.ID)
 	case memberRemove:
@@ -98,7 +102,7 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	if err != nil {
 		return memberAnswer{}, fmt.Errorf("%s member %s: %w", request.Op, request.ID, err)
 	}
-	return memberAnswer{Members: n.listMembers(term.number), Addresses: n.addresses.known()}, nil
+	return memberAnswer{Members: n.listMembers(term.number), Addresses: n.addresses.known(), Admission: admission}, nil
 }
 
 func (n *Node) announceMember(ctx context.Context, request memberRequest) error {
@@ -141,6 +145,7 @@ func (n *Node) joinMember(ctx context.Context, term uint64, request memberReques
 			return err
 		}
 	}
+	n.lastAdmission, _ = n.machine.Applied()
 	n.addresses.show(request.ID, request.Address)
 	if n.configured(request.ID) {
 		return n.confirmLog(ctx, term)

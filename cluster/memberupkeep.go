@@ -34,7 +34,7 @@ func (n *Node) keepMembers(ctx context.Context, term uint64) {
 		}
 		attempt, cancel := context.WithTimeout(ctx, n.varied("memberTimeout", memberTimeout, memberTimeout/10))
 		if n.reconfiguration.wait(attempt) == nil {
-			n.keepMembersOnce(attempt, term, committed)
+			n.keepMembersOnce(attempt, term, max(committed, n.lastAdmission))
 		}
 		cancel()
 		<-n.changing

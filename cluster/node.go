@@ -48,6 +48,8 @@ type Node struct {
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
 	reconfiguration reconfiguration
+	lastAdmission   uint64        // the highest that this node has given as leader; changing guards it
+	admission       atomic.Uint64 // the index that this node's log has yet to reach, 0 for none
 
 	transferring atomic.Bool              // one transfer of the leadership is under way; guards askedToLead
 	askedToLead  map[raft.ServerID]uint64 // the term in which the last transfer to a voter ended
@@ -85,8 +87,8 @@ func (n *Node) History() *fsm.History { return n.machine.History() }
 
 // formed reports whether this node's machine knows the members of the cluster, itself among them.
 func (n *Node) formed() bool {
-	_, formed := n.machine.Incarnation(n.config.ID)
-	return formed
+	incarnation, recorded := n.machine.Incarnation(n.config.ID)
+	return recorded && incarnation == n.config.Incarnation // an early part of the log may name a former directory
 }
 
 // servers returns the members in Raft's newest configuration, committed or not, and nil before this node takes part.
@@ -101,6 +103,11 @@ func (n *Node) servers() []raft.Server {
 // configured reports whether a node is in Raft's newest configuration.
 func (n *Node) configured(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id })
+}
+
+// votes reports whether a node is a voter in Raft's newest configuration.
+func (n *Node) votes(id string) bool {
+	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
 func (n *Node) roster() datadir.Members {

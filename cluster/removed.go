@@ -37,7 +37,7 @@ func (n *Node) watchMembership(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if current, _ := n.leaders.View(); current.Leader != "" {
+		if current, _ := n.leaders.View(); current.Leader != "" && n.admission.Load() == 0 { // until then Raft never gives up on a leader
 			quiet = time.Now()
 		}
 		if !n.doubted.Swap(false) && time.Since(quiet) < patience && (n.configured(n.config.ID) || len(n.servers()) == 0) {

@@ -18,7 +18,7 @@ const markDirectories = "leasehold-directories/"
 var errMistaken = errors.New("it looks for this node with another data directory: it is of another cluster with the same peer authority, such as the one from before a restore, or that directory was lost or replaced")
 
 // mark returns the protocol name that this node offers to member id. If only one incarnation of that member may answer, the mark
-// names a caller that no node knows. Mistaken then refuses for any other incarnation, in earlier versions too.
+// names a caller that no node knows. Mistaken then refuses for any other incarnation, in every version but v0.1.0.
 func (p *Port) mark(id, only string) string {
 	if only != "" {
 		return markDirectories + "-/" + only

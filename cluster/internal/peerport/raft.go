@@ -16,7 +16,8 @@ func (p *Port) AcceptRaft(ctx context.Context) (net.Conn, error) {
 	return nil, errClosed
 }
 
-// DialRaft opens a connection for Raft to a member. Unless incarnation is empty, a node with another data directory refuses it.
+// DialRaft opens a connection for Raft to a member. Unless incarnation is empty, a node with another data directory refuses it
+// (see mark).
 func (p *Port) DialRaft(ctx context.Context, id, incarnation string) (net.Conn, error) {
 	return p.dial(ctx, id, protocolRaft, p.mark(id, incarnation))
 }

@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -55,6 +56,8 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 			return false
 		}
 		call.Command = withoutCovered(req, t.Covered())
+	case *raft.RequestVoteRequest:
+		call.Command = withLogEnd(req)
 	case *raft.RequestPreVoteRequest:
 		t.rerun.stands(req)
 	case *raft.InstallSnapshotRequest:
@@ -99,6 +102,17 @@ func (t *Transport) deliver(call raft.RPC) {
 	case t.incoming <- call:
 	case <-t.closed:
 	}
+}
+
+// logEndMark separates a candidate's ID from the end of its log.
+const logEndMark = "\x00"
+
+// withLogEnd adds the end of the candidate's log to its address, under which Raft stores a vote. Raft repeats a vote for the same
+// address without comparing logs, so a replaced directory could otherwise collect the votes of its replacement.
+func withLogEnd(req *raft.RequestVoteRequest) *raft.RequestVoteRequest {
+	marked := *req
+	marked.Addr = fmt.Appendf(nil, "%s%s%d/%d", req.Addr, logEndMark, req.LastLogTerm, req.LastLogIndex)
+	return &marked
 }
 
 // withoutCovered removes the entries up to covered from an append, and the check of the previous entry if it is among them.

@@ -55,7 +55,7 @@ func TestAnyStoreErrorEndsTheProcess(t *testing.T) {
 		{func() { stable.GetUint64([]byte("CurrentTerm")) }, "read CurrentTerm in /data"},
 		{func() { stable.Set([]byte("x"), nil) }, "write x in /data"},
 		{func() { stable.Get([]byte("x")) }, "read x in /data"},
-		{func() { stable.SetUint64([]byte(keyVoteTerm), 1); stable.Set([]byte(KeyVoteCandidate), nil) }, "write LeaseholdVote in /data"},
+		{func() { stable.SetUint64([]byte(keyVoteTerm), 1); stable.Set([]byte(keyVoteCandidate), nil) }, "write LeaseholdVote in /data"},
 		{func() { stable.GetUint64([]byte(keyVoteTerm)) }, "read LeaseholdVote in /data"},
 		{func() { snapshots.List() }, "list snapshots in /data"},
 		{func() { snapshots.Open("2-40-1") }, "open snapshot 2-40-1 in /data"},

@@ -33,7 +33,7 @@ func seededRandom(t *testing.T) *rand.Rand {
 func contentOf(t testing.TB, s *Stores) string {
 	t.Helper()
 	sum := sha256.New()
-	for _, key := range []string{keyOwner, KeyAddresses, KeyForming, KeyVoteCandidate} {
+	for _, key := range []string{keyOwner, KeyAddresses, KeyForming, keyVoteCandidate} {
 		value, err := s.Stable.Get([]byte(key))
 		fmt.Fprintf(sum, "%s %q %v\n", key, value, err)
 	}
@@ -358,7 +358,7 @@ func TestALogThatIsWholeIsNeverRefused(t *testing.T) {
 				term++
 				require.NoError(r, stable.SetUint64([]byte(KeyCurrentTerm), term))
 				require.NoError(r, stable.SetUint64([]byte(keyVoteTerm), term))
-				require.NoError(r, stable.Set([]byte(KeyVoteCandidate), []byte("node-1")))
+				require.NoError(r, stable.Set([]byte(keyVoteCandidate), []byte("node-1")))
 			case "reopen":
 				require.NoError(r, s.Close())
 				s, err = open(path)

@@ -4,10 +4,11 @@ package raftstore
 const (
 	KeyCurrentTerm   = "CurrentTerm"  // Raft's, as the next two
 	keyVoteTerm      = "LastVoteTerm" // held back by voteStore, which writes term and candidate as keyVote
-	KeyVoteCandidate = "LastVoteCand"
+	keyVoteCandidate = "LastVoteCand"
 	keyVote          = "LeaseholdVote"
 	keyOwner         = "LeaseholdNode"      // ID of the node whose data it is
 	keySegments      = "LeaseholdSegments"  // list of the log's segments
 	KeyAddresses     = "LeaseholdAddresses" // last known addresses of the members
+	KeyAdmission     = "LeaseholdAdmission" // index that the log of a node that joined has yet to reach
 	KeyForming       = "LeaseholdForming"   // incarnations of the initial members, kept by the member that forms the cluster
 )

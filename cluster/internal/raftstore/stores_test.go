@@ -33,7 +33,7 @@ func fillStores(t testing.TB, s *Stores, first, last uint64) {
 	}
 	require.NoError(t, s.Stable.SetUint64([]byte("CurrentTerm"), 2))
 	require.NoError(t, s.Stable.SetUint64([]byte(keyVoteTerm), 2))
-	require.NoError(t, s.Stable.Set([]byte(KeyVoteCandidate), []byte("a")))
+	require.NoError(t, s.Stable.Set([]byte(keyVoteCandidate), []byte("a")))
 }
 
 // snapshot writes a snapshot that ends at index, in term 2.

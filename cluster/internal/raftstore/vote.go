@@ -37,7 +37,7 @@ func (s *voteStore) SetUint64(key []byte, value uint64) error {
 }
 
 func (s *voteStore) Set(key, value []byte) error {
-	if string(key) != KeyVoteCandidate {
+	if string(key) != keyVoteCandidate {
 		return s.StableStore.Set(key, value)
 	}
 	s.mu.Lock()
@@ -59,7 +59,7 @@ func (s *voteStore) GetUint64(key []byte) (uint64, error) {
 }
 
 func (s *voteStore) Get(key []byte) ([]byte, error) {
-	if string(key) != KeyVoteCandidate {
+	if string(key) != keyVoteCandidate {
 		return s.StableStore.Get(key)
 	}
 	_, candidate, err := s.vote()

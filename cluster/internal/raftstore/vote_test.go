@@ -12,7 +12,7 @@ import (
 func TestAVoteIsOneValue(t *testing.T) {
 	disk := raft.NewInmemStore()
 	votes := newVoteStore(disk)
-	term, candidate := []byte(keyVoteTerm), []byte(KeyVoteCandidate)
+	term, candidate := []byte(keyVoteTerm), []byte(keyVoteCandidate)
 
 	_, err := votes.GetUint64(term)
 	require.EqualError(t, err, "not found")
@@ -43,8 +43,8 @@ func TestAVoteThatFailsIsForgotten(t *testing.T) {
 	full := errors.New("no space left on device")
 	votes := newVoteStore(failingStable{raft.NewInmemStore(), full})
 	require.NoError(t, votes.SetUint64([]byte(keyVoteTerm), 7))
-	require.ErrorIs(t, votes.Set([]byte(KeyVoteCandidate), []byte("a")), full)
-	require.ErrorContains(t, votes.Set([]byte(KeyVoteCandidate), []byte("b")), "candidate without a term")
+	require.ErrorIs(t, votes.Set([]byte(keyVoteCandidate), []byte("a")), full)
+	require.ErrorContains(t, votes.Set([]byte(keyVoteCandidate), []byte("b")), "candidate without a term")
 }
 
 type failingStable struct {
