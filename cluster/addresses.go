@@ -96,7 +96,8 @@ func (a *addresses) forget(id string) {
 // known returns the likeliest address of each member that this node knows of, "" where it knows none.
 func (a *addresses) known() map[string]string {
 	ids := make(map[string]bool)
-	if n := a.node.Load(); n != nil {
+	n := a.node.Load()
+	if n != nil {
 		for id := range n.machine.Members() {
 			ids[id] = true
 		}
@@ -104,7 +105,7 @@ func (a *addresses) known() map[string]string {
 			ids[string(server.ID)] = true
 		}
 	}
-	if len(ids) == 0 { // nothing has been applied yet
+	if len(ids) == 0 || n.admission.Load() != 0 { // nothing has been applied yet, or only an early part of the log
 		a.mu.Lock()
 		for _, source := range []map[string]string{a.kept, a.given} {
 			for id := range source {

@@ -42,10 +42,13 @@ func (n *Node) admit(ctx context.Context) error {
 	if len(n.config.Join) > 0 && n.config.Seed == nil { // a node that joined a cluster would lose its restored state
 		return n.joinCluster(ctx)
 	}
+	if n.admission.Load() != 0 && n.config.Seed == nil { // an earlier run has joined, but got no entry
+		return nil
+	}
 	if len(n.config.Initial) == 0 {
 		return errors.New("the data directory is empty and no initial members are given, nor a member to join by")
 	}
-	if err := n.keepAdmission(0); err != nil { // a join before may have brought no entry
+	if err := n.keepAdmission(0); err != nil { // a restored state begins a new cluster
 		return err
 	}
 	if begun := n.forming.known(); begun != nil {

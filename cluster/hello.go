@@ -144,7 +144,7 @@ func (n *Node) check(id, incarnation string) error {
 
 func (n *Node) identity(asking string) identity {
 	known := n.known(asking)
-	if n.formed() && !n.votes(asking) { // its join was cut off, and only a join tells it the index of its admission
+	if _, recorded := n.machine.Incarnation(asking); recorded && !n.votes(asking) { // its join was cut off, and only a join tells it the index of its admission
 		known = ""
 	}
 	return identity{

@@ -62,7 +62,10 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			answer, err := n.askToJoin(ctx, address, false)
 			if err == nil {
 				n.logger.Info("joined the cluster", "by", answer.ID)
-				return errors.Join(n.keepAdmission(answer.Admission), n.addresses.keep(n.stores.Stable, answer.Addresses))
+				if err := n.addresses.keep(n.stores.Stable, answer.Addresses); err != nil {
+					return err
+				}
+				return n.keepAdmission(answer.Admission)
 			}
 			if errors.Is(err, ErrWiped) || ctx.Err() != nil {
 				return err

@@ -23,3 +23,23 @@ func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
 	_, err = n.considerJoining(t.Context(), nil, question)
 	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
 }
+
+// The asker would take part without the index of its admission.
+func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
+	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), life: newLife(false)}
+	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
+	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
+	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
+	require.Empty(t, n.identity("joining").Known)
+}
+
+// An early part of the log may list only its own ID, and it must ask somebody whether it has been removed.
+func TestANodeKeepsTheMembersOfItsJoinUntilItHasItsAdmission(t *testing.T) {
+	n := &Node{config: Config{ID: "a"}, machine: fsm.New(fsm.Options{}), addresses: &addresses{kept: map[string]string{"b": "b:1"}}, life: newLife(false)}
+	n.addresses.node.Store(n)
+	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpForm, Incarnations: map[string]string{"a": "former"}})
+	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
+	require.NotContains(t, n.addresses.known(), "b")
+	n.admission.Store(9)
+	require.Equal(t, "b:1", n.addresses.known()["b"])
+}

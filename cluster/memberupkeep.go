@@ -85,7 +85,7 @@ func (n *Node) announce(ctx context.Context) {
 				n.logger.Warn("addresses of the members were not kept", "error", err)
 			}
 		}
-		if current, _ := n.leaders.View(); current.Leader == "" {
+		if n.leaderless() {
 			n.callRound(ctx)
 		}
 		select {

@@ -37,7 +37,7 @@ func (n *Node) watchMembership(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if current, _ := n.leaders.View(); current.Leader != "" && n.admission.Load() == 0 { // until then Raft never gives up on a leader
+		if !n.leaderless() {
 			quiet = time.Now()
 		}
 		if !n.doubted.Swap(false) && time.Since(quiet) < patience && (n.configured(n.config.ID) || len(n.servers()) == 0) {
@@ -58,6 +58,12 @@ func (n *Node) watchMembership(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// leaderless reports whether this node may have no leader. Before its admission, Raft never gives up on the last one.
+func (n *Node) leaderless() bool {
+	current, _ := n.leaders.View()
+	return current.Leader == "" || n.admission.Load() != 0
 }
 
 // askWhetherMember returns ErrNotMember or ErrWiped if a member of a running cluster answers that this node is not one.

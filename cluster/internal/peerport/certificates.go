@@ -37,6 +37,9 @@ func (p *Port) serverTLS() *tls.Config {
 				return accepts(state.PeerCertificates[0], "")
 			}
 			id, err := p.identify(state)
+			if errors.Is(err, ErrNotMember) && state.NegotiatedProtocol == protocolRaft && p.mayHaveJoined(offered) {
+				return nil
+			}
 			if err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package peerport
 
 import (
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -35,6 +36,12 @@ func (p *Port) recognize(id string, offered []string) error {
 		}
 	}
 	return nil
+}
+
+// mayHaveJoined reports whether a caller that this node does not know may have joined while it was away: this node has no leader, and
+// the caller names its incarnation. Only such a caller may be able to send it the log, or to win with its vote.
+func (p *Port) mayHaveJoined(offered []string) bool {
+	return p.config.Leaderless != nil && p.config.Leaderless() && slices.Contains(offered, p.mark("", p.config.Incarnation))
 }
 
 // Mistaken returns errMistaken if a caller belongs to another cluster. from is the caller's incarnation, and to the one by which it knows

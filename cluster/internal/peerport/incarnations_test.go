@@ -36,3 +36,13 @@ func TestOnlyTheIncarnationThatACallerNamesAnswers(t *testing.T) {
 		assert.ErrorIs(t, called.recognize("a", []string{protocolRaft, caller.mark("b", "other")}), errMistaken)
 	}
 }
+
+func TestAnUnknownCallerIsHeardOnlyWithoutALeaderAndByTheRightIncarnation(t *testing.T) {
+	leaderless := true
+	p := &Port{config: Config{Incarnation: "B", Leaderless: func() bool { return leaderless }}}
+	assert.True(t, p.mayHaveJoined([]string{protocolRaft, p.mark("b", "B")}))
+	assert.False(t, p.mayHaveJoined([]string{protocolRaft, p.mark("b", "other")}))
+	assert.False(t, p.mayHaveJoined([]string{protocolRaft}))
+	leaderless = false
+	assert.False(t, p.mayHaveJoined([]string{protocolRaft, p.mark("b", "B")}))
+}

@@ -28,7 +28,7 @@ const handshakeTimeout = 5 * time.Second
 
 var errClosed = fmt.Errorf("peer port is closed: %w", net.ErrClosed)
 
-// Config configures the peer port. Every field but Dial is required.
+// Config configures the peer port. Every field but Dial and Leaderless is required.
 type Config struct {
 	// ID is this node's.
 	ID string
@@ -44,6 +44,8 @@ type Config struct {
 	Resolve func(id string) []string
 	// Member reports whether a node of this ID belongs to the cluster.
 	Member func(id string) bool
+	// Leaderless reports whether this node may have no leader. It may then have missed that a member has joined.
+	Leaderless func() bool
 	// Incarnation is the random name of this node's data directory. IncarnationOf returns that of a member, "" if it is
 	// not known.
 	Incarnation   string
@@ -66,7 +68,7 @@ type Port struct {
 	ending  sync.Mutex // held to end ctx, and by watch to start a goroutine: none may start once ctx has ended
 }
 
-// peerConn is an accepted connection and the ID of the member at its other end.
+// peerConn is an accepted connection and, if it is for calls, the ID of the member at its other end.
 type peerConn struct {
 	net.Conn
 	id string
@@ -242,13 +244,13 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 			return fmt.Errorf("this node accepts no %s connections now: %w", state.NegotiatedProtocol, ctx.Err())
 		}
 	}
-	id, err := p.identify(state)
-	if err != nil {
-		return err
-	}
-	consumer := p.call
-	if state.NegotiatedProtocol == protocolRaft {
-		consumer = p.raft
+	consumer, id := p.raft, ""
+	if state.NegotiatedProtocol != protocolRaft {
+		var err error
+		if id, err = p.identify(state); err != nil {
+			return err
+		}
+		consumer = p.call
 	}
 	select {
 	case consumer <- peerConn{conn, id}:

@@ -57,9 +57,14 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 		}
 		call.Command = withoutCovered(req, t.Covered())
 	case *raft.RequestVoteRequest:
-		call.Command = withLogEnd(req)
+		marked := withLogEnd(req)
+		marked.ID = t.eligible(req.ID)
+		call.Command = marked
 	case *raft.RequestPreVoteRequest:
 		t.rerun.stands(req)
+		marked := *req
+		marked.ID = t.eligible(req.ID)
+		call.Command = &marked
 	case *raft.InstallSnapshotRequest:
 		if t.holdsEndOf(req) {
 			go skipSnapshot(*call, req.Term)
@@ -102,6 +107,21 @@ func (t *Transport) deliver(call raft.RPC) {
 	case t.incoming <- call:
 	case <-t.closed:
 	}
+}
+
+// eligible returns the ID under which Raft is to judge a candidate. The library uses it only to refuse one that is no voter in this
+// node's configuration. But this node may have missed the promotion, and be needed for the majority (Ongaro's dissertation, 4.1).
+// Without a leader, such a candidate gets a voter's ID. Raft still compares the logs, and stores the vote under the address.
+func (t *Transport) eligible(candidate []byte) []byte {
+	r := t.raft.Load()
+	if r == nil {
+		return candidate
+	}
+	voters := Voters(r)
+	if _, leader := r.LeaderWithID(); leader != "" || len(voters) == 0 || slices.Contains(voters, raft.ServerID(candidate)) {
+		return candidate
+	}
+	return []byte(voters[0])
 }
 
 // logEndMark separates a candidate's ID from the end of its log.

@@ -1,0 +1,79 @@
+package cluster_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// missedJoin returns a cluster in which d has become a voter while c was down. c's snapshot names the members from before.
+func missedJoin(t *testing.T) (v *village, addresses map[string]string) {
+	v = newVillage(t, "a", "b", "c", "d")
+	addresses = v.formed()
+	require.NoError(t, v.nodes["a"].RaiseLevel(patient(t), fsm.LevelMembers))
+	require.NoError(t, v.nodes["c"].Barrier(patient(t)))
+	require.NoError(t, v.nodes["c"].Raft().Snapshot().Error())
+	v.close("c")
+	v.join("d", listenAt(t, "127.0.0.1:0"), addresses["a"])
+	v.await("a", "d", "voter")
+	return v, addresses
+}
+
+func TestAMemberCatchesUpFromALeaderThatJoinedWhileItWasAway(t *testing.T) {
+	t.Parallel()
+	v, addresses := missedJoin(t)
+	v.lead("d")
+	v.open("c", listenAt(t, addresses["c"]), addresses)
+	v.awaitReady("c")
+}
+
+// c and d are two of the three voters, and c has not heard of d.
+func TestAMemberVotesForANodeThatJoinedWhileItWasAway(t *testing.T) {
+	t.Parallel()
+	v, addresses := missedJoin(t)
+	v.lead("a")
+	_, err := v.nodes["a"].RemoveMember(patient(t), "b", false)
+	require.NoError(t, err)
+	v.close("b")
+	_, err = v.nodes["a"].Propose(patient(t), create("acknowledged", "value"))
+	require.NoError(t, err)
+	v.close("a")
+	v.open("c", listenAt(t, addresses["c"]), addresses)
+	v.awaitReady("c", "d")
+	require.NoError(t, v.nodes["c"].Barrier(patient(t)))
+	require.Equal(t, "value", stored(v.nodes["c"], "acknowledged"))
+}
+
+// The cluster has grown from a alone. a's replacement is admitted, but no call reaches it, and it is restarted with a's first flags.
+func TestANodeThatHasJoinedFormsNoClusterOfItsOwn(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b")
+	ports, addresses := v.ports("a", "b")
+	alone := map[string]string{"a": addresses["a"]}
+	v.open("a", ports["a"], alone)
+	v.join("b", ports["b"], addresses["a"])
+	v.await("a", "b", "voter")
+	_, err := v.nodes["b"].Propose(patient(t), create("before", "value"))
+	require.NoError(t, err)
+	v.lead("b")
+	_, err = v.nodes["b"].RemoveMember(patient(t), "a", false)
+	require.NoError(t, err)
+	v.close("a")
+
+	v.dirs["a"] = t.TempDir()
+	v.join("a", listenAt(t, "127.0.0.1:0"), addresses["b"], func(c *cluster.Config) { c.Advertise = addresses["a"] })
+	require.Eventually(t, func() bool { return v.nodes["a"].Raft() != nil }, clustertest.Patience, 10*time.Millisecond)
+	v.close("a")
+	formed := &sighting{text: "formed a new cluster"}
+	v.open("a", listenAt(t, addresses["a"]), alone, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: formed}) })
+	v.await("b", "a", "voter")
+	require.False(t, formed.seen.Load())
+	require.NoError(t, v.nodes["a"].Barrier(patient(t)))
+	require.Equal(t, "value", stored(v.nodes["a"], "before"))
+}
