@@ -77,3 +77,30 @@ func TestANodeThatHasJoinedFormsNoClusterOfItsOwn(t *testing.T) {
 	require.NoError(t, v.nodes["a"].Barrier(patient(t)))
 	require.Equal(t, "value", stored(v.nodes["a"], "before"))
 }
+
+// d is admitted under an address that nobody reaches. It restarts with the right one, and with the address of another cluster to join by.
+func TestANodeThatHasJoinedStaysWithItsFirstCluster(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "first", "second", "d")
+	ports, addresses := v.ports("first", "second", "d")
+	for _, id := range []string{"first", "second"} {
+		v.open(id, ports[id], map[string]string{id: addresses[id]})
+	}
+	defer ports["d"].Close()
+	v.join("d", listenAt(t, "127.0.0.1:0"), addresses["first"], func(c *cluster.Config) { c.Advertise = addresses["d"] })
+	require.Eventually(t, func() bool { return v.nodes["d"].Raft() != nil }, clustertest.Patience, 10*time.Millisecond)
+	v.close("d")
+	v.join("d", listenAt(t, "127.0.0.1:0"), addresses["second"])
+	v.await("first", "d", "voter")
+	v.await("second", "d", "")
+}
+
+func TestANonvoterThatIsToldToStandDoesNot(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "d")
+	ports, addresses := v.ports("a", "d")
+	v.open("a", ports["a"], map[string]string{"a": addresses["a"]})
+	v.join("d", ports["d"], addresses["a"], func(c *cluster.Config) { c.JoinAsNonvoter = true })
+	v.awaitReady("d")
+	require.ErrorContains(t, v.nodes["a"].Campaign("d"), "no voter")
+}

@@ -39,11 +39,11 @@ func (n *Node) loadForming() error {
 // may do so when it has formed a new cluster or joined one, or when another member already knows its
 // incarnation. If the cluster knows its ID with another incarnation, the node was wiped, and admit returns ErrWiped.
 func (n *Node) admit(ctx context.Context) error {
+	if n.admission.Load() != 0 && n.config.Seed == nil { // an earlier run has joined, and a directory must not belong to two clusters
+		return nil
+	}
 	if len(n.config.Join) > 0 && n.config.Seed == nil { // a node that joined a cluster would lose its restored state
 		return n.joinCluster(ctx)
-	}
-	if n.admission.Load() != 0 && n.config.Seed == nil { // an earlier run has joined, but got no entry
-		return nil
 	}
 	if len(n.config.Initial) == 0 {
 		return errors.New("the data directory is empty and no initial members are given, nor a member to join by")

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -100,8 +101,8 @@ func (n *Node) callRound(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*announceEvery)
 	defer cancel()
 	var calls sync.WaitGroup
-	for _, server := range n.servers() {
-		if id := string(server.ID); id != n.config.ID {
+	for _, id := range slices.Sorted(maps.Keys(n.addresses.known())) {
+		if id != n.config.ID {
 			calls.Go(func() {
 				if theirs, err := n.links.identity(ctx, id); err == nil {
 					n.addresses.hear(theirs.Addresses)

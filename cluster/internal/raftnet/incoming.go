@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -65,6 +66,11 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 		marked := *req
 		marked.ID = t.eligible(req.ID)
 		call.Command = &marked
+	case *raft.TimeoutNowRequest:
+		if !slices.Contains(Voters(t.raft.Load()), t.self) { // the library would stand, and could win (see eligible)
+			call.Respond(new(raft.TimeoutNowResponse), errors.New("this node is no voter"))
+			return false
+		}
 	case *raft.InstallSnapshotRequest:
 		if t.holdsEndOf(req) {
 			go skipSnapshot(*call, req.Term)
