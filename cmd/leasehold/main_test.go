@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // beLeasehold is an environment variable that makes the test binary run as the command leasehold. With it, tests start real processes
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Exit(m.Run())
+	devtest.Main(m)
 }
 
 // program runs commands within the process of the test.

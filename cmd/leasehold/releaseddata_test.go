@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -44,14 +45,18 @@ type releasedAnswer struct {
 // quiet are flags that stop nodes from writing by themselves, so that only a test creates revisions.
 var quiet = []string{"--publish-identity=false", "--coordinated-leader-election=false"}
 
+// The server is built without the race detector, which can report a race of the Raft library when a leader upgrades the configuration
+// (docs/decisions/0023-votes-belong-to-directories.md).
 func TestDataOfEveryReleaseAreServed(t *testing.T) {
+	server, err := devtest.Server()
+	require.NoError(t, err)
 	for _, release := range releases(t) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Parallel()
 			nodes, err := filepath.Glob(filepath.Join(release, "node-*"))
 			require.NoError(t, err)
 			require.NotEmpty(t, nodes)
-			c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: len(nodes)}}
+			c := &devRun{t: t, server: server, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: len(nodes)}}
 			for _, node := range nodes {
 				require.NoError(t, os.CopyFS(c.layout.Path(filepath.Base(node)), os.DirFS(node)))
 			}
@@ -136,6 +141,7 @@ func itemsOf(t *testing.T, list json.RawMessage) []any {
 // devRun is a running leasehold dev.
 type devRun struct {
 	t      *testing.T
+	server string // the binary; "" for that of the test
 	layout dev.Layout
 	client *http.Client
 	token  string
@@ -146,7 +152,11 @@ type devRun struct {
 func (c *devRun) start(flags ...string) {
 	c.t.Helper()
 	flags = slices.Concat([]string{"--nodes", fmt.Sprint(c.layout.Nodes), "--"}, quiet, flags)
-	running := devtest.StartDev(c.t, leaseholdProcess(), c.layout.Dir, c.layout.BasePort, flags...)
+	command := leaseholdProcess()
+	if c.server != "" {
+		command = exec.Command(c.server)
+	}
+	running := devtest.StartDev(c.t, command, c.layout.Dir, c.layout.BasePort, flags...)
 	c.stop = func() { assert.NoError(c.t, running.Stop(3*time.Minute), running.Output()) }
 	c.t.Cleanup(c.stop)
 	roots, err := os.ReadFile(c.layout.Path("ca.crt"))
