@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -252,8 +253,9 @@ func TestANodeWhoseJoinWasCutOffIsToldToJoinAgain(t *testing.T) {
 		require.NoError(t, v.nodes[id].Barrier(patient(t)))
 	}
 
-	addresses["d"] = own["d"]
-	v.open("d", listenAt(t, own["d"]), addresses)
+	initial := maps.Clone(addresses)
+	initial["d"] = own["d"]
+	v.open("d", listenAt(t, own["d"]), initial)
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		assert.ErrorContains(t, v.nodes["d"].Ready(), "start this node with --join")
 	}, clustertest.Patience, 10*time.Millisecond)
