@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -30,25 +31,21 @@ func newStartable(t *testing.T) *startable {
 	s.run("pki", "init", "--dir", s.path("pki"))
 	s.run("pki", "node", "--dir", s.path("pki"), "--id", "n1", "--name", "127.0.0.1")
 	s.write("tokens.csv", "token,user,1\n")
-	ports := freeAddresses(t, 2)
 	s.lines = map[string]string{
-		"id": "n1", "data-dir": s.path("data"), "listen": ports[0], "peer-listen": ports[1], "initial-cluster": "n1=" + ports[1],
+		"id": "n1", "data-dir": s.path("data"),
 		"tls-cert-file": s.path("pki/n1/server.crt"), "tls-private-key-file": s.path("pki/n1/server.key"), "client-ca-file": s.path("pki/n1/ca.crt"),
 		"peer-cert-file": s.path("pki/n1/peer.crt"), "peer-key-file": s.path("pki/n1/peer.key"), "peer-ca-file": s.path("pki/n1/peer-ca.crt"),
 		"token-auth-file": s.path("tokens.csv"),
 	}
+	s.reservePorts()
 	return s
 }
 
-// freeAddresses returns addresses whose ports are free now.
-func freeAddresses(t *testing.T, count int) (all []string) {
-	for range count {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		defer listener.Close()
-		all = append(all, listener.Addr().String())
-	}
-	return all
+// reservePorts gives the node two ports that no other test and no outgoing connection can take.
+func (s *startable) reservePorts() {
+	base := devtest.Ports(s.t)
+	peer := devtest.Loopback(base + 1)
+	s.lines["listen"], s.lines["peer-listen"], s.lines["initial-cluster"] = devtest.Loopback(base), peer, "n1="+peer
 }
 
 func (s *startable) path(name string) string { return filepath.Join(s.dir, name) }
@@ -207,8 +204,7 @@ func newStartableFrom(t *testing.T, other *startable) *startable {
 	for key, value := range other.lines {
 		s.lines[key] = strings.ReplaceAll(value, other.dir, s.dir)
 	}
-	ports := freeAddresses(t, 2)
-	s.lines["listen"], s.lines["peer-listen"], s.lines["initial-cluster"] = ports[0], ports[1], "n1="+ports[1]
+	s.reservePorts()
 	return s
 }
 

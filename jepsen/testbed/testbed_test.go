@@ -3,6 +3,7 @@ package testbed_test
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -29,7 +30,7 @@ func TestClusterServesAndKeepsItsDataThroughAKillOfAll(t *testing.T) {
 	require.NoError(t, b.Kill(b.Nodes()...))
 	for _, node := range b.Nodes() {
 		assert.False(t, b.Alive(node), node)
-		_, _, err := b.request(t.Context(), node, http.MethodGet, "/livez", "")
+		_, err := net.Dial("tcp", strings.TrimPrefix(b.URL(node), "https://")) // the node's client may still keep an old connection
 		assert.ErrorContains(t, err, "connection refused", node)
 	}
 	for _, node := range b.Nodes() {

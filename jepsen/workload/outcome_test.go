@@ -93,10 +93,7 @@ func TestAWriteThatMayHaveBeenSentIsUnknown(t *testing.T) {
 }
 
 func TestAWriteThatWasNeverSentFailed(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	nobody := "http://" + listener.Addr().String()
-	require.NoError(t, listener.Close())
+	const nobody = "http://127.0.0.1:0" // no server can listen on port 0
 	w, e, _ := stage(t, nobody, &http.Transport{})
 	assert.Equal(t, history.Fail, w.create(t.Context(), e, content{Key: "a/x", ID: "1"}).Outcome)
 

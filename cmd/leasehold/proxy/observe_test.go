@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // The first condition of a backend is logged too, even if the backend never answers.
@@ -20,9 +22,7 @@ func TestWhyABackendDoesNotAnswerIsLogged(t *testing.T) {
 	good := startNode(t, "a")
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, closed.Close())
+	closed := devtest.Loopback(devtest.Ports(t))
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()
@@ -35,7 +35,7 @@ func TestWhyABackendDoesNotAnswerIsLogged(t *testing.T) {
 		tls     *tls.Config
 		says    []string
 	}{
-		"refused":         {closed.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not answering", "nothing listens there"}},
+		"refused":         {closed, &tls.Config{RootCAs: known}, []string{"backend is not answering", "nothing listens there"}},
 		"silent":          {silent.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not answering", silence}},
 		"no TLS":          {plain.Listener.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not answering", "does not speak TLS"}},
 		"other name":      {good.address(), &tls.Config{RootCAs: known, ServerName: "lb.example.org"}, []string{"backend is not trusted", "127.0.0.1", "not for lb.example.org"}},
@@ -77,10 +77,8 @@ func TestHealthAndMetricsTellWhichBackendsAreUp(t *testing.T) {
 	a := startNode(t, "a")
 	pool := x509.NewCertPool()
 	pool.AddCert(a.Certificate())
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, closed.Close())
-	p, err := New(Config{Backends: []string{a.address(), closed.Addr().String(), a.address()}, TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }, Interval: 5 * time.Millisecond})
+	closed := devtest.Loopback(devtest.Ports(t))
+	p, err := New(Config{Backends: []string{a.address(), closed, a.address()}, TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }, Interval: 5 * time.Millisecond})
 	require.NoError(t, err)
 	handler, err := p.Handler(prometheus.NewPedanticRegistry())
 	require.NoError(t, err)
@@ -103,9 +101,9 @@ func TestHealthAndMetricsTellWhichBackendsAreUp(t *testing.T) {
 	assert.Equal(t, http.StatusOK, code)
 	_, text = get("GET", "/metrics")
 	assert.Contains(t, text, `leasehold_proxy_backend_up{backend="`+a.address()+`"} 1`)
-	assert.Contains(t, text, `leasehold_proxy_backend_up{backend="`+closed.Addr().String()+`"} 0`)
+	assert.Contains(t, text, `leasehold_proxy_backend_up{backend="`+closed+`"} 0`)
 	assert.Contains(t, text, `leasehold_proxy_connections_total{backend="`+a.address()+`"} 1`)
-	assert.Contains(t, text, `leasehold_proxy_backend_last_success_timestamp_seconds{backend="`+closed.Addr().String()+`"} 0`)
+	assert.Contains(t, text, `leasehold_proxy_backend_last_success_timestamp_seconds{backend="`+closed+`"} 0`)
 
 	for _, attempt := range [][2]string{{"POST", "/readyz"}, {"GET", "/"}, {"GET", "/debug/pprof/"}, {"GET", "/apis/coordination.k8s.io/v1/leases"}, {"CONNECT", "/"}} {
 		code, _ := get(attempt[0], attempt[1])

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 const patience = 30 * time.Second
@@ -254,13 +257,12 @@ func TestConnectionsGoToTheForwardPortOfANodeThatIsReady(t *testing.T) {
 }
 
 func TestAClosedForwardPortIsLogged(t *testing.T) {
-	a, gone := startNode(t, "a"), startNode(t, "gone")
-	gone.Close()
+	a, closed := startNode(t, "a"), devtest.Ports(t)
 	told := make(lines, 8)
 	startProxy(t, func(c *Config) {
-		c.ForwardPorts, c.Logger = []string{gone.port()}, hclog.New(&hclog.LoggerOptions{Output: told})
+		c.ForwardPorts, c.Logger = []string{strconv.Itoa(closed)}, hclog.New(&hclog.LoggerOptions{Output: told})
 	}, a, a.address())
-	assert.Contains(t, <-told, "at "+gone.address()+" (--forward-port): connection refused")
+	assert.Contains(t, <-told, "at "+devtest.Loopback(closed)+" (--forward-port): connection refused")
 }
 
 func TestALargeAnswerArrivesWhole(t *testing.T) {
