@@ -1,6 +1,9 @@
 package cluster_test
 
 import (
+	"io"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,17 +36,28 @@ func TestAMemberCatchesUpFromALeaderThatJoinedWhileItWasAway(t *testing.T) {
 	v.awaitReady("c")
 }
 
+// c tells its new address only to the members that it knows.
+func TestALeaderFindsAMemberThatMovedWhileItJoined(t *testing.T) {
+	t.Parallel()
+	v, addresses := missedJoin(t)
+	v.lead("d")
+	v.open("c", listenAt(t, "127.0.0.1:0"), addresses)
+	v.awaitReady("c")
+}
+
 // c and d are two of the three voters, and c has not heard of d.
 func TestAMemberVotesForANodeThatJoinedWhileItWasAway(t *testing.T) {
 	t.Parallel()
 	v, addresses := missedJoin(t)
 	v.lead("a")
+	own := memberOf(t, v.nodes["a"], "d").Address
 	_, err := v.nodes["a"].RemoveMember(patient(t), "b", false)
 	require.NoError(t, err)
 	v.close("b")
 	_, err = v.nodes["a"].Propose(patient(t), create("acknowledged", "value"))
 	require.NoError(t, err)
-	v.close("a")
+	v.close("d", "a") // in this order: a would hand over to d, which then needs no vote of c
+	v.open("d", listenAt(t, own), nil)
 	v.open("c", listenAt(t, addresses["c"]), addresses)
 	v.awaitReady("c", "d")
 	require.NoError(t, v.nodes["c"].Barrier(patient(t)))
@@ -94,6 +108,75 @@ func TestANodeThatHasJoinedStaysWithItsFirstCluster(t *testing.T) {
 	v.await("first", "d", "voter")
 	v.await("second", "d", "")
 }
+
+func TestANodeWhoseJoinHadNoAnswerEntersNoOtherCluster(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "first", "d")
+	ports, addresses := v.ports("first", "d")
+	v.open("first", ports["first"], map[string]string{"first": addresses["first"]})
+	v.awaitReady("first")
+	lossy := relayOnce(t, addresses["first"], true)
+	v.join("d", ports["d"], lossy)
+	v.await("first", "d", "non-voter")
+	require.Nil(t, v.nodes["d"].Raft())
+	v.close("d")
+
+	require.ErrorContains(t, v.tryOpen("d", nil, "second:7543"), "start this node with --join "+lossy)
+	require.ErrorContains(t, v.tryOpen("d", map[string]string{"d": addresses["d"]}), "start this node with --join "+lossy)
+	v.open("d", listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) { c.Join = []string{addresses["first"], lossy} })
+	v.await("first", "d", "voter")
+}
+
+func TestANodeThatAskedWhereNoClusterWasMayFormOne(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b")
+	ports, addresses := v.ports("a", "b")
+	v.open("a", ports["a"], addresses)
+	refused := &sighting{text: "a says: this node is not part of a cluster yet"}
+	v.join("b", listenAt(t, "127.0.0.1:0"), relayOnce(t, addresses["a"], false), func(c *cluster.Config) {
+		c.Logger = hclog.New(&hclog.LoggerOptions{Output: refused})
+	})
+	require.Eventually(t, refused.seen.Load, clustertest.Patience, 10*time.Millisecond)
+	v.close("b")
+	v.open("b", ports["b"], addresses)
+	v.awaitReady("a", "b")
+}
+
+// relayOnce returns an address that relays one connection to a peer port. With loseAnswer, only the TLS handshake comes back.
+func relayOnce(t *testing.T, to string, loseAnswer bool) string {
+	listener := listenAt(t, "127.0.0.1:0")
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		in, err := listener.Accept()
+		listener.Close()
+		if err != nil {
+			return
+		}
+		defer in.Close()
+		out, err := net.Dial("tcp", to)
+		if err != nil {
+			return
+		}
+		defer out.Close()
+		var answered, shaken atomic.Bool // the client's second flight ends the handshake
+		go io.Copy(writerFunc(func(p []byte) (int, error) {
+			answered.Store(true)
+			if loseAnswer && shaken.Load() {
+				return len(p), nil
+			}
+			return in.Write(p)
+		}), out)
+		_, _ = io.Copy(writerFunc(func(p []byte) (int, error) {
+			shaken.Store(answered.Load())
+			return out.Write(p)
+		}), in)
+	}()
+	return listener.Addr().String()
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestANonvoterThatIsToldToStandDoesNot(t *testing.T) {
 	t.Parallel()

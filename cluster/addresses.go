@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -123,16 +122,9 @@ func (a *addresses) known() map[string]string {
 
 // load reads the addresses that an earlier run stored.
 func (a *addresses) load(stable raft.StableStore) error {
-	data, err := stable.Get([]byte(raftstore.KeyAddresses))
-	if raftstore.NotFound(err) || err == nil && len(data) == 0 {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return json.Unmarshal(data, &a.kept)
+	return loadJSON(stable, raftstore.KeyAddresses, &a.kept)
 }
 
 // keep stores all, unless it is stored already.

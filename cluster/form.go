@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,16 +22,9 @@ const askAgain = 100 * time.Millisecond
 
 // loadForming reads what an earlier run of this node stored.
 func (n *Node) loadForming() error {
-	data, err := n.stores.Stable.Get([]byte(raftstore.KeyForming))
-	if raftstore.NotFound(err) || err == nil && len(data) == 0 {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
 	n.forming.mu.Lock()
 	defer n.forming.mu.Unlock()
-	return json.Unmarshal(data, &n.forming.incarnations)
+	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.forming.incarnations)
 }
 
 // admit returns once this node may take part in Raft. Its data directory is empty, so it

@@ -239,7 +239,7 @@ func TestANodeWhoseJoinWasCutOffIsToldToJoinAgain(t *testing.T) {
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	ports, own := v.ports("d")
-	v.join("d", ports["d"], own["d"])
+	v.join("d", ports["d"], "127.0.0.1:0")
 	v.close("d")
 	incarnation, err := cluster.IncarnationOf(v.dirs["d"])
 	require.NoError(t, err)
@@ -259,6 +259,16 @@ func TestANodeWhoseJoinWasCutOffIsToldToJoinAgain(t *testing.T) {
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		assert.ErrorContains(t, v.nodes["d"].Ready(), "start this node with --join")
 	}, clustertest.Patience, 10*time.Millisecond)
+	v.close("d")
+
+	// Nor does it help that Raft lists the node as a non-voter: it lacks the index of its admission.
+	leader := v.nodes[v.nodes["a"].Status().Leader]
+	require.NoError(t, leader.Raft().AddNonvoter("d", raft.ServerAddress("d/"+incarnation), 0, 0).Error())
+	v.open("d", listenAt(t, own["d"]), initial)
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		assert.ErrorContains(t, v.nodes["d"].Ready(), "start this node with --join")
+	}, clustertest.Patience, 10*time.Millisecond)
+	require.Nil(t, v.nodes["d"].Raft())
 	v.close("d")
 	v.join("d", listenAt(t, own["d"]), addresses["a"])
 	v.await("a", "d", "voter")

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/quietlog"
+	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -59,7 +61,11 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	for reported := ""; ; {
 		var problems []error
 		for _, address := range n.config.Join {
+			askedBefore := n.asked
 			answer, err := n.askToJoin(ctx, address, false)
+			if errors.Is(err, errUnformed) {
+				err = errors.Join(err, n.keepAsked(askedBefore))
+			}
 			if err == nil {
 				n.logger.Info("joined the cluster", "by", answer.ID)
 				if err := n.addresses.keep(n.stores.Stable, answer.Addresses); err != nil {
@@ -86,6 +92,31 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	}
 }
 
+// keepAsked stores the addresses of a cluster that may list this directory, nil for none. A cluster can accept a node whose question
+// fails, and would overwrite what the directory holds for another cluster by then.
+func (n *Node) keepAsked(addresses []string) error {
+	if slices.Equal(addresses, n.asked) {
+		return nil
+	}
+	if err := n.stores.Stable.Set([]byte(raftstore.KeyAsked), encodeJSON(addresses)); err != nil {
+		return err
+	}
+	n.asked = addresses
+	return nil
+}
+
+// loadAsked reads what keepAsked stored in an earlier run. It fails if Config.Join has none of those addresses.
+func (n *Node) loadAsked() error {
+	if err := loadJSON(n.stores.Stable, raftstore.KeyAsked, &n.asked); err != nil {
+		return err
+	}
+	if n.asked == nil || slices.ContainsFunc(n.config.Join, func(address string) bool { return slices.Contains(n.asked, address) }) {
+		return nil
+	}
+	return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to go on with that cluster, start this node with --join %s; "+
+		"for any other, empty the directory, which holds no Leases yet", strings.Join(n.asked, ","))
+}
+
 // askToJoin sends one joinQuestion to the node at address and returns the answer. With only, it asks whether this node
 // is a member; otherwise it asks to become one.
 func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer joinAnswer, err error) {
@@ -97,6 +128,11 @@ func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if !only {
+		if err := n.keepAsked(n.config.Join); err != nil {
+			return answer, err
+		}
+	}
 	question := joinQuestion{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise,
 		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Only: only,
@@ -193,7 +229,7 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 	case question.Only && n.life.now().phase == restoring:
 		return joinAnswer{}, fmt.Errorf("a new cluster begins here with a restored state, and node %s holds data from before: %w", question.ID, errFormer)
 	case !n.formed():
-		return joinAnswer{}, errors.New("this node is not part of a cluster yet, or has not caught up with it (to form a new one, all its members need --initial-cluster)")
+		return joinAnswer{}, errUnformed
 	}
 	if question.Only {
 		return joinAnswer{}, n.stillMember(ctx, question)

@@ -73,12 +73,12 @@ func (n *Node) keepMembersOnce(ctx context.Context, term, committed uint64) {
 	}
 }
 
-// announceEvery is the pause between two rounds of calls to the members while no leader is known.
+// announceEvery is the pause between two rounds of calls to the members.
 const announceEvery = time.Second
 
-// announce stores the members' addresses whenever they change, until ctx ends. While no leader is known it also calls
-// every member. Each call tells the member this node's address, which may have changed, and returns the addresses that
-// the member knows.
+// announce stores the members' addresses whenever they change, until ctx ends. While no leader is known, or this node leads
+// and misses a member, it also calls every member. Each call tells the member this node's address, which may have changed, and
+// returns the addresses that the member knows.
 func (n *Node) announce(ctx context.Context) {
 	for {
 		if n.formed() {
@@ -86,7 +86,7 @@ func (n *Node) announce(ctx context.Context) {
 				n.logger.Warn("addresses of the members were not kept", "error", err)
 			}
 		}
-		if n.leaderless() {
+		if n.leaderless() || n.missesMember() {
 			n.callRound(ctx)
 		}
 		select {
@@ -95,6 +95,17 @@ func (n *Node) announce(ctx context.Context) {
 		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
 		}
 	}
+}
+
+// missesMember reports whether this node leads and a member does not answer. That member may have moved, and have told only the
+// members that it knows.
+func (n *Node) missesMember() bool {
+	term := n.life.now().term
+	if term == nil {
+		return false
+	}
+	responding := n.responding(term.number)
+	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return !responding[s.ID] })
 }
 
 func (n *Node) callRound(ctx context.Context) {

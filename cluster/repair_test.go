@@ -29,13 +29,13 @@ func (v *village) damage(id string) (path string) {
 }
 
 // tryOpen opens a node's directory, which must fail, and returns the error.
-func (v *village) tryOpen(id string, initial map[string]string) error {
+func (v *village) tryOpen(id string, initial map[string]string, join ...string) error {
 	v.t.Helper()
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(v.t, err)
 	certificate := v.certificates[id]
 	_, err = cluster.OpenDirectory(patient(v.t), cluster.Directory{
-		Config: cluster.Config{ID: id, Initial: initial, Dir: v.dirs[id], Exit: func(error) {}, Logger: hclog.NewNullLogger()},
+		Config: cluster.Config{ID: id, Initial: initial, Join: join, Dir: v.dirs[id], Exit: func(error) {}, Logger: hclog.NewNullLogger()},
 		Port:   port, Certificate: func() *tls.Certificate { return &certificate }, Roots: func() *x509.CertPool { return v.roots },
 	})
 	require.Error(v.t, err)
