@@ -111,20 +111,27 @@ func TestANodeThatHasJoinedStaysWithItsFirstCluster(t *testing.T) {
 
 func TestANodeWhoseJoinHadNoAnswerEntersNoOtherCluster(t *testing.T) {
 	t.Parallel()
-	v := newVillage(t, "first", "d")
-	ports, addresses := v.ports("first", "d")
-	v.open("first", ports["first"], map[string]string{"first": addresses["first"]})
-	v.awaitReady("first")
-	lossy := relayOnce(t, addresses["first"], true)
+	v := newVillage(t, "first", "second", "d")
+	ports, addresses := v.ports("first", "second", "d")
+	for _, id := range []string{"first", "second"} {
+		v.open(id, ports[id], map[string]string{id: addresses[id]})
+	}
+	v.awaitReady("first", "second")
+	var losing atomic.Bool
+	losing.Store(true)
+	first := v.nodes["first"].Raft()
+	lossy := relay(t, addresses["first"], func() bool { return losing.Load() && len(first.GetConfiguration().Configuration().Servers) == 2 })
 	v.join("d", ports["d"], lossy)
 	v.await("first", "d", "non-voter")
 	require.Nil(t, v.nodes["d"].Raft())
 	v.close("d")
 
-	require.ErrorContains(t, v.tryOpen("d", nil, "second:7543"), "start this node with --join "+lossy)
+	require.ErrorContains(t, v.tryOpen("d", nil, addresses["second"]), "start this node with --join "+lossy)
 	require.ErrorContains(t, v.tryOpen("d", map[string]string{"d": addresses["d"]}), "start this node with --join "+lossy)
-	v.open("d", listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) { c.Join = []string{addresses["first"], lossy} })
+	losing.Store(false)
+	v.open("d", listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) { c.Join = []string{addresses["second"], lossy} })
 	v.await("first", "d", "voter")
+	v.await("second", "d", "")
 }
 
 func TestANodeThatAskedWhereNoClusterWasMayFormOne(t *testing.T) {
@@ -133,50 +140,43 @@ func TestANodeThatAskedWhereNoClusterWasMayFormOne(t *testing.T) {
 	ports, addresses := v.ports("a", "b")
 	v.open("a", ports["a"], addresses)
 	refused := &sighting{text: "a says: this node is not part of a cluster yet"}
-	v.join("b", listenAt(t, "127.0.0.1:0"), relayOnce(t, addresses["a"], false), func(c *cluster.Config) {
-		c.Logger = hclog.New(&hclog.LoggerOptions{Output: refused})
-	})
+	v.join("b", listenAt(t, "127.0.0.1:0"), addresses["a"], func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: refused}) })
 	require.Eventually(t, refused.seen.Load, clustertest.Patience, 10*time.Millisecond)
 	v.close("b")
 	v.open("b", ports["b"], addresses)
 	v.awaitReady("a", "b")
 }
 
-// relayOnce returns an address that relays one connection to a peer port. With loseAnswer, only the TLS handshake comes back.
-func relayOnce(t *testing.T, to string, loseAnswer bool) string {
+// relay returns an address that relays connections to another. While lose reports true, nothing comes back.
+func relay(t *testing.T, to string, lose func() bool) string {
 	listener := listenAt(t, "127.0.0.1:0")
 	t.Cleanup(func() { listener.Close() })
 	go func() {
-		in, err := listener.Accept()
-		listener.Close()
-		if err != nil {
-			return
-		}
-		defer in.Close()
-		out, err := net.Dial("tcp", to)
-		if err != nil {
-			return
-		}
-		defer out.Close()
-		var answered, shaken atomic.Bool // the client's second flight ends the handshake
-		go io.Copy(writerFunc(func(p []byte) (int, error) {
-			answered.Store(true)
-			if loseAnswer && shaken.Load() {
-				return len(p), nil
+		for {
+			in, err := listener.Accept()
+			if err != nil {
+				return
 			}
-			return in.Write(p)
-		}), out)
-		_, _ = io.Copy(writerFunc(func(p []byte) (int, error) {
-			shaken.Store(answered.Load())
-			return out.Write(p)
-		}), in)
+			out, err := net.Dial("tcp", to)
+			if err != nil {
+				in.Close()
+				continue
+			}
+			go func() { _, _ = io.Copy(out, in); out.Close() }()
+			go func() {
+				defer in.Close()
+				for buffer := make([]byte, 1<<16); ; {
+					n, err := out.Read(buffer)
+					if err != nil || lose() {
+						return
+					}
+					_, _ = in.Write(buffer[:n])
+				}
+			}()
+		}
 	}()
 	return listener.Addr().String()
 }
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestANonvoterThatIsToldToStandDoesNot(t *testing.T) {
 	t.Parallel()

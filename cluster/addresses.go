@@ -19,14 +19,14 @@ type addresses struct {
 	roster datadir.Members      // the members that an earlier run wrote down; never changes
 	node   atomic.Pointer[Node] // nil until there is one
 
-	mu    sync.Mutex        // guards what follows
-	shown map[string]string // what each member has sent for itself in this run
-	kept  map[string]string // what is stored under raftstore.KeyAddresses
-	heard map[string]string // what another member has sent last
+	mu    sync.Mutex                   // guards what follows
+	shown map[string]string            // what each member has sent for itself in this run
+	kept  map[string]string            // what is stored under raftstore.KeyAddresses
+	heard map[string]map[string]string // what each other member has sent last
 }
 
 func newAddresses(given map[string]string) *addresses {
-	return &addresses{given: given, shown: make(map[string]string)}
+	return &addresses{given: given, shown: make(map[string]string), heard: make(map[string]map[string]string)}
 }
 
 // show records the address that an authenticated member sends for itself.
@@ -40,10 +40,10 @@ func (a *addresses) show(id, address string) {
 }
 
 // hear records the addresses that a member sends for all members.
-func (a *addresses) hear(all map[string]string) {
+func (a *addresses) hear(from string, all map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.heard = all
+	a.heard[from] = all
 }
 
 // of returns the addresses at which a member may be, the likeliest first.
@@ -61,8 +61,12 @@ func (a *addresses) of(id string) []string {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	candidates := []string{a.shown[id], a.given[id], recorded, a.kept[id]}
+	for _, from := range slices.Sorted(maps.Keys(a.heard)) {
+		candidates = append(candidates, a.heard[from][id])
+	}
 	var all []string
-	for _, address := range []string{a.shown[id], a.given[id], recorded, a.kept[id], a.heard[id]} {
+	for _, address := range candidates {
 		if address != "" && !slices.Contains(all, address) {
 			all = append(all, address)
 		}
@@ -90,6 +94,7 @@ func (a *addresses) forget(id string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.shown, id)
+	delete(a.heard, id)
 }
 
 // known returns the likeliest address of each member that this node knows of, "" where it knows none.

@@ -49,8 +49,8 @@ var ErrWiped = errors.New("the cluster knows this node's ID with another data di
 // errFormer says that a new cluster is to begin with a restored state, but a node still holds data of the former cluster.
 var errFormer = errors.New("if its former cluster was given up, stop the node, move away what its data directory holds, and start it again")
 
-// errUnformed says that a node was asked about the members before it knew them, and did nothing.
-var errUnformed = errors.New("this node is not part of a cluster yet, or has not caught up with it (to form a new one, all its members need --initial-cluster)")
+// errUnbound says that a cluster would consider a node's join, once the node has bound itself to that cluster.
+var errUnbound = errors.New("the node must first store which cluster it asks")
 
 // errHandOver says that a leader cannot remove itself: it must first hand over the leadership.
 var errHandOver = errors.New("the leader must hand over first")
@@ -61,7 +61,7 @@ var refusals = map[string]error{
 	"not member": ErrNotMember,
 	"wiped":      ErrWiped,
 	"former":     errFormer,
-	"unformed":   errUnformed,
+	"unbound":    errUnbound,
 	"hand over":  errHandOver,
 }
 

@@ -32,6 +32,7 @@ type joinQuestion struct {
 	Level       uint64 `json:"level"`   // the highest feature level that it knows
 	Nonvoter    bool   `json:"nonvoter,omitempty"`
 	Only        bool   `json:"only,omitempty"`
+	Unbound     bool   `json:"unbound,omitempty"` // see askBound; versions up to v0.3.0 ignore it
 }
 
 // joinAnswer is the answer of the cluster, which the member that was asked passes on.
@@ -61,11 +62,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	for reported := ""; ; {
 		var problems []error
 		for _, address := range n.config.Join {
-			askedBefore := n.asked
-			answer, err := n.askToJoin(ctx, address, false)
-			if errors.Is(err, errUnformed) {
-				err = errors.Join(err, n.keepAsked(askedBefore))
-			}
+			answer, err := n.askBound(ctx, address)
 			if err == nil {
 				n.logger.Info("joined the cluster", "by", answer.ID)
 				if err := n.addresses.keep(n.stores.Stable, answer.Addresses); err != nil {
@@ -92,29 +89,33 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	}
 }
 
-// keepAsked stores the addresses of a cluster that may list this directory, nil for none. A cluster can accept a node whose question
-// fails, and would overwrite what the directory holds for another cluster by then.
-func (n *Node) keepAsked(addresses []string) error {
-	if slices.Equal(addresses, n.asked) {
-		return nil
+// askBound asks the node at address to make this node a member. A cluster may accept a node whose question fails, and would overwrite
+// what the directory holds for another cluster by then. So the node binds itself to Config.Join before a cluster acts on its question.
+func (n *Node) askBound(ctx context.Context, address string) (joinAnswer, error) {
+	answer, err := n.askToJoin(ctx, address, false)
+	if !errors.Is(err, errUnbound) {
+		return answer, err
 	}
-	if err := n.stores.Stable.Set([]byte(raftstore.KeyAsked), encodeJSON(addresses)); err != nil {
-		return err
+	if err := n.stores.Stable.Set([]byte(raftstore.KeyBound), encodeJSON(n.config.Join)); err != nil {
+		return answer, err
 	}
-	n.asked = addresses
-	return nil
+	n.bound = true
+	return n.askToJoin(ctx, address, false)
 }
 
-// loadAsked reads what keepAsked stored in an earlier run. It fails if Config.Join has none of those addresses.
-func (n *Node) loadAsked() error {
-	if err := loadJSON(n.stores.Stable, raftstore.KeyAsked, &n.asked); err != nil {
+// loadBinding narrows Config.Join to the addresses to which an earlier run has bound this directory. It fails if none is left.
+func (n *Node) loadBinding() error {
+	var bound []string
+	if err := loadJSON(n.stores.Stable, raftstore.KeyBound, &bound); err != nil || bound == nil {
 		return err
 	}
-	if n.asked == nil || slices.ContainsFunc(n.config.Join, func(address string) bool { return slices.Contains(n.asked, address) }) {
-		return nil
+	n.bound = true
+	n.config.Join = slices.DeleteFunc(slices.Clone(n.config.Join), func(address string) bool { return !slices.Contains(bound, address) })
+	if len(n.config.Join) == 0 {
+		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to go on, start this node with --join %s; "+
+			"to use other addresses, empty the directory, which holds no Leases yet", strings.Join(bound, ","))
 	}
-	return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to go on with that cluster, start this node with --join %s; "+
-		"for any other, empty the directory, which holds no Leases yet", strings.Join(n.asked, ","))
+	return nil
 }
 
 // askToJoin sends one joinQuestion to the node at address and returns the answer. With only, it asks whether this node
@@ -128,14 +129,9 @@ func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if !only {
-		if err := n.keepAsked(n.config.Join); err != nil {
-			return answer, err
-		}
-	}
 	question := joinQuestion{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise,
-		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Only: only,
+		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Only: only, Unbound: !only && !n.bound,
 	}
 	if err := rpc.WriteHello(conn, encodeJSON(question)); err != nil {
 		return answer, err
@@ -229,10 +225,11 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 	case question.Only && n.life.now().phase == restoring:
 		return joinAnswer{}, fmt.Errorf("a new cluster begins here with a restored state, and node %s holds data from before: %w", question.ID, errFormer)
 	case !n.formed():
-		return joinAnswer{}, errUnformed
-	}
-	if question.Only {
+		return joinAnswer{}, errors.New("this node is not part of a cluster yet, or has not caught up with it (to form a new one, all its members need --initial-cluster)")
+	case question.Only:
 		return joinAnswer{}, n.stillMember(ctx, question)
+	case question.Unbound:
+		return joinAnswer{}, errUnbound
 	}
 	answer, err := n.requestMembers(ctx, memberRequest{
 		Op: memberJoin, ID: question.ID, Address: question.Address, Incarnation: question.Incarnation,

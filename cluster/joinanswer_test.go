@@ -43,3 +43,11 @@ func TestANodeKeepsTheMembersOfItsJoinUntilItHasItsAdmission(t *testing.T) {
 	n.admission.Store(9)
 	require.Equal(t, "b:1", n.addresses.known()["b"])
 }
+
+// A member that joined while another was away knows only that one's old address.
+func TestAnOldAddressFromOneMemberHidesNoNewOneFromAnother(t *testing.T) {
+	a := newAddresses(nil)
+	a.hear("a", map[string]string{"c": "new:1"})
+	a.hear("e", map[string]string{"c": "old:1"})
+	require.ElementsMatch(t, []string{"new:1", "old:1"}, a.of("c"))
+}

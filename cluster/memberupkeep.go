@@ -116,7 +116,7 @@ func (n *Node) callRound(ctx context.Context) {
 		if id != n.config.ID {
 			calls.Go(func() {
 				if theirs, err := n.links.identity(ctx, id); err == nil {
-					n.addresses.hear(theirs.Addresses)
+					n.addresses.hear(id, theirs.Addresses)
 				}
 			})
 		}

@@ -48,7 +48,7 @@ type Node struct {
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
 	reconfiguration reconfiguration
-	asked           []string      // see keepAsked; only resume and then joinCluster use it
+	bound           bool          // see askBound; only resume and then joinCluster use it
 	lastAdmission   uint64        // the highest that this node has given as leader; changing guards it
 	admission       atomic.Uint64 // the index that this node's log has yet to reach, 0 for none
 

@@ -10,6 +10,6 @@ const (
 	keySegments      = "LeaseholdSegments"  // list of the log's segments
 	KeyAddresses     = "LeaseholdAddresses" // last known addresses of the members
 	KeyAdmission     = "LeaseholdAdmission" // index that the log of a node that joined has yet to reach
-	KeyAsked         = "LeaseholdAsked"     // addresses by which a node has asked to join a cluster that may have accepted it
+	KeyBound         = "LeaseholdBound"     // addresses by which a node has asked to join a cluster that may have accepted it
 	KeyForming       = "LeaseholdForming"   // incarnations of the initial members, kept by the member that forms the cluster
 )
