@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -128,8 +129,11 @@ func TestANodeWhoseJoinHadNoAnswerEntersNoOtherCluster(t *testing.T) {
 
 	require.ErrorContains(t, v.tryOpen("d", nil, addresses["second"]), "start this node with --join "+lossy)
 	require.ErrorContains(t, v.tryOpen("d", map[string]string{"d": addresses["d"]}), "start this node with --join "+lossy)
-	losing.Store(false)
 	v.open("d", listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) { c.Join = []string{addresses["second"], lossy} })
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		assert.ErrorContains(t, v.nodes["d"].Ready(), "the other addresses in --join are not asked")
+	}, clustertest.Patience, 10*time.Millisecond)
+	losing.Store(false)
 	v.await("first", "d", "voter")
 	v.await("second", "d", "")
 }

@@ -75,6 +75,10 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			}
 			problems = append(problems, fmt.Errorf("%s: %w", address, err))
 		}
+		if n.narrowed {
+			problems = append(problems, errors.New("the other addresses in --join are not asked, since a cluster at those above may have accepted this directory: "+
+				"to use them, remove this node from the cluster if it is a member, and move away what the directory holds"))
+		}
 		err := fmt.Errorf("waiting to join: %w", errors.Join(problems...))
 		if err.Error() != reported {
 			reported = err.Error()
@@ -110,7 +114,9 @@ func (n *Node) loadBinding() error {
 		return err
 	}
 	n.bound = true
+	given := len(n.config.Join)
 	n.config.Join = slices.DeleteFunc(slices.Clone(n.config.Join), func(address string) bool { return !slices.Contains(bound, address) })
+	n.narrowed = len(n.config.Join) < given
 	if len(n.config.Join) == 0 {
 		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to go on, start this node with --join %s; "+
 			"to use other addresses, empty the directory, which holds no Leases yet", strings.Join(bound, ","))

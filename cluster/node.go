@@ -49,6 +49,7 @@ type Node struct {
 
 	reconfiguration reconfiguration
 	bound           bool          // see askBound; only resume and then joinCluster use it
+	narrowed        bool          // loadBinding has dropped addresses from Config.Join
 	lastAdmission   uint64        // the highest that this node has given as leader; changing guards it
 	admission       atomic.Uint64 // the index that this node's log has yet to reach, 0 for none
 
