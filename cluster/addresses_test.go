@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"maps"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,12 +38,26 @@ func newVillage(t *testing.T, ids ...string) *village {
 	return v
 }
 
+// listenAt listens on an address. A connection keeps a new port in use until the test ends, so that no other listener gets it while its
+// node is down.
+func listenAt(t *testing.T, address string) net.Listener {
+	listener, err := net.Listen("tcp", address)
+	require.NoError(t, err)
+	if strings.HasSuffix(address, ":0") {
+		dialed, err := net.Dial("tcp", listener.Addr().String())
+		require.NoError(t, err)
+		accepted, err := listener.Accept()
+		require.NoError(t, err)
+		t.Cleanup(func() { dialed.Close(); accepted.Close() })
+	}
+	return listener
+}
+
 // ports listens on a new port for each node.
 func (v *village) ports(ids ...string) (listeners map[string]net.Listener, addresses map[string]string) {
 	listeners, addresses = map[string]net.Listener{}, map[string]string{}
 	for _, id := range ids {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(v.t, err)
+		listener := listenAt(v.t, "127.0.0.1:0")
 		listeners[id], addresses[id] = listener, listener.Addr().String()
 	}
 	return listeners, addresses

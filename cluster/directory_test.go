@@ -24,8 +24,7 @@ func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
 	listeners := make(map[string]net.Listener)
 	for i := range 3 {
 		id := fmt.Sprintf("node-%d", i+1)
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
+		listener := listenAt(t, "127.0.0.1:0")
 		members[id], dirs[id], listeners[id] = listener.Addr().String(), t.TempDir(), listener
 		certificate := authority.Issue(t, id)
 		certificates[id] = &certificate

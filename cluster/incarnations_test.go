@@ -34,12 +34,6 @@ func (s *sighting) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func listenAt(t *testing.T, address string) net.Listener {
-	listener, err := net.Listen("tcp", address)
-	require.NoError(t, err)
-	return listener
-}
-
 // Only a and the new c have the write. b and the old c look like a majority.
 func TestAReplacedDirectoryThatComesBackDoesNotVote(t *testing.T) {
 	v := newVillage(t, "a", "b", "c")
