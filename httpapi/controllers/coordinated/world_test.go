@@ -183,20 +183,32 @@ func (w *world) count(name string, labels ...string) int {
 	return int(value.GetCounter().GetValue())
 }
 
+// retry repeats a read and a write, as a client does when the controller wrote between the two.
+func (w *world) retry(readAndWrite func() error) {
+	w.t.Helper()
+	err := readAndWrite()
+	for tries := 1; err != nil && tries < 10; tries++ {
+		err = readAndWrite()
+	}
+	require.NoError(w.t, err)
+}
+
 // holds gives the Lease x/lock to a holder, or renews it, for a duration.
 func (w *world) holds(holder string, duration time.Duration, change func(l *coordinationv1.Lease)) {
 	w.t.Helper()
-	l, op := w.lease(), fsm.OpUpdate
-	if l == nil {
-		l, op = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: "lock"}}, fsm.OpCreate
-	}
-	l.Spec.HolderIdentity = &holder
-	l.Spec.LeaseDurationSeconds = ptr.To(int32(duration / time.Second))
-	l.Spec.RenewTime = &metav1.MicroTime{Time: time.Now()}
-	if change != nil {
-		change(l)
-	}
-	require.NoError(w.t, w.Do(op, l))
+	w.retry(func() error {
+		l, op := w.lease(), fsm.OpUpdate
+		if l == nil {
+			l, op = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: "lock"}}, fsm.OpCreate
+		}
+		l.Spec.HolderIdentity = &holder
+		l.Spec.LeaseDurationSeconds = ptr.To(int32(duration / time.Second))
+		l.Spec.RenewTime = &metav1.MicroTime{Time: time.Now()}
+		if change != nil {
+			change(l)
+		}
+		return w.Do(op, l)
+	})
 }
 
 // coordinated marks a Lease as one whose holder was elected.
@@ -215,7 +227,9 @@ func (w *world) stand(name, emulation, binary string, changes ...func(o *coordin
 	require.NoError(w.t, w.Do(fsm.OpCreate, o))
 }
 
-func (w *world) withdraw(name string) { require.NoError(w.t, w.Do(fsm.OpDelete, w.candidate(name))) }
+func (w *world) withdraw(name string) {
+	w.retry(func() error { return w.Do(fsm.OpDelete, w.candidate(name)) })
+}
 
 // answers makes a candidate answer pings as client-go does, by a clock that is ahead, until stop is called.
 func (w *world) answers(name string, ahead time.Duration) (stop func()) {

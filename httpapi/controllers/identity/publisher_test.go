@@ -199,6 +199,7 @@ func TestWhatCannotBePublishedIsTriedAgainAndTold(t *testing.T) {
 		assert.Equal(t, 1, c.said("has not been published for a while"))
 		c.fail(nil)
 		time.Sleep(10 * time.Second)
+		synctest.Wait() // for a renewal at this very moment
 		assert.Equal(t, holder, c.holder())
 		assert.Equal(t, 1, c.said("published this node's identity"))
 		require.NoError(t, c.Do(fsm.OpDelete, c.leases()[0]))
