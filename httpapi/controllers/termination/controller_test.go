@@ -44,7 +44,9 @@ func newWorld(t *testing.T, size int) *world {
 
 // newCluster returns a world without controllers.
 func newCluster(t *testing.T, size int) *world {
-	w := &world{Cluster: clustertest.New(t, size, clustertest.Options{Memory: true}), t: t, stopped: make(map[int]func())}
+	// Raft's transport may log after it is closed, and a write to the log of a test that has ended panics.
+	options := clustertest.Options{Memory: true, Logger: hclog.NewNullLogger()}
+	w := &world{Cluster: clustertest.New(t, size, options), t: t, stopped: make(map[int]func())}
 	w.WaitReady()
 	return w
 }
