@@ -37,6 +37,9 @@ HOLDERS := --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
 LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
 HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
+# One processor: the timers of a synctest bubble share one context of the race detector, which crashes if two fire at once
+# (golang/go#78156). The detector compares the order of accesses, so it needs no second processor to find a race.
+RACE    := -race -cpu 1 -p 3
 # These tests run none of the product in their own process, so the race detector would watch only the test.
 OUTSIDE := '^Test((Gated)?ThreeNodes|Lock|ReleasesHoldNothingOfTheSeededFaults|GoAPIOfEveryReleaseCompiles)$$'
 # The server that tests with real processes share, so that it is linked once.
@@ -95,7 +98,7 @@ seeded: ## Test that each seeded fault breaks what it says, in binaries for the 
 	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
-	$(GOTEST) -race -p 3 -timeout 30m -skip $(OUTSIDE) ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
+	$(GOTEST) $(RACE) -timeout 30m -skip $(OUTSIDE) ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
 
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
@@ -209,7 +212,7 @@ nightly: ## Repeat what finds rare faults: make each nightly-... below and kubea
 	$(MAKE) -k $(NIGHTLY)
 
 nightly-race: ## Run all tests of the main module three times under the race detector
-	$(GOTEST) -race -p 3 -count=3 -timeout 60m ./...
+	$(GOTEST) $(RACE) -count=3 -timeout 60m ./...
 
 nightly-e2e: ## Run the long forms of make e2e: 20 kills, every kubectl, the whole page, long floods
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
