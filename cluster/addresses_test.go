@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"io"
 	"maps"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,6 +24,7 @@ import (
 // village is nodes with data directories and TLS on loopback.
 type village struct {
 	t            *testing.T
+	log          io.Writer
 	roots        *x509.CertPool
 	dirs         map[string]string
 	certificates map[string]tls.Certificate
@@ -30,12 +33,34 @@ type village struct {
 
 func newVillage(t *testing.T, ids ...string) *village {
 	authority := certtest.New(t)
-	v := &village{t: t, roots: authority.Roots, dirs: map[string]string{}, certificates: map[string]tls.Certificate{}, nodes: map[string]*cluster.Node{}}
+	v := &village{t: t, log: newTestLog(t), roots: authority.Roots, dirs: map[string]string{}, certificates: map[string]tls.Certificate{}, nodes: map[string]*cluster.Node{}}
 	for _, id := range ids {
 		v.dirs[id], v.certificates[id] = t.TempDir(), authority.Issue(t, id)
 	}
 	t.Cleanup(func() { v.close(ids...) })
 	return v
+}
+
+// testLog drops what comes after the test's end: Raft's transport may log after it is closed, and t.Output panics then.
+type testLog struct {
+	mu  sync.Mutex
+	out io.Writer
+}
+
+func newTestLog(t *testing.T) *testLog {
+	l := &testLog{out: t.Output()}
+	t.Cleanup(func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.out = io.Discard
+	})
+	return l
+}
+
+func (l *testLog) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.out.Write(line)
 }
 
 // listenAt listens on an address. A connection keeps a new port in use until the test ends, so that no other listener gets it while its
@@ -69,7 +94,7 @@ func (v *village) open(id string, port net.Listener, initial map[string]string, 
 	config := cluster.Config{
 		ID: id, Initial: initial, Dir: v.dirs[id], Advertise: port.Addr().String(),
 		Exit:   func(err error) { v.t.Errorf("%s: %v", id, err) },
-		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: v.t.Output()}),
+		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: v.log}),
 	}
 	for _, change := range change {
 		change(&config)

@@ -41,7 +41,7 @@ func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
 				Config: cluster.Config{
 					ID: id, Initial: members, Dir: dirs[id],
 					Exit:   func(err error) { t.Error(err) },
-					Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: t.Output()}),
+					Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: newTestLog(t)}),
 				},
 				Port:        listeners[id],
 				Certificate: func() *tls.Certificate { return certificates[id] },

@@ -29,7 +29,7 @@ func TestALivingClusterOutlivesARestoreOfOneOfItsMembers(t *testing.T) {
 
 	warned := make(chan string, 100)
 	again("b", func(c *cluster.Config) {
-		logger := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: t.Output()})
+		logger := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: newTestLog(t)})
 		logger.RegisterSink(warnings(warned))
 		c.Logger = logger
 	})
