@@ -29,7 +29,7 @@ func (v *village) awaitSettled(ids ...string) {
 
 // former returns a village of the closed nodes, with their directories and certificates, and gives the nodes of v new directories.
 func (v *village) former() *village {
-	former := &village{t: v.t, roots: v.roots, dirs: maps.Clone(v.dirs), certificates: v.certificates, nodes: map[string]*cluster.Node{}}
+	former := &village{t: v.t, log: v.log, roots: v.roots, dirs: maps.Clone(v.dirs), certificates: v.certificates, nodes: map[string]*cluster.Node{}}
 	v.t.Cleanup(func() { former.close(slices.Collect(maps.Keys(former.dirs))...) })
 	for id := range v.dirs {
 		v.dirs[id] = v.t.TempDir()
