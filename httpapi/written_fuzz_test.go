@@ -219,7 +219,7 @@ func (d *fuzzed) checkRoundTrips(t *testing.T, where place, key fsm.Key) {
 		if hasZeroTime(truth) && !strings.HasSuffix(encoding.mediaType, "protobuf") {
 			continue
 		}
-		if !apiequality.Semantic.DeepEqual(withEscapedFields(object), withEscapedFields(truth)) {
+		if !apiequality.Semantic.DeepEqual(withCanonicalFields(t, object), withCanonicalFields(t, truth)) {
 			t.Fatalf("as %s it is\n%+v\nand in protobuf\n%+v", encoding.mediaType, object, truth)
 		}
 		back := d.send(call{
@@ -233,15 +233,19 @@ func (d *fuzzed) checkRoundTrips(t *testing.T, where place, key fsm.Key) {
 	}
 }
 
-// withEscapedFields returns a copy whose managedFields, which are JSON in protobuf too, spell <, > and & as encoding/json does.
-func withEscapedFields(object runtime.Object) runtime.Object {
+// withCanonicalFields returns a copy whose managedFields have the key order and the escapes of encoding/json. Protobuf carries them as
+// JSON text, but YAML sorts their keys in its own order and JSON escapes <, > and &.
+func withCanonicalFields(t *testing.T, object runtime.Object) runtime.Object {
 	object = object.DeepCopyObject()
 	for _, entry := range object.(metav1.Object).GetManagedFields() {
-		if entry.FieldsV1 != nil {
-			var escaped bytes.Buffer
-			json.HTMLEscape(&escaped, entry.FieldsV1.GetRawBytes())
-			entry.FieldsV1.SetRawBytes(escaped.Bytes())
+		if entry.FieldsV1 == nil {
+			continue
 		}
+		var fields any
+		require.NoError(t, json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields))
+		canonical, err := json.Marshal(fields)
+		require.NoError(t, err)
+		entry.FieldsV1.SetRawBytes(canonical)
 	}
 	return object
 }
