@@ -1,12 +1,16 @@
 package cluster
 
 import (
+	"context"
+	"net"
 	"os"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
 	"github.com/leasehold/leasehold/fsm"
@@ -25,6 +29,22 @@ type Simulation struct {
 	SyncSegment func(*os.File) error
 	// RaftLogger gets the messages of the Raft library in place of Config.Logger, with all repetitions.
 	RaftLogger hclog.Logger
+	// Dial replaces TCP, and Handshaker replaces TLS, on the peer port.
+	Dial       func(ctx context.Context, address string) (net.Conn, error)
+	Handshaker peerport.Handshaker
+	// WrapPeers may replace the transport, listeners and dialers of the peer port by wrappers, before the node opens.
+	WrapPeers func(*Config)
+}
+
+// Open opens a node on a peer port as OpenDirectory does, but neither locks nor probes a directory. config supplies the
+// incarnation, the seed and the stores.
+func (s Simulation) Open(config Config, port net.Listener) (*Node, error) {
+	var roster datadir.Members
+	if config.Dir != "" {
+		roster = datadir.ReadMembers(config.Dir)
+	}
+	config.Simulation = s
+	return openOnPort(Directory{Config: config, Port: port}, roster, func() error { return nil })
 }
 
 // RaftParts are what Raft calls, above all caches and guards.

@@ -2,11 +2,7 @@ package peerport
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
 	"net"
-	"slices"
 	"sync"
 )
 
@@ -55,18 +51,9 @@ func (p *Port) DialJoin(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	config := p.clientTLS("", protocolJoin)
-	conn, err := p.dialAt(ctx, 1, address, config)
+	conn, names, err := p.dialAt(ctx, 1, address, "", protocolJoin)
 	if err != nil {
 		return nil, err
 	}
-	return joinConn{conn, names(conn.(*tls.Conn).ConnectionState().PeerCertificates[0])}, nil
-}
-
-// accepts returns nil if a verified certificate names the node id, or any node if id is "".
-func accepts(certificate *x509.Certificate, id string) error {
-	if all := names(certificate); len(all) == 0 || id != "" && !slices.Contains(all, id) {
-		return fmt.Errorf("%w: %v", ErrWrongPeer, all)
-	}
-	return nil
+	return joinConn{conn, names}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -28,7 +27,7 @@ const handshakeTimeout = 5 * time.Second
 
 var errClosed = fmt.Errorf("peer port is closed: %w", net.ErrClosed)
 
-// Config configures the peer port. Every field but Dial and Leaderless is required.
+// Config configures the peer port. Every field but Dial, Handshaker and Leaderless is required.
 type Config struct {
 	// ID is this node's.
 	ID string
@@ -40,6 +39,8 @@ type Config struct {
 	Listener net.Listener
 	// Dial opens a connection to host:port; nil is TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Handshaker replaces TLS in a simulation; nil is mutual TLS with Certificate and Roots.
+	Handshaker Handshaker
 	// Resolve returns the addresses at which a node may be, each a host:port, the likeliest first.
 	Resolve func(id string) []string
 	// Member reports whether a node of this ID belongs to the cluster.
@@ -80,6 +81,9 @@ func Listen(config Config) *Port {
 		config.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		}
+	}
+	if config.Handshaker == nil {
+		config.Handshaker = mutualTLS{config.Certificate, config.Roots}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Port{
@@ -151,7 +155,7 @@ func (p *Port) dial(ctx context.Context, id, protocol string, marks ...string) (
 	}
 	var problems []error
 	for i, address := range places {
-		conn, err := p.dialAt(ctx, len(places)-i, address, p.clientTLS(id, protocol, marks...))
+		conn, _, err := p.dialAt(ctx, len(places)-i, address, id, protocol, marks...)
 		if err == nil {
 			return conn, nil
 		}
@@ -161,8 +165,8 @@ func (p *Port) dial(ctx context.Context, id, protocol string, marks ...string) (
 }
 
 // dialAt dials one address. left is how many addresses are left to try, this one included: dialAt takes no more than
-// its share of the time.
-func (p *Port) dialAt(ctx context.Context, left int, address string, config *tls.Config) (net.Conn, error) {
+// its share of the time. The peer must be node id, or any node if id is empty; names are those in its certificate.
+func (p *Port) dialAt(ctx context.Context, left int, address, id, protocol string, marks ...string) (conn net.Conn, names []string, err error) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
@@ -170,20 +174,23 @@ func (p *Port) dialAt(ctx context.Context, left int, address string, config *tls
 	}
 	raw, err := p.config.Dial(ctx, address)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := keepAlive(raw); err != nil {
-		return nil, errors.Join(err, raw.Close())
+		return nil, nil, errors.Join(err, raw.Close())
 	}
-	conn := tls.Client(raw, config)
-	if err := conn.HandshakeContext(ctx); err != nil {
-		if strings.Contains(err.Error(), "no application protocol") { // crypto/tls has no error value for it
-			err = fmt.Errorf("%w: is that the node's --peer-listen, and not its API?", err)
+	conn, err = p.config.Handshaker.Client(ctx, raw, append([]string{protocol}, marks...), func(negotiated string, presented []string) error {
+		if negotiated != protocol {
+			return fmt.Errorf("peer does not speak %s", protocol)
 		}
-		return nil, errors.Join(err, raw.Close())
+		names = presented
+		return accepts(names, id)
+	})
+	if err != nil {
+		return nil, nil, errors.Join(err, raw.Close())
 	}
 	p.watch(raw)
-	return conn, nil
+	return conn, names, nil
 }
 
 // listen accepts until Close.
@@ -230,32 +237,34 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 	if err := keepAlive(raw); err != nil {
 		return err
 	}
-	conn := tls.Server(raw, p.serverTLS())
-	if err := conn.HandshakeContext(ctx); err != nil {
+	var protocol, id string
+	var names []string
+	supported := []string{protocolRaft, protocolCall, protocolJoin}
+	conn, err := p.config.Handshaker.Server(ctx, raw, supported, func(negotiated string, offered, presented []string) (err error) {
+		protocol, names = negotiated, presented
+		id, err = p.verifyCaller(protocol, offered, names)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	p.watch(raw)
-	state := conn.ConnectionState()
-	if state.NegotiatedProtocol == protocolJoin {
+	if protocol == protocolJoin {
 		select {
-		case p.join <- joinConn{conn, names(state.PeerCertificates[0])}:
+		case p.join <- joinConn{conn, names}:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("this node accepts no %s connections now: %w", state.NegotiatedProtocol, ctx.Err())
+			return fmt.Errorf("this node accepts no %s connections now: %w", protocol, ctx.Err())
 		}
 	}
-	consumer, id := p.raft, ""
-	if state.NegotiatedProtocol != protocolRaft {
-		var err error
-		if id, err = p.identify(state); err != nil {
-			return err
-		}
+	consumer := p.raft
+	if protocol != protocolRaft {
 		consumer = p.call
 	}
 	select {
 	case consumer <- peerConn{conn, id}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("this node accepts no %s connections now: %w", state.NegotiatedProtocol, ctx.Err())
+		return fmt.Errorf("this node accepts no %s connections now: %w", protocol, ctx.Err())
 	}
 }

@@ -1,0 +1,69 @@
+package peerport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+)
+
+var (
+	// ErrNotMember says that a node is not a member of the cluster.
+	ErrNotMember = errors.New("not a member of the cluster")
+	// ErrWrongPeer says that another node than the one that was dialed proved itself at the other end.
+	ErrWrongPeer = errors.New("certificate names another node")
+
+	errNoAddress = errors.New("no address is known")
+)
+
+// Handshaker authenticates both ends of a connection and negotiates its protocol: the first supported one that is offered. It calls
+// verify once, with the names in the peer's certificate. These are proven only if the handshake succeeds, so verify must not act on them.
+// As in TLS 1.3, the client finishes first: it learns of the server's rejection at its first read, and never learns the reason.
+type Handshaker interface {
+	Client(ctx context.Context, raw net.Conn, offered []string, verify func(protocol string, names []string) error) (net.Conn, error)
+	Server(ctx context.Context, raw net.Conn, supported []string, verify func(protocol string, offered, names []string) error) (net.Conn, error)
+}
+
+// verifyCaller decides whether to accept a connection. It returns the caller's ID if the caller must be a member.
+func (p *Port) verifyCaller(protocol string, offered, names []string) (string, error) {
+	switch protocol {
+	case "":
+		return "", errors.New("peer asks for no protocol")
+	case protocolJoin:
+		return "", accepts(names, "")
+	}
+	id, err := p.identify(names)
+	if errors.Is(err, ErrNotMember) && protocol == protocolRaft && p.mayHaveJoined(offered) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	return id, p.recognize(id, offered)
+}
+
+// identify returns the ID of the member at the other end. A certificate that names no member, or several, is an error.
+func (p *Port) identify(names []string) (string, error) {
+	var members []string
+	for _, name := range names {
+		if p.config.Member(name) && !slices.Contains(members, name) {
+			members = append(members, name)
+		}
+	}
+	switch len(members) {
+	case 0:
+		return "", fmt.Errorf("%v: %w", names, ErrNotMember)
+	case 1:
+		return members[0], nil
+	}
+	return "", fmt.Errorf("certificate names several members: %v", members)
+}
+
+// accepts returns nil if the names of a verified certificate include id, or any node if id is "".
+func accepts(names []string, id string) error {
+	if len(names) == 0 || id != "" && !slices.Contains(names, id) {
+		return fmt.Errorf("%w: %v", ErrWrongPeer, names)
+	}
+	return nil
+}
