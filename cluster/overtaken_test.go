@@ -19,13 +19,14 @@ import (
 
 // A node with a slow disk is still writing a snapshot when the leader sends it a later one, and leads afterwards.
 func TestANodeWhoseSnapshotWasOvertakenBringsOthersUpToDate(t *testing.T) {
-	t.Run("while it is written", func(t *testing.T) { overtakeOwnSnapshot(t, false) })
-	t.Run("just before Raft records it", func(t *testing.T) { overtakeOwnSnapshot(t, true) })
+	t.Run("while it is written", func(t *testing.T) { overtakeOwnSnapshot(t, 0) })
+	t.Run("after the machine has closed it", func(t *testing.T) { overtakeOwnSnapshot(t, 1) })
+	t.Run("just before Raft records it", func(t *testing.T) { overtakeOwnSnapshot(t, 2) })
 }
 
-func overtakeOwnSnapshot(t *testing.T, late bool) {
+func overtakeOwnSnapshot(t *testing.T, closes int) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := &slowDisk{finish: make(chan struct{}), late: late}
+		disk := &slowDisk{finish: make(chan struct{}), closes: closes}
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 			config.SnapshotBytes, config.TrailingBytes = 64<<10, 1
 			config.Simulation.Wrap = func(_ *fsm.Machine, parts *cluster.RaftParts) {
@@ -81,7 +82,7 @@ type slowDisk struct {
 	of      atomic.Pointer[string] // the node's ID, nil for none
 	writing atomic.Bool
 	finish  chan struct{}
-	late    bool // the delay comes after the last Close, not before the first
+	closes  int // calls of Close before the delay
 }
 
 type snapshotsOn struct {
@@ -102,15 +103,16 @@ func (s snapshotsOn) Create(version raft.SnapshotVersion, index, term uint64, co
 type slowSink struct {
 	raft.SnapshotSink
 	disk   *slowDisk
-	closed bool // the machine closes a snapshot, and then Raft does
+	closes int // the machine closes a snapshot, and then Raft does
 }
 
 func (s *slowSink) Close() error {
-	if !s.disk.late {
+	s.closes++
+	switch s.disk.closes {
+	case 0:
 		<-s.disk.finish
-	} else if s.closed {
+	case s.closes:
 		defer func() { <-s.disk.finish }()
 	}
-	s.closed = true
 	return s.SnapshotSink.Close()
 }

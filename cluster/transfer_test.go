@@ -268,3 +268,20 @@ func TestAFailedTransferCanBeRepeated(t *testing.T) {
 		assert.NoError(t, err, "the pause is over")
 	})
 }
+
+// A second TimeoutNow would depose the leader that the first one creates.
+func TestOnlyOneTransferRunsAtATime(t *testing.T) {
+	slowTransfers(t, 1.5, func(t *testing.T, c *clustertest.Cluster) {
+		leader, first := c.Leader(), c.Follower()
+		node, term := c.Node(leader), c.Node(leader).Summary().Term
+		time.AfterFunc(1200*time.Millisecond, func() {
+			_, err := node.TransferLeadership(patient(t), fmt.Sprint("node-", 6-leader-first))
+			assert.ErrorIs(t, err, cluster.ErrUnavailable)
+		})
+		_, err := node.TransferLeadership(patient(t), fmt.Sprint("node-", first))
+		assert.NoError(t, err)
+		time.Sleep(10 * time.Second)
+		assert.Equal(t, first, c.Leader())
+		assert.Equal(t, term+1, node.Summary().Term)
+	})
+}
