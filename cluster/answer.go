@@ -40,7 +40,6 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	case kindPropose:
 		s.node.answerPropose(peer, payload, reply)
 	case kindReadIndex:
-		s.node.committer.Hurry(peer) // its log catches up during the round
 		s.node.rounds.join(func(index uint64, err error) {
 			if err != nil {
 				reply.Reject(err.Error())

@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"bytes"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -50,12 +49,8 @@ func TestSlowestVoterIsToldWhenItHasTheEntry(t *testing.T) {
 		log.Reset() // an election logs such lines too
 		mu.Unlock()
 		times[slow.Status().ID].Store(int64(writing))
-		for i := range 10 { // until the leader has found it slow, it may defer its entries or count on it
-			result, err := leader.Propose(patient(t), create(strconv.Itoa(i), "value"))
-			require.NoError(t, err)
-			require.NoError(t, slow.WaitRevision(patient(t), result.Revision))
-		}
 		for range 100 {
+			time.Sleep(probeAfter) // the cluster is quiet
 			began := time.Now()
 			result, err := leader.Propose(patient(t), create(began.String(), "value"))
 			require.NoError(t, err)

@@ -52,7 +52,6 @@ func TestACompactionDuringReplicationLosesNoWrite(t *testing.T) {
 			d := &timedDisk{LogStore: config.Logs, SnapshotStore: config.Snapshots, finish: make(chan struct{})}
 			disks = append(disks, d)
 			config.Logs, config.Snapshots = d, d
-			config.Simulation.Vary = withoutWait("deferFor") // a deferred call would read the entry before the snapshot begins
 		}})
 		defer c.Close()
 		c.WaitReady()

@@ -51,7 +51,7 @@ func (n *Node) connectWrites() {
 // sendToLeader sends encoded commands to a leader. It calls done once, possibly before it returns.
 func (n *Node) sendToLeader(leader string, commands []byte, count int, done func([]fsm.Result, error)) {
 	if leader == n.config.ID {
-		n.committer.Submit(leader, commands, count, func(_ uint64, results []fsm.Result, err error) { done(results, err) })
+		n.committer.Submit(commands, count, func(_ uint64, results []fsm.Result, err error) { done(results, err) })
 		return
 	}
 	n.links.Call(leader, kindPropose, func(payload []byte, err error) {
@@ -78,7 +78,7 @@ func (n *Node) answerPropose(peer string, payload []byte, reply rpc.Reply) {
 		reply.Reject(err.Error())
 		return
 	}
-	n.committer.Submit(peer, commands, count, func(index uint64, results []fsm.Result, err error) {
+	n.committer.Submit(commands, count, func(index uint64, results []fsm.Result, err error) {
 		if err != nil {
 			reply.Fail(err)
 			return

@@ -22,7 +22,6 @@ const maxEntries = 1
 
 // group is a batch of commands that one node sent to the leader, encoded one after the other.
 type group struct {
-	from    raft.ServerID // empty for the leader's own commands
 	payload []byte
 	count   int
 	done    func(index uint64, results []fsm.Result, err error)
@@ -137,10 +136,10 @@ func (c *Committer) Notice(id string, index uint64) raftnet.Notice {
 	return notice
 }
 
-// Submit queues count encoded commands of the node from for the log. It calls done once, possibly before it returns, with the index of
+// Submit queues count encoded commands for the log. It calls done once, possibly before it returns, with the index of
 // their entry and their results, or with rpc.ErrNotApplied or rpc.ErrUncertain. done must not block.
-func (c *Committer) Submit(from string, commands []byte, count int, done func(index uint64, results []fsm.Result, err error)) {
-	g := group{from: raft.ServerID(from), payload: commands, count: count, done: done}
+func (c *Committer) Submit(commands []byte, count int, done func(index uint64, results []fsm.Result, err error)) {
+	g := group{payload: commands, count: count, done: done}
 	c.mu.Lock()
 	if c.mode == refusing || c.bytes > c.config.MaxWaiting {
 		c.mu.Unlock()
@@ -230,22 +229,12 @@ func (c *Committer) flush() {
 		c.bytes -= size
 		c.entries++
 		c.mu.Unlock()
-		c.config.Transport.Expect(senders(groups))
 		if seeded.AckEarly {
 			c.dispatchUnawaited(groups)
 			continue
 		}
 		c.dispatch(groups)
 	}
-}
-
-// senders returns the nodes that sent the groups.
-func senders(groups []group) []raft.ServerID {
-	ids := make([]raft.ServerID, len(groups))
-	for i, g := range groups {
-		ids[i] = g.from
-	}
-	return ids
 }
 
 // dispatch passes one log entry with these groups to Raft. The caller has counted the entry in entries. dispatch does

@@ -15,6 +15,9 @@ import (
 // callAgain is the pause after a call that failed.
 const callAgain = 10 * time.Millisecond
 
+// probeAfter is how long a follower may go without a commit index that none of its callers waits for.
+const probeAfter = 10 * time.Millisecond
+
 // notifier sends empty AppendEntries calls to the followers while this node leads. After a commit they carry the commit
 // index, so that these need not wait for the next entry to learn of it. In a read round they show which nodes
 // still follow. At most one call to each follower is under way. A request for a call meanwhile makes one more follow.
@@ -36,8 +39,9 @@ type follower struct {
 	timer   *time.Timer   // a call may be due
 
 	// The notifier's lock guards these.
-	due   uint64 // a caller there waits for this commit index
-	timed uint64 // timer runs for this commit index; 0 once it has fired
+	due       uint64    // a caller there waits for this commit index
+	timed     uint64    // timer runs for this commit index; 0 once it has fired
+	committed time.Time // of the previous entry
 }
 
 // start has the notifier call followers as the leader of term, until ctx ends.
@@ -47,19 +51,20 @@ func (s *notifier) start(ctx context.Context, term uint64) {
 	s.ctx, s.term, s.followers = ctx, term, make(map[raft.ServerID]*follower)
 }
 
-// committed must be called when the machine has applied an entry. The followers learn of it at once, unless the transport has deferred
-// the entry. The next append is then likely to tell them, and a call follows only if none has after Transport.DeferFor.
+// committed must be called when the machine has applied an entry. In a quiet cluster the followers learn of it at once. Under load the
+// next append is likely to tell them, and a call follows only if none has after probeAfter.
 func (s *notifier) committed() {
 	index, _ := s.config.Machine.Applied()
-	transport := s.config.Transport
+	now, delay := time.Now(), vary.Constant(s.config.Vary, "probeAfter", probeAfter, probeAfter/10)
 	s.each(func(l *follower) {
-		switch told := transport.Told(l.id, s.term); {
-		case told < max(l.due, transport.Undeferred(l.id)):
+		switch told := s.config.Transport.Told(l.id, s.term); {
+		case told < l.due || now.Sub(l.committed) >= delay:
 			l.ring()
 		case told >= l.timed:
 			l.timed = index
-			l.timer.Reset(transport.DeferFor())
+			l.timer.Reset(delay)
 		}
+		l.committed = now
 	})
 }
 
@@ -71,7 +76,7 @@ func (s *notifier) probe() {
 	})
 }
 
-// hurry sends a follower the log up to the commit index, and that index, without delay.
+// hurry sends a follower the commit index without delay.
 func (s *notifier) hurry(id raft.ServerID) {
 	s.each(func(l *follower) {
 		if l.id != id {
@@ -79,7 +84,6 @@ func (s *notifier) hurry(id raft.ServerID) {
 		}
 		l.due = s.config.Raft().CommitIndex()
 		if s.config.Transport.Told(id, s.term) < l.due {
-			s.config.Transport.Hurry(id, l.due)
 			l.ring()
 		}
 	})

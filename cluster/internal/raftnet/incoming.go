@@ -62,7 +62,6 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 		marked.ID = t.eligible(req.ID)
 		call.Command = marked
 	case *raft.RequestPreVoteRequest:
-		t.rerun.stands(req)
 		marked := *req
 		marked.ID = t.eligible(req.ID)
 		call.Command = &marked

@@ -34,7 +34,10 @@ func (m *matches) note(id raft.ServerID, term, index, indexTerm uint64) {
 	}
 	known.term, known.index, known.indexTerm = term, index, indexTerm
 	if known.awaited > 0 && index >= known.awaited {
-		signal(known.wake)
+		select {
+		case known.wake <- struct{}{}:
+		default:
+		}
 		known.awaited = 0
 	}
 	if m.peers == nil {
@@ -116,7 +119,6 @@ func (t *Transport) Forget(id raft.ServerID) {
 	delete(t.acks.newest, id)
 	t.acks.mu.Unlock()
 	t.installs.progressed(id)
-	t.deferral.forget(id)
 }
 
 // Holds reports whether a peer is known to hold the log up to index.

@@ -56,20 +56,6 @@ func TestAHeartbeatIsSparedSoonAfterAnAnswerAndProvesNothingThen(t *testing.T) {
 	})
 }
 
-func TestARefusedPreVoteIsAskedAgainWhenThePeerStandsWithAShorterLog(t *testing.T) {
-	for index, granted := range map[uint64]bool{6: true, 7: false, 8: false} {
-		synctest.Test(t, func(t *testing.T) {
-			transport, _ := answered(t, func(call int64) any { return &raft.RequestPreVoteResponse{Term: 1, Granted: call > 1} })
-			time.AfterFunc(transport.ElectionTimeout/2, func() {
-				transport.rerun.stands(&raft.RequestPreVoteRequest{RPCHeader: headerOf("b"), Term: 2, LastLogTerm: 1, LastLogIndex: index})
-			})
-			var resp raft.RequestPreVoteResponse
-			require.NoError(t, transport.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{Term: 2, LastLogTerm: 1, LastLogIndex: 7}, &resp))
-			assert.Equal(t, granted, resp.Granted, "the peer's log ends at %d", index)
-		})
-	}
-}
-
 func TestANoticeNamesOnlyWhatTheFollowerHoldsAndArrivesAsAnEmptyAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		transport, _ := answered(t, nil)

@@ -24,3 +24,6 @@ func trim(req *raft.AppendEntriesRequest, limit int) {
 	}
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, end(req))
 }
+
+// end returns the last entry that req carries or checks.
+func end(req *raft.AppendEntriesRequest) uint64 { return req.PrevLogEntry + uint64(len(req.Entries)) }

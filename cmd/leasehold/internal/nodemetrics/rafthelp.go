@@ -31,7 +31,7 @@ var RaftDocs = map[string]Doc{
 	"raft_peers":                           {"gauge", "", "Members of the cluster. The leader writes it when its term begins and when members change."},
 	"raft_removeOldLogs":                   {"summary", "", "Time to delete the log after a snapshot was installed, in milliseconds."},
 	"raft_replication_appendEntries_logs":  {"counter", "peer_id", "Entries replicated to a follower."},
-	"raft_replication_appendEntries_rpc":   {"summary", "peer_id", "Time for a follower to answer AppendEntries, with up to 10 ms for which the leader may defer the call, in milliseconds."},
+	"raft_replication_appendEntries_rpc":   {"summary", "peer_id", "Time for a follower to answer AppendEntries, in milliseconds."},
 	"raft_replication_heartbeat":           {"summary", "peer_id", "Time for a follower to answer a heartbeat, in milliseconds; about 0 if another call made it needless."},
 	"raft_replication_installSnapshot":     {"summary", "peer_id", "Time to send a snapshot to a follower, in milliseconds."},
 	"raft_rpc_appendEntries":               {"summary", "", "Time to handle AppendEntries, in milliseconds."},

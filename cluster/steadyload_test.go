@@ -18,7 +18,7 @@ import (
 const (
 	steadySync = 100 * time.Microsecond
 	steadyGap  = 2 * time.Millisecond
-	deferFor   = 10 * time.Millisecond
+	probeAfter = 10 * time.Millisecond
 )
 
 // withoutWait returns a Simulation.Vary that makes one constant zero.
@@ -35,7 +35,6 @@ func withoutWait(constant string) func(string, int64, int64) int64 {
 type steady struct {
 	*clustertest.Cluster
 	t      *testing.T
-	syncs  atomic.Int64 // of all nodes
 	writes int
 }
 
@@ -45,7 +44,6 @@ func withSteady(t *testing.T, size int, test func(*testing.T, *steady)) {
 		var takes atomic.Int64
 		s.Cluster = clustertest.New(t, size, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 			config.Logs = slowLogs{config.Logs, &takes}
-			config.Meters.Stored = func(int, time.Duration) { s.syncs.Add(1) }
 		}})
 		s.WaitReady()
 		takes.Store(int64(steadySync))
@@ -68,15 +66,13 @@ func (s *steady) write(node int) (revision uint64, took time.Duration) {
 	return result.Revision, time.Since(began)
 }
 
-func TestASteadyLoadIsSyncedByAQuorumAtOnceAndByTheOthersInBatches(t *testing.T) {
-	for size, most := range map[int]float64{3: 2.2, 5: 3.5} {
+func TestAWriteUnderLoadWaitsForNoTimer(t *testing.T) {
+	for _, size := range []int{3, 5} {
 		withSteady(t, size, func(t *testing.T, s *steady) {
-			before := s.syncs.Load()
 			for i := range 300 {
 				_, took := s.write(i%size + 1)
-				require.Less(t, took, steadyGap, "no caller waits for a timer")
+				require.Less(t, took, steadyGap)
 			}
-			assert.Less(t, float64(s.syncs.Load()-before)/300, most, "syncs for each write on %d nodes", size)
 		})
 	}
 }
@@ -91,18 +87,18 @@ func TestEveryNodeAppliesAWriteSoonUnderLoadAndAtOnceWhenQuiet(t *testing.T) {
 			return time.Since(began)
 		}
 		for burst := range 30 {
-			time.Sleep(2 * deferFor)
+			time.Sleep(2 * probeAfter)
 			revision, _ := s.write(burst%3 + 1)
 			assert.Less(t, spread(revision), steadyGap)
 			for range burst + 1 {
 				revision, _ = s.write(burst%3 + 1)
 			}
-			assert.Less(t, spread(revision), deferFor+steadyGap)
+			assert.Less(t, spread(revision), probeAfter+steadyGap)
 		}
 	})
 }
 
-func TestAReadOnADeferredFollowerIsFreshAndWaitsForNoTimer(t *testing.T) {
+func TestAReadOnAFollowerUnderLoadIsFreshAndWaitsForNoTimer(t *testing.T) {
 	withSteady(t, 3, func(t *testing.T, s *steady) {
 		writer := s.Follower()
 		reader := s.Node(6 - s.Leader() - writer)
@@ -117,21 +113,17 @@ func TestAReadOnADeferredFollowerIsFreshAndWaitsForNoTimer(t *testing.T) {
 	})
 }
 
-func TestALostFollowerDelaysOnlyAFewWrites(t *testing.T) {
+func TestALostFollowerDelaysNoWrite(t *testing.T) {
 	for _, next := range []int{0, 1} {
 		withSteady(t, 3, func(t *testing.T, s *steady) {
-			leader, delayed := s.Leader(), 0
+			leader := s.Leader()
 			for i := range 100 {
 				if i == 20 {
 					s.Isolate((leader+next)%3 + 1)
 				}
 				_, took := s.write(leader)
-				require.Less(t, took, deferFor+steadyGap)
-				if took > steadyGap {
-					delayed++
-				}
+				require.Less(t, took, steadyGap)
 			}
-			assert.LessOrEqual(t, delayed, 3)
 			s.Heal()
 		})
 	}
@@ -140,7 +132,7 @@ func TestALostFollowerDelaysOnlyAFewWrites(t *testing.T) {
 func TestOtherWritersDoNotWaitForASlowerFollowerThatWrites(t *testing.T) {
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		slow, fast := d.Follower(), d.Node(d.Leader())
-		d.slow(deferFor/2, slow)
+		d.slow(probeAfter/2, slow)
 		var writers sync.WaitGroup
 		writers.Go(func() {
 			for i := range 60 {
@@ -153,9 +145,7 @@ func TestOtherWritersDoNotWaitForASlowerFollowerThatWrites(t *testing.T) {
 			began := time.Now()
 			_, err := fast.Propose(t.Context(), create(fmt.Sprint("fast-", i), "value"))
 			require.NoError(t, err)
-			if i > 50 { // the leader has found it slow
-				assert.Less(t, time.Since(began), steadyGap)
-			}
+			assert.Less(t, time.Since(began), steadyGap)
 		}
 		writers.Wait()
 	})
