@@ -21,16 +21,6 @@ const (
 	probeAfter = 10 * time.Millisecond
 )
 
-// withoutWait returns a Simulation.Vary that makes one constant zero.
-func withoutWait(constant string) func(string, int64, int64) int64 {
-	return func(name string, value, _ int64) int64 {
-		if name == constant {
-			return 0
-		}
-		return value
-	}
-}
-
 // steady is a cluster in a bubble, where only syncs and timers take time.
 type steady struct {
 	*clustertest.Cluster

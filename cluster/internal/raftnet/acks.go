@@ -42,13 +42,6 @@ func (a *acks) note(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft
 	}
 }
 
-// after reports whether a peer has followed the leader of term at some moment after since.
-func (a *acks) after(id raft.ServerID, term uint64, since time.Time) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.newest[id].term == term && a.newest[id].sent.After(since)
-}
-
 // QuorumSince reports whether a majority of voters has followed the leader of term at some moment at or after since.
 // Self counts if it is a voter.
 func (t *Transport) QuorumSince(term uint64, since time.Time, voters []raft.ServerID, self raft.ServerID) bool {

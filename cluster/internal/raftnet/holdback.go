@@ -49,13 +49,6 @@ func (h *holdback) answered(id raft.ServerID) {
 	}
 }
 
-// isAway reports whether the last call to the peer failed.
-func (h *holdback) isAway(id raft.ServerID) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.away[id] != nil
-}
-
 // wait returns nil once the peer counts as reachable, and an error if the call must be given up.
 func (h *holdback) wait(id raft.ServerID, term uint64) error {
 	for {

@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 // answered returns the transport of a node "a" in a bubble, and the number of calls that its peer "b" has answered.
@@ -32,28 +31,6 @@ func answered(t *testing.T, answer func(call int64) any) (*Transport, *atomic.In
 		}
 	}()
 	return transport, &calls
-}
-
-func TestAHeartbeatIsSparedSoonAfterAnAnswerAndProvesNothingThen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		transport, calls := answered(t, func(int64) any { return &raft.AppendEntriesResponse{Term: 1, Success: true} })
-		beat := func(term uint64) error {
-			return transport.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: term}, new(raft.AppendEntriesResponse))
-		}
-		require.NoError(t, beat(1))
-		time.Sleep(transport.ElectionTimeout / 10)
-		require.NoError(t, beat(1))
-		assert.EqualValues(t, 1, calls.Load())
-		assert.False(t, transport.QuorumSince(1, time.Now(), []raft.ServerID{"a", "b"}, "a"))
-
-		time.Sleep(transport.ElectionTimeout / 10)
-		require.NoError(t, beat(1))
-		assert.EqualValues(t, 2, calls.Load())
-		require.NoError(t, beat(2))
-		assert.EqualValues(t, 3, calls.Load(), "an answer counts only in its term")
-		transport.Mute(true)
-		assert.ErrorIs(t, beat(1), errMuted)
-	})
 }
 
 func TestANoticeNamesOnlyWhatTheFollowerHoldsAndArrivesAsAnEmptyAppend(t *testing.T) {
