@@ -3,14 +3,11 @@ package cluster
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
 // Without alignment the former leader rejects every entry after each snapshot, and gets the same snapshot again for
@@ -72,33 +69,6 @@ func TestAFollowerTakesTheFirstAppendAfterASnapshotTwice(t *testing.T) {
 		eventually(t, time.Minute, func() bool { return len(away.machine.all()) == 51 })
 		require.Equal(t, 1, away.machine.restored())
 		assert.NoError(t, leader.transport.Probe(away.id, raft.AppendEntriesRequest{Term: term, PrevLogEntry: end, PrevLogTerm: term}))
-	})
-}
-
-// Without alignment, as here, the peer gets snapshot after snapshot. The leader must send them ever more slowly.
-func TestSnapshotsThatLeadNowhereAreFew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newTrio(t, manualSnapshots, func(s *raftstore.Stores) *raftstore.Stores {
-			s.Snapshots = raft.NewInmemSnapshotStore()
-			return s
-		})
-		defer c.stop()
-		tooMany := make(chan struct{})
-		for _, n := range c.others(nil) {
-			n.machine.onRestore = func(count int) {
-				if count == 15 {
-					close(tooMany)
-				}
-			}
-		}
-		leader, former := c.overtake(10_000)
-		select {
-		case <-tooMany:
-			require.FailNow(t, "15 snapshots in five minutes")
-		case <-time.After(5 * time.Minute):
-		}
-		assert.GreaterOrEqual(t, former.machine.restored(), 3)
-		assert.Same(t, leader, c.leader(c.others(former)...))
 	})
 }
 

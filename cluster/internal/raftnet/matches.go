@@ -118,7 +118,6 @@ func (t *Transport) Forget(id raft.ServerID) {
 	t.acks.mu.Lock()
 	delete(t.acks.newest, id)
 	t.acks.mu.Unlock()
-	t.installs.progressed(id)
 }
 
 // Holds reports whether a peer is known to hold the log up to index.
