@@ -53,8 +53,7 @@ type Node struct {
 	lastAdmission   uint64        // the highest that this node has given as leader; changing guards it
 	admission       atomic.Uint64 // the index that this node's log has yet to reach, 0 for none
 
-	transferring atomic.Bool              // one transfer of the leadership is under way; guards askedToLead
-	askedToLead  map[raft.ServerID]uint64 // the term in which the last transfer to a voter ended
+	transferring atomic.Bool // one transfer of the leadership is under way
 
 	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
 	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once

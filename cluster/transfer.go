@@ -59,69 +59,53 @@ func (n *Node) transferLeadership(ctx context.Context, to string) (leader string
 	return n.successor(ctx, former, to)
 }
 
-// transfer gives this node's leadership to another voter and waits until this node has lost it. The error wraps
-// errNotApplied if no transfer was begun, and errUncertain if this node may still lose the leadership.
+// transfer gives this node's leadership to another voter (Ongaro's dissertation, 3.10) and waits until this node has lost it. The error
+// wraps errNotApplied if no transfer was begun, and errUncertain if this node may still lose the leadership.
+//
+// The library's own transfer gives up too early on slow disks. After that, the next one can block for ever, and Raft then accepts no
+// commands in any later term (raft.go, leadershipTransfer).
 func (n *Node) transfer(ctx context.Context, to string) error {
 	r := n.core()
 	if r == nil || r.State() != raft.Leader {
 		return fmt.Errorf("%w: %w", errNotApplied, errNotLeader)
 	}
+	term := r.CurrentTerm()
 	target, err := n.transferTarget(ctx, r, to)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
 	if n.transferring.Swap(true) { // a second request could depose the voter that the first makes the leader
-		return n.overdue(ctx, r, raft.ErrLeadershipTransferInProgress)
+		return n.awaitStepDown(ctx, r, raft.ErrLeadershipTransferInProgress)
 	}
 	defer n.transferring.Store(false)
-	term := r.CurrentTerm()
-	defer func() { n.askedToLead[target] = r.CurrentTerm() }() // Raft may have run the transfer in a later term than this
-	if slow := n.disk.pace().slow; slow > 0 || n.askedToLead[target] == term {
-		return n.transferDirectly(ctx, r, target, term, n.config.ElectionTimeout+2*slow)
-	}
-	select {
-	case err = <-raftnet.Done(r.LeadershipTransferToServer(target, raft.ServerAddress(target))):
-	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", errUncertain, ctx.Err())
-	}
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout):
+	defer n.committer.Pause()()
+	if err := n.awaitWholeLog(ctx, r, target, term); err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
-	return n.overdue(ctx, r, err)
+	n.transport.AskToLead(target)
+	return n.awaitStepDown(ctx, r, errNotTaken)
 }
 
-// transferDirectly transfers the leadership without the library, by the steps of Ongaro's dissertation, 3.10. It waits at most limit for
-// the target to hold the whole log. The library fails in two cases:
-//
-//   - It waits one election timeout, and on a slow disk the target's acknowledgement is held back for longer.
-//   - A transfer that it has given up can leave its signal in the channel of the voter's replication. The next one in that term blocks
-//     behind it. If the term ends first, it may never return, and Raft then takes no commands in any later term (raft.go,
-//     leadershipTransfer).
-func (n *Node) transferDirectly(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64, limit time.Duration) error {
-	defer n.committer.Pause()()
-	patience, cancel := context.WithTimeout(ctx, limit)
+// awaitWholeLog returns nil once no entry is in flight and target has the whole log of this leader of term.
+func (n *Node) awaitWholeLog(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout+2*n.disk.pace().slow)
 	defer cancel()
-	for acked := n.transport.AckChanged(); !n.committer.Idle() || !n.transport.Holds(target, term, r.LastIndex()); acked = n.transport.AckChanged() {
+	for r.State() == raft.Leader && r.CurrentTerm() == term {
+		if n.committer.Idle() && n.transport.Holds(target, term, r.LastIndex()) {
+			return nil
+		}
 		select {
-		case <-acked:
-		case <-patience.Done():
-			return fmt.Errorf("%w: %w", errNotApplied, errNoTarget)
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
+			return errNoTarget
 		}
 	}
-	if r.State() != raft.Leader || r.CurrentTerm() != term {
-		return fmt.Errorf("%w: %w", errNotApplied, errNotLeader)
-	}
-	n.transport.AskToLead(target)
-	return n.overdue(ctx, r, errNotTaken)
+	return errNotLeader
 }
 
-// overdue waits for the outcome of a transfer that Raft has given up with err. Raft gives up after an election timeout, but it cannot
-// recall its request to the voter that is to lead. On a slow network that request may still arrive. If this
-// transfer did not begin because another was under way, the request of that one may still arrive.
-func (n *Node) overdue(ctx context.Context, r *raft.Raft, err error) error {
+// awaitStepDown returns nil once this node has lost the leadership. Otherwise it wraps err in errUncertain: a request to take over
+// cannot be recalled, and may still arrive.
+func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error {
 	late := time.NewTimer(2 * n.config.ElectionTimeout)
 	defer late.Stop()
 	for {
@@ -140,8 +124,7 @@ func (n *Node) overdue(ctx context.Context, r *raft.Raft, err error) error {
 }
 
 // transferTarget returns the voter to which the leadership goes: `to`, or any voter if `to` is empty. That voter has answered
-// since the call, and holds every entry that was committed by then. Raft checks neither, and takes no commands while
-// it waits for the target to catch up.
+// since the call, and holds every entry that was committed by then. Writes continue during this wait.
 func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raft.ServerID, error) {
 	term, start, committed := r.CurrentTerm(), time.Now(), r.CommitIndex()
 	patience := time.NewTimer(n.config.ElectionTimeout)
@@ -194,7 +177,7 @@ func (n *Node) handOver(ctx context.Context) {
 	if ctx.Err() != nil || !n.leadsOthers() {
 		return
 	}
-	if err := n.transfer(ctx, ""); err != nil && ctx.Err() == nil && !errors.Is(err, raft.ErrNotLeader) {
+	if err := n.transfer(ctx, ""); err != nil && ctx.Err() == nil && !errors.Is(err, errNotLeader) {
 		n.logger.Warn("leadership was not handed over; the other members elect a leader by themselves", "error", err)
 	}
 }

@@ -140,7 +140,6 @@ func slowTransfers(t *testing.T, timeouts float64, try func(*testing.T, *cluster
 	})
 }
 
-// Raft gives up after an election timeout, but cannot recall its TimeoutNow.
 func TestATransferThatTakesLongIsNotSaidToHaveFailed(t *testing.T) {
 	slowTransfers(t, 1.5, func(t *testing.T, c *clustertest.Cluster) {
 		for _, byLeader := range []bool{true, false} { // the result must not depend on which node is asked
@@ -165,7 +164,7 @@ func TestATransferThatTakesLongIsNotSaidToHaveFailed(t *testing.T) {
 func TestATransferThatMayComeToPassIsNotSaidToHaveFailed(t *testing.T) {
 	slowTransfers(t, 8, func(t *testing.T, c *clustertest.Cluster) {
 		leader, target := c.Leader(), c.Follower()
-		for range 2 { // the second does not go through Raft
+		for range 2 {
 			_, err := c.Node(leader).TransferLeadership(patient(t), fmt.Sprintf("node-%d", target))
 			require.ErrorIs(t, err, cluster.ErrUnknownOutcome)
 			require.Equal(t, leader, c.Leader())
@@ -236,7 +235,7 @@ func afterAFailedTransfer(t *testing.T, then func(t *testing.T, leader *cluster.
 		go func() { _, _ = leader.Propose(patient(t), create("a", "held")) }()
 		time.Sleep(100 * time.Millisecond)
 		_, err := leader.TransferLeadership(patient(t), follower)
-		assert.ErrorIs(t, err, cluster.ErrUnknownOutcome)
+		assert.ErrorIs(t, err, cluster.ErrUnavailable)
 		then(t, leader, follower, func() { close(release) })
 	})
 }

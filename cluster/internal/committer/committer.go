@@ -100,7 +100,7 @@ func (c *Committer) Lead(ctx context.Context, term uint64) {
 // Refuse rejects the groups that wait, and further ones: the node does not lead.
 func (c *Committer) Refuse() { c.set(refusing) }
 
-// Pause makes groups wait, whatever the mode, until resume is called.
+// Pause makes groups wait and Commit fail, whatever the mode, until resume is called.
 func (c *Committer) Pause() (resume func()) {
 	add := func(pauses int) {
 		c.mu.Lock()
@@ -173,6 +173,10 @@ func (c *Committer) CommitResults(ctx context.Context, commands ...fsm.Command) 
 	answered := make(chan answer, 1)
 	g.done = func(index uint64, results []fsm.Result, err error) { answered <- answer{index, results, err} }
 	c.mu.Lock()
+	if c.pauses > 0 { // one more entry would cost the successor its election
+		c.mu.Unlock()
+		return 0, nil, fmt.Errorf("%w: %w", rpc.ErrNotApplied, raft.ErrLeadershipTransferInProgress)
+	}
 	c.entries++
 	c.mu.Unlock()
 	c.dispatch([]group{g})
