@@ -21,14 +21,15 @@ import (
 type disk struct {
 	base time.Duration // how long a sync takes without faults
 
-	mu        sync.Mutex // guards what follows; never held while waiting
-	rand      *rand.Rand
-	condition nemesis.Disk
-	full      bool
-	content   content
-	pending   map[*write]struct{} // in progress
-	taken     int                 // number of snapshots
-	abandoned chan struct{}       // closed by split; never changes
+	mu         sync.Mutex // guards what follows; never held while waiting
+	rand       *rand.Rand
+	condition  nemesis.Disk
+	full       bool
+	nearlyFull bool // the log has room, but a snapshot has none
+	content    content
+	pending    map[*write]struct{} // in progress
+	taken      int                 // number of snapshots
+	abandoned  chan struct{}       // closed by split; never changes
 }
 
 // content is the stored data.
@@ -91,6 +92,7 @@ func (d *disk) with(c content) *disk {
 func (d *disk) successor(c content) *disk {
 	next := newDisk(d.base, d.rand.Uint64())
 	next.condition, next.full, next.taken, next.content = d.condition, d.full, d.taken, c.clone()
+	next.nearlyFull = d.nearlyFull
 	return next
 }
 
@@ -111,6 +113,12 @@ func (d *disk) fill(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = full
+}
+
+func (d *disk) fillNearly(full bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.nearlyFull = full
 }
 
 // faulty reports whether the disk has a fault.

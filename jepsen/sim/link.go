@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/nemesis"
@@ -12,6 +13,7 @@ import (
 // link is the path of packets from one machine to another.
 type link struct {
 	base time.Duration // how long a packet takes without faults
+	rate atomic.Int64  // bytes a second of each connection; 0 is unlimited
 
 	mu        sync.Mutex // guards what follows; never held while waiting
 	rand      *rand.Rand

@@ -44,7 +44,7 @@ type movePlan struct {
 var moveFaults = []fault{kill, kill, powerLoss, powerLossOfAll, pause, pause, isolation, isolation, oneWayCut, transfer}
 
 func newMoveTrial(seed uint64, o Options) *trial {
-	t := newTrial(seed, o)
+	t := newPlainTrial(seed, o)
 	p, r := &t.plan, t.rand
 	p.Joins, p.Removals, p.Files, p.Restored, p.Early, p.Faults = 0, 0, false, false, false, moveFaults
 	p.FaultEvery, p.CallEvery = spread(r.Float64(), 2*time.Second, 20*time.Second), spread(r.Float64(), 40*ms, 200*ms)
@@ -76,9 +76,7 @@ func (t *moveTrial) run() {
 	t.etcd = newMainEtcd(t)
 	t.clients = newAPIServer(t)
 	defer t.clients.close()
-	for _, id := range t.bed.nodes {
-		t.tasks.Go(func() { t.supervise(id) })
-	}
+	t.form()
 	for range 2 {
 		t.tasks.Go(t.clients.inform)
 	}

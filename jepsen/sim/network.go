@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -22,25 +24,49 @@ var (
 
 // network connects machines. A machine has a node's ID, or nemesis.Client for all clients together.
 type network struct {
-	links map[[2]string]*link // from, to; never changes
+	base time.Duration // that a packet takes without faults
+	seed uint64
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex          // guards what follows
+	links     map[[2]string]*link // from, to
+	frozen    map[string]int      // for each machine, the sum of its freezes
 	listeners map[string]*listener
 	conns     map[*conn]struct{} // the ends that are open
 }
 
-// newNetwork links all machines. base is the time that a packet takes without faults.
+// newNetwork links all machines.
 func newNetwork(machines []string, base time.Duration, seed uint64) *network {
-	n := &network{links: make(map[[2]string]*link), listeners: make(map[string]*listener), conns: make(map[*conn]struct{})}
-	for i, from := range machines {
-		for j, to := range machines {
-			n.links[[2]string{from, to}] = newLink(base, seed+uint64(i*len(machines)+j))
-		}
+	n := &network{
+		base: base, seed: seed, links: make(map[[2]string]*link), frozen: make(map[string]int),
+		listeners: make(map[string]*listener), conns: make(map[*conn]struct{}),
+	}
+	for _, machine := range machines {
+		n.add(machine)
 	}
 	return n
 }
 
-func (n *network) link(from, to string) *link { return n.links[[2]string{from, to}] }
+// add links a machine to all others, unless it is known.
+func (n *network) add(machine string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if _, known := n.frozen[machine]; known {
+		return
+	}
+	n.frozen[machine] = 0
+	for _, other := range slices.Sorted(maps.Keys(n.frozen)) {
+		for _, ends := range [][2]string{{machine, other}, {other, machine}} {
+			l := newLink(n.base, n.seed+uint64(len(n.links)))
+			l.frozen, n.links[ends] = n.frozen[other], l
+		}
+	}
+}
+
+func (n *network) link(from, to string) *link {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.links[[2]string{from, to}]
+}
 
 // set sets the condition of a link. A reset breaks existing connections at once, in both directions.
 func (n *network) set(from, to string, c nemesis.Condition) error {
@@ -64,6 +90,9 @@ func (n *network) set(from, to string, c nemesis.Condition) error {
 
 // freeze holds back all traffic from and to a machine if by is 1, and releases it if by is -1.
 func (n *network) freeze(machine string, by int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.frozen[machine] += by
 	for ends, l := range n.links {
 		if ends[0] == machine || ends[1] == machine {
 			l.freeze(by)
@@ -98,11 +127,11 @@ func (n *network) powerOff(of *process) (powerOn func()) {
 		c.in.silence()
 		c.out.silence()
 	}
-	return func() {
+	return sync.OnceFunc(func() {
 		for _, c := range ends {
 			c.out.reset()
 		}
-	}
+	})
 }
 
 // listen opens a service of a node. It replaces an earlier listener.
@@ -200,7 +229,7 @@ func (l raftLayer) Close() error {
 const (
 	serviceRaft  = "raft"
 	serviceCalls = "calls"
-	serviceJoin  = "join"
+	servicePeers = "peers" // the product's peer port, which replaces the two above in a trial
 	serviceEtcd  = "etcd"
 )
 

@@ -24,7 +24,11 @@ type oracle struct {
 	leaders  map[uint64]string // by term
 	lastTerm uint64
 	changes  []uint64      // indexes of the applied changes of members, in order
-	members  []raft.Server // after the last of them
+	members  []raft.Server // after the last of them, sorted by ID
+	proposed []configuration
+	added    map[raft.ServerAddress]uint64 // index of the first applied configuration with each directory
+
+	lastApplied uint64
 }
 
 // fact names something on which all must agree for ever.
@@ -48,15 +52,9 @@ func (f fact) String() string {
 type revisions map[fsm.Key]uint64
 
 func newOracle() *oracle {
-	return &oracle{facts: make(map[fact]any), copies: make(map[[2]uint64]int), newest: make(revisions), leaders: make(map[uint64]string)}
-}
-
-// begin names the first members. No node applies an entry with them if the cluster starts from a backup.
-func (o *oracle) begin(members []string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, id := range slices.Sorted(slices.Values(members)) {
-		o.members = append(o.members, raft.Server{ID: raft.ServerID(id)})
+	return &oracle{
+		facts: make(map[fact]any), copies: make(map[[2]uint64]int), newest: make(revisions), leaders: make(map[uint64]string),
+		added: make(map[raft.ServerAddress]uint64),
 	}
 }
 
@@ -86,6 +84,11 @@ func (o *oracle) stored(entries []*raft.Log) (err error) {
 	}
 	for _, e := range entries {
 		err = cmp.Or(err, o.agree(fact{what: "entry", number: e.Index, term: e.Term}, content{e.Type, crc32.ChecksumIEEE(e.Data)}))
+		if e.Type == raft.LogConfiguration {
+			o.mu.Lock()
+			o.proposed = append(o.proposed, configuration{e.Index, raft.DecodeConfiguration(e.Data).Servers})
+			o.mu.Unlock()
+		}
 	}
 	return err
 }
@@ -134,17 +137,17 @@ func (o *oracle) written(by string, entries []*raft.Log) {
 	}
 }
 
-// durable checks that a command is on the disks of a majority when a node applies it. If members may leave, that can be the
+// durable checks that a command is on the disks of a majority when a node applies it. That can be the
 // majority of the next configuration.
-func (o *oracle) durable(e *raft.Log, leaving bool) error {
+func (o *oracle) durable(e *raft.Log) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if _, before := o.facts[appliedTerm(e.Index)]; before || e.Type != raft.LogCommand {
 		return nil
 	}
-	voters := len(slices.DeleteFunc(slices.Clone(o.members), func(s raft.Server) bool { return s.Suffrage != raft.Voter }))
-	if leaving {
-		voters--
+	voters := len(o.members)
+	for _, servers := range o.possible() {
+		voters = min(voters, len(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })))
 	}
 	if copies := o.copies[[2]uint64{e.Index, e.Term}]; 2*copies <= voters {
 		return fmt.Errorf("applies entry %d while %d of %d disks have it", e.Index, copies, voters)
@@ -156,8 +159,9 @@ func (o *oracle) durable(e *raft.Log, leaving bool) error {
 func (o *oracle) applied(e *raft.Log) error {
 	o.mu.Lock()
 	if e.Type == raft.LogConfiguration && (len(o.changes) == 0 || e.Index > slices.Max(o.changes)) {
-		o.changes, o.members = append(o.changes, e.Index), raft.DecodeConfiguration(e.Data).Servers
+		o.commit(e.Index, raft.DecodeConfiguration(e.Data).Servers)
 	}
+	o.lastApplied = max(o.lastApplied, e.Index)
 	o.mu.Unlock()
 	return o.agree(appliedTerm(e.Index), e.Term)
 }
@@ -201,6 +205,7 @@ func (o *oracle) hasMembers(members []cluster.Member) error {
 	same := func(m cluster.Member, s raft.Server) bool {
 		return m.ID == string(s.ID) && m.Voter == (s.Suffrage == raft.Voter)
 	}
+	slices.SortFunc(members, func(a, b cluster.Member) int { return strings.Compare(a.ID, b.ID) })
 	if !slices.EqualFunc(members, o.members, same) {
 		return fmt.Errorf("its members are %v, those of the log %v", members, o.members)
 	}

@@ -35,7 +35,7 @@ func TestTheOracleRejectsEachContradiction(t *testing.T) {
 		"while 1 of 3 disks": func(o *oracle) error {
 			o.written("a", entry(6, 2, ""))
 			o.written("a", entry(6, 2, ""))
-			return o.durable(entry(6, 2, "")[0], false)
+			return o.durable(entry(6, 2, "")[0])
 		},
 		"lacks the change of members":  func(o *oracle) error { return o.snapshotTaken(5, 1) },
 		"sends the snapshot up to":     func(o *oracle) error { return o.installed("b", snapshot) },

@@ -41,8 +41,8 @@ type process struct {
 type settings struct {
 	cluster.Config // without the fields that belong to one process
 	documents      discovery.Documents
-	// instrument, unless nil, completes the configuration of each process, with its transport. Such nodes serve no HTTP.
-	instrument func(*process, *cluster.Config)
+	// open, unless nil, completes the configuration of a process and opens its node, which serves no HTTP.
+	open func(*process, cluster.Config) error
 }
 
 // with returns the settings for one start of a node, which may have additional flags. It knows only the flags that matter in a simulation.
@@ -85,6 +85,9 @@ func (p *process) start(incarnation string, n *network, s *settings, exit func(*
 	} else {
 		config.Logs, config.Stable, config.Snapshots = p.disk, p.disk, snapshots{p.disk}
 	}
+	if s.open != nil {
+		return s.open(p, config)
+	}
 	config.Listener = n.listen(p, serviceCalls)
 	config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -93,10 +96,6 @@ func (p *process) start(incarnation string, n *network, s *settings, exit func(*
 		return n.dial(ctx, p, to, serviceCalls)
 	}
 	config.Exit = func(err error) { exit(p, err) }
-	if s.instrument != nil {
-		s.instrument(p, &config)
-		return p.open(config)
-	}
 	config.Transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  raftLayer{n.listen(p, serviceRaft)},
 		MaxPool:                 4,
@@ -104,7 +103,7 @@ func (p *process) start(incarnation string, n *network, s *settings, exit func(*
 		Logger:                  logger.Named("transport"),
 		MsgpackUseNewTimeFormat: true,
 	})
-	err := p.open(config)
+	err := p.open(&config, cluster.Open)
 	if err == nil && p.node != nil {
 		p.handler, err = httpapi.New(httpapi.Config{Authenticator: allowAll{}, Logger: logger.Named("httpapi"), Documents: s.documents}, p.node)
 	}
@@ -116,16 +115,19 @@ const callTimeout = 2 * time.Second
 
 // open opens the node. If the node cannot trust its disk, it ends its process at once: the goroutine that opens it ends without a result,
 // and p.node stays nil.
-func (p *process) open(config cluster.Config) (err error) {
+func (p *process) open(config *cluster.Config, open func(cluster.Config) (*cluster.Node, error)) (err error) {
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		p.node, err = cluster.Open(config)
+		p.node, err = open(*config)
 	}()
 	<-over
 	if p.node == nil && err == nil {
 		_ = config.Transport.(io.Closer).Close()
 		_ = config.Listener.Close()
+		if config.Release != nil {
+			_ = config.Release()
+		}
 	}
 	return err
 }

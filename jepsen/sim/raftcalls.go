@@ -30,8 +30,8 @@ func (m siteMachine) ApplyBatch(entries []*raft.Log) []any {
 	for _, entry := range entries {
 		if !m.node.dead() {
 			m.node.reachByApply(entry)
-			m.node.check(m.node.trial.oracle.durable(entry, m.node.trial.plan.Removals > 0))
-			m.node.check(m.node.trial.oracle.applied(entry))
+			m.node.check(m.node.oracle.durable(entry))
+			m.node.check(m.node.oracle.applied(entry))
 		}
 	}
 	return m.BatchingFSM.ApplyBatch(entries)
@@ -56,7 +56,8 @@ func (m siteMachine) compare() {
 	if !m.node.dead() {
 		index, hash := m.machine.Hash()
 		m.node.progress.applied.Store(index)
-		m.node.check(m.node.trial.oracle.agree(fact{what: "the state's hash at entry", number: index}, hash))
+		m.node.everApplied.Store(max(index, m.node.everApplied.Load()))
+		m.node.check(m.node.oracle.agree(fact{what: "the state's hash at entry", number: index}, hash))
 		if move := m.node.trial.move; move != nil {
 			move.applied(m.machine.State().Move())
 		}
@@ -81,7 +82,10 @@ func (l siteLog) StoreLogs(entries []*raft.Log) error {
 	l.node.note("stores", entries[0].Index, "to", last.Index, "term", last.Term)
 	l.node.reachByStore(entries)
 	if !l.node.dead() {
-		l.node.check(l.node.trial.oracle.stored(entries))
+		l.node.check(l.node.oracle.stored(entries))
+		if first := entries[0]; !l.node.foreign && first.Index <= l.node.progress.applied.Load() && l.node.oracle.overruled(first) {
+			l.node.trial.fail(fmt.Errorf("%s: overwrites entry %d, which it has applied", l.node.id, first.Index)) // also after a rollback
+		}
 	}
 	l.node.unwritten <- entries
 	return l.LogStore.StoreLogs(entries)
@@ -99,13 +103,17 @@ type checkedVotes struct {
 	term uint64 // only Raft's main goroutine uses it
 }
 
-const voteTermKey, voteCandidateKey = "LastVoteTerm", "LastVoteCand"
+const termKey, voteTermKey, voteCandidateKey = "CurrentTerm", "LastVoteTerm", "LastVoteCand"
 
 func (v *checkedVotes) SetUint64(key []byte, value uint64) error {
 	if string(key) == voteTermKey {
 		v.term = value
 	}
-	return v.StableStore.SetUint64(key, value)
+	err := v.StableStore.SetUint64(key, value)
+	if string(key) == termKey { // Raft also stores it at its start
+		v.node.progress.term.Store(value)
+	}
+	return err
 }
 
 func (v *checkedVotes) GetUint64(key []byte) (uint64, error) {
@@ -118,14 +126,14 @@ func (v *checkedVotes) GetUint64(key []byte) (uint64, error) {
 
 func (v *checkedVotes) Set(key, value []byte) error {
 	if string(key) == voteCandidateKey {
-		v.node.trial.oracle.voted(v.node.id, string(value), v.term)
+		v.node.oracle.voted(v.node.id, string(value), v.term)
 	}
 	return v.StableStore.Set(key, value)
 }
 
 func (v *checkedVotes) Get(key []byte) ([]byte, error) {
 	value, err := v.StableStore.Get(key)
-	if string(key) == voteCandidateKey && len(value) > 0 && !v.node.trial.oracle.voted(v.node.id, string(value), v.term) {
+	if string(key) == voteCandidateKey && len(value) > 0 && !v.node.oracle.voted(v.node.id, string(value), v.term) {
 		v.node.check(fmt.Errorf("remembers a vote for %s in term %d, which it has not cast", value, v.term))
 	}
 	return value, err
@@ -140,7 +148,7 @@ func (s siteSnapshots) Create(version raft.SnapshotVersion, index, term uint64, 
 	transport raft.Transport) (raft.SnapshotSink, error) {
 	defer s.node.around("Create")()
 	s.node.note("begins a snapshot up to", index, "term", term)
-	s.node.check(s.node.trial.oracle.snapshotTaken(index, membersIndex))
+	s.node.check(s.node.oracle.snapshotTaken(index, membersIndex))
 	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, transport)
 	sleep(s.node.ctx, ms+s.node.trial.plan.Sync)
 	if round := s.node.trial.round.Load(); round != nil {

@@ -34,6 +34,8 @@ const (
 	lossyLeaderReplaced rareState = "followers replaced a leader that they reach badly"
 	replicasCompared    rareState = "replicas compared"
 	watchExpired        rareState = "watch expired"
+	minorityAbsent      rareState = "majority served while a minority stayed away"
+	formerReturned      rareState = "replaced directory came back"
 )
 
 // dueWithin is the number of trials from which on a run must reach a state. Each is at least 15 times the mean distance
@@ -78,6 +80,7 @@ func (r *Result) missed() (states []string) {
 type progress struct {
 	last                    atomic.Pointer[raft.Log] // of its log
 	applied, snapshot, read atomic.Uint64            // the last index of each
+	term                    atomic.Uint64            // the last that it has stored
 }
 
 func (t *trial) reach(states ...rareState) {
@@ -125,7 +128,7 @@ func (n *trialNode) reachByAppend(to *trialNode, req *raft.AppendEntriesRequest)
 
 func (n *trialNode) reachByRead(index uint64, entry *raft.Log, err error) {
 	if err != nil {
-		n.reachIf(index > 1 && n.progress.read.Swap(0) == index-1 && n.trial.oracle.lastLeader() == n.id, compactedUnderRead)
+		n.reachIf(index > 1 && n.progress.read.Swap(0) == index-1 && n.oracle.lastLeader() == n.id, compactedUnderRead)
 		return
 	}
 	n.progress.read.Store(index)
@@ -140,12 +143,12 @@ func (n *trialNode) reachByStore(entries []*raft.Log) {
 }
 
 func (n *trialNode) reachByApply(entry *raft.Log) {
-	if entry.Type != raft.LogCommand || n.trial.oracle.lastLeader() != n.id {
+	if entry.Type != raft.LogCommand || n.oracle.lastLeader() != n.id {
 		return
 	}
 	for command, rest, err := fsm.DecodeCommand(entry.Data[1:]); err == nil; command, rest, err = fsm.DecodeCommand(rest) {
 		if command.Seq > 0 {
-			index, _ := n.trial.oracle.first(fact{what: "the entry of", name: string(command.Object)}, entry.Index)
+			index, _ := n.oracle.first(fact{what: "the entry of", name: string(command.Object)}, entry.Index)
 			n.reachIf(index != entry.Index, commandRepeated)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 )
@@ -58,7 +59,7 @@ func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 // sink is a snapshot that is being written. It exists once Close has returned.
 type sink struct {
-	bytes.Buffer
+	data []byte
 	disk *disk
 	meta raft.SnapshotMeta
 	done bool
@@ -66,13 +67,25 @@ type sink struct {
 
 func (s *sink) ID() string { return s.meta.ID }
 
+var errSnapshotTooLarge = fmt.Errorf("the snapshot does not fit on the simulated disk: %w", syscall.ENOSPC)
+
+func (s *sink) Write(p []byte) (int, error) {
+	s.disk.mu.Lock()
+	defer s.disk.mu.Unlock()
+	if s.disk.nearlyFull {
+		return 0, errSnapshotTooLarge
+	}
+	s.data = append(s.data, p...)
+	return len(p), nil
+}
+
 func (s *sink) Close() error {
 	if s.done {
 		return nil
 	}
 	s.done = true
-	s.meta.Size = int64(s.Len())
-	whole := &snapshot{meta: s.meta, data: s.Bytes()}
+	s.meta.Size = int64(len(s.data))
+	whole := &snapshot{meta: s.meta, data: s.data}
 	if err := s.disk.write(func(c *content) { c.keep(whole) }); err != nil {
 		return err
 	}

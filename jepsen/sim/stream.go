@@ -20,6 +20,7 @@ type stream struct {
 	shut     bool       // the reader has closed its side
 	broken   error      // the error that both sides get at once
 	silent   bool       // a side lost power: nothing arrives, and what is written is lost
+	waiting  bool       // the reader waits
 	read     deadline
 	write    deadline
 	alarm    *time.Timer   // wakes the reader when the first packet is due, and at its deadline
@@ -36,6 +37,9 @@ type packet struct {
 
 // window is the number of bytes on their way from which on a writer waits.
 const window = 64 << 10
+
+// narrowWindow replaces window on a narrow link, where data piles up in socket buffers and proxies.
+const narrowWindow = 4 << 20
 
 func newStream(l *link) *stream {
 	s := &stream{link: l, readable: make(chan struct{}, 1), writable: make(chan struct{}, 1), alarm: time.NewTimer(time.Hour)}
@@ -94,6 +98,7 @@ func (s *stream) Read(p []byte) (int, error) {
 			}
 		}
 		s.setAlarm(s.read.sooner(wake))
+		s.waiting = true
 		s.mu.Unlock()
 		select {
 		case <-s.readable:
@@ -101,6 +106,7 @@ func (s *stream) Read(p []byte) (int, error) {
 		case <-s.alarm.C:
 		}
 		s.mu.Lock()
+		s.waiting = false
 	}
 }
 
@@ -139,7 +145,7 @@ func (s *stream) Write(p []byte) (int, error) {
 			return len(p), nil
 		case s.shut:
 			return 0, errReset
-		case s.bytes < window:
+		case s.bytes < window, s.bytes < narrowWindow && s.link.rate.Load() > 0:
 			s.send(now, packet{data: slices.Clone(p)})
 			if s.link.resets() {
 				s.broken = errReset
@@ -162,6 +168,9 @@ func (s *stream) send(now time.Time, p packet) {
 	p.sent, p.due = now, s.link.due(now)
 	if n := len(s.packets); n > 0 && p.due.Before(s.packets[n-1].due) {
 		p.due = s.packets[n-1].due
+	}
+	if rate := s.link.rate.Load(); rate > 0 {
+		p.due = p.due.Add(time.Duration(len(p.data)) * time.Second / time.Duration(rate))
 	}
 	s.packets = append(s.packets, p)
 	s.bytes += len(p.data)
@@ -206,7 +215,13 @@ func (s *stream) reset() {
 	})
 }
 
-func (s *stream) setReadDeadline(t time.Time) { s.change(func() { s.read.at = t }) }
+func (s *stream) setReadDeadline(t time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.read.at = t; s.waiting {
+		signal(s.readable)
+	}
+}
 
 // setWriteDeadline does not wake the reader, because Raft sets a deadline for each call.
 func (s *stream) setWriteDeadline(t time.Time) {

@@ -105,7 +105,7 @@ func (b *testbed) Start(_ context.Context, node string, life nemesis.StartOption
 func (b *testbed) Stop(ctx context.Context, node string) error {
 	b.mu.Lock()
 	m, err := b.machine(node)
-	if err != nil || m.proc == nil || m.starting || m.stopping {
+	if err != nil || m.proc == nil || m.starting || m.stopping || m.proc.node == nil {
 		b.mu.Unlock()
 		return err
 	}

@@ -68,6 +68,14 @@ func newTestbed(size int, s *settings, t timing, seed uint64) *testbed {
 	return b
 }
 
+// add adds a machine, or replaces one that has never run.
+func (b *testbed) add(m *machine) {
+	b.network.add(m.id)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.machines[m.id] = m
+}
+
 // client returns an HTTP client for a node.
 func (b *testbed) client(node string) *http.Client {
 	return &http.Client{Transport: &clientTransport{testbed: b, node: node}}
@@ -78,7 +86,7 @@ func (b *testbed) enter(node string) *process {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m := b.machines[node]
-	if m.proc == nil || m.starting || m.stopping {
+	if m == nil || m.proc == nil || m.starting || m.stopping {
 		return nil
 	}
 	m.proc.requests.Add(1)

@@ -1,12 +1,12 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,7 +17,6 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/nemesis"
 )
 
 // trial is a short life of a cluster: rounds of dense faults, each followed by healing. Its clients call package cluster.
@@ -39,8 +38,18 @@ type trial struct {
 	stilled chan struct{} // capacity 1: held during synctest.Wait, which allows one caller
 	writes  atomic.Uint64 // that clients have begun
 
+	exchanges  sync.Map     // *exchange by its number
+	exchanged  atomic.Int64 // the last such number
+	addresses  atomic.Int64 // that newAddress has returned
+	fsync      atomic.Int64 // nanoseconds that each fsync of each disk takes in addition
+	formed     atomic.Bool  // a read has succeeded
+	rolledBack atomic.Bool  // Raft's guarantees no longer hold: see rollBack
+	absent     []func()     // each brings back a member that outage has taken; only the main goroutine uses it
+
 	mu        sync.Mutex            // guards what follows; never held while waiting
-	nodes     map[string]*trialNode // the last process of each
+	nodes     map[string]*trialNode // the last process of each instance
+	instances []*instance
+	hosts     map[string]string // the name of the instance at each address
 	sites     map[[2]string]*site
 	constants map[string]int64
 	counts    map[string]int
@@ -49,11 +58,22 @@ type trial struct {
 }
 
 func newTrial(seed uint64, o Options) *trial {
+	t := newPlainTrial(seed, o)
+	if !t.plan.Churning && t.rand.IntN(2) == 0 {
+		t.plan.Nodes = cmp.Or(o.Nodes, pick(t.rand, 3, 3, 3, 4, 5))
+		t.plan.addAccidents(&t.limits, t.rand)
+	}
+	t.gate()
+	return t
+}
+
+// newPlainTrial returns a trial without accidents.
+func newPlainTrial(seed uint64, o Options) *trial {
 	r := rand.New(rand.NewPCG(seed, 5))
 	t := &trial{
 		plan: newTrialPlan(seed, o.Nodes, r), limits: drawLimits(r), rand: r,
 		nodes: make(map[string]*trialNode), sites: make(map[[2]string]*site), constants: make(map[string]int64),
-		counts: map[string]int{countTrials: 1},
+		counts: map[string]int{countTrials: 1}, hosts: make(map[string]string),
 	}
 	t.oracle = newOracle()
 	if r.IntN(3) == 0 {
@@ -93,59 +113,80 @@ func (t *trial) run() time.Duration {
 	t.began, t.stilled = time.Now(), make(chan struct{}, 1)
 	t.ctx, t.end = context.WithCancel(context.Background())
 	t.note("plan", fmt.Sprintf("%+v %+v", t.plan, t.limits))
-	s := &settings{Config: t.limits, instrument: t.instrument}
+	s := &settings{Config: t.limits, open: t.open}
 	s.Logger = hclog.NewNullLogger()
-	t.bed = newTestbed(t.plan.Nodes+t.plan.Joins, s, timing{t.plan.Link, t.plan.Sync}, t.plan.Seed)
-	members, joining := slices.Clone(t.bed.nodes[:t.plan.Nodes]), t.bed.nodes[t.plan.Nodes:]
-	t.oracle.begin(members)
-	for _, id := range joining {
-		delete(s.Initial, id)
-	}
+	t.bed = newTestbed(t.plan.Nodes, s, timing{t.plan.Link, t.plan.Sync}, t.plan.Seed)
 	if t.move != nil {
 		t.move.run()
 	} else {
-		t.runRounds(members, joining)
+		t.runRounds()
 	}
 	took := time.Since(t.began)
 	t.close()
 	return took
 }
 
-// runRounds runs the rounds of a trial of the core.
-func (t *trial) runRounds(members, joining []string) {
-	for _, id := range members {
-		t.tasks.Go(func() { t.supervise(id) })
+// form starts the initial members.
+func (t *trial) form() {
+	ids := t.bed.nodes
+	if t.plan.Grown {
+		ids = ids[:1]
 	}
+	initial := make(map[string]string)
+	var members []*instance
+	for _, id := range ids {
+		initial[id] = id + peerPort
+		members = append(members, t.newInstance(id, flags{address: initial[id], initial: initial}, false, nil))
+	}
+	t.oracle.begin(members)
+	for _, i := range members {
+		i.release()
+	}
+}
+
+// runRounds runs the rounds of a trial of the core.
+func (t *trial) runRounds() {
+	t.form()
 	t.tasks.Go(t.watch)
 	if !t.plan.Early {
-		t.awaitAll(members, t.read)
+		t.awaitAll(t.read)
 	}
-	removals := t.plan.Removals
+	joins, removals := t.plan.Joins, t.plan.Removals
 	for left := t.plan.Rounds; left > 0 && t.ctx.Err() == nil; left-- {
 		round, cancel := context.WithTimeout(t.ctx, t.plan.Round)
-		for ; len(joining) > 0 && t.rand.IntN(left) == 0; joining = joining[1:] {
-			id := joining[0]
-			members = append(members, id)
-			t.sometimeIn(round, func() { t.supervise(id) })
+		for ; joins > 0 && t.rand.IntN(left) == 0; joins-- {
+			t.sometimeIn(round, t.newMember(t.newID(), t.newAddress()).release)
 		}
 		for ; removals > 0 && t.rand.IntN(left) == 0; removals-- {
-			id := pick(t.rand, members...)
-			members = slices.DeleteFunc(members, func(member string) bool { return member == id })
-			t.sometimeIn(round, func() { t.removeMember(round, id) })
+			i := pick(t.rand, t.instancesWith((*instance).member)...)
+			i.leaving.Store(true)
+			t.sometimeIn(round, func() { _ = t.remove(round, i) })
 		}
 		t.disturb(round, t.callNodes)
 		cancel()
-		// Reads come first: a write may lead to a new snapshot, and that may free a node that is stuck.
-		t.awaitAll(members, t.read, t.writeWatched, t.read, t.knowsMembers)
+		t.outage()
+		t.endOutage()
+		t.settle()
+	}
+	for _, kind := range t.plan.Accidents {
+		t.suffer(kind)
+	}
+	if len(t.absent) > 0 {
+		t.endOutage()
+		t.settle()
 	}
 }
+
+// settle demands that all present members serve. Reads come first: a write may lead to a new snapshot, and that may free a node
+// that is stuck.
+func (t *trial) settle() { t.awaitAll(t.read, t.writeWatched, t.read, t.knowsMembers) }
 
 // disturb runs clients and faults until the round ends.
 func (t *trial) disturb(round context.Context, clients func(context.Context)) {
 	t.round.Store(&round)
 	t.tasks.Go(func() { clients(round) })
 	for sleep(round, time.Duration(t.rand.ExpFloat64()*float64(t.plan.FaultEvery))) {
-		t.strike(round, pick(t.rand, t.plan.Faults...), pick(t.rand, t.bed.nodes...), t.rand.IntN(2) == 0)
+		t.strike(round, pick(t.rand, t.plan.Faults...), pick(t.rand, t.callable()...), t.rand.IntN(2) == 0)
 	}
 	t.round.Store(nil)
 	t.note("all", "healed")
@@ -169,23 +210,36 @@ func (t *trial) sometimeIn(round context.Context, do func()) {
 	})
 }
 
-// awaitAll demands that each step succeeds on all members, within patience and without help.
-func (t *trial) awaitAll(members []string, steps ...func(context.Context, *process) error) {
+// awaitAll demands that each step succeeds on all present members, within patience and without help.
+func (t *trial) awaitAll(steps ...func(context.Context, *process) error) {
 	deadline := time.Now().Add(patience)
 	for _, step := range steps {
-		for _, id := range members {
-			for err := t.call(id, time.Second, step); err != nil && sleep(t.ctx, 50*ms); err = t.call(id, time.Second, step) {
-				if time.Now().After(deadline) {
-					t.noteStatuses()
-					t.fail(fmt.Errorf("%s is stuck %s after the last fault: %w", id, patience, err))
+		for _, i := range t.instancesWith((*instance).present) {
+			t.await(deadline, i.name+" is stuck after the last fault", func() error {
+				if !t.hasQuorum() { // a change of members has made the absent ones necessary
+					t.endOutage()
 				}
-			}
+				if !i.present() {
+					return nil
+				}
+				return t.call(i.name, time.Second, step)
+			})
+		}
+	}
+}
+
+// await repeats step until it succeeds, and fails the trial at the deadline.
+func (t *trial) await(deadline time.Time, failure string, step func() error) {
+	for err := step(); err != nil && sleep(t.ctx, 50*ms); err = step() {
+		if time.Now().After(deadline) {
+			t.noteStatuses()
+			t.fail(fmt.Errorf("%s: %w", failure, err))
 		}
 	}
 }
 
 func (t *trial) noteStatuses() {
-	for _, id := range t.bed.nodes {
+	for _, id := range t.machines() {
 		_ = t.call(id, time.Second, func(_ context.Context, p *process) error {
 			t.note(id, fmt.Sprintf("status %+v", p.node.Summary()))
 			return nil
@@ -193,37 +247,10 @@ func (t *trial) noteStatuses() {
 	}
 }
 
-// supervise starts a node again whenever its process has ended, until the cluster has removed it.
-func (t *trial) supervise(id string) {
-	if t.plan.Files {
-		empty, err := newFiles(t.scratch)
-		t.fail(err)
-		_ = t.bed.each([]string{id}, func(m *machine) { m.files = empty })
-	}
-	for ; t.ctx.Err() == nil; sleep(t.ctx, spread(rand.Float64(), 10*ms, t.plan.Downtime)) {
-		t.fail(t.bed.Start(t.ctx, id, nemesis.StartOptions{}))
-		if n := t.node(id); n != nil && n.node != nil {
-			if t.move != nil {
-				t.move.serve(n)
-			}
-			select {
-			case <-n.node.Removed():
-				t.note(id, "was removed")
-				t.reach(memberRemoved)
-				_ = t.bed.Kill(id)
-				return
-			case <-n.ctx.Done():
-				t.count(countRestarts)
-			case <-t.ctx.Done():
-			}
-		}
-	}
-}
-
 func (t *trial) close() {
 	t.end()
 	t.tasks.Wait()
-	_ = t.bed.Kill(t.bed.nodes...)
+	_ = t.bed.Kill(t.machines()...)
 	_ = t.bed.close() // its errors are those of a graceful stop
 	t.counts[countElections] = len(t.oracle.leaders)
 }

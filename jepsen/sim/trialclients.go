@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -103,6 +102,7 @@ func (t *trial) read(ctx context.Context, p *process) error {
 	if p.dead() {
 		return errReset
 	}
+	t.formed.Store(true)
 	t.blame(p, t.oracle.read(before, state))
 	return nil
 }
@@ -113,7 +113,7 @@ func (t *trial) knowsMembers(_ context.Context, p *process) error {
 	if status.AgreedIndex > 0 {
 		t.reach(replicasCompared)
 	}
-	if slices.Index(t.bed.nodes, p.id) >= t.plan.Nodes {
+	if t.node(p.id).flags.join != nil {
 		t.reach(memberJoined)
 	}
 	return t.oracle.hasMembers(status.Members)
@@ -181,7 +181,7 @@ func (n variedNode) Vary(name string, value, least int64) int64 {
 }
 
 func (t *trial) blame(p *process, err error) {
-	if err != nil {
+	if err != nil && !t.rolledBack.Load() {
 		t.fail(fmt.Errorf("%s: %w", p.id, err))
 	}
 }

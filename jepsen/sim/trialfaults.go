@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// fault is a kind of fault of a trial, by its name in package nemesis.
+// fault is a kind of fault of a trial, by its name in package nemesis if it has one. Only disks in memory fill up.
 type fault string
 
 const (
@@ -20,12 +20,18 @@ const (
 	oneWayCut      fault = "partition-one-way"
 	transfer       fault = "transfer"
 	rollingRestart fault = "rolling-restart"
+	narrowLink     fault = "narrow-link"
+	fullDisk       fault = "disk-full"
+	nearlyFullDisk fault = "disk-nearly-full"
 )
 
 // trialFaults strike at random moments, siteFaults at a site. A repetition makes a fault likelier.
 var (
-	trialFaults = []fault{kill, powerLoss, powerLossOfAll, pause, slowDisk, isolation, isolation, isolation, oneWayCut, transfer, rollingRestart}
-	siteFaults  = []fault{kill, powerLoss, powerLossOfAll, pause, pause, isolation}
+	trialFaults = []fault{
+		kill, powerLoss, powerLossOfAll, pause, slowDisk, isolation, isolation, isolation, oneWayCut, transfer, rollingRestart,
+		narrowLink, fullDisk, nearlyFullDisk,
+	}
+	siteFaults = []fault{kill, powerLoss, powerLossOfAll, pause, pause, isolation}
 )
 
 // cause begins a fault, which ends with the round at the latest.
@@ -33,41 +39,66 @@ func (t *trial) cause(round context.Context, kind fault, n *trialNode) {
 	other, lasts := t.anyNode(), spread(rand.Float64(), 150*ms, 4*time.Second)
 	t.note(n.id, "fault:", kind, "for", lasts, "other node", other)
 	t.count("faults." + string(kind))
-	cut := func(from, to string) {
-		link := t.bed.network.link(from, to)
-		link.freeze(1)
+	during := func(set func(on bool)) {
+		set(true)
 		t.bed.spawn(func(context.Context) {
 			sleep(round, lasts)
-			link.freeze(-1)
+			set(false)
 		})
+	}
+	by := map[bool]int{true: 1, false: -1}
+	some := []string{n.id}
+	if rand.N(2) == 0 { // equal disks fill up together
+		some = t.machines()
 	}
 	switch kind {
 	case kill, powerLoss:
 		t.crash(kind == powerLoss, n.id)
 	case powerLossOfAll:
-		t.crash(true, t.bed.nodes...)
+		t.crash(true, t.machines()...)
 	case pause:
 		n.pausedUntil.Store(time.Now().Add(lasts).UnixNano())
 	case slowDisk:
 		n.slowUntil.Store(time.Now().Add(2 * lasts).UnixNano())
 	case isolation:
-		for _, peer := range t.bed.nodes {
-			cut(n.id, peer)
-			cut(peer, n.id)
-		}
+		during(func(on bool) { t.bed.network.freeze(n.id, by[on]) })
 	case oneWayCut:
-		cut(n.id, other)
+		during(func(on bool) { t.bed.network.link(n.id, other).freeze(by[on]) })
+	case narrowLink:
+		rate := map[bool]int64{true: spread[int64](rand.Float64(), 2<<10, 64<<10)}
+		during(func(on bool) { t.narrow(n.id, rate[on]) })
+	case fullDisk:
+		during(func(on bool) { _ = t.bed.each(some, func(m *machine) { m.mayExit = true; m.disk.fill(on) }) })
+	case nearlyFullDisk:
+		during(func(on bool) { _ = t.bed.each(some, func(m *machine) { m.disk.fillNearly(on) }) })
 	case transfer:
-		t.tasks.Go(func() {
-			_ = t.call(n.id, lasts, func(ctx context.Context, p *process) error {
-				_, err := p.node.TransferLeadership(ctx, other)
-				return err
-			})
-		})
+		for range 1 + rand.N(2) {
+			t.tasks.Go(func() { t.transfer(n.id, t.anyNode(), lasts) })
+		}
 	case rollingRestart:
 		t.tasks.Go(func() { t.restartAll(round) })
 	}
 }
+
+// transfer asks one instance to make another the leader.
+func (t *trial) transfer(at, to string, timeout time.Duration) {
+	if target := t.node(to); target != nil {
+		_ = t.call(at, timeout, func(ctx context.Context, p *process) error {
+			_, err := p.node.TransferLeadership(ctx, target.nodeID)
+			return err
+		})
+	}
+}
+
+// narrow limits the connections to a machine to a number of bytes a second. 0 lifts the limit.
+func (t *trial) narrow(to string, rate int64) {
+	for _, from := range t.machines() {
+		t.bed.network.link(from, to).rate.Store(rate)
+	}
+}
+
+// keepAlive is how long the peer port takes to close a connection to a machine without power.
+const keepAlive = 6 * time.Second
 
 // crash ends the processes of nodes. The next ones begin with an image of the files.
 func (t *trial) crash(power bool, ids ...string) {
@@ -86,6 +117,7 @@ func (t *trial) crash(power bool, ids ...string) {
 			}
 			if power {
 				t.bed.cutPower(m)
+				time.AfterFunc(keepAlive, m.powerOn)
 			} else {
 				t.bed.remove(m)
 			}
@@ -102,7 +134,8 @@ func (t *trial) still() {
 
 // restartAll stops one node after another gracefully, each once the one before it reads again.
 func (t *trial) restartAll(round context.Context) {
-	for _, id := range t.bed.nodes[:t.plan.Nodes] {
+	for _, i := range t.instancesWith((*instance).presentVoter) {
+		id := i.name
 		t.note(id, "stops")
 		ctx, cancel := context.WithTimeout(round, time.Second)
 		t.fail(t.bed.Stop(ctx, id))
@@ -115,18 +148,3 @@ func (t *trial) restartAll(round context.Context) {
 	}
 	t.reach(allRestarted)
 }
-
-// removeMember asks for the removal of a member until that succeeds or the round ends.
-func (t *trial) removeMember(round context.Context, id string) {
-	for sleep(round, 100*ms) {
-		err := t.call(t.anyNode(), 2*time.Second, func(ctx context.Context, p *process) error {
-			_, err := p.node.RemoveMember(ctx, id, false)
-			return err
-		})
-		if t.note(id, "removal:", err); err == nil {
-			return
-		}
-	}
-}
-
-func (t *trial) anyNode() string { return t.bed.nodes[rand.N(len(t.bed.nodes))] }

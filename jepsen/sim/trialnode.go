@@ -2,9 +2,9 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -18,13 +18,16 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/jepsen/nemesis"
 )
 
 // trialNode is a process of a trial, with sites around its calls.
 type trialNode struct {
 	*process
-	trial *trial
-	wire  *wire
+	*instance
+	trial  *trial
+	flags  flags
+	exited chan struct{} // capacity 1: the node has called Exit
 
 	pausedUntil atomic.Int64  // in Unix nanoseconds; each site holds its caller until then
 	slowUntil   atomic.Int64  // likewise; until then each write of a store takes up to a second
@@ -34,45 +37,65 @@ type trialNode struct {
 	progress    progress
 }
 
-// instrument completes the configuration of a process.
-func (t *trial) instrument(p *process, config *cluster.Config) {
-	n := &trialNode{process: p, trial: t, logBusy: make(chan struct{}, 1), unwritten: make(chan []*raft.Log, 2)}
-	n.wire = newWire(n)
+// open opens the node of a process on the product's peer port.
+func (t *trial) open(p *process, config cluster.Config) error {
+	i := t.instancesWith(func(i *instance) bool { return i.name == p.id })[0]
+	n := &trialNode{
+		process: p, instance: i, trial: t, flags: *i.nextFlags.Load(),
+		exited: make(chan struct{}, 1), logBusy: make(chan struct{}, 1), unwritten: make(chan []*raft.Log, 2),
+	}
 	t.mu.Lock()
-	t.nodes[p.id] = n
+	former := t.hosts[n.flags.address]
+	t.nodes[p.id], t.hosts[n.flags.address] = n, p.id
 	t.mu.Unlock()
-	n.note("starts")
+	_ = t.bed.each([]string{former}, func(m *machine) { // this machine resets the connections of the address's former owner
+		if m.powerOn != nil {
+			m.powerOn()
+		}
+	})
+	n.note("starts", i.incarnation, n.flags)
 
-	config.Transport, config.Logger = n.wire, siteLogger{config.Logger, n, false}
-	config.Simulation = cluster.Simulation{
-		Vary: t.constant, Wrap: n.wrap, StoreCall: n.storeCall, SyncSegment: n.syncSegment, RaftLogger: config.Logger.Named("raft"),
-	}
-	dial := config.Dial
-	config.Dial = func(ctx context.Context, id string) (net.Conn, error) {
-		conn, err := dial(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		return siteConn{conn, n}, nil
-	}
-	config.Exit = func(err error) { n.check(fmt.Errorf("ended its process: %w", err)) }
-	if t.plan.Joins+t.plan.Removals > 0 {
-		config.Advertise, config.JoinListener = p.id+peerPort, t.bed.network.listen(p, serviceJoin)
-		config.JoinDial = func(ctx context.Context, address string) (net.Conn, error) {
-			return t.bed.network.dial(ctx, p, strings.TrimSuffix(address, peerPort), serviceJoin)
-		}
-	}
-	if config.Initial[p.id] == "" {
-		config.Join, config.Initial = slices.Sorted(maps.Values(config.Initial)), nil
-	}
+	config.ID, config.Advertise, config.Initial, config.Join = i.nodeID, n.flags.address, n.flags.initial, n.flags.join
+	config.Exit, config.Logger = n.exit, siteLogger{config.Logger, n, false}
 	if t.plan.Restored && p.id == t.bed.nodes[0] {
 		config.Seed = t.backup()
 	}
 	if t.move != nil {
 		config.Answer = func(ctx context.Context, question string) ([]byte, error) { return t.move.answer(ctx, p, question) }
 	}
-	if t.tamper != nil {
-		t.tamper(config)
+	simulation := cluster.Simulation{
+		Vary: t.constant, Wrap: n.wrap, StoreCall: n.storeCall, SyncSegment: n.syncSegment, RaftLogger: config.Logger.Named("raft"),
+		Dial: n.dial, Handshaker: plainHandshake(i.nodeID),
+		WrapPeers: func(c *cluster.Config) {
+			c.Transport, c.Dial, c.JoinDial = newWire(n, c.Transport), n.withSites("call", c.Dial), n.withSites("join", c.JoinDial)
+			if t.tamper != nil {
+				t.tamper(c)
+			}
+			config = *c // for p.open, which closes the port if the node exits during its start
+		},
+	}
+	return p.open(&config, func(c cluster.Config) (*cluster.Node, error) {
+		return simulation.Open(c, t.bed.network.listen(p, servicePeers))
+	})
+}
+
+// dial implements cluster.Simulation.Dial.
+func (n *trialNode) dial(ctx context.Context, address string) (net.Conn, error) {
+	n.trial.mu.Lock()
+	host := cmp.Or(n.trial.hosts[address], nemesis.Client) // which has no peer port
+	n.trial.mu.Unlock()
+	return n.trial.bed.network.dial(ctx, n.process, host, servicePeers)
+}
+
+type dialer = func(context.Context, string) (net.Conn, error)
+
+func (n *trialNode) withSites(name string, dial dialer) dialer {
+	return func(ctx context.Context, to string) (net.Conn, error) {
+		conn, err := dial(ctx, to)
+		if err != nil {
+			return nil, err
+		}
+		return siteConn{conn, n, name}, nil
 	}
 }
 
@@ -105,9 +128,9 @@ func (t *trial) backup() *fsm.State {
 
 func (p *process) dead() bool { return p.ctx.Err() != nil }
 
-// check fails the trial unless err is nil. Like note, it ignores a dead process.
+// check fails the trial unless err is nil. It ignores a dead or foreign process, and all after a rollback.
 func (n *trialNode) check(err error) {
-	if err != nil && !n.dead() {
+	if err != nil && !n.dead() && !n.foreign && !n.trial.rolledBack.Load() {
 		n.trial.fail(fmt.Errorf("%s: %w", n.id, err))
 	}
 }
@@ -121,11 +144,20 @@ func (n *trialNode) note(what string, details ...any) {
 // storeCall implements cluster.Simulation.StoreCall.
 func (n *trialNode) storeCall(operation string) (done func()) {
 	name, _, _ := strings.Cut(operation, " in ")
+	if strings.HasPrefix(name, "read Leasehold") { // a start reads these keys under mutexes that the peer port needs
+		return func() {}
+	}
 	appends := strings.HasPrefix(name, "write log")
 	n.pass("before", name)
 	writes := !strings.HasPrefix(name, "read")
 	if round := n.trial.round.Load(); writes && round != nil && time.Now().UnixNano() < n.slowUntil.Load() {
 		n.wait(*round, spread(rand.Float64(), 200*ms, time.Second))
+	}
+	if fsync := time.Duration(n.trial.fsync.Load()); writes && fsync > 0 {
+		if !appends { // a transaction of bolt has two
+			fsync *= 2
+		}
+		sleep(n.ctx, fsync)
 	}
 	exclusive := n.files != nil && writes
 	if exclusive {
@@ -140,7 +172,7 @@ func (n *trialNode) storeCall(operation string) (done func()) {
 			<-n.logBusy
 		}
 		if appends && len(n.unwritten) > 0 { // Raft does not write the first entry of a cluster
-			n.trial.oracle.written(n.id, <-n.unwritten)
+			n.oracle.written(n.id, <-n.unwritten)
 		}
 		n.pass("after", name)
 	}
@@ -178,16 +210,26 @@ func (n *trialNode) tryImage() {
 type siteConn struct {
 	net.Conn
 	node *trialNode
+	name string
 }
 
 func (c siteConn) Read(p []byte) (int, error) {
 	count, err := c.Conn.Read(p)
-	if err == nil && c.node.pass("answer", "call") {
+	if err == nil && c.node.pass("answer", c.name) {
 		c.node.trial.count("faults.reset")
 		_ = c.Close()
 		return 0, errReset
 	}
 	return count, err
+}
+
+// Close may come late on a connection for a join, so that a response can win the race with its timeout. Other connections are
+// closed under a mutex.
+func (c siteConn) Close() error {
+	if c.name == "join" {
+		c.node.pass("close", c.name)
+	}
+	return c.Conn.Close()
 }
 
 // siteLogger writes to the trace, and makes a site of each message of the Raft library. Those lie between the steps of a call.

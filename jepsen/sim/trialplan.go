@@ -21,6 +21,10 @@ type trialPlan struct {
 	Restored               bool // the cluster starts from a backup
 	Early                  bool // faults begin before the cluster has formed
 	Churning               bool // see churn
+	Grown                  bool // the cluster starts with one node
+
+	Accidents []accident // each has a round of its own
+	Outages   float64    // share of the rounds after which a minority stays down
 
 	Rounds     int           // of faults and healing
 	Round      time.Duration // of the faults of one round
@@ -55,6 +59,7 @@ func newTrialPlan(seed uint64, nodes int, r *rand.Rand) trialPlan {
 	}
 	if r.IntN(4) == 0 {
 		p.Joins, p.Removals = r.IntN(3), r.IntN(3)
+		p.Outages = 0.5
 	}
 	return p
 }
@@ -69,6 +74,32 @@ func (p *trialPlan) churn(limits *cluster.Config, r *rand.Rand) {
 	p.Faults, p.FaultEvery = append(p.Faults, isolation, isolation), spread(r.Float64(), 500*ms, 2*time.Second)
 	limits.SnapshotBytes, limits.TrailingBytes, limits.MaxAppendEntries = pick[int64](r, 1, 200, 600), 1, 0
 	limits.ElectionTimeout, limits.CommitTimeout = 200*ms, 0
+}
+
+// addAccidents replaces the rounds of a plan by accidents. Those take longer, so the other faults and the clients become sparser.
+func (p *trialPlan) addAccidents(limits *cluster.Config, r *rand.Rand) {
+	p.Rounds, p.Joins, p.Removals, p.Early, p.Files = 0, 0, 0, false, p.Files && r.IntN(2) == 0
+	p.Round, p.CallEvery = spread(r.Float64(), 500*ms, 3*time.Second), spread(r.Float64(), 60*ms, 300*ms)
+	p.Lossy, p.Disruptive, p.Outages = p.Lossy/2, p.Disruptive/2, pick(r, 0, 0.5, 1)
+	limits.SnapshotBytes = pick(r, 0, 2<<10, limits.SnapshotBytes)
+	if p.Grown = r.IntN(3) == 0; p.Grown {
+		p.Accidents = []accident{growth}
+	}
+	kinds := []accident{pick(r, accidents...), pick(r, accidents...), replacement}
+	for range 1 + r.IntN(4) {
+		p.Accidents = append(p.Accidents, pick(r, kinds...))
+	}
+	if r.IntN(4) > 0 {
+		return
+	}
+	last := pick(r, finalAccidents...)
+	p.Accidents[len(p.Accidents)-1] = last
+	if last != rollback { // what the product promises for slow hardware holds for its defaults
+		p.Varied, p.Files, *limits = 0, false, cluster.Config{ElectionTimeout: cluster.DefaultElectionTimeout}
+		if r.IntN(2) == 0 {
+			limits.SnapshotBytes, limits.TrailingBytes = 1<<20, 1
+		}
+	}
 }
 
 // drawLimits draws the limits of cluster.Config. Zero is the default.
@@ -94,6 +125,8 @@ func (p *trialPlan) constant(name string, value, least int64) int64 {
 	}
 	switch r := p.randFor(name); {
 	case p.Churning && (strings.HasSuffix(name, "Trailing") || name == "snapshotEvery"):
+		return least
+	case p.Varied == 0 && strings.HasSuffix(name, "Trailing"): // or no short trial would need a snapshot
 		return least
 	case p.Churning && name == "maxAppendBytes":
 		return value

@@ -3,146 +3,218 @@ package sim
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"math/rand/v2"
-	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// wire is the Raft transport of a trial. It carries calls over the links as values, which is far cheaper than as bytes. A call
-// reaches only the process that ran when it was sent, but it may arrive after its caller has given up, or twice.
-type wire struct {
-	raft.Transport // nil: package cluster answers the other methods itself
-	node           *trialNode
-	calls          chan raft.RPC
-	ctx            context.Context // ends with Close, or with the process
-	cancel         context.CancelFunc
+// transport is what package cluster requires of a Raft transport.
+type transport interface {
+	raft.Transport
+	raft.WithPreVote
+	raft.WithClose
 }
 
-func newWire(n *trialNode) *wire {
-	w := &wire{node: n, calls: make(chan raft.RPC)}
+// wire wraps the product's Raft transport in a trial, and shows each call to the oracle. A call or its response may be lost, and a
+// call may reach Raft twice, or after its caller has given up.
+type wire struct {
+	transport
+	node   *trialNode
+	calls  chan raft.RPC
+	ctx    context.Context // ends with Close, or with the process
+	cancel context.CancelFunc
+}
+
+// exchange is one call in flight. The product decides which process it reaches, so the receiver finds the exchange by a number
+// that travels in the upper bits of the protocol version.
+type exchange struct {
+	late, twice bool
+	to          atomic.Pointer[trialNode]
+	term        atomic.Uint64 // that the receiver had stored when the call arrived
+	applied     uint64        // by the caller's directory before the call
+}
+
+const versionBits = 8
+
+func newWire(n *trialNode, inner raft.Transport) *wire {
+	w := &wire{transport: inner.(transport), node: n, calls: make(chan raft.RPC)}
 	w.ctx, w.cancel = context.WithCancel(n.ctx)
+	n.trial.bed.spawn(func(context.Context) { w.receive() })
 	return w
 }
 
-func (w *wire) Consumer() <-chan raft.RPC     { return w.calls }
-func (w *wire) LocalAddr() raft.ServerAddress { return raft.ServerAddress(w.node.id) }
+func (w *wire) Consumer() <-chan raft.RPC { return w.calls }
 
 func (w *wire) Close() error {
 	w.cancel()
-	return nil
+	return w.transport.Close()
 }
 
-func (w *wire) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (w *wire) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	n, name := w.node, "heartbeat"
 	if len(req.Entries) > 0 {
 		name = "append"
 		n.reachByAppend(n.trial.node(string(id)), req)
 	}
 	if !n.dead() {
-		n.check(n.trial.oracle.sent(n.id, req))
+		n.check(n.oracle.sent(n.id, req))
 	}
-	return carry(w, id, name, *req, resp, nil)
-}
-
-func (w *wire) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	all, err := io.ReadAll(data)
-	if err != nil {
-		return err
-	}
-	states := w.node.trial.statesOfInstall(w.node.trial.node(string(id)), req)
-	if err := carry(w, id, "snapshot", *req, resp, all); err != nil || !resp.Success {
-		return err
-	}
-	w.node.trial.reach(states...)
-	if slices.Index(w.node.trial.bed.nodes, string(id)) < w.node.trial.plan.Nodes { // each repeated join starts another replication
-		w.node.check(w.node.trial.oracle.installed(string(id), req))
-	}
-	return nil
-}
-
-func (w *wire) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	err := carry(w, id, "vote", *req, resp, nil)
-	if err == nil && resp.Granted {
-		w.node.check(w.node.trial.oracle.agree(fact{what: "the vote of", name: string(id), term: req.Term}, w.node.id))
+	e, err := carry(w, name, w.transport.AppendEntries, id, at, *req, resp)
+	if err == nil && resp.Success {
+		n.check(w.accepted(e, name, req.Term))
 	}
 	return err
 }
 
-func (w *wire) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return carry(w, id, "pre-vote", *req, resp, nil)
-}
-
-func (w *wire) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return carry(w, id, "timeout", *req, resp, nil)
-}
-
-// carry makes one call. It takes the request by value, because Raft reuses its own.
-func carry[Req, Resp any](w *wire, id raft.ServerID, name string, req Req, resp *Resp, data []byte) error {
-	n, t := w.node, w.node.trial
-	lost := n.pass("send", name)
-	to := t.node(string(id))
-	if to == nil || w.ctx.Err() != nil {
-		return errRefused
+func (w *wire) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	n := w.node
+	states := n.trial.statesOfInstall(n.trial.node(string(id)), req)
+	send := func(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse) error {
+		return w.transport.InstallSnapshot(id, at, req, resp, data)
 	}
-	arriveLate := func() {
-		t.bed.spawn(func(context.Context) {
-			if ctx := to.wire.ctx; sleep(ctx, spread(rand.Float64(), ms, 2*time.Second)) {
-				_, _ = w.deliver(ctx, to, &req, data)
-			}
-		})
-	}
-	ctx, cancel := context.WithTimeout(w.ctx, callTimeout)
-	defer cancel()
-	var answer raft.RPCResponse
-	err := errReset
-	if !lost {
-		answer, err = w.deliver(ctx, to, &req, data)
-	}
-	if err != nil && !to.dead() && rand.N(2) == 0 || n.pass("repeat", name) {
-		arriveLate()
-	}
-	if err := t.bed.network.link(to.id, n.id).pass(ctx); err != nil {
+	e, err := carry(w, "snapshot", send, id, at, *req, resp)
+	if err != nil || !resp.Success {
 		return err
 	}
-	if lost || n.pass("answer", name) {
-		n.note("loses a call:", name, "to", id, "delivered", !lost)
+	n.trial.reach(states...)
+	n.check(w.accepted(e, "snapshot", req.Term))
+	if to := e.to.Load(); to.flags.join == nil { // each repeated join starts another replication
+		n.check(n.oracle.installed(to.id, req))
+	}
+	return nil
+}
+
+func (w *wire) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	n := w.node
+	n.check(n.oracle.campaigns(n.server()))
+	e, err := carry(w, "vote", w.transport.RequestVote, id, at, *req, resp)
+	if err == nil && resp.Granted {
+		n.check(w.accepted(e, "vote", req.Term))
+		n.check(n.oracle.agree(fact{what: "the vote of", name: e.to.Load().id, term: req.Term}, n.id))
+	}
+	return err
+}
+
+func (w *wire) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	w.node.check(w.node.oracle.campaigns(w.node.server()))
+	_, err := carry(w, "pre-vote", w.transport.RequestPreVote, id, at, *req, resp)
+	return err
+}
+
+func (w *wire) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	_, err := carry(w, "timeout", w.transport.TimeoutNow, id, at, *req, resp)
+	return err
+}
+
+// accepted checks a response that counts towards a majority. It must come from the right directory of the same cluster, which
+// was in the call's term at some moment during the call.
+func (w *wire) accepted(e *exchange, name string, term uint64) error {
+	from, to := w.node, e.to.Load()
+	switch before, after := e.term.Load(), to.progress.term.Load(); {
+	case from.foreign != to.foreign:
+		err := fmt.Errorf("%s accepts a call (%s) of %s, and only one of them belongs to the cluster", to.id, name, from.id)
+		to.check(err)
+		return err
+	case term < before || term > after:
+		return fmt.Errorf("%s accepts a call (%s) of term %d while its own term goes from %d to %d", to.id, name, term, before, after)
+	case from.oracle.superseded(to.server(), e.applied):
+		return fmt.Errorf("counts a response (%s) of %s, whose replacement it has applied", name, to.id)
+	}
+	return nil
+}
+
+// carry makes one call. It takes the request by value, because it changes the header.
+func carry[Req, Resp any](w *wire, name string, send func(raft.ServerID, raft.ServerAddress, *Req, *Resp) error,
+	id raft.ServerID, at raft.ServerAddress, req Req, resp *Resp) (*exchange, error) {
+	n, t := w.node, w.node.trial
+	e := &exchange{late: n.pass("send", name), twice: n.pass("repeat", name), applied: n.everApplied.Load()}
+	if w.ctx.Err() != nil {
+		return nil, errRefused
+	}
+	number := raft.ProtocolVersion(t.exchanged.Add(1))
+	header(&req).ProtocolVersion |= number << versionBits
+	t.exchanges.Store(number, e)
+	var response Resp
+	err := send(id, at, &req, &response)
+	t.exchanges.Delete(number)
+	if e.late || n.pass("answer", name) {
+		n.note("loses a call:", name, "to", id, "delivered", !e.late)
 		t.count("faults.loss")
 		if round := t.round.Load(); round != nil && rand.N(4) == 0 { // the caller may learn of it only by its timeout
 			n.wait(*round, spread(rand.Float64(), 20*ms, callTimeout))
 		}
-		return errReset
+		return nil, errReset
 	}
-	if err != nil {
-		return err
-	}
-	if answer.Error == nil {
-		*resp = *answer.Response.(*Resp)
-	}
-	return answer.Error
+	*resp = response
+	return e, err
 }
 
-// deliver takes a request over the link, and waits until the other process has answered.
-func (w *wire) deliver(ctx context.Context, to *trialNode, req any, data []byte) (raft.RPCResponse, error) {
-	if err := w.node.trial.bed.network.link(w.node.id, to.id).pass(ctx); err != nil {
-		return raft.RPCResponse{}, err
-	}
-	answers := make(chan raft.RPCResponse, 1)
-	call := raft.RPC{Command: req, Reader: bytes.NewReader(data), RespChan: answers}
-	for calls := to.wire.calls; to.wire.ctx.Err() == nil; {
+// receive passes the calls of other nodes on until the wire is closed.
+func (w *wire) receive() {
+	for {
 		select {
-		case calls <- call:
-			calls = nil
-		case answer := <-answers:
-			if !to.dead() {
-				return answer, nil
+		case <-w.ctx.Done():
+			return
+		case call := <-w.transport.Consumer():
+			if req, ok := call.Command.(*raft.AppendEntriesRequest); w.node.lagging.Load() && (call.Reader != nil || ok && len(req.Entries) > 0) {
+				continue
 			}
-		case <-to.wire.ctx.Done():
-		case <-ctx.Done():
-			return raft.RPCResponse{}, ctx.Err()
+			version := &header(call.Command).ProtocolVersion
+			found, awaited := w.node.trial.exchanges.Load(*version >> versionBits)
+			*version &= 1<<versionBits - 1
+			if awaited {
+				e := found.(*exchange)
+				e.to.Store(w.node)
+				e.term.Store(w.node.progress.term.Load())
+				if e.late || e.twice {
+					w.node.trial.bed.spawn(func(context.Context) { w.misdeliver(call, e) })
+					continue
+				}
+			}
+			w.deliver(call)
 		}
 	}
-	return raft.RPCResponse{}, errReset
+}
+
+// misdeliver delivers a call twice, late or never.
+func (w *wire) misdeliver(call raft.RPC, e *exchange) {
+	var data []byte
+	if call.Reader != nil {
+		data, _ = io.ReadAll(call.Reader) // Raft rejects a truncated snapshot
+		call.Reader = bytes.NewReader(data)
+	}
+	if e.late {
+		call.Respond(nil, errReset)
+	} else {
+		w.deliver(call)
+	}
+	if (e.twice || rand.N(2) == 0) && sleep(w.ctx, spread(rand.Float64(), ms, 2*time.Second)) {
+		w.deliver(raft.RPC{Command: call.Command, Reader: bytes.NewReader(data), RespChan: make(chan raft.RPCResponse, 1)})
+	}
+}
+
+func (w *wire) deliver(call raft.RPC) {
+	select {
+	case w.calls <- call:
+	case <-w.ctx.Done():
+	}
+}
+
+func header(request any) *raft.RPCHeader {
+	switch req := request.(type) {
+	case *raft.AppendEntriesRequest:
+		return &req.RPCHeader
+	case *raft.InstallSnapshotRequest:
+		return &req.RPCHeader
+	case *raft.RequestVoteRequest:
+		return &req.RPCHeader
+	case *raft.RequestPreVoteRequest:
+		return &req.RPCHeader
+	default:
+		return &req.(*raft.TimeoutNowRequest).RPCHeader
+	}
 }

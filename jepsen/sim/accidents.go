@@ -1,0 +1,339 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// accident is something that an operator or the hardware does to a running cluster. Each is also a rare state.
+type accident = rareState
+
+const (
+	growth        accident = "cluster grown"
+	removal       accident = "cluster shrunk"
+	replacement   accident = "member replaced under its ID"
+	relocation    accident = "member moved to a new address"
+	emptied       accident = "member started with an empty directory"
+	cloneOfOne    accident = "clone of one member started"
+	cloneOfAll    accident = "clones of all members started"
+	secondCluster accident = "node of a second cluster started in a member's place"
+	rollback      accident = "members rolled back to older images"
+	slowDisks     accident = "leader lost while all disks are slow"
+	narrowCatchUp accident = "follower caught up over a narrow link"
+)
+
+// A trial ends after one of finalAccidents. A repetition makes an accident likelier.
+var (
+	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster}
+	finalAccidents = []accident{rollback, rollback, rollback, rollback, slowDisks, slowDisks, slowDisks, narrowCatchUp}
+)
+
+// suffer causes an accident, lets the operator repair it, and demands that the cluster serves again.
+func (t *trial) suffer(kind accident) {
+	if kind == cloneOfOne || slices.Contains(finalAccidents, kind) { // these need all members to respond
+		t.endOutage()
+		t.settle()
+	} else if len(t.absent) == 0 {
+		t.outage()
+	}
+	voters := t.shuffledVoters()
+	if t.ctx.Err() != nil || len(voters) == 0 {
+		return
+	}
+	if len(t.instancesWith((*instance).member)) < 3 {
+		kind = growth
+	}
+	victim := voters[0]
+	t.note(victim.name, "accident:", kind)
+	t.reach(kind)
+	switch kind {
+	case growth:
+		t.grow()
+	case removal:
+		t.underFaults(func(ctx context.Context) error { return t.remove(ctx, victim) })
+		t.hold(victim)
+	case replacement:
+		t.replace(victim)
+	case relocation:
+		t.relocate(victim)
+	case emptied:
+		t.empty(victim)
+	case cloneOfOne:
+		t.cloneOne(victim)
+	case cloneOfAll:
+		t.cloneAll()
+	case secondCluster:
+		t.mixClusters(victim)
+	case slowDisks:
+		t.slowAllDisks()
+	case narrowCatchUp:
+		t.catchUp(victim)
+	case rollback:
+		t.rollBack(voters)
+		return
+	}
+	for _, i := range t.instancesWith(func(i *instance) bool { return i.foreign && i.up() }) {
+		t.hold(i)
+	}
+	t.settle()
+}
+
+// grow adds a member, and more until the cluster has its planned size.
+func (t *trial) grow() {
+	t.underFaults(func(ctx context.Context) error {
+		for {
+			if err := t.join(ctx, t.newID(), t.newAddress()); err != nil || len(t.instancesWith((*instance).member)) >= t.plan.Nodes {
+				return err
+			}
+		}
+	})
+}
+
+// replace removes a member and adds an empty directory under its ID. The former directory may come back afterwards.
+func (t *trial) replace(former *instance) {
+	address, failed := pick(t.rand, former.address(), t.newAddress()), t.rand.IntN(3) > 0
+	t.underFaults(func(ctx context.Context) error {
+		if failed {
+			t.hold(former)
+		}
+		if err := t.remove(ctx, former); err != nil {
+			return err
+		}
+		if !failed {
+			t.hold(former)
+		}
+		return t.join(ctx, former.nodeID, address)
+	})
+	if t.rand.IntN(3) == 0 && former.holds.Load() == 1 {
+		t.reach(formerReturned)
+		undo := t.displace(former)
+		t.underFaults(idle)
+		undo()
+	}
+}
+
+// displace starts an instance. A member that has its address stays down until undo.
+func (t *trial) displace(by *instance) (undo func()) {
+	owners := t.instancesWith(func(i *instance) bool { return i != by && i.address() == by.address() })
+	for _, i := range owners {
+		t.hold(i)
+	}
+	by.release()
+	return func() {
+		t.hold(by)
+		for _, i := range owners {
+			i.release()
+		}
+	}
+}
+
+func (t *trial) relocate(i *instance) {
+	t.underFaults(func(context.Context) error {
+		t.hold(i)
+		i.moveTo(t.newAddress())
+		i.release()
+		return nil
+	})
+}
+
+// empty restarts a member without its volume. Only a lone initial member may then serve, and only while faults hide its cluster.
+func (t *trial) empty(i *instance) {
+	f, faults := *i.nextFlags.Load(), t.rand.IntN(2) == 0
+	if !faults {
+		t.endOutage()
+		t.settle()
+	}
+	empty := t.newInstance(i.nodeID, f, true, nil)
+	undo := t.displace(empty)
+	silent := func() error {
+		if t.call(empty.name, 200*ms, barrier) == nil {
+			return fmt.Errorf("%s serves from an empty directory, although its cluster can reach it", empty.name)
+		}
+		return nil
+	}
+	if faults {
+		t.underFaults(idle)
+	}
+	if faults && len(f.initial) == 1 {
+		t.endOutage()
+		sleep(t.ctx, 3*time.Second)
+		t.await(time.Now().Add(patience), "after the last fault", silent)
+	} else {
+		for end := time.Now().Add(spread(t.rand.Float64(), time.Second, 6*time.Second)); time.Now().Before(end) && sleep(t.ctx, 200*ms); {
+			t.fail(silent())
+		}
+	}
+	if t.rand.IntN(3) > 0 {
+		undo()
+		return
+	}
+	t.hold(empty)
+	t.replace(i)
+}
+
+// cloneOne starts an image of a member at a new address. While the original does not respond, that would be a relocation, so
+// there are no faults meanwhile.
+func (t *trial) cloneOne(i *instance) {
+	clone := t.newInstance(i.nodeID, *i.nextFlags.Load(), true, i)
+	clone.moveTo(t.newAddress())
+	clone.release()
+	t.withoutFaults(t.plan.Round)
+	t.transfer(t.anyNode(), t.anyNode(), time.Second)
+	t.withoutFaults(time.Second)
+}
+
+// cloneAll starts images of all members at new addresses, as for a restore drill.
+func (t *trial) cloneAll() {
+	clones := t.foreignCluster(t.instancesWith((*instance).member), true)
+	t.underFaults(func(ctx context.Context) error {
+		for _, clone := range clones {
+			clone.release()
+			sleep(ctx, t.plan.Downtime/2)
+		}
+		for _, clone := range clones {
+			_ = t.call(clone.name, 500*ms, t.put("foreign", 0))
+		}
+		return nil
+	})
+}
+
+// mixClusters forms a second cluster with the same IDs, and restarts one of its nodes with the address or all flags of a member.
+func (t *trial) mixClusters(i *instance) {
+	others := t.instancesWith(func(other *instance) bool { return other != i && other.member() })
+	nodes := t.foreignCluster(append([]*instance{i}, others[:t.rand.IntN(3)]...), false)
+	for _, node := range nodes {
+		node.release()
+	}
+	stray := nodes[0]
+	t.await(time.Now().Add(patience), "a second cluster does not form", func() error { return t.call(stray.name, time.Second, t.put("foreign", 0)) })
+	t.hold(stray)
+	if stray.moveTo(i.address()); t.rand.IntN(2) == 0 {
+		stray.nextFlags.Store(i.nextFlags.Load())
+	}
+	undo := t.displace(stray)
+	t.underFaults(idle)
+	undo()
+	t.settle()
+}
+
+// foreignCluster returns instances with the IDs of some members, whose flags name only each other.
+func (t *trial) foreignCluster(like []*instance, cloned bool) (nodes []*instance) {
+	initial := make(map[string]string)
+	for _, i := range like {
+		var original *instance
+		if cloned {
+			original = i
+		}
+		initial[i.nodeID] = t.newAddress()
+		nodes = append(nodes, t.newInstance(i.nodeID, flags{address: initial[i.nodeID], initial: initial}, true, original))
+	}
+	return nodes
+}
+
+// rollBack restores some voters from older images. They forget votes and acknowledgements, so writes may be lost and the trial's
+// oracle no longer applies. But once all nodes are in contact, those that respond must agree, and the others keep what they had.
+func (t *trial) rollBack(voters []*instance) {
+	count := 1 + t.rand.IntN(len(voters)-1)
+	var images []*instance
+	for _, i := range voters[:count] {
+		images = append(images, t.newInstance(i.nodeID, *i.nextFlags.Load(), true, i))
+	}
+	t.underFaults(idle)
+	t.endOutage()
+	t.settle()
+	intact, acknowledged := voters[count:], t.oracle.known()
+	t.awaitAll(t.read)
+	t.rolledBack.Store(true)
+
+	apart := pick(t.rand, 0, time.Second, 4*time.Second)
+	for _, i := range intact {
+		t.bed.network.freeze(i.name, 1)
+	}
+	for _, image := range images {
+		t.displace(image)
+	}
+	sleep(t.ctx, apart)
+	for range t.rand.IntN(3) {
+		_ = t.call(images[0].name, 100*ms, t.put("a", 0))
+	}
+	for _, i := range intact {
+		t.bed.network.freeze(i.name, -1)
+	}
+	sleep(t.ctx, 4*time.Second)
+
+	if t.oracle.quorum(intact) {
+		for _, i := range slices.Concat(intact, images) {
+			t.await(time.Now().Add(patience), i.name+" is stuck after the rollback of a minority", func() error { return t.call(i.name, time.Second, barrier) })
+		}
+	}
+	since := newOracle()
+	for _, i := range slices.Concat(intact, images, intact) {
+		_ = t.call(i.name, 300*ms, func(ctx context.Context, p *process) error {
+			if !i.foreign {
+				if err := t.oracle.read(acknowledged, p.node.State()); err != nil {
+					t.fail(fmt.Errorf("%s loses its newer state after a rollback of others: %w", i.name, err))
+				}
+			}
+			if err := p.node.Barrier(ctx); err != nil {
+				return err
+			}
+			if err := since.read(since.known(), p.node.State()); err != nil {
+				t.fail(fmt.Errorf("%s disagrees with another node after a rollback: %w", i.name, err))
+			}
+			return t.put("b", 0)(ctx, p)
+		})
+	}
+}
+
+// slowAllDisks kills the leader while all fsyncs are equally slow.
+func (t *trial) slowAllDisks() {
+	const slowest, limit = 400 * ms, 8 * time.Second
+	fsync := spread(t.rand.Float64(), 100*ms, slowest-2*t.plan.Sync)
+	t.fsync.Store(int64(fsync))
+	defer t.fsync.Store(0)
+	t.withoutFaults(t.plan.Round)
+	leader := t.node(t.oracle.lastLeader()).instance
+	t.hold(leader)
+	defer leader.release()
+	began := time.Now()
+	t.await(began.Add(limit), fmt.Sprintf("after %s with fsyncs of %s", limit, fsync.Round(ms)), func() error {
+		if t.oracle.lastLeader() == leader.name && t.hasQuorum() {
+			return errors.New("no leader is elected")
+		}
+		return nil
+	})
+	t.note("all", "elected on slow disks", fsync, time.Since(began))
+	t.awaitMajority(patience)
+}
+
+// catchUp lets a member miss megabytes of writes, and brings it back behind a link of 10 Mbit/s.
+func (t *trial) catchUp(i *instance) {
+	t.hold(i)
+	t.awaitMajority(patience)
+	for range 8 + t.rand.IntN(16) {
+		_ = t.call(t.oracle.lastLeader(), time.Second, t.put("large", 256<<10))
+	}
+	_ = t.call(t.oracle.lastLeader(), time.Second, t.put("large", 0))
+	sleep(t.ctx, t.plan.Round)
+	t.narrow(i.name, 10_000_000/8)
+	i.release()
+}
+
+func barrier(ctx context.Context, p *process) error { return p.node.Barrier(ctx) }
+
+// put returns a write of a unique, padded value, whose result the oracle does not see.
+func (t *trial) put(name string, padding int) func(context.Context, *process) error {
+	return func(ctx context.Context, p *process) error {
+		command := fsm.Command{Op: fsm.OpUpdate, Key: trialKey(name), Object: append(fmt.Append(nil, "put-", t.writes.Add(1)), make([]byte, padding)...)}
+		if p.node.State().Get(command.Key) == nil {
+			command.Op, command.UID = fsm.OpCreate, "uid"
+		}
+		_, err := p.node.Propose(ctx, command)
+		return err
+	}
+}
