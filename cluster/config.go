@@ -75,7 +75,7 @@ type Config struct {
 	// Simulation is for a simulator alone.
 	Simulation Simulation
 
-	// Exit ends the process. The node calls it when it must not go on: a store fails or hangs, its state differs from
+	// Exit ends the process. The node calls it when it must not go on: a store fails, its state differs from
 	// that of the other members, or it cannot join its cluster. In a test Exit may return; the goroutine that called it then ends.
 	Exit   func(error)
 	Logger hclog.Logger
@@ -207,6 +207,8 @@ type Meters struct {
 	Entry func(commands int)
 	// Again is called when commands are to be sent again, in the same session, because they got no result.
 	Again func(commands int)
+	// Snapshot is called when a snapshot, own or received, has been stored (err is nil) or could not be written.
+	Snapshot func(err error)
 }
 
 // withDefaults replaces nil callbacks by ones that do nothing.

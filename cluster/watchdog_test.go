@@ -8,8 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
 // Without the watchdog the leader keeps its followers by heartbeats for as long as its disk hangs.
@@ -32,15 +30,20 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	})
 }
 
-func TestADiskThatHangsForLongEndsTheProcess(t *testing.T) {
+func TestAClusterResumesAfterAllDisksHungForMinutes(t *testing.T) {
 	inTrio(t, nil, func(c *trio) {
-		hung := c.leader()
-		hung.disk.hang()
-		hung.raft.Apply([]byte("into the void"), 0)
-		time.Sleep(TimingOf(0).Stall + raftstore.StallLimit - time.Second)
-		require.NoError(t, hung.died())
-		time.Sleep(2 * time.Second)
-		require.ErrorContains(t, hung.died(), "write log entries in memory has not returned for 11s: the disk hangs")
+		c.leader().apply(t, "before")
+		for _, n := range c.others(nil) {
+			n.disk.hang()
+		}
+		c.write()
+		time.Sleep(5 * time.Minute)
+		for _, n := range c.others(nil) {
+			assert.NoError(t, n.died())
+			n.disk.resume()
+		}
+		time.Sleep(5 * time.Second)
+		c.leader().apply(t, "after")
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 // afterDisk is how long after its disk recovered a node may still end because of an earlier error, which it may notice late.
 const afterDisk = 10 * time.Second
 
-// judgeExits judges (D5) that no process ended by itself without a good reason. A node stops at once when its disk fails, hangs or is full,
+// judgeExits judges (D5) that no process ended by itself without a good reason. A node stops at once when its disk fails or is full,
 // and it refuses damaged files. A node that was removed from the cluster ends too. These exits are marked as expected for the report, and
 // the note counts them.
 func judgeExits(exits []report.Exit, h *history.History) (findings []check.Finding, note string) {
@@ -43,7 +43,7 @@ func explained(e *report.Exit, h *history.History) bool {
 			if w.Stop == history.Never || e.At <= w.Stop {
 				return true
 			}
-		case "slow-disk", "disk-error", "disk-full", "disk-full-all", "disk-hung", "leader-hung-disk", "follower-hung-disk":
+		case "disk-error", "disk-full", "disk-full-all":
 			if w.Stop == history.Never || e.At <= w.Stop+afterDisk.Nanoseconds() {
 				return true
 			}

@@ -14,7 +14,7 @@ const (
 	// slowTransfer is about the time that a leader needs to transfer leadership if it gets the others' packets late: it has to connect,
 	// which takes several round trips.
 	slowTransfer = 1500 * time.Millisecond
-	// shortestHang is more than a node needs to end because its disk hangs (11 s), and to start again on that disk.
+	// shortestHang outlasts a node's timeouts for calls to its peers.
 	shortestHang = 14 * time.Second
 	// The next segment of the log finds a full disk. So nodes have ended, and wait for space, well before the space comes back.
 	shortestFull, longestFull = 4 * time.Second, 8 * time.Second
@@ -123,7 +123,7 @@ var table = []Kind{
 		Does:    "All nodes' disks are filled to the last byte, and get their space back later.",
 		targets: allNodes, start: fillDisk, run: useUpSegment, effect: diskTrouble},
 	{Name: "disk-hung", Family: Disks, Nodes: 3, Needs: []Capability{CanStallDisk}, Shortest: shortestHang,
-		Does:    "No sync of one node's disk returns, until long after the node has ended and was started on it again.",
+		Does:    "No sync of one node's disk returns for a long time.",
 		targets: oneNode, start: hangDisk, draw: drawLeader, effect: diskTrouble},
 	{Name: "power-loss-one", Family: Disks, Needs: []Capability{CanLosePower},
 		Does:    "One node loses power: what its disk was not told to keep is gone.",

@@ -16,13 +16,36 @@ const (
 	diskProbeFile  = "probe.tmp"
 	diskProbeBytes = raftstore.SegmentBytes + 1<<20 // a start may begin a segment, and bolt grows its file in steps
 	diskProbePause = time.Second
+	reclaimPause   = time.Minute // each attempt reads the whole log
 )
 
 // waitForDisk returns once it can write, sync and remove a file in dir. Until then it calls report with the reason,
 // each time that changes, and with nil when a wait is over. Raft panics on a full disk as soon as it votes; a node that
 // waits here instead can tell its operator what is wrong.
 func waitForDisk(ctx context.Context, dir string, report func(reason error)) error {
-	return waitForProbe(ctx, func() error { return probeDisk(dir) }, report)
+	var attempted time.Time
+	return waitForProbe(ctx, func() error {
+		err := probeDisk(dir)
+		if !raftstore.OutOfSpace(err) || time.Since(attempted) < reclaimPause {
+			return err
+		}
+		attempted = time.Now()
+		_ = reclaim(dir) // the start reports a directory that is locked or corrupt
+		return probeDisk(dir)
+	}, report)
+}
+
+// reclaim frees the space that the node's own leftovers and redundant data occupy, so that it never waits for that space.
+func reclaim(dir string) error {
+	unlock, err := lock(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := NotDiffering(dir); err != nil { // keep the evidence
+		return err
+	}
+	return raftstore.ReclaimDirectory(dir)
 }
 
 func waitForProbe(ctx context.Context, probe func() error, report func(reason error)) error {

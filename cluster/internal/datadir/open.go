@@ -24,7 +24,7 @@ type Directory struct {
 
 // Open locks the data directory of node id, which is made if it is missing, and finds out whether the node may start from it. It first
 // waits until the disk takes a write, or ctx ends: it calls report with the reason for the wait, each time that changes, and with nil
-// once the wait is over.
+// once the wait is over. On a full disk it deletes redundant data, under the lock, before it waits.
 //
 // Then the directory must be free, its node must not have been found to differ from the others, a Repair must have prepared it for this
 // node if for any, its name must be there if it has a log, and a restored state must be whole.

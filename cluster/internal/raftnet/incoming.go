@@ -77,6 +77,9 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 	return true
 }
 
+// maxWaitingMuted bounds the calls that wait while the disk hangs, which may last for days. Each holds a connection.
+const maxWaitingMuted = 64
+
 // deliverFirst returns once Raft has taken the first call, or the transport is closed. It adds the calls that arrive meanwhile, and
 // answers heartbeats for two election timeouts: a node whose Raft is stuck must not count as a follower.
 func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
@@ -92,6 +95,10 @@ func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
 		case t.incoming <- waiting[0].RPC:
 			return waiting
 		case call := <-t.inner.Consumer():
+			if err := t.mutedErr(); err != nil && len(waiting) >= maxWaitingMuted {
+				call.Respond(nil, err)
+				continue
+			}
 			waiting = append(waiting, waitingCall{RPC: call})
 		case <-busy.C:
 			if time.Since(began) > 2*t.ElectionTimeout {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"runtime"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -94,18 +95,27 @@ func (s crashStable) GetUint64(key []byte) (value uint64, err error) {
 
 // crashSnapshots runs without the watchdog. A large snapshot may take longer to sync than a log entry, and the main
 // loop of a leader does not wait for that.
+//
+// Failing to write a snapshot is not fatal: the log and the previous snapshot are untouched, and the snapshotter or the leader retries.
 type crashSnapshots struct {
 	inner raft.SnapshotStore
 	crash crashOnly
+	done  func(error) // see Stores.SnapshotDone
 }
 
 func (s crashSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.inner.Create(version, index, term, configuration, configurationIndex, trans)
-	if err := s.crash.check("create snapshot", err); err != nil {
-		return nil, err
+	if err != nil {
+		return nil, s.failed("create snapshot", err)
 	}
-	return crashSink{sink, s.crash}, nil
+	return &crashSink{SnapshotSink: sink, store: s}, nil
+}
+
+func (s crashSnapshots) failed(operation string, err error) error {
+	err = fmt.Errorf("%s in %s: %w", operation, s.crash.path, err)
+	s.done(err)
+	return err
 }
 
 func (s crashSnapshots) List() ([]*raft.SnapshotMeta, error) {
@@ -129,22 +139,50 @@ func (s crashSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, crashReader{data, id, s.crash}, nil
 }
 
+// crashSink cancels its snapshot at the first error. Raft and the state machine both close or cancel it; only the first call counts.
 type crashSink struct {
 	raft.SnapshotSink
-	crash crashOnly
+	store crashSnapshots
+	ended bool
+	err   error // why the snapshot was not stored
 }
 
-func (s crashSink) Write(p []byte) (int, error) {
+func (s *crashSink) Write(p []byte) (int, error) {
+	if s.err != nil {
+		return 0, s.err
+	}
 	n, err := s.SnapshotSink.Write(p)
-	return n, s.crash.check("write snapshot "+s.ID(), err)
+	if err != nil {
+		s.err = s.store.failed("write snapshot "+s.ID(), errors.Join(err, s.Cancel()))
+	}
+	return n, s.err
 }
 
-func (s crashSink) Close() error {
-	return s.crash.check("finish snapshot "+s.ID(), s.SnapshotSink.Close())
+func (s *crashSink) Close() error {
+	if s.ended {
+		return s.err
+	}
+	s.ended = true
+	err := s.SnapshotSink.Close()
+	if err == nil {
+		s.store.done(nil)
+		return nil
+	}
+	listed, _ := s.store.List() // its errors are fatal
+	if slices.ContainsFunc(listed, func(meta *raft.SnapshotMeta) bool { return meta.ID == s.ID() }) {
+		// Too late to cancel: the store lists a snapshot that Raft does not know and that may not be durable.
+		return s.store.crash.check("finish snapshot "+s.ID(), err)
+	}
+	s.err = s.store.failed("finish snapshot "+s.ID(), err)
+	return s.err
 }
 
-func (s crashSink) Cancel() error {
-	return s.crash.check("cancel snapshot "+s.ID(), s.SnapshotSink.Cancel())
+func (s *crashSink) Cancel() error {
+	if s.ended {
+		return nil
+	}
+	s.ended, s.err = true, errors.New("the snapshot was cancelled")
+	return s.SnapshotSink.Cancel()
 }
 
 type crashReader struct {

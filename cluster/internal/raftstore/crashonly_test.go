@@ -27,10 +27,7 @@ func (brokenStore) SetUint64([]byte, uint64) error                         { ret
 func (brokenStore) GetUint64([]byte) (uint64, error)                       { return 0, errDisk }
 func (brokenStore) List() ([]*raft.SnapshotMeta, error)                    { return nil, errDisk }
 func (brokenStore) Read([]byte) (int, error)                               { return 0, errDisk }
-func (brokenStore) Write([]byte) (int, error)                              { return 0, errDisk }
 func (brokenStore) Close() error                                           { return errDisk }
-func (brokenStore) Cancel() error                                          { return errDisk }
-func (brokenStore) ID() string                                             { return "2-40-1" }
 func (brokenStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) { return nil, nil, errDisk }
 func (brokenStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
 	return nil, errDisk
@@ -39,8 +36,8 @@ func (brokenStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configurati
 func TestAnyStoreErrorEndsTheProcess(t *testing.T) {
 	var fatal error
 	crash := crashOnly{path: "/data", watch: func(string) func() { return func() {} }, fatal: func(err error) { fatal = err }}
-	log, stable, snapshots := crashLog{brokenStore{}, crash}, newVoteStore(crashStable{brokenStore{}, crash}), crashSnapshots{brokenStore{}, crash}
-	sink, reader := crashSink{brokenStore{}, crash}, crashReader{brokenStore{}, "2-40-1", crash}
+	log, stable, snapshots := crashLog{brokenStore{}, crash}, newVoteStore(crashStable{brokenStore{}, crash}), crashSnapshots{brokenStore{}, crash, nil}
+	reader := crashReader{brokenStore{}, "2-40-1", crash}
 	for _, test := range []struct {
 		call func()
 		want string
@@ -59,10 +56,6 @@ func TestAnyStoreErrorEndsTheProcess(t *testing.T) {
 		{func() { stable.GetUint64([]byte(keyVoteTerm)) }, "read LeaseholdVote in /data"},
 		{func() { snapshots.List() }, "list snapshots in /data"},
 		{func() { snapshots.Open("2-40-1") }, "open snapshot 2-40-1 in /data"},
-		{func() { snapshots.Create(1, 1, 1, raft.Configuration{}, 1, nil) }, "create snapshot in /data"},
-		{func() { sink.Write(nil) }, "write snapshot 2-40-1 in /data"},
-		{func() { sink.Close() }, "finish snapshot 2-40-1 in /data"},
-		{func() { sink.Cancel() }, "cancel snapshot 2-40-1 in /data"},
 		{func() { reader.Read(nil) }, "read snapshot 2-40-1 in /data"},
 	} {
 		fatal = nil

@@ -1,7 +1,8 @@
 // Package raftstore keeps Raft's log, its term and vote, and its snapshots, on a disk that may lie, hang or fill up.
 //
 // Open refuses data that are damaged or partly lost, with ErrDamaged and the name of the file. A node never starts empty in their place.
-// While a node runs, the first error of a store ends the process. A Watchdog watches the calls, and silences a node whose disk hangs, so
+// While a node runs, a snapshot that cannot be written is cancelled, and any other store error is fatal.
+// A Watchdog watches the calls, and silences a node whose disk hangs, so
 // that another one can lead. A crash at any moment leaves data from which the node can go on.
 //
 // The guards lie on top of each other, from the library's stores up to Raft: checksums (checkedLog, checkedStable, summedSnapshots),

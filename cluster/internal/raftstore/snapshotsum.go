@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/durable"
@@ -27,7 +28,8 @@ const (
 // summedSnapshots writes the checksums. A snapshot from a version without them, or from just before a crash, has none.
 type summedSnapshots struct {
 	raft.SnapshotStore
-	dir string // of all snapshots
+	dir    string // of all snapshots
+	logger hclog.Logger
 }
 
 func (s summedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
@@ -36,12 +38,13 @@ func (s summedSnapshots) Create(version raft.SnapshotVersion, index, term uint64
 	if err != nil {
 		return nil, err
 	}
-	return summedSink{sink, filepath.Join(s.dir, sink.ID())}, nil
+	return summedSink{sink, filepath.Join(s.dir, sink.ID()), s.logger}, nil
 }
 
 type summedSink struct {
 	raft.SnapshotSink
-	dir string // of this snapshot, once it is whole
+	dir    string // of this snapshot, once it is whole
+	logger hclog.Logger
 }
 
 // Close finishes the snapshot. A snapshot that was cancelled, or is older than those that are kept, has no directory
@@ -50,10 +53,14 @@ func (s summedSink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	description, err := os.ReadFile(filepath.Join(s.dir, metaFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if err := s.writeSum(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.logger.Warn("the snapshot is complete, but the checksum of its metadata could not be written", "snapshot", s.ID(), "error", err)
 	}
+	return nil
+}
+
+func (s summedSink) writeSum() error {
+	description, err := os.ReadFile(filepath.Join(s.dir, metaFile))
 	if err != nil {
 		return err
 	}

@@ -8,19 +8,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// StallLimit is how long a stall may last beyond the watchdog's threshold before the process ends. A supervisor may then restart it on
-// a disk that works again, and clients' connections end.
-const StallLimit = 10 * time.Second
-
 // Watchdog watches the store calls in flight. A leader whose disk hangs keeps its followers by heartbeats and cannot
-// even be asked to resign (hashicorp/raft issue 503); so while a call hangs the watchdog mutes this node, and if that
-// lasts it ends the process.
+// even be asked to resign (hashicorp/raft issue 503); so while a call hangs the watchdog mutes this node. The node
+// resumes when the call returns, however late: shared storage stalls all nodes at once, and a restart would not help.
 type Watchdog struct {
 	mute      func(bool)
-	fatal     func(error)
 	logger    hclog.Logger
 	threshold time.Duration
-	limit     time.Duration
 
 	mu      sync.Mutex // guards stalled and the order of calls to mute
 	stalled map[*storeCall]struct{}
@@ -35,13 +29,11 @@ type storeCall struct {
 }
 
 // NewWatchdog returns a Watchdog for which a call hangs once it has lasted for threshold.
-func NewWatchdog(threshold time.Duration, mute func(bool), fatal func(error), logger hclog.Logger) *Watchdog {
+func NewWatchdog(threshold time.Duration, mute func(bool), logger hclog.Logger) *Watchdog {
 	return &Watchdog{
 		mute:      mute,
-		fatal:     fatal,
 		logger:    logger,
 		threshold: threshold,
-		limit:     StallLimit,
 		stalled:   make(map[*storeCall]struct{}),
 	}
 }
@@ -61,7 +53,6 @@ func (w *Watchdog) stall(call *storeCall) {
 	if call.done {
 		return
 	}
-	call.timer = time.AfterFunc(w.limit, func() { w.give(call) })
 	w.stalled[call] = struct{}{}
 	if len(w.stalled) == 1 {
 		w.logger.Error("store call hangs; muting outbound raft traffic so that another node can lead", "operation", call.operation)
@@ -81,15 +72,6 @@ func (w *Watchdog) finish(call *storeCall) {
 	if len(w.stalled) == 0 {
 		w.logger.Warn("store calls return again; no longer muted", "operation", call.operation, "took", time.Since(call.started))
 		w.mute(false)
-	}
-}
-
-func (w *Watchdog) give(call *storeCall) {
-	w.mu.Lock()
-	done := call.done
-	w.mu.Unlock()
-	if !done {
-		w.fatal(fmt.Errorf("%s has not returned for %s: the disk hangs", call.operation, time.Since(call.started).Round(time.Millisecond)))
 	}
 }
 

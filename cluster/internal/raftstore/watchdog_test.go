@@ -12,7 +12,7 @@ import (
 func TestReadinessNamesTheCallThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var muted []bool
-		dog := NewWatchdog(time.Second, func(m bool) { muted = append(muted, m) }, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+		dog := NewWatchdog(time.Second, func(m bool) { muted = append(muted, m) }, hclog.NewNullLogger())
 		first := dog.Watch("write log entries")
 		time.Sleep(time.Second / 2)
 		second := dog.Watch("write LastVote")
