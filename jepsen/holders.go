@@ -69,7 +69,7 @@ func (s *Spec) diskBytes() int64 {
 	if !s.holds() {
 		return 0
 	}
-	return 3<<30 + 4*s.Holders.FloodBytes
+	return 3<<30 + 6*s.Holders.FloodBytes
 }
 
 // holders prepares the workload holders, and adds its hooks.

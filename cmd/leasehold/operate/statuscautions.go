@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -25,7 +26,7 @@ const (
 // cautions returns the problems that the nodes report, and the expiry of the user's own certificate. Nodes of older versions report
 // none.
 func cautions(nodes []admin.Node, now time.Time) []caution {
-	all := slices.Concat(moveCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
+	all := slices.Concat(moveCautions(nodes), bootstrapCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
 	for _, n := range nodes {
 		var flags, details []string
 		for _, file := range n.Unusable {
@@ -51,6 +52,24 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 			return append(all, caution{"the client certificate of this kubeconfig " + ends(at, now),
 				fmt.Sprintf("the client certificate of this kubeconfig ends at %s: write a new one with `leasehold kubeconfig --force`", at.UTC().Format(time.RFC3339))})
 		}
+	}
+	return all
+}
+
+func bootstrapCautions(nodes []admin.Node) (all []caution) {
+	for _, n := range nodes {
+		if !n.BootstrapsAlone {
+			continue
+		}
+		var peers []string
+		for _, member := range n.Members {
+			if member.ID != n.ID {
+				peers = append(peers, cmp.Or(member.Address, "HOST:PORT"))
+			}
+		}
+		all = append(all, caution{n.ID + " could bootstrap a second cluster",
+			fmt.Sprintf("%s would bootstrap a second cluster if it started with an empty data directory, because its initial-cluster names only itself: "+
+				"add `join: %s` to its configuration file, or restart it with --join", n.ID, strings.Join(peers, ","))})
 	}
 	return all
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
-	members := []cluster.Member{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3", Voter: true}}
+	members := []cluster.Member{{ID: "n1", Voter: true}, {ID: "n2", Voter: true, Address: "b:7543"}, {ID: "n3", Voter: true, Address: "c:7543"}}
 	now := time.Now()
 	with := func(change func(nodes []admin.Node)) string {
 		var nodes []admin.Node
@@ -32,6 +32,7 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		change       func(nodes []admin.Node)
 		first, below string
 	}{
+		{func(nodes []admin.Node) { nodes[0].BootstrapsAlone = true }, "n1 could bootstrap a second cluster", "`join: b:7543,c:7543`"},
 		{func(nodes []admin.Node) {
 			nodes[1].Unusable = []admin.UnusableFile{{Flag: "rbac-path", Reason: "roles.yaml: line 3"}}
 		},

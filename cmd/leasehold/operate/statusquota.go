@@ -44,7 +44,7 @@ func quotaCautions(nodes []admin.Node) []caution {
 		return nil
 	}
 	return []caution{{fmt.Sprintf("%.0f%% of the quota of %s is used", 100*used, n.ID),
-		n.ID + " refuses creates and growth above its quota: delete objects, or raise --quota-bytes and the memory for it"}}
+		n.ID + " refuses creates and growth above its quota: delete objects, or raise --quota-bytes and the memory and disk space for it"}}
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

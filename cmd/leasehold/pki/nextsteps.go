@@ -11,6 +11,9 @@ import (
 // not take them for comments.
 func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 	line := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	if len(i.members) == 1 {
+		i.tellFirstNodeStep(line)
+	}
 	if i.site.NoPackage {
 		tellStepsWithoutPackage(line, bundles)
 	} else {
@@ -34,6 +37,26 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 		line("# Wait for the cluster, and make a kubeconfig for a client that may hold one lock:")
 		line("until leasehold status --kubeconfig %s; do sleep 2; done", adminFile)
 		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
+	}
+}
+
+// tellFirstNodeStep prints the command that gives join to a cluster's only node. The command is safe to repeat.
+func (i *installation) tellFirstNodeStep(line func(string, ...any)) {
+	first := &bundle{site: i.site, node: i.members[0]}
+	peers := (&site{Nodes: i.site.Nodes[1:]}).list(func(n siteNode) string { return n.API.plus(peerOffset).String() })
+	sudo := "sudo "
+	if i.site.NoPackage {
+		sudo = ""
+	}
+	add := fmt.Sprintf(`%[1]sgrep -q "^join:" %[2]s || printf "\njoin: \"%%s\"\n" "%[3]s" | %[1]stee -a %[2]s`, sudo, first.at("serve.yaml"), peers)
+	line("# Add join to the configuration of %s, or it would bootstrap a second cluster if it lost its data. It needs no restart.", first.node.ID)
+	switch {
+	case !i.site.NoPackage:
+		line("ssh -t %s '%s'", first.node.API.host, add)
+	case first.node.API.loopback():
+		line("%s", add)
+	default:
+		line("ssh -n %s '%s'", first.node.API.host, add)
 	}
 }
 

@@ -70,12 +70,15 @@ type Config struct {
 	Join []string
 	// JoinAsNonvoter keeps a joining node a non-voter until an operator promotes it.
 	JoinAsNonvoter bool
+	// file is the value of --config.
+	file string
 	// PeerCertFile, PeerKeyFile and PeerCAFile are for mutual TLS between nodes, under an authority of its own.
 	PeerCertFile string
 	PeerKeyFile  string
 	PeerCAFile   string
 
-	// QuotaBytes is the size of the stored objects above which this node refuses creates and growth. 0 derives it from the memory limit.
+	// QuotaBytes is the size of the stored objects above which this node refuses creates and growth. 0 derives it from the memory limit
+	// and the size of the data volume.
 	QuotaBytes int64
 	// HistoryAge is how long past changes stay available to watches and to lists at an exact version.
 	HistoryAge time.Duration
@@ -179,7 +182,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "certificate that this node presents to its peers, PEM")
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "key of the peer certificate, PEM")
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "authority of the peer certificates, PEM")
-	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0, "size of the stored objects above which creates and growth are refused, in bytes (default 2 GiB, less if memory is below 8.25 GiB)")
+	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0, "size of the stored objects above which creates and growth are refused, in bytes (default 2 GiB, less if memory is below 8.25 GiB or the data volume below 10 GiB)")
 	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long past changes stay available to watches")
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "memory that past changes may take, in bytes")
 	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "log between two snapshots, in bytes")

@@ -55,7 +55,7 @@ func (r *removal) leave(ctx context.Context) {
 // removalTimeout is how long a node whose clients have left waits to be removed. A leader takes much less.
 const removalTimeout = time.Minute
 
-var errStillMember = errors.New("this node closed its clients' connections to be removed from the cluster, but was not removed: start it again")
+var errStillMember = errors.New("this node closed its clients' connections to be removed from the cluster, but is still a member and must restart")
 
 // awaitRemoval returns nil once the cluster has removed this node or ctx has ended.
 func awaitRemoval(ctx context.Context, node *cluster.Node) error {

@@ -61,11 +61,15 @@ func Command() *cobra.Command {
 			logger := process.NewLogger(cmd.ErrOrStderr(), config.LogLevel, config.LogFormat)
 			process.LogLibraries(logger.Named("library"))
 			tellUnknownVariables(cmd.Flags(), logger)
-			return serve(ctx, config, hangup, logger)
+			err := serve(ctx, config, hangup, logger)
+			if errors.Is(err, errStillMember) {
+				process.Restart(ctx, err, logger)
+			}
+			return err
 		},
 	}
 	config.register(command.Flags())
-	command.Flags().String("config", "", "YAML file with the other flags' names as keys")
+	command.Flags().StringVar(&config.file, "config", "", "YAML file with the other flags' names as keys")
 	command.Flags().BoolVar(&check, "check", false, "check the configuration and its files without changing anything, print all errors, and exit with 0 or 1")
 	process.AddStdinFlag(command.Flags(), &untilStdinCloses)
 	return command
@@ -90,7 +94,6 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	giveBack := borrowFiles(config, parts, logger)
 
 	room := newBudget(logger)
-	config.QuotaBytes = cmp.Or(config.QuotaBytes, room.limit.Quota())
 
 	// The ports come first: a port in use is a fault of the configuration, and must show before the node takes part in anything.
 	ports, err := openPorts(config, room, parts)
@@ -141,10 +144,13 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
 	parts.add("API server", func() { server.Close() }) // it answers health checks while the node opens
 
+	data := newVolume(config.DataDir)
+	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(room.limit.Quota(), data.quota))
 	self, costs, leaving := newAccount(config, keeper, who), nodemetrics.NewMeters(), newRemoval()
 	directory := nodeDirectory(config, ports.peer, keeper, logger)
 	directory.Answer = self.answer
-	directory.Meters = costs.Reporters()
+	directory.Meters = data.observe(costs.Reporters())
+	directory.Exit = func(err error) { exitFatally(ctx, err, logger) }
 	directory.Leave = leaving.leave
 	directory.AwaitDisk = entrance.awaitDisk
 	stopTelling := process.TellSystemdOfWait(ctx, entrance.awaited, logger)
@@ -153,7 +159,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return unlessStopped(ctx, explainOwner(err, config.DataDir), logger)
 	}
-	limited := newClientNode(node, config.QuotaBytes)
+	limited := newClientNode(node, config.QuotaBytes, data)
 	store := newLeavingStore(limited)
 	// The next parts stop after the node: operators can ask for the status until it has closed, and a slow disk of backups does not delay
 	// the transfer of its leadership. No return may come before the node itself is added, or it would stay open.
@@ -257,10 +263,16 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 	return httpapi.New(settings, store)
 }
 
+// closeTimeout is how long a node may take to close after its grace period. Only a hung disk takes longer.
+const closeTimeout = 15 * time.Second
+
 // closeNode transfers the node's leadership and closes it, within grace.
 func closeNode(node *cluster.Node, grace time.Duration, logger hclog.Logger) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
+	defer time.AfterFunc(grace+closeTimeout, func() {
+		exitFatally(ctx, errors.New("the node cannot stop: the disk is not responding"), logger)
+	}).Stop()
 	if err := node.Close(ctx); err != nil {
 		return fmt.Errorf("close the node: %w", err)
 	}
@@ -294,11 +306,6 @@ func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, logg
 			ElectionTimeout: config.ElectionTimeout,
 
 			Logger: logger,
-			Exit: func(err error) {
-				// Disk and memory may differ now. An orderly close would write to the disk again.
-				logger.Error("ending the process at once", "error", err)
-				os.Exit(ExitFatal)
-			},
 		},
 		Port:        peers,
 		Certificate: keeper.PeerCertificate,
@@ -308,3 +315,13 @@ func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, logg
 
 // ExitFatal is the exit status after an error that left the node's disk or log in doubt.
 const ExitFatal = 70
+
+// exitFatally does not return. Disk and memory may differ, and an orderly close would write to the disk again. The disks of a
+// cluster tend to fill up together, so in that case the node restarts, and waits for space.
+func exitFatally(ctx context.Context, err error, logger hclog.Logger) {
+	if diskFull(err) {
+		process.Restart(ctx, err, logger)
+	}
+	logger.Error("exiting immediately", "error", err)
+	os.Exit(ExitFatal)
+}

@@ -26,6 +26,7 @@ type account struct {
 	url       string
 	quota     int64 // bytes
 	etcdPort  bool
+	alone     func() bool // Config.bootstrapsAlone
 	keeper    *trust.Keeper
 	who       *identities
 	agreement agreement
@@ -34,7 +35,7 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", keeper: keeper, who: who}
+	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", alone: config.bootstrapsAlone, keeper: keeper, who: who}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -52,6 +53,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 		return admin.NodeStatus{}, errOpening
 	}
 	status := admin.NodeStatus{Status: node.Status(), URL: a.url, Version: version.Number, Unusable: a.who.unusable()}
+	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	state := node.State()
 	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}
 	status.Usage.LargestNamespace, status.Usage.LargestBytes = state.LargestNamespace()

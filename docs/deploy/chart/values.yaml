@@ -49,6 +49,7 @@ service:
 
 # Kubernetes does not let an upgrade change these. Every write waits for a sync of the volume, so prefer local SSDs.
 persistence:
+  # The default quota is at most a fifth of this.
   size: 2Gi
   # Default: the cluster's default class.
   storageClass: ""

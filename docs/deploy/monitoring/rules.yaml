@@ -222,6 +222,15 @@ groups:
           description: 'The data disk of {{ $labels.instance }} of cluster {{ $labels.cluster }} has {{ $value | humanize1024 }}B left.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholddiskalmostfull
 
+      - alert: LeaseholdSnapshotFailing
+        expr: increase(leasehold_snapshot_failures_total{job="leasehold"}[2m]) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: A node cannot write snapshots.
+          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} cannot write snapshots, so its log grows until the disk is full.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdsnapshotfailing
+
       - alert: LeaseholdDiskSlow
         expr: histogram_quantile(0.99, rate(leasehold_log_store_duration_seconds_bucket{job="leasehold"}[5m])) > 0.1
         for: 10m

@@ -445,6 +445,22 @@ tests:
         eval_time: 12m
         exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}]
 
+  - name: LeaseholdSnapshotFailing ignores a single failure
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_snapshot_failures_total{job="leasehold", cluster="a", instance="a1"}', values: '0+4x6 24x6'}
+      - {series: 'leasehold_snapshot_failures_total{job="leasehold", cluster="a", instance="a2"}', values: '0 1x12'}
+    promql_expr_test:
+      - expr: &SnapshotFailing sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdSnapshotFailing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: *SnapshotFailing
+        eval_time: 4m
+        exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}]
+      - expr: *SnapshotFailing
+        eval_time: 10m
+        exp_samples: []
+
   - name: LeaseholdBackupFailing ignores a single failure
     interval: 1m
     input_series:

@@ -14,6 +14,7 @@ peer-listen: 0.0.0.0:7543
 peer-cert-file: /etc/leasehold/peer.crt
 peer-key-file: /etc/leasehold/peer.key
 peer-ca-file: /etc/leasehold/peer-ca.crt
+# If this lists only one node, add join, with the other nodes' peer addresses, when the cluster grows.
 initial-cluster:
   n1: host1:7543
   n2: host2:7543

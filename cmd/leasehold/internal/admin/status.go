@@ -42,6 +42,8 @@ type NodeStatus struct {
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
+	// BootstrapsAlone is set if the node has peers, but would form a second cluster if it started with an empty data directory.
+	BootstrapsAlone bool `json:"bootstrapsAlone,omitempty"`
 	// ReviewFailure is why the cluster of --authorization-kubeconfig last gave no answer, if that was within a minute.
 	ReviewFailure string   `json:"reviewFailure,omitempty"`
 	MoveAlarms    []string `json:"moveAlarms,omitempty"` // of the leader

@@ -2,6 +2,9 @@ package nodemetrics
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +29,15 @@ type diskSpace struct{ size, available uint64 }
 func IsFull(dir string) bool {
 	space, err := measureDisk(dir)
 	return err == nil && space.size > 0 && space.available == 0
+}
+
+// VolumeSize returns the size in bytes of the file system on which dir is or will be created, or 0 if it is unknown.
+func VolumeSize(dir string) uint64 {
+	space, err := measureDisk(dir)
+	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
+		return VolumeSize(parent)
+	}
+	return space.size
 }
 
 // NewDisk returns the metrics of the directory at path, with the label directory. They are absent until Run has measured.

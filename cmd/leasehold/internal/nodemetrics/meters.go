@@ -14,6 +14,7 @@ type Meters struct {
 	batch   prometheus.Histogram
 	entries prometheus.Histogram
 	again   prometheus.Counter
+	failed  prometheus.Counter
 }
 
 // NewMeters returns Meters that have measured nothing.
@@ -27,6 +28,7 @@ func NewMeters() *Meters {
 		batch:   prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_log_store_entries", Help: "Entries written to the log with one sync.", Buckets: powers}),
 		entries: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_entry_commands", Help: "Commands that the leader batched into one log entry.", Buckets: powers}),
 		again:   prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_session_retries_total", Help: "Commands retried in the same session because no answer came."}),
+		failed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_snapshot_failures_total", Help: "Snapshots, own or received, that could not be written to the disk."}),
 	}
 }
 
@@ -39,19 +41,24 @@ func (m *Meters) Reporters() cluster.Meters {
 		},
 		Entry: func(commands int) { m.entries.Observe(float64(commands)) },
 		Again: func(commands int) { m.again.Add(float64(commands)) },
+		Snapshot: func(err error) {
+			if err != nil {
+				m.failed.Inc()
+			}
+		},
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m *Meters) Describe(descs chan<- *prometheus.Desc) {
-	for _, c := range []prometheus.Collector{m.stored, m.batch, m.entries, m.again} {
+	for _, c := range []prometheus.Collector{m.stored, m.batch, m.entries, m.again, m.failed} {
 		c.Describe(descs)
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (m *Meters) Collect(metrics chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{m.stored, m.batch, m.entries, m.again} {
+	for _, c := range []prometheus.Collector{m.stored, m.batch, m.entries, m.again, m.failed} {
 		c.Collect(metrics)
 	}
 }

@@ -14,5 +14,5 @@ func TestMetersCountWhatTheyAreTold(t *testing.T) {
 	node.Entry(3)
 	node.Again(2)
 	node.Again(1)
-	assert.Equal(t, map[string]float64{"leasehold_log_store_duration_seconds": 1, "leasehold_log_store_entries": 1, "leasehold_entry_commands": 1, "leasehold_session_retries_total": 3}, families(t, m))
+	assert.Equal(t, map[string]float64{"leasehold_log_store_duration_seconds": 1, "leasehold_log_store_entries": 1, "leasehold_entry_commands": 1, "leasehold_session_retries_total": 3, "leasehold_snapshot_failures_total": 0}, families(t, m))
 }
