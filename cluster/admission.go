@@ -45,7 +45,7 @@ func (n *Node) loadAdmission() error {
 	return nil
 }
 
-// awaitAdmission returns nil once this node may stand for election. Nothing else may reload Raft's settings meanwhile.
+// awaitAdmission returns nil once this node may stand for election.
 func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
 	if n.admission.Load() == 0 {
 		return nil
@@ -57,9 +57,10 @@ func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
 		case <-time.After(n.config.ElectionTimeout / 10):
 		}
 	}
-	settings := r.ReloadableConfig()
-	settings.HeartbeatTimeout, settings.ElectionTimeout = n.config.ElectionTimeout, n.config.ElectionTimeout
-	if err := r.ReloadConfig(settings); err != nil {
+	err := n.transport.Reload(func(settings *raft.ReloadableConfig) {
+		settings.HeartbeatTimeout, settings.ElectionTimeout = n.config.ElectionTimeout, n.config.ElectionTimeout
+	})
+	if err != nil {
 		return err
 	}
 	return n.keepAdmission(0)

@@ -116,7 +116,10 @@ func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error
 		select {
 		case <-changed:
 		case <-late.C:
-			return fmt.Errorf("%w: %w", errUncertain, err)
+			if !n.transport.Electing() {
+				return fmt.Errorf("%w: %w", errUncertain, err)
+			}
+			late.Reset(n.config.ElectionTimeout)
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", errUncertain, err)
 		}

@@ -100,7 +100,9 @@ func (w *wire) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.Re
 }
 
 func (w *wire) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	w.node.check(w.node.oracle.campaigns(w.node.server()))
+	if req.Term > 0 { // term 0 only reports a slow write
+		w.node.check(w.node.oracle.campaigns(w.node.server()))
+	}
 	_, err := carry(w, "pre-vote", w.transport.RequestPreVote, id, at, *req, resp)
 	return err
 }

@@ -35,11 +35,12 @@ func newPair(t *testing.T, store *observedStore, entries ...*raft.Log) pair {
 	wire.Connect("b", peer)
 	peer.Connect("a", wire)
 	transport, config, snapshots := New(wire, "a", hclog.NewNullLogger()), raftConfig("a"), raft.NewInmemSnapshotStore()
+	transport.ElectionTimeout, transport.Covered = config.ElectionTimeout, func() uint64 { return 0 }
 	store.InmemStore = raft.NewInmemStore()
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 	require.NoError(t, raft.BootstrapCluster(config, store, store, snapshots, transport, servers))
 	require.NoError(t, store.StoreLogs(entries))
-	node, err := raft.NewRaft(config, &raft.MockFSM{}, store, store, snapshots, transport)
+	node, err := raft.NewRaft(config, &raft.MockFSM{}, store, transport.Stable(store), snapshots, transport)
 	require.NoError(t, err)
 	transport.Attach(node)
 	t.Cleanup(func() { require.NoError(t, node.Shutdown().Error()) })
@@ -125,5 +126,32 @@ func TestRaftRaisesItsTermBeforeItChangesItsLogOrVotes(t *testing.T) {
 			RPCHeader: headerOf("b"), Term: 3, LastLogIndex: 2, LastLogTerm: 2,
 		}, new(raft.RequestVoteResponse)))
 		assert.Equal(t, []string{"truncate", "append", "vote"}, operations)
+	})
+}
+
+func TestAFollowerVotesAsSoonAsItsLeaderHasBeenSilentForATimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, new(observedStore))
+		require.NoError(t, p.peer.AppendEntries("a", "a", &raft.AppendEntriesRequest{RPCHeader: headerOf("leader"), Term: 1}, new(raft.AppendEntriesResponse)))
+		for _, want := range []bool{false, true} {
+			time.Sleep(p.transport.ElectionTimeout / 2)
+			var preVote raft.RequestPreVoteResponse
+			require.NoError(t, p.peer.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: headerOf("b"), Term: 2, LastLogIndex: 1, LastLogTerm: 1}, &preVote))
+			assert.Equal(t, want, preVote.Granted)
+			var vote raft.RequestVoteResponse
+			require.NoError(t, p.peer.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: headerOf("b"), Term: 2, LastLogIndex: 1, LastLogTerm: 1}, &vote))
+			assert.Equal(t, want, vote.Granted)
+		}
+	})
+}
+
+func TestRaftStoresATermBeforeItUsesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := new(observedStore)
+		p := newPair(t, store)
+		require.NoError(t, p.peer.AppendEntries("a", "a", &raft.AppendEntriesRequest{RPCHeader: headerOf("b"), Term: 7}, new(raft.AppendEntriesResponse)))
+		term, err := store.GetUint64([]byte("CurrentTerm"))
+		require.NoError(t, err)
+		assert.EqualValues(t, 7, term, "reportedStore skipped a new term")
 	})
 }

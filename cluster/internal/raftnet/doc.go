@@ -7,5 +7,6 @@
 //
 // Transport may reject, delay or shorten a call. It never adds entries or invents a response to save CPU.
 //
-// Outgoing calls run on their callers' goroutines, except AskToLead. One goroutine passes incoming calls to Raft, from Attach until Close.
+// Outgoing calls run on their callers' goroutines, except AskToLead and the reports of election.go.
+// One goroutine passes incoming calls to Raft, from Attach until Close.
 package raftnet

@@ -58,10 +58,19 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 	case *raft.RequestVoteRequest:
 		marked := withLogEnd(req)
 		marked.ID = t.eligible(req.ID)
+		marked.LeadershipTransfer = req.LeadershipTransfer || t.silentLeader() != ""
 		call.Command = marked
 	case *raft.RequestPreVoteRequest:
+		if req.Term == busyTerm {
+			t.noteBusy()
+			call.Respond(new(raft.RequestPreVoteResponse), nil)
+			return false
+		}
 		marked := *req
 		marked.ID = t.eligible(req.ID)
+		if leader := t.silentLeader(); leader != "" {
+			marked.Addr = []byte(leader)
+		}
 		call.Command = &marked
 	case *raft.TimeoutNowRequest:
 		if !slices.Contains(Voters(t.raft.Load()), t.self) { // the library would stand, and could win (see eligible)
@@ -132,6 +141,18 @@ func (t *Transport) eligible(candidate []byte) []byte {
 		return candidate
 	}
 	return []byte(voters[0])
+}
+
+// silentLeader returns this follower's leader if it has not heard from it for an election timeout. It may then vote for another node
+// (Ongaro's dissertation, 4.2.3). The library rejects candidates until its own timer fires, up to two timeouts later, which costs a round
+// if this node's log is too short to win. Its exceptions are a pre-vote from the leader's address and a vote for a transfer.
+func (t *Transport) silentLeader() raft.ServerAddress {
+	r := t.raft.Load()
+	if r == nil || r.State() != raft.Follower || time.Since(r.LastContact()) < t.ElectionTimeout {
+		return ""
+	}
+	leader, _ := r.LeaderWithID()
+	return leader
 }
 
 // logEndMark separates a candidate's ID from the end of its log.

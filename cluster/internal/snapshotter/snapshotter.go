@@ -39,6 +39,7 @@ type Snapshotter struct {
 	Log           raft.LogStore
 	Disk          Disk
 	Logger        hclog.Logger
+	Reload        func(change func(*raft.ReloadableConfig)) error
 	SnapshotBytes int64 // of log between two snapshots
 	TrailingBytes int64 // of log that stay after a snapshot
 	Vary          vary.Func
@@ -137,9 +138,8 @@ func (s *Snapshotter) taken(bytes, entries int64) {
 }
 
 func (s *Snapshotter) take(ctx context.Context, r *raft.Raft) error {
-	reload := r.ReloadableConfig()
-	reload.TrailingLogs = s.trailing(s.TrailingBytes)
-	if err := r.ReloadConfig(reload); err != nil {
+	trailing := s.trailing(s.TrailingBytes)
+	if err := s.Reload(func(settings *raft.ReloadableConfig) { settings.TrailingLogs = trailing }); err != nil {
 		return err
 	}
 	select {

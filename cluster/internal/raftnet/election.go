@@ -1,0 +1,170 @@
+package raftnet
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+var errElecting = errors.New("an election is in progress")
+
+// busyTerm is the term of a pre-vote request that only says "I am storing a term or a vote". Older versions reject it as stale.
+const busyTerm = 0
+
+// election keeps the time that disks take out of the election timeout.
+//
+// A candidate stores its term and its vote, and then each voter does: eight fsyncs in a row. On slow disks the candidate's round would
+// expire first, and other nodes would start competing rounds. So a node reports a slow write to the other voters for as long as it lasts.
+// Each report restarts a candidate's timer, and no node starts an election within one timeout of a report. A node whose disk hangs is
+// muted, which ends its reports.
+//
+// This affects only timers and pre-votes, on which safety does not depend.
+type election struct {
+	mu       sync.Mutex // guards all below, and Raft's reloadable settings; never held across a wait
+	busy     time.Time  // of the last report, this node's own included
+	round    *raft.RequestPreVoteRequest
+	granted  int // pre-votes of peers in round
+	restarts int
+}
+
+// Reload changes Raft's settings. Nothing else may call ReloadConfig: it replaces all settings, and would undo a concurrent change.
+func (t *Transport) Reload(change func(*raft.ReloadableConfig)) error {
+	t.election.mu.Lock()
+	defer t.election.mu.Unlock()
+	r := t.raft.Load()
+	settings := r.ReloadableConfig()
+	change(&settings)
+	return r.ReloadConfig(settings)
+}
+
+// restartRound sets the election timeout to its normal value plus extra, and restarts the timer if this node is a candidate. Raft does
+// that when a reload both lowers the heartbeat timeout and changes the election timeout, by however little (raft.go, runCandidate).
+func (t *Transport) restartRound(extra time.Duration) {
+	r := t.raft.Load()
+	_ = t.Reload(func(settings *raft.ReloadableConfig) { // valid: the election timeout exceeds the heartbeat timeout
+		t.election.restarts++
+		settings.ElectionTimeout = settings.HeartbeatTimeout + extra + time.Duration(1+t.election.restarts%1000)
+		if r.State() == raft.Candidate {
+			raised := *settings
+			raised.HeartbeatTimeout++
+			_ = r.ReloadConfig(raised)
+		}
+	})
+}
+
+// Electing reports whether a node has been slow to store a term or a vote within the last election timeout.
+func (t *Transport) Electing() bool {
+	t.election.mu.Lock()
+	defer t.election.mu.Unlock()
+	return time.Since(t.election.busy) < t.ElectionTimeout
+}
+
+func (t *Transport) noteBusy() {
+	t.election.mu.Lock()
+	t.election.busy = time.Now()
+	t.election.mu.Unlock()
+	t.restartRound(0)
+}
+
+// RequestPreVote fails while an election is in progress.
+func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.Electing() {
+		return errElecting
+	}
+	if err := t.sendFresh(func() error { return t.inner.RequestPreVote(id, raft.ServerAddress(id), req, resp) }); err != nil {
+		return err
+	}
+	if resp.Granted && t.wonPreVote(req) {
+		// Raft is about to start its timer and then block in two writes, during which nothing can restart it.
+		t.restartRound(time.Minute)
+		time.AfterFunc(t.ElectionTimeout/5, func() { t.restartRound(0) })
+		time.Sleep(time.Millisecond) // Raft should see the reload before the response; otherwise slow disks need another round
+	}
+	if t.Electing() {
+		return errElecting
+	}
+	return nil
+}
+
+// wonPreVote counts a granted pre-vote, and reports whether its round has a majority.
+func (t *Transport) wonPreVote(round *raft.RequestPreVoteRequest) bool {
+	e, r := &t.election, t.raft.Load()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.round != round {
+		e.round, e.granted = round, 0
+	}
+	e.granted++
+	return r != nil && e.granted >= len(Voters(r))/2
+}
+
+// RequestVote asks a second time if the voter's writes may have outlasted networkTimeout. Raft repeats a vote that it has stored.
+func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	ask := func() error { return t.inner.RequestVote(id, raft.ServerAddress(id), req, resp) }
+	err := t.sendFresh(ask)
+	if err != nil && t.Electing() && t.raft.Load().State() == raft.Candidate && t.inTerm(req.Term) == nil {
+		return t.sendFresh(ask)
+	}
+	return err
+}
+
+// Stable returns the store in which Raft must keep its term and vote, so that slow writes are reported.
+func (t *Transport) Stable(store raft.StableStore) raft.StableStore { return reportedStore{store, t} }
+
+type reportedStore struct {
+	raft.StableStore
+	transport *Transport
+}
+
+func (s reportedStore) Set(key, value []byte) error {
+	defer s.transport.reportBusy()()
+	return s.StableStore.Set(key, value)
+}
+
+// SetUint64 skips a term that is stored already. Raft stores it again when a candidate hears from the winner, whose lease would expire
+// meanwhile. Raft changes the term in memory only after it has stored it.
+func (s reportedStore) SetUint64(key []byte, value uint64) error {
+	if r := s.transport.raft.Load(); r != nil && string(key) == "CurrentTerm" && value == r.CurrentTerm() {
+		return nil
+	}
+	defer s.transport.reportBusy()()
+	return s.StableStore.SetUint64(key, value)
+}
+
+// reportBusy reports a write to all voters, from a hundredth of the election timeout on, until done is called.
+func (t *Transport) reportBusy() (done func()) {
+	r := t.raft.Load()
+	if r == nil {
+		return func() {}
+	}
+	writing, done := context.WithCancel(context.Background())
+	for _, id := range Voters(r) {
+		t.spawn(func() {
+			for wait := t.ElectionTimeout / 100; ; wait = t.ElectionTimeout / 5 {
+				select {
+				case <-time.After(max(wait, time.Millisecond)):
+					t.sendBusy(id)
+				case <-writing.Done():
+					return
+				case <-t.closed:
+					return
+				}
+			}
+		})
+	}
+	return done
+}
+
+func (t *Transport) sendBusy(id raft.ServerID) {
+	if id == t.self {
+		t.noteBusy()
+		return
+	}
+	req := &raft.RequestPreVoteRequest{RPCHeader: headerOf(t.self), Term: busyTerm}
+	_ = t.sendFresh(func() error {
+		return t.inner.RequestPreVote(id, raft.ServerAddress(id), req, new(raft.RequestPreVoteResponse))
+	})
+}
