@@ -26,6 +26,19 @@ func (n *Node) AskForVote(voter raft.ServerID, req *raft.RequestVoteRequest) (gr
 	return resp.Granted, err
 }
 
+// Demote has this leader make a voter a permanent non-voter.
+func (n *Node) Demote(ctx context.Context, id string) error {
+	if err := n.raiseLevel(ctx, fsm.LevelMembers, "", false); err != nil {
+		return err
+	}
+	member, _ := n.machine.Member(id)
+	member.Nonvoter = true
+	if err := n.record(ctx, id, member); err != nil {
+		return err
+	}
+	return n.core().DemoteVoter(raft.ServerID(id), anyIndex, 0).Error()
+}
+
 // RoundRunning reports whether a read round of this leader is under way.
 func (n *Node) RoundRunning() bool {
 	n.rounds.mu.Lock()
