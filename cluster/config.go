@@ -86,7 +86,7 @@ type Config struct {
 	// CommitTimeout is how long a follower may go without news of the commit index if nothing else carries it.
 	// Default 250 ms, at most half of ElectionTimeout.
 	CommitTimeout time.Duration
-	// MaxAppendEntries bounds the entries of one append call; 16 MiB bound their size. Default 64.
+	// MaxAppendEntries bounds the entries of one append call; 4 MiB bound their size. Default 64.
 	MaxAppendEntries int
 	// MaxEntry bounds the bytes of commands that a node sends to the leader as one group; a larger command gets a group
 	// of its own. The leader gathers groups of up to four times as many bytes into one log entry. Default 256 KiB.

@@ -2,6 +2,7 @@ package raftnet
 
 import (
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -9,21 +10,18 @@ import (
 const (
 	// pacedChunk is how much is written under one deadline.
 	pacedChunk = 256 << 10
-	// pacedRate is the lowest rate, in bytes a second, at which a peer takes in what was written, disk included.
-	pacedRate = 4 << 20
+	// pacedRate is the lowest supported rate to a peer, in bytes a second, disk included: about 2 Mbit/s.
+	pacedRate = 256 << 10
 )
 
 // pacedConn is a connection of raft's network transport whose deadlines grow with the bytes. The transport gives each
 // call the same time whatever its size (except for snapshots). A call that is too large for that time would fail and be
-// repeated for ever. So pacedConn extends the write deadline with each chunk that it writes, and the read deadline with
-// the bytes that await an answer.
+// repeated for ever. So pacedConn extends the deadline by the time that the bytes written so far may need. Socket buffers hide how many
+// of them have arrived, and a full buffer accepts more only after a large part has drained.
 type pacedConn struct {
 	net.Conn
 
-	mu       sync.Mutex    // guards all below; never held across a read or write
-	allowed  time.Duration // what the last write deadline allowed; 0 is no deadline
-	deadline time.Time     // for reads, as asked for; zero is none
-	pending  int           // bytes written since an answer began
+	deadline time.Time // zero is none; the transport uses a connection for one call at a time
 
 	closed func() // called once by Close
 	once   sync.Once
@@ -34,73 +32,23 @@ func (c *pacedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// SetDeadline is called at the start of each call.
 func (c *pacedConn) SetDeadline(t time.Time) error {
-	if err := c.SetReadDeadline(t); err != nil {
-		return err
-	}
-	return c.SetWriteDeadline(t)
-}
-
-func (c *pacedConn) SetReadDeadline(t time.Time) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.deadline = t
-	return c.Conn.SetReadDeadline(c.readDeadline())
+	return c.Conn.SetDeadline(t)
 }
 
-func (c *pacedConn) SetWriteDeadline(t time.Time) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.allowed = 0
-	if !t.IsZero() {
-		c.allowed = time.Until(t)
-	}
-	return c.Conn.SetWriteDeadline(t)
-}
-
-// readDeadline returns the deadline asked for, extended by the time that the peer may need for the pending bytes.
-func (c *pacedConn) readDeadline() time.Time {
-	if c.deadline.IsZero() {
-		return c.deadline
-	}
-	return c.deadline.Add(time.Duration(c.pending) * (time.Second / pacedRate))
-}
-
-func (c *pacedConn) Write(p []byte) (int, error) {
-	written := 0
-	for len(p) > 0 {
-		n, err := c.Conn.Write(p[:min(len(p), pacedChunk)])
-		written += n
-		p = p[n:]
-		if err == nil {
-			err = c.wrote(n)
+func (c *pacedConn) Write(p []byte) (written int, err error) {
+	for chunk := range slices.Chunk(p, pacedChunk) {
+		if !c.deadline.IsZero() {
+			if err := c.SetDeadline(c.deadline.Add(time.Duration(len(chunk)) * time.Second / pacedRate)); err != nil {
+				return written, err
+			}
 		}
-		if err != nil {
+		n, err := c.Conn.Write(chunk)
+		if written += n; err != nil {
 			return written, err
 		}
 	}
 	return written, nil
-}
-
-func (c *pacedConn) wrote(n int) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pending += n
-	if err := c.Conn.SetReadDeadline(c.readDeadline()); err != nil {
-		return err
-	}
-	if c.allowed == 0 {
-		return nil
-	}
-	return c.Conn.SetWriteDeadline(time.Now().Add(c.allowed))
-}
-
-func (c *pacedConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if n > 0 {
-		c.mu.Lock()
-		c.pending = 0
-		c.mu.Unlock()
-	}
-	return n, err
 }

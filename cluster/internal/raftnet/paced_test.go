@@ -39,8 +39,8 @@ func TestDeadlinesGrowWithTheBytes(t *testing.T) {
 		_, err = io.ReadFull(conn, make([]byte, 1))
 		require.NoError(t, err)
 
-		// Without pending bytes a read keeps its deadline.
-		require.NoError(t, conn.SetReadDeadline(time.Now().Add(10*time.Millisecond)))
+		// The next call has its own deadline.
+		require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Millisecond)))
 		_, err = conn.Read(make([]byte, 1))
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	})

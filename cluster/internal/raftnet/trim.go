@@ -2,9 +2,9 @@ package raftnet
 
 import "github.com/hashicorp/raft"
 
-// maxAppendBytes bounds the data in one AppendEntries. Raft bounds the number of entries alone, and a call of 64 entries
-// of 1 MiB outlasts the transport's deadline on a slow link, again and again.
-const maxAppendBytes = 16 << 20
+// maxAppendBytes bounds the data in one AppendEntries, and so its deadline (see pacedConn). Raft bounds only the number of entries.
+// It reads that many for each call, so a much lower limit would read large entries many times.
+const maxAppendBytes = 4 << 20
 
 // trim cuts req to limit bytes (but to no fewer than one entry) and its commit index to what it proves. It changes
 // req in place: raft reads the request again after the call to learn which entries the peer holds now, and goes on from

@@ -18,8 +18,8 @@ func TestARequestCarriesNoMoreThanItsBytes(t *testing.T) {
 	}{
 		"none":                 {nil, 0},
 		"few":                  {[]*raft.Log{mebibyte, mebibyte}, 2},
-		"sixteen fit":          {many(mebibyte, 16), 16},
-		"64 do not":            {many(mebibyte, 64), 16},
+		"four fit":             {many(mebibyte, 4), 4},
+		"64 do not":            {many(mebibyte, 64), 4},
 		"one too large is let": {[]*raft.Log{twenty, mebibyte}, 1},
 		"one too large waits":  {[]*raft.Log{mebibyte, twenty}, 1},
 	} {
