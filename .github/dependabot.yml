@@ -5,7 +5,8 @@ updates:
     directories: [/, /cmd/leasehold/charttest, /cmd/leasehold/e2e, /cmd/leasehold/kubetest, /cmd/leasehold/release]
     schedule: {interval: monthly}
     groups:
-      go: {patterns: ["*"]}
+      # The Raft libraries are reviewed one at a time: see docs/raft-library.md.
+      go: {patterns: ["*"], exclude-patterns: ["github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"]}
   - package-ecosystem: npm
     directories: [/cmd/leasehold/e2e/javascript, /jepsen/report/browser]
     schedule: {interval: monthly}
