@@ -86,7 +86,7 @@ func (s *server) hash(payload []byte, reply rpc.Reply) {
 			return
 		}
 	}
-	reply.Reject("that mark is not known here, not yet or not any more")
+	reply.Reject("this node has no state hash for that index")
 }
 
 // member answers another node's request about the members.

@@ -81,7 +81,7 @@ func (n *Node) measureLinks(ctx context.Context) {
 		}
 		n.leaderLink.blame(blamed)
 		if blamed != "" && blamed == current.Leader && n.isFirstToBlame(blamed, own, answers) {
-			n.logger.Warn("a majority reaches the leader much worse than each other; standing for election", "leader", blamed)
+			n.logger.Warn("a majority has much slower connections to the leader than to each other; standing for election", "leader", blamed)
 			n.transport.Campaign()
 			return
 		}
@@ -126,7 +126,7 @@ func (n *Node) isMajorityWith(counts func(id string) bool) bool {
 func (s *server) blame(theirs []byte, reply rpc.Reply) {
 	r, l := s.node.core(), &s.node.leaderLink
 	if r == nil {
-		reply.Reject("this node does not take part yet")
+		reply.Reject("this node has not started Raft yet")
 		return
 	}
 	l.mu.Lock()

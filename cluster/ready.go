@@ -142,7 +142,7 @@ func (r *readiness) yield(reason error) {
 	case reason != nil && r.slow == nil:
 		r.logger.Warn("not ready: clients are sent to other nodes until the disk is faster", "reason", reason)
 	case reason == nil && r.slow != nil:
-		r.logger.Info("the disk no longer keeps clients away")
+		r.logger.Info("disk latency no longer affects readiness")
 	}
 	r.slow = reason
 }

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	errNoTarget = errors.New("no voter that could take over answers and has caught up")
+	errNoTarget = errors.New("no eligible voter is reachable and up to date")
 	errNotTaken = errors.New("the voter has not taken over in time")
 )
 
@@ -167,7 +167,7 @@ func (n *Node) successor(ctx context.Context, former leaderview.View, to string)
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return "", fmt.Errorf("%w: the leader has resigned, and another is not known yet", ErrUnknownOutcome)
+			return "", fmt.Errorf("%w: the leader stepped down, and the new leader is not known yet", ErrUnknownOutcome)
 		case <-n.ctx.Done():
 			return "", ErrClosed
 		}
@@ -181,6 +181,6 @@ func (n *Node) handOver(ctx context.Context) {
 		return
 	}
 	if err := n.transfer(ctx, ""); err != nil && ctx.Err() == nil && !errors.Is(err, errNotLeader) {
-		n.logger.Warn("leadership was not handed over; the other members elect a leader by themselves", "error", err)
+		n.logger.Warn("leadership transfer failed; the other members will elect a leader", "error", err)
 	}
 }

@@ -70,7 +70,7 @@ func (n *Node) answerPropose(peer string, payload []byte, reply rpc.Reply) {
 	}
 	count, commands := int(binary.BigEndian.Uint32(payload)), payload[4:]
 	if err := checkCommands(commands, count); err != nil {
-		n.logger.Error("refused commands of a peer", "error", err)
+		n.logger.Error("rejected invalid commands from a peer", "error", err)
 		reply.Reject(err.Error())
 		return
 	}

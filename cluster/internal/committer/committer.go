@@ -286,7 +286,7 @@ func resultsOf(d dispatched) ([]fsm.Result, error) {
 	count := d.count()
 	results, ok := d.future.Response().([]fsm.Result)
 	if !ok || len(results) != count {
-		return nil, fmt.Errorf("%w: the machine answered %T for %d commands", rpc.ErrUncertain, d.future.Response(), count)
+		return nil, fmt.Errorf("%w: the state machine returned %T for %d commands", rpc.ErrUncertain, d.future.Response(), count)
 	}
 	return results, nil
 }

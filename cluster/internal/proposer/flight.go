@@ -195,7 +195,7 @@ func (r *Proposer) receive(f *flight, results []fsm.Result, err error) {
 
 // replaceSession replaces a session that the machine has rejected.
 func (r *Proposer) replaceSession(result fsm.Result) {
-	r.config.Logger.Warn("session has ended, opening another", "revision", result.Revision)
+	r.config.Logger.Warn("session expired, opening a new one", "revision", result.Revision)
 	r.session = newSession()
 }
 

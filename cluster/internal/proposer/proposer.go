@@ -20,8 +20,8 @@ import (
 // Errors of Propose, besides rpc.ErrOverloaded and rpc.ErrClosed. Package cluster exports and explains them.
 var (
 	ErrUnknownOutcome = errors.New("outcome unknown: the change may or may not have been made")
-	ErrUnavailable    = errors.New("no quorum of the cluster answered in time")
-	ErrTooLarge       = errors.New("object is larger than the log takes")
+	ErrUnavailable    = errors.New("no quorum of the cluster responded in time")
+	ErrTooLarge       = errors.New("object exceeds the maximum size of a log entry")
 )
 
 // Config connects a Proposer to its node.

@@ -74,7 +74,7 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 		call.Command = &marked
 	case *raft.TimeoutNowRequest:
 		if !slices.Contains(Voters(t.raft.Load()), t.self) { // the library would stand, and could win (see eligible)
-			call.Respond(new(raft.TimeoutNowResponse), errors.New("this node is no voter"))
+			call.Respond(new(raft.TimeoutNowResponse), errors.New("this node is not a voter"))
 			return false
 		}
 	case *raft.InstallSnapshotRequest:

@@ -92,7 +92,7 @@ func (c *Client) Ask(ctx context.Context, peer string, kind byte, payload ...[]b
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			c.Hung(peer)
 		}
-		return nil, fmt.Errorf("%s has not answered: %w", peer, ctx.Err())
+		return nil, fmt.Errorf("%s did not respond: %w", peer, ctx.Err())
 	}
 }
 

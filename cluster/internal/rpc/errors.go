@@ -12,5 +12,5 @@ var (
 	// ErrClosed says that nothing was done because this node is stopping.
 	ErrClosed = errors.New("node is stopping")
 
-	errCut = errors.New("connection to the peer was cut")
+	errCut = errors.New("connection to the peer was closed")
 )

@@ -47,7 +47,7 @@ func (s *Server) Run(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			s.logger.Warn("cannot accept calls of peers", "error", err)
+			s.logger.Warn("cannot accept peer connections", "error", err)
 			select {
 			case <-ctx.Done():
 				return
