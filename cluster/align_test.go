@@ -59,6 +59,7 @@ func TestAFollowerTakesTheFirstAppendAfterASnapshotTwice(t *testing.T) {
 		leader := c.leader()
 		away := c.others(leader)[0]
 		c.cut(away.id)
+		time.Sleep(time.Second) // the append that is held back has none of the entries
 		for range 50 {
 			leader.apply(t, "x")
 		}
