@@ -185,7 +185,7 @@ func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
 	prepared := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(prepared, "restored"), nil, 0o600))
 	_, err = cluster.BeginRepair(prepared, "a", hclog.NewNullLogger())
-	require.ErrorContains(t, err, "move it away and repair an empty one")
+	require.ErrorContains(t, err, "move the directory aside and repair an empty one")
 
 	r, err = cluster.BeginRepair(v.dirs["a"], "a", hclog.NewNullLogger())
 	require.NoError(t, err)

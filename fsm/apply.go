@@ -59,7 +59,7 @@ func (m *Machine) applyRun(logs []*raft.Log, responses []any) {
 	b.edit.path = path[:0]
 	for i, log := range logs {
 		if log.Index <= b.next.index {
-			panic(fmt.Sprintf("log entry %d comes after entry %d was applied; this node must stop, going on would "+
+			panic(fmt.Sprintf("log entry %d comes after entry %d was applied; this node must stop, because continuing would "+
 				"make its state differ from the other members'", log.Index, b.next.index))
 		}
 		if log.Type == raft.LogCommand {
@@ -97,7 +97,7 @@ func (b *batch) applyEntry(log *raft.Log) []Result {
 }
 
 func undecodable(log *raft.Log, err error) string {
-	return fmt.Sprintf("log entry %d of term %d cannot be applied: %v; this node must stop, going on would make its "+
+	return fmt.Sprintf("log entry %d of term %d cannot be applied: %v; this node must stop, because continuing would make its "+
 		"state differ from the other members': start it with a version at least as new as theirs", log.Index, log.Term, err)
 }
 

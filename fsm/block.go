@@ -10,7 +10,7 @@ import (
 )
 
 // ErrSnapshot says that a snapshot is torn, damaged or of a version not known here.
-var ErrSnapshot = errors.New("snapshot is torn, damaged or of an unknown version")
+var ErrSnapshot = errors.New("snapshot is truncated, corrupt or of an unknown version")
 
 // A snapshot is snapshotMagic, a byte with the feature level of the writer's cluster, and then blocks. A block is the length and the
 // checksum of its payload, four bytes each, and the payload. The checksum covers the block's number and the payload. An empty block ends
@@ -94,7 +94,7 @@ func newBlockReader(from io.Reader) (*blockReader, error) {
 	case !bytes.Equal(magic, snapshotMagic), level == 0:
 		return nil, fmt.Errorf("begins with %q, not with %q: %w", magic, snapshotMagic, ErrSnapshot)
 	case level > LevelNewest:
-		return nil, fmt.Errorf("is of feature level %d, and this version knows up to %d: use a version at least as new as the one that wrote it: %w",
+		return nil, fmt.Errorf("requires feature level %d, but this version supports up to %d: use a version at least as new as the one that wrote it: %w",
 			level, LevelNewest, ErrSnapshot)
 	}
 	return &blockReader{from: from, level: level}, nil
@@ -107,7 +107,7 @@ func (r *blockReader) record() (*cursor, error) {
 			return nil, err
 		}
 		if len(r.cursor.data) == 0 {
-			return nil, fmt.Errorf("block %d: ends before all was read: %w", r.number, ErrSnapshot)
+			return nil, fmt.Errorf("block %d: unexpected end of data: %w", r.number, ErrSnapshot)
 		}
 	}
 	return &r.cursor, nil
@@ -116,16 +116,16 @@ func (r *blockReader) record() (*cursor, error) {
 // end checks that all records were read and that the snapshot ends here.
 func (r *blockReader) end() error {
 	if len(r.cursor.data) > 0 {
-		return fmt.Errorf("block %d: more records than announced: %w", r.number, ErrSnapshot)
+		return fmt.Errorf("block %d: more records than the header declares: %w", r.number, ErrSnapshot)
 	}
 	if err := r.next(); err != nil {
 		return err
 	}
 	if len(r.cursor.data) > 0 {
-		return fmt.Errorf("block %d: more records than announced: %w", r.number, ErrSnapshot)
+		return fmt.Errorf("block %d: more records than the header declares: %w", r.number, ErrSnapshot)
 	}
 	if n, _ := io.ReadFull(r.from, make([]byte, 1)); n > 0 {
-		return fmt.Errorf("goes on after its end: %w", ErrSnapshot)
+		return fmt.Errorf("unexpected trailing data: %w", ErrSnapshot)
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (r *blockReader) next() error {
 // but cannot be read at present.
 func torn(where string, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%s: cut short: %w", where, ErrSnapshot)
+		return fmt.Errorf("%s: truncated: %w", where, ErrSnapshot)
 	}
 	return fmt.Errorf("%s: %w", where, err)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrEncoding says that bytes are not commands of a version known here.
-var ErrEncoding = errors.New("unknown or damaged command encoding")
+var ErrEncoding = errors.New("unknown or corrupt command encoding")
 
 // EntryHeader begins every log entry: a version byte. After it come encoded commands, one after the other.
 const EntryHeader = 1
@@ -85,7 +85,7 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 		command.Incarnations = c.stringMap()
 	case OpLevel:
 		if command.Level = c.uvarint(); command.Level > LevelNewest {
-			return nil, fmt.Errorf("feature level %d, this version knows up to %d: %w", command.Level, LevelNewest, ErrEncoding)
+			return nil, fmt.Errorf("feature level %d, this version supports up to %d: %w", command.Level, LevelNewest, ErrEncoding)
 		}
 	case OpMember:
 		command.Node, command.Incarnation, command.Address = c.string(), c.string(), c.string()
@@ -96,7 +96,7 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 		}
 	}
 	if c.failed {
-		return nil, fmt.Errorf("operation %d cut short: %w", command.Op, ErrEncoding)
+		return nil, fmt.Errorf("operation %d is truncated: %w", command.Op, ErrEncoding)
 	}
 	return c.data, nil
 }

@@ -7,7 +7,7 @@ import (
 
 var (
 	// ErrExpired says that a revision is older than what the history still holds.
-	ErrExpired = errors.New("revision is older than the history kept")
+	ErrExpired = errors.New("revision is older than the retained history")
 	// ErrFuture says that a revision has not been reached on this node.
 	ErrFuture = errors.New("revision has not been reached")
 )

@@ -72,7 +72,7 @@ func readSnapshot(from io.Reader) (*view, sessions, error) {
 				return nil, sessions{}, err
 			}
 			if c.failed {
-				return nil, sessions{}, r.damaged("record cut short")
+				return nil, sessions{}, r.damaged("truncated record")
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (r *restoring) readHead() error {
 func (r *restoring) readSession(c *cursor) error {
 	id, node, mark := c.session(), c.string(), c.uvarint()
 	if r.sessions.open[id] != nil || r.sessions.begin(id, node) != Accepted || len(r.sessions.ended) > 0 {
-		return r.damaged("two sessions of one node")
+		return r.damaged("duplicate session for a node")
 	}
 	restored := r.sessions.find(id)
 	restored.mark = mark
@@ -148,7 +148,7 @@ func (r *restoring) readEnded(c *cursor) error {
 func (r *restoring) readObject(c *cursor) error {
 	id, object := c.object()
 	if r.edit.find(id) != nil {
-		return r.damaged("object twice")
+		return r.damaged("duplicate object")
 	}
 	r.edit.insert(id, object)
 	r.view.state.root = r.edit.root

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrRefused means that the state which a write was based on has changed. Nothing was written.
-var ErrRefused = errors.New("changed meanwhile")
+var ErrRefused = errors.New("modified concurrently")
 
 // ErrMoved means that a move has put the Leases into another store. Nothing was done. It wraps cluster.ErrUnavailable.
 var ErrMoved error = movedError{}

@@ -67,7 +67,7 @@ func (q *Quota) Propose(ctx context.Context, command fsm.Command) (fsm.Result, e
 			return q.node.Propose(ctx, command)
 		}
 		if fresh {
-			return fsm.Result{}, fmt.Errorf("%w: the store holds %d of %d bytes (--quota-bytes) and has no room for %d more; "+
+			return fsm.Result{}, fmt.Errorf("%w: the store holds %d of %d bytes (--quota-bytes) and has no space for %d more; "+
 				"renewals, takeovers and deletes still work", ErrQuota, q.node.State().Bytes(), q.limit, growth)
 		}
 		if err := q.node.Barrier(ctx); err != nil {

@@ -33,7 +33,7 @@ func TestNoCommandReadsADeviceWithoutEnd(t *testing.T) {
 	} {
 		assert.Contains(t, failing(t, nil, append(strings.Fields(line), zero)...), zero+": larger than", line)
 	}
-	assert.Contains(t, failing(t, nil, "snapshot", "inspect", zero), "no backup")
+	assert.Contains(t, failing(t, nil, "snapshot", "inspect", zero), "not a backup")
 }
 
 func TestAliasesInTheConfigurationAreBounded(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrDamaged says that a file is no backup, or not whole, or not what was written.
-var ErrDamaged = errors.New("it is damaged or no backup: use another one")
+var ErrDamaged = errors.New("the file is corrupt or not a backup: use another one")
 
 // magic is the first line; the number is the format's version.
 const magic = "LEASEHOLD BACKUP 1\n"
@@ -110,7 +110,7 @@ func read(from io.Reader, size int64) (Manifest, *fsm.State, error) {
 	var manifest Manifest
 	body := size - sha256.Size
 	if body < int64(len(magic)) {
-		return manifest, nil, fmt.Errorf("%d bytes are too few: %w", size, ErrDamaged)
+		return manifest, nil, fmt.Errorf("too short (%d bytes): %w", size, ErrDamaged)
 	}
 	sum := sha256.New()
 	summed := &summing{from: io.LimitReader(from, body), sum: sum}
@@ -144,7 +144,7 @@ func read(from io.Reader, size int64) (Manifest, *fsm.State, error) {
 		return manifest, nil, fmt.Errorf("its SHA-256 does not match: %w", ErrDamaged)
 	}
 	if manifest.Revision != state.Revision() || manifest.Objects != state.Len() {
-		return manifest, nil, fmt.Errorf("it holds revision %d with %d objects, its manifest speaks of %d with %d: %w",
+		return manifest, nil, fmt.Errorf("it holds revision %d with %d objects, but its manifest lists revision %d with %d objects: %w",
 			state.Revision(), state.Len(), manifest.Revision, manifest.Objects, ErrDamaged)
 	}
 	return manifest, state, nil

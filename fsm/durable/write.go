@@ -76,7 +76,7 @@ func giveTo(file *os.File, former fs.FileInfo) error {
 		return nil
 	}
 	if err := file.Chown(int(before.Uid), int(before.Gid)); err != nil {
-		return fmt.Errorf("the existing file belongs to user %d and group %d, and only root can give the new file to them: %w", before.Uid, before.Gid, err)
+		return fmt.Errorf("the existing file belongs to user %d and group %d, and only root can give the new file that owner: %w", before.Uid, before.Gid, err)
 	}
 	return nil
 }

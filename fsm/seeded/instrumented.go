@@ -88,7 +88,7 @@ func sow(chosen string) error {
 		}
 		fault, known := names[name]
 		if !known {
-			return fmt.Errorf("%q is no seeded fault; there are %s", name, strings.Join(slices.Sorted(maps.Keys(names)), ", "))
+			return fmt.Errorf("%q is not a seeded bug; valid names are %s", name, strings.Join(slices.Sorted(maps.Keys(names)), ", "))
 		}
 		*fault = true
 	}

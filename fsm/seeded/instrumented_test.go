@@ -32,7 +32,7 @@ func TestSeededFaultsThatAreUnknownEndTheProcess(t *testing.T) {
 	var ended *exec.ExitError
 	require.ErrorAs(t, err, &ended)
 	assert.Equal(t, 2, ended.ExitCode())
-	assert.Contains(t, string(out), `LEASEHOLD_SEEDED_BUG: "read-lokal" is no seeded fault; there are ack-early, `)
+	assert.Contains(t, string(out), `LEASEHOLD_SEEDED_BUG: "read-lokal" is not a seeded bug; valid names are ack-early, `)
 }
 
 func TestSeededFaultsAreTold(t *testing.T) { t.Logf("sown: %v", Sown()) }

@@ -15,7 +15,7 @@ const differsFile = "differs"
 
 // ErrDiffers says that this node's state is wrong: a majority of the members has another state at the same index of the
 // log. The cause is a fault of memory, of a disk or of this program, and no answer of this node can be relied on.
-var ErrDiffers = errors.New("the state of this node differs from that of the others, and it must not go on from it: look at the machine's memory and disk, then let its peers fill the directory anew (`leasehold repair`)")
+var ErrDiffers = errors.New("the state of this node differs from that of the others, so it cannot continue: check the machine's memory and disk, then resynchronize it from its peers (`leasehold repair`)")
 
 // NoteDiffering notes why the node of a data directory must not start from it again, and returns the path of the note.
 func NoteDiffering(dir string, why error) (note string, err error) {

@@ -36,7 +36,7 @@ func TestAStartWaitsForTheDiskAndSaysWhy(t *testing.T) {
 			}
 			reasons = append(reasons, reason.Error())
 		}))
-		hangs := "disk hangs: a write and sync has not returned"
+		hangs := "disk is not responding: a write and sync has not returned"
 		assert.Equal(t, []string{full.Error(), hangs, full.Error(), "works"}, reasons)
 	})
 }
@@ -53,7 +53,7 @@ func TestAWaitForTheDiskEndsWithTheContext(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		err = waitForProbe(ctx, func() error { <-release; return nil }, func(error) {})
-		require.ErrorContains(t, err, "disk hangs")
+		require.ErrorContains(t, err, "disk is not responding")
 	})
 }
 

@@ -32,7 +32,7 @@ func TestInspectFindsWhatAStartWouldRefuseAndChangesNothing(t *testing.T) {
 		"no log": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, raftstore.BoltFile))) }, "raft.db is missing although there are snapshots"},
 		"no log and no snapshot": {func(t *testing.T, dir string) {
 			require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, raftstore.BoltFile)), os.RemoveAll(filepath.Join(dir, raftstore.SnapshotDir))))
-		}, "raft.db is missing although its sum is there"},
+		}, "raft.db is missing although its checksum file exists"},
 		"no name":             {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, incarnationFile))) }, "incarnation is missing"},
 		"damaged log":         {func(t *testing.T, dir string) { flip(t, filepath.Join(dir, raftstore.BoltFile)) }, raftstore.BoltFile},
 		"damaged snapshot":    {func(t *testing.T, dir string) { flip(t, filepath.Join(dir, raftstore.SnapshotDir, "*", "state.bin")) }, "state.bin"},

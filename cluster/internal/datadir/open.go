@@ -30,7 +30,7 @@ type Directory struct {
 // node if for any, its name must be there if it has a log, and a restored state must be whole.
 func Open(ctx context.Context, dir, id string, report func(reason error)) (*Directory, error) {
 	if err := durable.MkdirAll(dir, 0o700); errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("%w: make the directory as root, and give it to the user that runs the node", err)
+		return nil, fmt.Errorf("%w: create the directory as root, and change its owner to the user that runs the node", err)
 	} else if err != nil {
 		return nil, err
 	}

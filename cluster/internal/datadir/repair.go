@@ -18,7 +18,7 @@ import (
 )
 
 // ErrSound says that nothing is wrong with a data directory.
-var ErrSound = errors.New("nothing is wrong with what it holds")
+var ErrSound = errors.New("its data is intact")
 
 // keptPrefix begins the names of directories, in a data directory, that keep what a Repair found there. Their names end
 // with the time in UTC.
@@ -50,7 +50,7 @@ func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, err
 	} else if !info.IsDir() {
-		return nil, fmt.Errorf("%s is no directory", dir)
+		return nil, fmt.Errorf("%s is not a directory", dir)
 	}
 	unlock, err := lock(dir)
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 		return fmt.Errorf("%s says that the directory was prepared for node %s", filepath.Join(r.dir, rejoinFile), r.begun.ID)
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
-		return fmt.Errorf("%s is there: the directory was prepared for a new cluster; if its node is to come back to the one that there is, move it away and repair an empty one", seed)
+		return fmt.Errorf("%s exists: the directory was prepared for a new cluster; to rejoin the existing cluster instead, move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {
 		r.owner = raftstore.OwnerOf(r.dir)

@@ -12,7 +12,7 @@ var (
 	// ErrOtherCluster says that a data directory belongs to another cluster than the one that was asked.
 	ErrOtherCluster = errors.New("it belongs to another cluster")
 	// ErrNoCluster says that nothing in a data directory tells which cluster it belongs to.
-	ErrNoCluster = errors.New("nothing in it tells which cluster it belongs to")
+	ErrNoCluster = errors.New("its files do not identify its cluster")
 )
 
 // BelongsTo returns nil if the directory belongs to the cluster with these members: it must know at least one of them, which may be its
@@ -30,7 +30,7 @@ func (r *Repair) BelongsTo(members Members) error {
 		}
 	}
 	if len(others) > 0 {
-		return fmt.Errorf("%w: the cluster that was asked knows %s by other data directories", ErrOtherCluster, strings.Join(others, " and "))
+		return fmt.Errorf("%w: the contacted cluster has different data directories on record for %s", ErrOtherCluster, strings.Join(others, " and "))
 	}
 	for id := range r.known {
 		if id != r.id { // the cluster does not know a node that was removed
@@ -41,5 +41,5 @@ func (r *Repair) BelongsTo(members Members) error {
 		return ErrNoCluster
 	}
 	slices.Sort(others)
-	return fmt.Errorf("%w: the cluster that was asked has no %s", ErrOtherCluster, strings.Join(others, " and no "))
+	return fmt.Errorf("%w: the contacted cluster has no %s", ErrOtherCluster, strings.Join(others, " and no "))
 }

@@ -167,5 +167,5 @@ func TestADirectoryThatTheUserMayNotMakeIsRefusedWithWhatToDo(t *testing.T) {
 		return
 	}
 	_, err := Open(t.Context(), dir, "a", func(reason error) { t.Error(reason) })
-	require.ErrorContains(t, err, "give it to the user that runs the node")
+	require.ErrorContains(t, err, "change its owner to the user that runs the node")
 }

@@ -32,7 +32,7 @@ func neverThere(path string, snapshot *raft.SnapshotMeta) error {
 	case snapshot != nil:
 		return fmt.Errorf("%s is missing although there are snapshots: %w", path, ErrDamaged)
 	case durable.Exists(path + boltSum):
-		return fmt.Errorf("%s is missing although its sum is there: %w", path, ErrDamaged)
+		return fmt.Errorf("%s is missing although its checksum file exists: %w", path, ErrDamaged)
 	case durable.Exists(filepath.Join(filepath.Dir(path), SegmentDir)):
 		return fmt.Errorf("%s is missing although there are segments of the log: %w", path, ErrDamaged)
 	}
@@ -110,7 +110,7 @@ func boltOptions(readOnly bool) *bbolt.Options {
 // recoverDamage turns a panic or a memory fault of bolt into an error that wraps ErrDamaged.
 func recoverDamage(path string, err *error) {
 	if cause := recover(); cause != nil {
-		*err = fmt.Errorf("%s: bolt gives it up (%v): %w", path, cause, ErrDamaged)
+		*err = fmt.Errorf("%s: bolt cannot open it (%v): %w", path, cause, ErrDamaged)
 	}
 }
 

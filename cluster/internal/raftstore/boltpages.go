@@ -63,7 +63,7 @@ func verifyPages(path string) (conf map[string][]byte, err error) {
 	}
 	b := &boltPages{path: path, file: file, size: meta.pageSize, meta: meta}
 	if meta.high > uint64(info.Size()/b.size) {
-		return nil, b.fault("%d bytes are fewer than its %d pages take", info.Size(), meta.high)
+		return nil, b.fault("%d bytes are too few for its %d pages", info.Size(), meta.high)
 	}
 	b.used = make([]bool, meta.high)
 	conf = make(map[string][]byte)
@@ -77,7 +77,7 @@ func verifyPages(path string) (conf map[string][]byte, err error) {
 		},
 		"logs": func(key, _ []byte, isBucket bool) error {
 			if isBucket || len(key) != 8 {
-				return b.fault("%x is no index of an entry", key)
+				return b.fault("%x is not a log index", key)
 			}
 			return nil
 		},
@@ -90,7 +90,7 @@ func verifyPages(path string) (conf map[string][]byte, err error) {
 		delete(buckets, string(key)) // a second bucket of this name is a fault
 		switch root := binary.NativeEndian.Uint64(value); {
 		case (root == 0) != (len(value) > boltHeader):
-			return b.fault("bucket %q is neither here nor there", key)
+			return b.fault("bucket %q has an invalid header", key)
 		case root == 0:
 			return b.inline(value[boltHeader:], inside)
 		default:
@@ -125,7 +125,7 @@ func (b *boltPages) tree(number uint64, least, limit []byte, each leaf) error {
 	case boltBranch:
 		return b.branch(page, count, least, limit, each)
 	}
-	return b.fault("page %d: flags %x are of no branch or leaf", number, flags)
+	return b.fault("page %d: flags %x indicate neither a branch nor a leaf", number, flags)
 }
 
 func (b *boltPages) branch(page []byte, count int, least, limit []byte, each leaf) error {
@@ -212,11 +212,11 @@ func (b *boltPages) next(page []byte, end *int, from int, distance, length uint3
 // inline checks a leaf page that is stored in a bucket's value. Its page number is 0.
 func (b *boltPages) inline(page []byte, each leaf) error {
 	if len(page) < boltHeader {
-		return b.fault("a bucket is cut short")
+		return b.fault("a bucket is truncated")
 	}
 	flags, count := binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	if binary.NativeEndian.Uint64(page) != 0 || flags != boltLeaf || boltHeader*(count+1) > len(page) {
-		return b.fault("a bucket is no leaf")
+		return b.fault("a bucket is not a leaf")
 	}
 	end, err := b.leaf(page, count, nil, nil, each)
 	if err == nil && end != len(page) {
@@ -237,7 +237,7 @@ func (b *boltPages) page(number uint64) (page []byte, flags uint16, count int, e
 	flags, count = binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	more := uint64(binary.NativeEndian.Uint32(page[12:]))
 	if at := binary.NativeEndian.Uint64(page); at != number || more >= b.meta.high-number {
-		return nil, 0, 0, b.fault("page %d: calls itself %d, with %d more", number, at, more)
+		return nil, 0, 0, b.fault("page %d: header has ID %d and %d overflow pages", number, at, more)
 	}
 	for i := range more + 1 {
 		if b.used[number+i] {
@@ -261,7 +261,7 @@ func (b *boltPages) read(number, pages uint64) ([]byte, error) {
 	}
 	page = page[:int64(pages)*b.size]
 	if _, err := b.file.ReadAt(page, int64(number)*b.size); errors.Is(err, io.EOF) {
-		return nil, b.fault("ends within page %d", number)
+		return nil, b.fault("truncated within page %d", number)
 	} else if err != nil {
 		return nil, fmt.Errorf("read %s: %w", b.path, err)
 	}

@@ -28,7 +28,7 @@ func InspectSnapshots(dir string) (newest *raft.SnapshotMeta, err error) {
 	for _, name := range names {
 		meta := &raft.SnapshotMeta{ID: name}
 		if _, err := fmt.Sscanf(name, "%d-%d-", &meta.Term, &meta.Index); err != nil {
-			return nil, fmt.Errorf("%s: no name of a snapshot: %w", filepath.Join(dir, SnapshotDir, name), ErrDamaged)
+			return nil, fmt.Errorf("%s: invalid snapshot name: %w", filepath.Join(dir, SnapshotDir, name), ErrDamaged)
 		}
 		all[name] = meta
 	}

@@ -55,7 +55,7 @@ func (w *Watchdog) stall(call *storeCall) {
 	}
 	w.stalled[call] = struct{}{}
 	if len(w.stalled) == 1 {
-		w.logger.Error("store call hangs; muting outbound raft traffic so that another node can lead", "operation", call.operation)
+		w.logger.Error("disk is not responding; suspending outbound raft traffic so that another node can lead", "operation", call.operation)
 		w.mute(true)
 	}
 }
@@ -70,7 +70,7 @@ func (w *Watchdog) finish(call *storeCall) {
 	}
 	delete(w.stalled, call)
 	if len(w.stalled) == 0 {
-		w.logger.Warn("store calls return again; no longer muted", "operation", call.operation, "took", time.Since(call.started))
+		w.logger.Warn("disk is responding again; resuming raft traffic", "operation", call.operation, "took", time.Since(call.started))
 		w.mute(false)
 	}
 }
@@ -88,5 +88,5 @@ func (w *Watchdog) Ready() error {
 	if oldest == nil {
 		return nil
 	}
-	return fmt.Errorf("disk hangs: %s has not returned for %s", oldest.operation, time.Since(oldest.started).Round(time.Millisecond))
+	return fmt.Errorf("disk is not responding: %s has not returned for %s", oldest.operation, time.Since(oldest.started).Round(time.Millisecond))
 }

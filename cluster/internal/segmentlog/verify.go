@@ -62,7 +62,7 @@ func damage(info types.SegmentInfo, file []byte, c contents, reached uint64) str
 		sealed && uint64(c.indexStart) != info.IndexStart,
 		!sealed && next <= reached,
 		info.MinIndex > info.BaseIndex && next <= info.MinIndex:
-		return fmt.Sprintf("entry %d: checksum does not match, from byte %d on", next, c.end)
+		return fmt.Sprintf("entry %d: checksum does not match, starting at byte %d", next, c.end)
 	}
 	return ""
 }

@@ -149,7 +149,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 					c.members[i].Incarnation += " of another cluster"
 				}
 			},
-			says: "it belongs to another cluster: the cluster that was asked knows n2 by other data directories", asked: 1,
+			says: "it belongs to another cluster: the contacted cluster has different data directories on record for n2", asked: 1,
 		},
 		"the cluster is another one, which has no such member": {
 			change: func(c *clusterOfThree, dir string) {
@@ -163,7 +163,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 			change: func(c *clusterOfThree, _ string) {
 				c.members[1] = cluster.MemberStatus{ID: "n4", Address: "h4:7543", Role: "voter", Responding: true, Incarnation: "FOUR"}
 			},
-			says: "nothing in it tells which cluster it belongs to; if it is the right one", asked: 1,
+			says: "its files do not identify its cluster; if it is the right one", asked: 1,
 		},
 		"there is no such directory": {args: []string{"--data-dir", "/nowhere/at/all"}, says: "--data-dir: "},
 	} {
@@ -207,7 +207,7 @@ func TestRepairOfAnEmptyDirectoryKeepsToItsCluster(t *testing.T) {
 	c, dir := newClusterOfThree(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "members"), []byte(`{"n3":"OTHER"}`), 0o600))
 	_, err := c.repair(t, "--data-dir", dir, "--id", "n2", "--data-is-lost")
-	require.ErrorContains(t, err, "it belongs to another cluster: the cluster that was asked knows n3")
+	require.ErrorContains(t, err, "it belongs to another cluster: the contacted cluster has different data directories on record for n3")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "members"), []byte(`{"n3":"THREE"}`), 0o600))
 	_, err = c.repair(t, "--data-dir", dir, "--id", "n2", "--data-is-lost")
 	require.NoError(t, err)
@@ -217,7 +217,7 @@ func TestRepairOfAnEmptyDirectoryKeepsToItsCluster(t *testing.T) {
 		other.members[i].Incarnation += " of another cluster"
 	}
 	_, err = other.repair(t, "--data-dir", dir, "--id", "n2")
-	require.ErrorContains(t, err, "it belongs to another cluster: the cluster that was asked knows n1 and n3")
+	require.ErrorContains(t, err, "it belongs to another cluster: the contacted cluster has different data directories on record for n1 and n3")
 	assert.Len(t, other.members, 3)
 	_, err = c.repair(t, "--data-dir", dir, "--id", "n2")
 	require.NoError(t, err)
@@ -230,7 +230,7 @@ func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
 	own, err := os.ReadFile(filepath.Join(dir, "incarnation"))
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{
-		strings.TrimSpace(string(own)): "nothing is wrong with what it holds; start node-2 with `leasehold serve`",
+		strings.TrimSpace(string(own)): "its data is intact; start node-2 with `leasehold serve`",
 		"OTHER":                        "start node-2 with the other one; if that is lost, move away what " + dir + " holds and run this again with --data-is-lost",
 		"":                             "start it with `leasehold serve --join h1:7543,h3:7543`",
 	} {

@@ -17,7 +17,7 @@ type doorway struct {
 	fault atomic.Pointer[error]        // why the disk takes no writes, nil if it does
 }
 
-// awaitDisk records why the node waits for its disk, or nil when the disk takes writes again.
+// awaitDisk records why the node waits for its disk, or nil when the disk accepts writes again.
 func (d *doorway) awaitDisk(reason error) {
 	if reason == nil {
 		d.fault.Store(nil)
@@ -29,7 +29,7 @@ func (d *doorway) awaitDisk(reason error) {
 // awaited says what the start waits for, "" for nothing.
 func (d *doorway) awaited() string {
 	if fault := d.fault.Load(); fault != nil {
-		return "waiting until the disk takes writes: " + (*fault).Error()
+		return "waiting until the disk accepts writes: " + (*fault).Error()
 	}
 	return ""
 }
@@ -51,7 +51,7 @@ func (d *doorway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		reason := "the data directory is being opened"
 		if fault := d.fault.Load(); fault != nil {
-			reason = "waiting until the disk takes writes"
+			reason = "waiting until the disk accepts writes"
 			if d.informs(r) {
 				reason += ": " + (*fault).Error()
 			}

@@ -34,9 +34,9 @@ func TestNodeThatIsStillOpeningIsAliveAndNotReady(t *testing.T) {
 		assert.Contains(t, answer.Body.String(), "not ready", path)
 	}
 	d.awaitDisk(errors.New("no space left on device"))
-	assert.Contains(t, askAs("Bearer secret", admin.StatusPath).Body.String(), "disk takes writes: no space left on device")
+	assert.Contains(t, askAs("Bearer secret", admin.StatusPath).Body.String(), "disk accepts writes: no space left on device")
 	for _, token := range []string{"", "Bearer wrong", "Bearer other"} {
-		assert.Equal(t, "not ready: waiting until the disk takes writes\n", askAs(token, "/readyz").Body.String(), "the fault may name paths")
+		assert.Equal(t, "not ready: waiting until the disk accepts writes\n", askAs(token, "/readyz").Body.String(), "the fault may name paths")
 	}
 	d.awaitDisk(nil)
 	assert.NotContains(t, ask("/readyz").Body.String(), "disk")
