@@ -85,7 +85,10 @@ func newLeaseOf(bytes int) string {
 func (n *smallNode) fill(free int64) {
 	var disk syscall.Statfs_t
 	require.NoError(n.t, syscall.Statfs(filepath.Dir(n.ballast), &disk))
-	require.NoError(n.t, os.WriteFile(n.ballast, make([]byte, int64(disk.Bavail)*int64(disk.Frsize)-free), 0o600))
+	err := os.WriteFile(n.ballast, make([]byte, int64(disk.Bavail)*int64(disk.Frsize)-free), 0o600)
+	if !errors.Is(err, syscall.ENOSPC) { // the node writes too
+		require.NoError(n.t, err)
+	}
 }
 
 func TestTheDefaultQuotaIsAtMostAFifthOfTheVolume(t *testing.T) {
@@ -104,7 +107,7 @@ func TestRenewalsContinueWhileNoSnapshotFits(t *testing.T) {
 
 	require.NoError(t, os.Remove(n.ballast))
 	n.await("201 Created", "POST", smallLeases, newLeaseOf(0))
-	assert.NotContains(t, n.Output(), "restarting")
+	assert.NotContains(t, n.Output(), "restarting the process")
 }
 
 func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {

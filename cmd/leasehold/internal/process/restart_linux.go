@@ -26,7 +26,7 @@ func Restart(ctx context.Context, reason error, logger hclog.Logger) {
 	if err != nil || ctx.Err() != nil {
 		return
 	}
-	logger.Error("restarting", "error", reason)
+	logger.Error("restarting the process", "error", reason)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	_ = unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(parentDeath), 0, 0, 0) // fails only for an invalid signal
