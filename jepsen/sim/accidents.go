@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -22,6 +23,7 @@ const (
 	cloneOfOne    accident = "clone of one member started"
 	cloneOfAll    accident = "clones of all members started"
 	secondCluster accident = "node of a second cluster started in a member's place"
+	contest       accident = "several transfers requested at once"
 	rollback      accident = "members rolled back to older images"
 	slowDisks     accident = "leader lost while all disks are slow"
 	narrowCatchUp accident = "follower caught up over a narrow link"
@@ -29,13 +31,13 @@ const (
 
 // A trial ends after one of finalAccidents. A repetition makes an accident likelier.
 var (
-	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster}
+	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest}
 	finalAccidents = []accident{rollback, rollback, rollback, rollback, slowDisks, slowDisks, slowDisks, narrowCatchUp}
 )
 
 // suffer causes an accident, lets the operator repair it, and demands that the cluster serves again.
 func (t *trial) suffer(kind accident) {
-	if kind == cloneOfOne || slices.Contains(finalAccidents, kind) { // these need all members to respond
+	if kind == cloneOfOne || kind == contest || slices.Contains(finalAccidents, kind) { // these need all members to respond
 		t.endOutage()
 		t.settle()
 	} else if len(t.absent) == 0 {
@@ -69,6 +71,8 @@ func (t *trial) suffer(kind accident) {
 		t.cloneAll()
 	case secondCluster:
 		t.mixClusters(victim)
+	case contest:
+		t.transferToAll(voters)
 	case slowDisks:
 		t.slowAllDisks()
 	case narrowCatchUp:
@@ -233,6 +237,19 @@ func (t *trial) foreignCluster(like []*instance, cloned bool) (nodes []*instance
 		nodes = append(nodes, t.newInstance(i.nodeID, flags{address: initial[i.nodeID], initial: initial}, true, original))
 	}
 	return nodes
+}
+
+// transferToAll requests a transfer to each voter at once. A leader must choose one: several would split the vote or depose each
+// other. Under faults it may have to choose again.
+func (t *trial) transferToAll(voters []*instance) {
+	t.withoutFaults(time.Second)
+	t.oneSuccessor.Store(true)
+	defer t.oneSuccessor.Store(false)
+	var requests sync.WaitGroup
+	for _, i := range voters {
+		requests.Go(func() { t.transfer(t.anyNode(), i.name, patience) })
+	}
+	requests.Wait()
 }
 
 // rollBack restores some voters from older images. They forget votes and acknowledgements, so writes may be lost and the trial's

@@ -108,6 +108,9 @@ func (w *wire) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft
 }
 
 func (w *wire) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	if n := w.node; n.trial.oneSuccessor.Load() {
+		n.check(n.oracle.agree(fact{what: "the chosen successor of", name: n.id, term: n.progress.term.Load()}, id))
+	}
 	_, err := carry(w, "timeout", w.transport.TimeoutNow, id, at, *req, resp)
 	return err
 }
