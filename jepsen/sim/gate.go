@@ -21,9 +21,4 @@ func (t *trial) gate() {
 		}
 		p.Accidents = slices.DeleteFunc(p.Accidents, func(a accident) bool { return a != growth && !strings.Contains(string(a), only) })
 	}
-	for i, f := range p.Faults {
-		if f == nearlyFullDisk {
-			p.Faults[i] = kill
-		}
-	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -23,9 +24,25 @@ func (t *trial) underFaults(work func(context.Context) error) {
 		defer finish()
 		err = work(ctx)
 	})
-	t.disturb(round, t.callNodes)
 	interrupt := t.rand.IntN(2) == 0
+	unstruck, struck := context.WithCancel(working)
+	defer struck()
+	var strikes atomic.Int32
+	strikes.Store(t.rand.Int32N(3))
+	t.onChange.Store(new(func(n *trialNode) { // a random moment would seldom fall between the steps of a change of members
+		if rand.N(min(n.everApplied.Load()+2, 8)) > 0 || strikes.Add(-1) < 0 { // a new member has the fewest such steps
+			return
+		}
+		t.cause(working, changeFaults[rand.N(len(changeFaults))], n)
+		if interrupt {
+			cancel()
+			struck()
+		}
+	}))
+	defer t.onChange.Store(nil)
+	t.disturb(round, t.callNodes)
 	if interrupt {
+		sleep(unstruck, rand.N(2*time.Second))
 		t.outage()
 	}
 	if sleep(working, 3*time.Second) { // the work may need the absent members

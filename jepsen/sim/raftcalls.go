@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -86,6 +87,10 @@ func (l siteLog) StoreLogs(entries []*raft.Log) error {
 		if first := entries[0]; !l.node.foreign && first.Index <= l.node.progress.applied.Load() && l.node.oracle.overruled(first) {
 			l.node.trial.fail(fmt.Errorf("%s: overwrites entry %d, which it has applied", l.node.id, first.Index)) // also after a rollback
 		}
+	}
+	if onChange := l.node.trial.onChange.Load(); onChange != nil && !l.node.dead() &&
+		slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {
+		(*onChange)(l.node)
 	}
 	l.node.unwritten <- entries
 	return l.LogStore.StoreLogs(entries)

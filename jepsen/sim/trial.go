@@ -38,14 +38,15 @@ type trial struct {
 	stilled chan struct{} // capacity 1: held during synctest.Wait, which allows one caller
 	writes  atomic.Uint64 // that clients have begun
 
-	exchanges    sync.Map     // *exchange by its number
-	exchanged    atomic.Int64 // the last such number
-	addresses    atomic.Int64 // that newAddress has returned
-	fsync        atomic.Int64 // nanoseconds that each fsync of each disk takes in addition
-	formed       atomic.Bool  // a read has succeeded
-	oneSuccessor atomic.Bool  // see transferToAll
-	rolledBack   atomic.Bool  // Raft's guarantees no longer hold: see rollBack
-	absent       []func()     // each brings back a member that outage has taken; only the main goroutine uses it
+	exchanges    sync.Map                         // *exchange by its number
+	exchanged    atomic.Int64                     // the last such number
+	addresses    atomic.Int64                     // that newAddress has returned
+	fsync        atomic.Int64                     // nanoseconds that each fsync of each disk takes in addition
+	formed       atomic.Bool                      // a read has succeeded
+	oneSuccessor atomic.Bool                      // see transferToAll
+	onChange     atomic.Pointer[func(*trialNode)] // called when a node stores a configuration
+	rolledBack   atomic.Bool                      // Raft's guarantees no longer hold: see rollBack
+	absent       []func()                         // each brings back a member that outage has taken; only the main goroutine uses it
 
 	mu        sync.Mutex            // guards what follows; never held while waiting
 	nodes     map[string]*trialNode // the last process of each instance

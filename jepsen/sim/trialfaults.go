@@ -25,13 +25,15 @@ const (
 	nearlyFullDisk fault = "disk-nearly-full"
 )
 
-// trialFaults strike at random moments, siteFaults at a site. A repetition makes a fault likelier.
+// trialFaults strike at random moments, siteFaults at a site, changeFaults during a change of members.
+// A repetition makes a fault likelier.
 var (
 	trialFaults = []fault{
 		kill, powerLoss, powerLossOfAll, pause, slowDisk, isolation, isolation, isolation, oneWayCut, transfer, rollingRestart,
 		narrowLink, fullDisk, nearlyFullDisk,
 	}
-	siteFaults = []fault{kill, powerLoss, powerLossOfAll, pause, pause, isolation}
+	siteFaults   = []fault{kill, powerLoss, powerLossOfAll, pause, pause, isolation}
+	changeFaults = []fault{kill, powerLoss, isolation, isolation, isolation, oneWayCut}
 )
 
 // cause begins a fault, which ends with the round at the latest.
