@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/hashicorp/raft"
@@ -25,7 +24,9 @@ type fileSnapshots struct {
 	dir       string       // of all snapshots
 	available func() int64 // bytes
 
-	mu sync.Mutex // held while snapshots are published or removed
+	// changing has capacity 1, and is held while snapshots are published or removed. The simulator delays the holder, and its
+	// clock would stop while a goroutine waits for a mutex.
+	changing chan struct{}
 }
 
 func (s *fileSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
@@ -68,8 +69,8 @@ func (s *fileSnapshots) removeBefore(index uint64) error {
 
 // remove renames each matching snapshot before it deletes it: after a crash, half a snapshot would look like corruption.
 func (s *fileSnapshots) remove(matches func(name string) bool) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.changing <- struct{}{}
+	defer func() { <-s.changing }()
 	names, err := snapshotNames(filepath.Dir(s.dir))
 	for _, name := range names {
 		if !matches(name) {
@@ -110,8 +111,8 @@ func (s *fileSink) Write(data []byte) (int, error) {
 
 func (s *fileSink) Close() error {
 	defer s.state.Close()
-	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
+	s.store.changing <- struct{}{}
+	defer func() { <-s.store.changing }()
 	err := s.SnapshotSink.Close()
 	if err == nil {
 		return nil
