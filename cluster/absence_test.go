@@ -131,7 +131,7 @@ func TestANodeWhoseJoinHadNoAnswerEntersNoOtherCluster(t *testing.T) {
 	require.ErrorContains(t, v.tryOpen("d", map[string]string{"d": addresses["d"]}), "start this node with --join "+lossy)
 	v.open("d", listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) { c.Join = []string{addresses["second"], lossy} })
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		assert.ErrorContains(t, v.nodes["d"].Ready(), "the other addresses in --join are not asked")
+		assert.ErrorContains(t, v.nodes["d"].Ready(), "the other addresses in --join are ignored")
 	}, clustertest.Patience, 10*time.Millisecond)
 	losing.Store(false)
 	v.await("first", "d", "voter")

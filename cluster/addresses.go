@@ -8,16 +8,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// addresses finds the members' peer ports, from five sources (see of). The node at the other end proves its ID, so a
-// wrong address costs an attempt and nothing else.
+// addresses finds the members' peer ports (see of). The node at the other end proves its ID, so a wrong address costs an attempt.
 type addresses struct {
-	given  map[string]string    // Config.Initial; never changes
-	roster datadir.Members      // the members that an earlier run wrote down; never changes
-	node   atomic.Pointer[Node] // nil until there is one
+	given     map[string]string    // Config.Initial; never changes
+	placement placement            // set by settle, before the node starts
+	node      atomic.Pointer[Node] // nil until there is one
 
 	mu    sync.Mutex                   // guards what follows
 	shown map[string]string            // what each member has sent for itself in this run
@@ -53,19 +51,29 @@ func (a *addresses) of(id string) []string {
 		if id == n.config.ID && n.config.Advertise != "" {
 			return []string{n.config.Advertise}
 		}
-		member, _ := n.machine.Member(id)
-		recorded = member.Address
+		if member, _ := n.machine.Member(id); !a.placement.Relocated {
+			recorded = member.Address
+		}
 		if at := a.given[id]; at != "" && n.config.Advertise == "" {
 			return []string{at}
 		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	candidates := []string{a.shown[id], a.given[id], recorded, a.kept[id]}
+	given := a.given[id]
+	if given == a.placement.Ignored[id] {
+		given = ""
+	}
+	// The stored address comes before flags and snapshots, which may be older. So only the member itself replaces it.
+	candidates := []string{a.shown[id], a.kept[id], given, recorded}
 	for _, from := range slices.Sorted(maps.Keys(a.heard)) {
 		candidates = append(candidates, a.heard[from][id])
 	}
-	var all []string
+	return nonEmpty(candidates...)
+}
+
+// nonEmpty returns the candidates without empty and repeated ones.
+func nonEmpty(candidates ...string) (all []string) {
 	for _, address := range candidates {
 		if address != "" && !slices.Contains(all, address) {
 			all = append(all, address)
@@ -166,20 +174,4 @@ func (a *addresses) member(id string) bool {
 	_, given := a.given[id]
 	_, kept := a.kept[id]
 	return given || kept
-}
-
-// incarnationOf returns the incarnation of a member, "" if it is not known. It asks this node's machine, or else the list that an earlier run
-// wrote. It uses either only if this node's own directory is recorded there: a snapshot from before this node joined may name members
-// that have been replaced since.
-func (a *addresses) incarnationOf(id string) string {
-	n := a.node.Load()
-	if n == nil {
-		return ""
-	}
-	for _, known := range []datadir.Members{n.roster(), a.roster} {
-		if known[n.config.ID] == n.config.Incarnation {
-			return known[id]
-		}
-	}
-	return ""
 }

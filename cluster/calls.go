@@ -66,9 +66,9 @@ func (l *links) identity(ctx context.Context, peer string) (identity, error) {
 func unknownKind(kind byte) string { return fmt.Sprintf("call of kind %d is not known here", kind) }
 
 // ErrNotTold means that a member runs a version that answers no questions of AskMembers.
-var ErrNotTold = errors.New("it runs an older version, which does not tell the other members about itself")
+var ErrNotTold = errors.New("it runs an older version, which does not report its status to other members")
 
-var errNoAnswer = errors.New("no answer in time: its process or its network may hang")
+var errNoAnswer = errors.New("no response in time: its process or network may be hung")
 
 // Answer is one member's answer to a question. Asked and Answered are this node's times right before and right after
 // it.

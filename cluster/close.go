@@ -47,6 +47,9 @@ func (n *Node) shut() error {
 	if n.config.JoinListener != nil {
 		_ = n.config.JoinListener.Close()
 	}
+	if n.port != nil {
+		failed(n.port.Close()) // its handshakes read the stores
+	}
 	n.links.Close()             // fails this node's calls, for which goroutines wait
 	n.server.close()            // ends the calls of other nodes, which may wait for Raft
 	failed(n.transport.Close()) // Raft waits for its calls, and for a snapshot that it receives, which may take minutes

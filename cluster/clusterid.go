@@ -26,11 +26,11 @@ func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	}
 	// Of several nodes that propose one at the same time, the first is accepted.
 	if _, err := n.Propose(ctx, fsm.Command{Op: fsm.OpCreate, Key: clusterKey, UID: rand.Text()}); err != nil {
-		return ClusterID{}, fmt.Errorf("name the cluster: %w", err)
+		return ClusterID{}, fmt.Errorf("create the cluster ID: %w", err)
 	}
 	id := ClusterIDOf(n.State())
 	if id.Name == "" {
-		return ClusterID{}, fmt.Errorf("name the cluster: this node lags behind: %w", ErrUnavailable)
+		return ClusterID{}, fmt.Errorf("create the cluster ID: this node lags behind: %w", ErrUnavailable)
 	}
 	return id, nil
 }

@@ -93,7 +93,7 @@ func (n *Node) compare(ctx context.Context) {
 			if term := n.life.now().term; term != nil && now.Sub(last) >= n.varied("compareReplicas", compareReplicas, time.Second) {
 				last = now
 				if _, err := n.committer.Commit(term.ctx, fsm.MarkCommand()); err != nil {
-					n.logger.Debug("replicas do not compare their states now", "error", err)
+					n.logger.Debug("skipped the consistency check of the replicas", "error", err)
 				}
 			}
 			mark := n.machine.TakeMark()
@@ -141,10 +141,10 @@ func (n *Node) compareAt(ctx context.Context, index uint64) error {
 	for hash, ids := range holders {
 		slices.Sort(ids)
 		if hash != own && 2*len(ids) > members {
-			return fmt.Errorf("at index %d of the log %s hold the state with hash %016x, this node one with %016x: %w", index, strings.Join(ids, ", "), hash, own, ErrDiffers)
+			return fmt.Errorf("at log index %d, %s have state hash %016x, but this node has %016x: %w", index, strings.Join(ids, ", "), hash, own, ErrDiffers)
 		}
 	}
-	n.logger.Error("replicas differ: one of them serves what is not true, look for bad memory or disks there", "index", index, "alike", holders)
+	n.logger.Error("replicas differ: at least one serves incorrect data; check their memory and disks", "index", index, "alike", holders)
 	return nil
 }
 
@@ -153,7 +153,7 @@ func (n *Node) exitDiffering(err error) {
 	n.transport.Mute(true)
 	if n.config.Dir != "" {
 		if note, wrote := datadir.NoteDiffering(n.config.Dir, err); wrote != nil {
-			n.logger.Error("could not note in the data directory that it must not be used again", "file", note, "error", wrote)
+			n.logger.Error("failed to mark the data directory as corrupt", "file", note, "error", wrote)
 		}
 	}
 	n.readiness.stop()

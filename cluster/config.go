@@ -131,9 +131,9 @@ func (c *Config) Validate() error {
 	require(c.Listener != nil && c.Dial != nil, "no listener or no dialer for calls between nodes")
 	given := c.Logs != nil && c.Stable != nil && c.Snapshots != nil
 	require(given != (c.Dir != ""), "either a directory for the stores or all three of them are needed")
-	require(c.Exit != nil, "no way to end the process")
+	require(c.Exit != nil, "Exit is required")
 	require(c.Logger != nil, "no logger")
-	require(len(c.Join) == 0 || c.JoinDial != nil, "no way to ask for joining")
+	require(len(c.Join) == 0 || c.JoinDial != nil, "Join requires JoinDial")
 	if len(c.Initial) > 0 && len(c.Join) == 0 {
 		_, present := c.Initial[c.ID]
 		require(present, "node %q is not among the initial members", c.ID)

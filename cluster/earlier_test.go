@@ -15,9 +15,8 @@ import (
 )
 
 // Nodes that know no leader ask whether they are still members. Here they reach nodes of another cluster at the
-// addresses of their own: nodes of a restored cluster reach the former one, and the other way round. Both clusters
-// answer that the nodes are not members.
-func TestOnlyNodesOfTheFormerClusterBelieveThatTheyAreNoMembers(t *testing.T) {
+// addresses of their own: nodes of a restored cluster reach the former one, and the other way round.
+func TestNoNodeBelievesTheVerdictOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gates := clustertest.NewNetwork(true)
 		open := func(name, other string, changes int) *clustertest.Cluster {
@@ -47,8 +46,9 @@ func TestOnlyNodesOfTheFormerClusterBelieveThatTheyAreNoMembers(t *testing.T) {
 		restored.WaitReady()
 
 		former.Isolate(1)
-		<-former.Node(1).Removed()
-		require.ErrorIs(t, former.Node(1).RemovedBy(), cluster.ErrWiped)
+		time.Sleep(time.Minute)
+		require.NoError(t, former.Node(1).RemovedBy())
+		require.ErrorContains(t, former.Node(1).Ready(), "different clusters")
 		former.Close()
 		restored.Close()
 	})

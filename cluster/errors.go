@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 
-	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/proposer"
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
 )
@@ -22,7 +21,7 @@ var (
 	// ErrNotVoter says that nothing was done because the node that should become leader is not a voter.
 	ErrNotVoter = errors.New("not a voting member of the cluster")
 	// ErrNotMember says that a node is not a member of the cluster, and that nothing was done.
-	ErrNotMember = peerport.ErrNotMember
+	ErrNotMember = errors.New("not a member of the cluster")
 	// ErrRefused says that a change of the members was rejected, and that nothing was done. The text around it says
 	// why, and what to do.
 	ErrRefused = errors.New("refused")
@@ -37,23 +36,26 @@ var (
 	errUncertain = rpc.ErrUncertain
 
 	errNoLeader  = errors.New("no leader is known")
-	errNotLeader = errors.New("this node is not a leader that is ready")
+	errNotLeader = errors.New("this node is not the leader, or is not ready to lead")
 )
 
 func isNotApplied(err error) bool { return errors.Is(err, errNotApplied) }
 
 // ErrWiped says that the cluster knows this node's ID with another data directory. The votes and acknowledgements that
 // were given under this ID are lost, so the node must not take part again until the cluster has removed the member.
-var ErrWiped = errors.New("the cluster knows this node's ID with another data directory: start it with that one; if that is lost, move away what this one holds, and let the peers fill it (`leasehold repair --data-is-lost`)")
+var ErrWiped = errors.New("the cluster knows this node's ID with another data directory: check that its data volume is mounted; if that directory is lost, run `leasehold repair --data-is-lost` on an empty one")
+
+// errDoubted says that one peer knows this node's ID with another data directory. That peer may lag, or belong to another cluster.
+var errDoubted = errors.New("it knows this node's ID with another data directory")
 
 // errFormer says that a new cluster is to begin with a restored state, but a node still holds data of the former cluster.
-var errFormer = errors.New("if its former cluster was given up, stop the node, move away what its data directory holds, and start it again")
+var errFormer = errors.New("see \"After a restore\" in docs/operations/troubleshooting.md")
 
 // errUnbound says that a cluster would consider a node's join, once the node has bound itself to that cluster.
 var errUnbound = errors.New("the node must first store which cluster it asks")
 
 // errHandOver says that a leader cannot remove itself: it must first hand over the leadership.
-var errHandOver = errors.New("the leader must hand over first")
+var errHandOver = errors.New("the leader must transfer leadership first")
 
 // refusals are the errors that travel between nodes, by their codes.
 var refusals = map[string]error{

@@ -66,3 +66,18 @@ func (n *Node) AdmitAtLevel(ctx context.Context, id string, level uint64) error 
 	_, err := n.changeMembers(ctx, memberRequest{Op: memberJoin, ID: id, Incarnation: "of " + id, Level: level})
 	return err
 }
+
+// AskWhetherMember returns the verdict that this node would act on.
+func (n *Node) AskWhetherMember(ctx context.Context) error { return n.askWhetherMember(ctx) }
+
+// AddressesOf returns where this node would dial a member.
+func (n *Node) AddressesOf(id string) []string { return n.addresses.of(id) }
+
+// RecordedAddresses returns the members' addresses in the machine.
+func (n *Node) RecordedAddresses() map[string]string {
+	all := make(map[string]string)
+	for id, member := range n.machine.Members() {
+		all[id] = member.Address
+	}
+	return all
+}

@@ -59,20 +59,20 @@ func (n *Node) raiseLevel(ctx context.Context, level uint64, except string, forc
 	for range asked {
 		switch a := <-answers; {
 		case a.err != nil && !force:
-			missing = append(missing, a.id+" does not answer")
+			missing = append(missing, a.id+" does not respond")
 		case a.err == nil && max(fsm.LevelFirst, a.theirs.Level) < level:
 			missing = append(missing, fmt.Sprintf("%s runs %s", a.id, orUnknown(a.theirs.Version)))
 		}
 	}
 	if len(missing) > 0 {
 		slices.Sort(missing)
-		return fmt.Errorf("%w: not until every member runs a version with feature level %d, such as this leader's %s: %s",
+		return fmt.Errorf("%w: every member must first run a version with feature level %d, such as this leader's %s: %s",
 			ErrRefused, level, orUnknown(n.config.Version), strings.Join(missing, ", "))
 	}
 	if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpLevel, Level: level}); err != nil {
 		return fmt.Errorf("raise the feature level: %w", err)
 	}
-	n.logger.Info("feature level raised; members cannot go back to an older version any more", "level", level)
+	n.logger.Info("feature level raised; members can no longer be downgraded below it", "level", level)
 	return nil
 }
 

@@ -38,7 +38,7 @@ func (n *Node) admit(ctx context.Context) error {
 		return n.joinCluster(ctx)
 	}
 	if len(n.config.Initial) == 0 {
-		return errors.New("the data directory is empty and no initial members are given, nor a member to join by")
+		return errors.New("the data directory is empty, and neither --initial-cluster nor --join is set")
 	}
 	if err := n.keepAdmission(0); err != nil { // a restored state begins a new cluster
 		return err
@@ -46,13 +46,21 @@ func (n *Node) admit(ctx context.Context) error {
 	if begun := n.forming.known(); begun != nil {
 		return n.bootstrap(begun)
 	}
+	if len(n.config.Initial) == 1 && n.config.Seed == nil && n.port != nil {
+		if err := n.listenForCluster(ctx); err != nil {
+			return err
+		}
+	}
 	lowest := n.config.initialIDs()[0]
 	for reported := ""; ; {
 		all, admitted, err := n.survey(ctx)
 		if errors.Is(err, errFormer) {
 			if known := n.askWhetherMember(ctx); errors.Is(known, ErrWiped) {
-				return fmt.Errorf("the cluster from before the restore runs; to replace it, stop all its nodes and move away what their data directories hold; to go on with it: %w", known)
+				return fmt.Errorf("the cluster from before the restore still has a quorum; to replace it, stop all its nodes and start them with new data directories; to keep it: %w", known)
 			}
+		}
+		if errors.Is(err, errDoubted) {
+			err = n.resolveDoubt(ctx, err)
 		}
 		switch {
 		case errors.Is(err, ErrWiped) || ctx.Err() != nil:
@@ -68,7 +76,7 @@ func (n *Node) admit(ctx context.Context) error {
 			reported = err.Error()
 			// Members abort the TLS handshake with a node that is not a member, which looks like a fault of its certificate.
 			if refused := new(net.OpError); errors.As(err, &refused) && refused.Op == "remote error" && errors.Is(n.askWhetherMember(ctx), ErrNotMember) {
-				err = errors.New("there is a cluster already, and this node is no member of it: start it with --join in place of --initial-cluster")
+				err = errors.New("the cluster already exists and this node is not a member: start it with --join instead of --initial-cluster")
 			}
 			n.logger.Info("not part of a cluster yet", "reason", err)
 			n.readiness.fail(err)
@@ -79,6 +87,41 @@ func (n *Node) admit(ctx context.Context) error {
 		case <-time.After(n.varied("askAgain", askAgain, askAgain/4)):
 		}
 	}
+}
+
+// listenForCluster returns nil unless a cluster expects this node as its member. A lone initial member has nobody to ask, but leaders and
+// candidates dial a missing member at least every two election timeouts. After such a call, listenForCluster waits until ctx ends.
+func (n *Node) listenForCluster(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(2 * TimingOf(n.config.ElectionTimeout).Call):
+	}
+	n.peers.mu.Lock()
+	claimant := n.peers.claimant
+	n.peers.mu.Unlock()
+	if claimant == "" {
+		return ctx.Err()
+	}
+	if err := n.storePeers(); err != nil {
+		return err
+	}
+	reason := fmt.Errorf("the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
+		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`", claimant)
+	n.logger.Error("not bootstrapping a new cluster", "reason", reason)
+	n.readiness.fail(reason)
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// resolveDoubt returns ErrWiped if the cluster confirms what one peer has said, and otherwise a reason to wait.
+func (n *Node) resolveDoubt(ctx context.Context, doubt error) error {
+	if n.config.JoinDial == nil { // no member can have been replaced, so the peer does not lag
+		return ErrWiped
+	}
+	if verdict := n.askWhetherMember(ctx); errors.Is(verdict, ErrWiped) {
+		return verdict
+	}
+	return fmt.Errorf("%w, which no majority has confirmed: check that each node has its own data volume mounted", doubt)
 }
 
 // survey asks all other initial members for their identity. admitted reports whether one of them already knows this
@@ -113,11 +156,11 @@ func (n *Node) survey(ctx context.Context) (incarnations map[string]string, admi
 	}
 	for _, id := range slices.Sorted(maps.Keys(answers)) { // sorted, so that the same reason always has the same text and is logged once
 		a := given[id]
-		known := errors.Is(a.err, ErrWiped) || a.id.Known != "" && a.id.Known != n.config.Incarnation
+		known := errors.Is(a.err, errDoubted) || a.id.Known != "" && a.id.Known != n.config.Incarnation
 		switch {
 		case restored && (known || a.err == nil && !a.id.Empty && a.id.Known == ""):
-			return nil, false, refusal{fmt.Sprintf("a new cluster begins with a restored state, and %s has a data directory from before; if this lasts and the former cluster was given up, stop %s, move away what its data directory holds, and start it again", id, id), errFormer}
-		case errors.Is(a.err, ErrWiped):
+			return nil, false, refusal{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster; if you are replacing that cluster, keep that data and restart %s with a new, empty data directory", id, id), errFormer}
+		case errors.Is(a.err, errDoubted):
 			return nil, false, a.err
 		case a.err != nil:
 			awaited = append(awaited, id)
@@ -125,10 +168,10 @@ func (n *Node) survey(ctx context.Context) (incarnations map[string]string, admi
 		case a.id.Known == n.config.Incarnation:
 			admitted = true
 		case a.id.Known != "":
-			return nil, false, fmt.Errorf("%s says: %w", id, ErrWiped)
+			return nil, false, fmt.Errorf("%s says: %w", id, errDoubted)
 		case !a.id.Empty:
-			err = fmt.Errorf("%s holds the data of a cluster, which does not know this node yet; if that lasts, and the cluster is to go on, start this node with --join to become a member; "+
-				"if a new cluster is to form, for which all data directories must be empty, move away what that of %s holds", id, id)
+			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet; if this persists, start this node with --join to become a member; "+
+				"a new cluster can form only if %s also starts with a new, empty data directory", id, id)
 		case len(a.id.Initial) > 0 && !slices.Equal(a.id.Initial, n.config.initialIDs()):
 			err = fmt.Errorf("%s was started to form a cluster of %s, this node one of %s: give all the same --initial-cluster",
 				id, strings.Join(a.id.Initial, ", "), strings.Join(n.config.initialIDs(), ", "))
@@ -196,15 +239,18 @@ func (n *Node) beginLog(members raft.Configuration) error {
 	if err := fsm.Dump(sink, n.config.Seed, n.config.Seed.Revision(), index, term); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
-	n.logger.Info("begins with a restored state", "revision", n.config.Seed.Revision(), "objects", Contents(n.config.Seed).Len())
+	n.logger.Info("starting from a restored state", "revision", n.config.Seed.Revision(), "objects", Contents(n.config.Seed).Len())
 	return sink.Close()
 }
 
-// form records the members' incarnations through the log, before this leader takes any proposals. Only the member that
-// bootstrapped the cluster knows them. If another member is elected before they are recorded, it asks that one.
+// form records the members' incarnations through the log, before this leader takes any proposals. If a version up to v0.3.0
+// bootstrapped the cluster, only that member knows them.
 func (n *Node) form(ctx context.Context) error {
-	incarnations := n.forming.known()
-	if incarnations == nil {
+	incarnations := make(map[string]string)
+	for _, server := range n.servers() {
+		incarnations[string(server.ID)] = n.incarnationOf(string(server.ID))
+	}
+	if incarnations[n.config.ID] == "" {
 		if len(n.config.Initial) == 0 {
 			return errors.New("the cluster's members were never recorded, and no initial members are given")
 		}

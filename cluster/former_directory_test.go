@@ -46,7 +46,7 @@ func TestARestoredClusterWaitsUntilAnOldDirectoryHasGone(t *testing.T) {
 	}
 	for _, waiting := range []int{1, 2} {
 		c.Eventually(func() error {
-			if err := c.Node(waiting).Ready(); !strings.Contains(err.Error(), "stop node-3, move away what its data directory holds, and start it again") {
+			if err := c.Node(waiting).Ready(); !strings.Contains(err.Error(), "restart node-3 with a new, empty data directory") {
 				return err
 			}
 			return nil

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,14 +22,28 @@ type hello struct {
 	Version     int    `json:"version"`
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
+	Cluster     string `json:"cluster,omitempty"`
+	Process     string `json:"process,omitempty"`
 	Peer        string `json:"peer"`
 	Directory   string `json:"directory,omitempty"` // the incarnation by which the sender knows Peer
 	Address     string `json:"address,omitempty"`   // of the sender's peer port
 	Refusal     string `json:"refusal,omitempty"`   // only in the answer: why the connection is refused
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the answer: the refusal is ErrWiped
+	Wiped       bool   `json:"wiped,omitempty"`     // only in the answer: the refusal is errReplaced
 }
 
 const helloVersion = 1
+
+func (h hello) introduction() peerport.Introduction {
+	return peerport.Introduction{Cluster: h.Cluster, Incarnation: h.Incarnation, Process: h.Process, Expects: h.Directory}
+}
+
+func (n *Node) hello(peer string) hello {
+	own := n.introduce(peer)
+	return hello{
+		Version: helloVersion, ID: n.config.ID, Peer: peer, Address: n.config.Advertise,
+		Cluster: own.Cluster, Incarnation: own.Incarnation, Process: own.Process, Directory: own.Expects,
+	}
+}
 
 // identity is a node's answer to kindIdentity: what it says about itself, and about the node that asks.
 type identity struct {
@@ -55,10 +70,7 @@ func (g greeter) Dial(ctx context.Context, peer string) (net.Conn, error) {
 	return g.node.config.Dial(ctx, peer)
 }
 
-func (g greeter) Hello(peer string) []byte {
-	return encodeJSON(hello{Version: helloVersion, ID: g.node.config.ID, Incarnation: g.node.config.Incarnation, Peer: peer, Address: g.node.config.Advertise,
-		Directory: g.node.addresses.incarnationOf(peer)})
-}
+func (g greeter) Hello(peer string) []byte { return encodeJSON(g.node.hello(peer)) }
 
 func (g greeter) Greeted(peer string, answer []byte) error {
 	var theirs hello
@@ -69,13 +81,15 @@ func (g greeter) Greeted(peer string, answer []byte) error {
 	case theirs.Wiped:
 		g.node.doubted.Store(true)
 		g.node.noteRefusal(theirs.ID, theirs.Incarnation)
-		return fmt.Errorf("%s refused the connection: %w", peer, ErrWiped)
+		return fmt.Errorf("%s rejected the connection: %w", peer, errDoubted)
 	case theirs.Refusal != "":
-		return fmt.Errorf("%s refused the connection: %s", peer, theirs.Refusal)
+		err := fmt.Errorf("%s rejected the connection: %s", peer, theirs.Refusal)
+		g.node.peers.obstacle.set(err, g.node.evidenceLasts())
+		return err
 	case theirs.ID != peer:
-		return fmt.Errorf("%s answered under the ID %s", peer, theirs.ID)
+		return fmt.Errorf("%s responded with the ID %s", peer, theirs.ID)
 	}
-	if err := g.node.check(theirs.ID, theirs.Incarnation); err != nil {
+	if err := cmp.Or(g.node.checkMember(peer, theirs.introduction()), g.node.divergedFrom(peer)); err != nil {
 		return err
 	}
 	g.node.addresses.show(theirs.ID, theirs.Address)
@@ -88,30 +102,32 @@ func (g greeter) Greet(conn net.Conn, question []byte) (peer string, answer []by
 	if err := json.Unmarshal(question, &theirs); err != nil {
 		return "", nil, err
 	}
-	own := hello{Version: helloVersion, ID: g.node.config.ID, Incarnation: g.node.config.Incarnation, Peer: theirs.ID, Address: g.node.config.Advertise}
+	own := g.node.hello(theirs.ID)
 	var refusal error
 	switch {
 	case theirs.Version != helloVersion:
-		refusal = fmt.Errorf("protocol version %d is not known here", theirs.Version)
+		refusal = fmt.Errorf("unsupported protocol version %d", theirs.Version)
 	case named(conn) != "" && named(conn) != theirs.ID:
 		refusal = fmt.Errorf("the certificate names %s", named(conn))
 	case theirs.Peer != g.node.config.ID:
 		refusal = fmt.Errorf("this is node %s, not %s", g.node.config.ID, theirs.Peer)
 	default:
-		refusal = g.node.check(theirs.ID, theirs.Incarnation)
+		refusal = g.node.checkMember(theirs.ID, theirs.introduction())
 		if refusal == nil {
-			refusal = peerport.Mistaken(theirs.Incarnation, theirs.Directory, g.node.config.Incarnation, g.node.addresses.incarnationOf(theirs.ID))
+			refusal = g.node.verifyProcess(g.node.ctx, theirs.ID, theirs.introduction())
 		}
 	}
 	if refusal != nil {
-		own.Refusal, own.Wiped = refusal.Error(), errors.Is(refusal, ErrWiped)
+		own.Refusal, own.Wiped = refusal.Error(), errors.Is(refusal, errReplaced)
 	} else {
 		g.node.addresses.show(theirs.ID, theirs.Address)
 	}
 	return theirs.ID, encodeJSON(own), refusal
 }
 
-func (g greeter) Admits(peer string) bool { return !g.node.formed() || g.node.addresses.member(peer) }
+func (g greeter) Admits(peer string) bool {
+	return (!g.node.formed() || g.node.addresses.member(peer)) && g.node.divergedFrom(peer) == nil
+}
 
 // named returns the ID that the connection itself proves for its other end, "" if it proves none.
 func named(conn net.Conn) string {
@@ -121,31 +137,10 @@ func named(conn net.Conn) string {
 	return ""
 }
 
-// known returns the incarnation by which this node knows a peer, "" if it knows none. It comes from the machine or,
-// until the members are recorded there, from forming.
-func (n *Node) known(id string) string {
-	if incarnation, ok := n.machine.Incarnation(id); ok || n.formed() {
-		return incarnation
-	}
-	return n.forming.known()[id]
-}
-
-// check returns ErrWiped if the cluster knows the peer's ID with another incarnation, and ErrNotMember if the peer is
-// not a member.
-func (n *Node) check(id, incarnation string) error {
-	if known := n.known(id); known != "" && known != incarnation {
-		return fmt.Errorf("node %s: %w", id, ErrWiped)
-	}
-	if n.formed() && !n.addresses.member(id) {
-		return fmt.Errorf("node %s: %w", id, ErrNotMember)
-	}
-	return nil
-}
-
 func (n *Node) identity(asking string) identity {
-	known := n.known(asking)
-	if _, recorded := n.machine.Incarnation(asking); recorded && !n.votes(asking) { // its join was cut off, and only a join tells it the index of its admission
-		known = ""
+	known := ""
+	if n.votes(asking) { // otherwise its join was cut off, and only a join tells it the index of its admission
+		known = n.incarnationOf(asking)
 	}
 	return identity{
 		Forming:     n.forming.known(),
@@ -202,7 +197,7 @@ func (n *Node) noteRefusal(by, incarnation string) {
 	}
 	n.refusal.Do(func() {
 		if err := (datadir.Members{by: incarnation}).Write(n.config.Dir); err != nil {
-			n.logger.Debug("could not note who refused this directory", "error", err)
+			n.logger.Debug("failed to record which member rejected this directory", "error", err)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/datadir"
 )
 
 // Raft tells members apart by ID, but a replacement may take the ID of a removed member. A vote belongs to one data directory, so a
@@ -32,4 +34,22 @@ func (n *Node) configuredAs(id string) (incarnation string, started bool) {
 		}
 	}
 	return "", true
+}
+
+// incarnationOf returns the incarnation of a member in Raft's newest configuration, "" if it is not known. Before its admission a node
+// knows none: it has only early configurations.
+func (n *Node) incarnationOf(id string) string {
+	if n.admission.Load() != 0 {
+		return ""
+	}
+	if incarnation, _ := n.configuredAs(id); incarnation != "" || !n.configured(id) {
+		return incarnation
+	}
+	// A version up to v0.3.0 wrote the configuration.
+	for _, known := range []datadir.Members{n.roster(), n.rosterBefore, n.forming.known()} {
+		if known[n.config.ID] == n.config.Incarnation {
+			return known[id]
+		}
+	}
+	return ""
 }

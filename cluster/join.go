@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/quietlog"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
@@ -33,17 +35,31 @@ type joinQuestion struct {
 	Nonvoter    bool   `json:"nonvoter,omitempty"`
 	Only        bool   `json:"only,omitempty"`
 	Unbound     bool   `json:"unbound,omitempty"` // see askBound; versions up to v0.3.0 ignore it
+
+	// Versions up to v0.3.1 ignore the rest.
+	Cluster   string        `json:"cluster,omitempty"`
+	Committed lineage.Point `json:"committed,omitzero"`
+	Probe     bool          `json:"probe,omitempty"`    // with Only: the asker wants no verdict
+	CallBack  bool          `json:"callBack,omitempty"` // with Probe: the asker has found a conflict
 }
 
 // joinAnswer is the answer of the cluster, which the member that was asked passes on.
 type joinAnswer struct {
 	ID          string            `json:"id"`                    // of the member that answers
 	Incarnation string            `json:"incarnation,omitempty"` // of that member
-	Revision    uint64            `json:"revision,omitempty"`    // that its state has reached
+	Revision    uint64            `json:"revision,omitempty"`    // that its state has reached; versions up to v0.3.1 need it
 	Addresses   map[string]string `json:"addresses,omitempty"`   // of the members, if the node that asks is one now
 	Admission   uint64            `json:"admission,omitempty"`   // see admission.go; 0 for a voter, and from versions up to v0.3.0
 	Refusal     string            `json:"refusal,omitempty"`
 	Code        string            `json:"code,omitempty"` // of the refusal, where it is one of refusals
+
+	// Versions up to v0.3.1 do not send the rest, which describes the member that answers.
+	Cluster   string           `json:"cluster,omitempty"`
+	Process   string           `json:"process,omitempty"`
+	Address   string           `json:"address,omitempty"`
+	Committed lineage.Point    `json:"committed,omitzero"`
+	Relation  lineage.Relation `json:"relation,omitempty"` // of its history and the asker's
+	Voters    []string         `json:"voters,omitempty"`   // see ledVoters
 }
 
 const (
@@ -68,7 +84,8 @@ func (n *Node) joinCluster(ctx context.Context) error {
 				if err := n.addresses.keep(n.stores.Stable, answer.Addresses); err != nil {
 					return err
 				}
-				return n.keepAdmission(answer.Admission)
+				n.learnCluster(answer.Cluster)
+				return cmp.Or(n.storePeers(), n.keepAdmission(answer.Admission))
 			}
 			if errors.Is(err, ErrWiped) || ctx.Err() != nil {
 				return err
@@ -76,8 +93,8 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			problems = append(problems, fmt.Errorf("%s: %w", address, err))
 		}
 		if n.narrowed {
-			problems = append(problems, errors.New("the other addresses in --join are not asked, since a cluster at those above may have accepted this directory: "+
-				"to use them, remove this node from the cluster if it is a member, and move away what the directory holds"))
+			problems = append(problems, errors.New("the other addresses in --join are ignored, because a cluster at those above may have accepted this directory: "+
+				"to use them, remove this node from the cluster if it is a member, and start it with a new, empty data directory"))
 		}
 		err := fmt.Errorf("waiting to join: %w", errors.Join(problems...))
 		if err.Error() != reported {
@@ -96,15 +113,17 @@ func (n *Node) joinCluster(ctx context.Context) error {
 // askBound asks the node at address to make this node a member. A cluster may accept a node whose question fails, and would overwrite
 // what the directory holds for another cluster by then. So the node binds itself to Config.Join before a cluster acts on its question.
 func (n *Node) askBound(ctx context.Context, address string) (joinAnswer, error) {
-	answer, err := n.askToJoin(ctx, address, false)
+	question := n.joinQuestion()
+	question.Unbound = !n.bound
+	answer, err := n.ask(ctx, address, question)
 	if !errors.Is(err, errUnbound) {
 		return answer, err
 	}
 	if err := n.stores.Stable.Set([]byte(raftstore.KeyBound), encodeJSON(n.config.Join)); err != nil {
 		return answer, err
 	}
-	n.bound = true
-	return n.askToJoin(ctx, address, false)
+	n.bound, question.Unbound = true, false
+	return n.ask(ctx, address, question)
 }
 
 // loadBinding narrows Config.Join to the addresses to which an earlier run has bound this directory. It fails if none is left.
@@ -118,15 +137,22 @@ func (n *Node) loadBinding() error {
 	n.config.Join = slices.DeleteFunc(slices.Clone(n.config.Join), func(address string) bool { return !slices.Contains(bound, address) })
 	n.narrowed = len(n.config.Join) < given
 	if len(n.config.Join) == 0 {
-		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to go on, start this node with --join %s; "+
+		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to continue, start this node with --join %s; "+
 			"to use other addresses, empty the directory, which holds no Leases yet", strings.Join(bound, ","))
 	}
 	return nil
 }
 
-// askToJoin sends one joinQuestion to the node at address and returns the answer. With only, it asks whether this node
-// is a member; otherwise it asks to become one.
-func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer joinAnswer, err error) {
+// joinQuestion returns a question that describes this node.
+func (n *Node) joinQuestion() joinQuestion {
+	return joinQuestion{
+		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise,
+		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.clusterName(), Committed: n.history().Tip(),
+	}
+}
+
+// ask sends one question to the node at address. The answer names its sender, also if the error is a refusal.
+func (n *Node) ask(ctx context.Context, address string, question joinQuestion) (answer joinAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
 	defer cancel()
 	conn, err := n.config.JoinDial(ctx, address)
@@ -135,10 +161,6 @@ func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	question := joinQuestion{
-		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise,
-		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Only: only, Unbound: !only && !n.bound,
-	}
 	if err := rpc.WriteHello(conn, encodeJSON(question)); err != nil {
 		return answer, err
 	}
@@ -147,10 +169,13 @@ func (n *Node) askToJoin(ctx context.Context, address string, only bool) (answer
 		return answer, err
 	}
 	if err := json.Unmarshal(reply, &answer); err != nil {
-		return answer, err
+		return joinAnswer{}, err
 	}
 	if proven := provenNames(conn); proven != nil && !slices.Contains(proven, answer.ID) {
-		return answer, fmt.Errorf("%w: %v, not %s", peerport.ErrWrongPeer, proven, answer.ID)
+		return joinAnswer{}, fmt.Errorf("%w: %v, not %s", peerport.ErrWrongPeer, proven, answer.ID)
+	}
+	if answer.Process == "" && strings.Contains(answer.Refusal, "not applied") {
+		answer.Code = "" // versions up to v0.3.1 report their own failed call to the leader as a verdict
 	}
 	if answer.Refusal != "" {
 		return answer, refusal{answer.ID + " says: " + answer.Refusal, refusals[answer.Code]}
@@ -169,7 +194,7 @@ func provenNames(conn net.Conn) []string {
 // acceptJoining answers nodes that ask to become members, or whether they still are, until the listener is closed.
 func (n *Node) acceptJoining() {
 	slots := make(chan struct{}, maxJoining)
-	unanswered := quietlog.NewRefusals(n.logger, "a node that asked to join was not answered")
+	unanswered := quietlog.NewRefusals(n.logger, "failed to respond to a join request or probe")
 	for {
 		conn, err := n.config.JoinListener.Accept()
 		if err != nil {
@@ -213,6 +238,9 @@ func (n *Node) answerJoining(ctx context.Context, conn net.Conn) error {
 		}
 	}
 	answer.ID, answer.Incarnation, answer.Revision = n.config.ID, n.config.Incarnation, n.State().Revision()
+	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.clusterName(), n.peers.process, n.config.Advertise, n.ledVoters()
+	history := n.history()
+	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 
@@ -220,16 +248,25 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 	proven := provenNames(conn)
 	switch {
 	case question.Version != helloVersion:
-		return joinAnswer{}, fmt.Errorf("protocol version %d is not known here", question.Version)
+		return joinAnswer{}, fmt.Errorf("unsupported protocol version %d", question.Version)
 	case question.ID == "" || question.Incarnation == "":
-		return joinAnswer{}, errors.New("the question names no node")
+		return joinAnswer{}, errors.New("the request names no node")
 	case proven != nil && !slices.Contains(proven, question.ID):
 		return joinAnswer{}, fmt.Errorf("the certificate names %v, not %s", proven, question.ID)
+	case question.Probe:
+		if question.CallBack {
+			n.callBack(ctx, question)
+		}
+		return joinAnswer{}, nil
+	case n.otherCluster(question.ID, peerport.Introduction{Cluster: question.Cluster}):
+		return joinAnswer{}, errOtherCluster
+	case n.peers.suspended.err() != nil:
+		return joinAnswer{}, n.peers.suspended.err()
 	case !question.Only && !n.formed() && n.forming.known()[question.ID] == question.Incarnation:
 		// This node has formed the cluster with the node that asks, and may need its vote before a leader can answer.
 		return joinAnswer{Addresses: n.addresses.known()}, nil
 	case question.Only && n.life.now().phase == restoring:
-		return joinAnswer{}, fmt.Errorf("a new cluster begins here with a restored state, and node %s holds data from before: %w", question.ID, errFormer)
+		return joinAnswer{}, fmt.Errorf("a restore is in progress here, and node %s has data of the former cluster: %w", question.ID, errFormer)
 	case !n.formed():
 		return joinAnswer{}, errors.New("this node is not part of a cluster yet, or has not caught up with it (to form a new one, all its members need --initial-cluster)")
 	case question.Only:

@@ -103,6 +103,11 @@ func (n *Node) lead(ctx context.Context) error {
 			return err
 		}
 	}
+	if n.machine.Cluster() == "" {
+		if _, err := n.committer.Commit(ctx, fsm.ClusterCommand(n.newClusterName())); err != nil {
+			return err
+		}
+	}
 	// A new or restored cluster has the machine's default, which large writes would fill before compact first runs.
 	if limit := uint64(n.config.HistoryBytes); n.History().Limit() > limit {
 		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpCompact, HistoryBytes: limit}); err != nil {

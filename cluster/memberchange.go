@@ -70,7 +70,7 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	case n.changing <- struct{}{}:
 		defer func() { <-n.changing }()
 	case <-ctx.Done():
-		return memberAnswer{}, fmt.Errorf("%w: another change of the members is under way", errNotApplied)
+		return memberAnswer{}, fmt.Errorf("%w: another membership change is in progress", errNotApplied)
 	case <-term.ctx.Done():
 		return memberAnswer{}, fmt.Errorf("%w: %w", errNotApplied, errNotLeader)
 	}
@@ -78,7 +78,7 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	defer cancel()
 	defer context.AfterFunc(term.ctx, cancel)()
 	if err := n.reconfiguration.wait(ctx); err != nil {
-		return memberAnswer{}, fmt.Errorf("%w: an earlier change of the members is not decided yet: %w", errNotApplied, err)
+		return memberAnswer{}, fmt.Errorf("%w: an earlier membership change is not committed yet: %w", errNotApplied, err)
 	}
 
 	var admission uint64
@@ -110,7 +110,7 @@ func (n *Node) announceMember(ctx context.Context, request memberRequest) error 
 		return err
 	}
 	if known, _ := n.machine.Member(request.ID); known.Incarnation != "" {
-		return fmt.Errorf("%w: it is a member already; remove it first if it is to start anew", ErrRefused)
+		return fmt.Errorf("%w: it is already a member; to replace it, remove it first", ErrRefused)
 	}
 	return n.record(ctx, request.ID, fsm.Member{Address: request.Address, Nonvoter: request.Nonvoter})
 }
@@ -126,7 +126,7 @@ func (n *Node) joinMember(ctx context.Context, term uint64, request memberReques
 		}
 	}
 	if needed := max(n.machine.Level(), fsm.LevelMembers); request.Level < needed {
-		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version knows no more than %d", ErrRefused, needed, request.Level)
+		return fmt.Errorf("%w: the cluster is at feature level %d, and that node's version supports at most %d", ErrRefused, needed, request.Level)
 	}
 	known, announced := n.machine.Member(request.ID)
 	configuredAs, _ := n.configuredAs(request.ID)
@@ -287,7 +287,7 @@ func (n *Node) lossOf(term uint64, id string) (silent bool, err error) {
 		}
 	}
 	if answer := len(left) - len(missed); answer <= len(left)/2 {
-		return true, fmt.Errorf("%w: of the %d voters that would be left only %d answer, which is no majority: bring back or remove %s first (force overrides this, and may leave a cluster that takes no writes)",
+		return true, fmt.Errorf("%w: of the %d remaining voters only %d respond, which is not a majority: bring back or remove %s first (force overrides this, and may leave the cluster without a quorum)",
 			ErrRefused, len(left), answer, strings.Join(missed, " and "))
 	}
 	return false, nil

@@ -90,7 +90,7 @@ func (n *Node) requestMembersOf(ctx context.Context, leader string, request memb
 	payload, err := n.links.Ask(ctx, leader, kindMember, encodeJSON(request))
 	switch {
 	case err != nil && strings.Contains(err.Error(), unknownKind(kindMember)):
-		return answer, fmt.Errorf("%w: not until every member runs %s or a newer version: the leader, %s, runs an older one",
+		return answer, fmt.Errorf("%w: every member must first run %s or a newer version: the leader, %s, runs an older one",
 			ErrRefused, orUnknown(n.config.Version), leader)
 	case err != nil:
 		return answer, err

@@ -112,7 +112,7 @@ func TestMembersAreNotChangedWhileOneIsAway(t *testing.T) {
 	c.Stop(down)
 	_, err := c.Node(leader).AddMember(patient(t), "node-4", "", false)
 	require.ErrorIs(t, err, cluster.ErrRefused)
-	require.ErrorContains(t, err, fmt.Sprintf("node-%d does not answer", down))
+	require.ErrorContains(t, err, fmt.Sprintf("node-%d does not respond", down))
 	assert.EqualValues(t, 1, c.Node(leader).Status().Level)
 	c.Start(down)
 	c.WaitReady()

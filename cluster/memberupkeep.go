@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -65,7 +67,7 @@ func (n *Node) keepMembersOnce(ctx context.Context, term, committed uint64) {
 			err = n.reconfigured(ctx, n.core().AddNonvoter(server.ID, raftAddress(id, member.Incarnation), anyIndex, enqueueTimeout))
 		}
 		if err != nil && ctx.Err() == nil {
-			n.logger.Warn("looking after a member failed; it is tried again", "member", id, "error", err)
+			n.logger.Warn("failed to update a member; retrying", "member", id, "error", err)
 		}
 		if ctx.Err() != nil { // the last change may not be decided
 			return
@@ -76,19 +78,19 @@ func (n *Node) keepMembersOnce(ctx context.Context, term, committed uint64) {
 // announceEvery is the pause between two rounds of calls to the members.
 const announceEvery = time.Second
 
-// announce stores the members' addresses whenever they change, until ctx ends. While no leader is known, or this node leads
-// and misses a member, it also calls every member. Each call tells the member this node's address, which may have changed, and
-// returns the addresses that the member knows.
+// announce calls members, until ctx ends: all of them while this node is not ready or leads without one of them, and otherwise those that
+// it has not met. Each call tells the member this node's address, which may have changed, and returns the addresses that the member knows.
 func (n *Node) announce(ctx context.Context) {
 	for {
-		if n.formed() {
-			if err := n.addresses.keep(n.stores.Stable, n.addresses.known()); err != nil {
-				n.logger.Warn("addresses of the members were not kept", "error", err)
+		all := n.leaderless() || n.Ready() != nil || n.missesMember()
+		var calls sync.WaitGroup
+		for id := range n.addresses.known() {
+			unmet := n.configured(id) && (n.lastMeeting(id).incarnation != n.incarnationOf(id) || n.divergedFrom(id) != nil)
+			if id != n.config.ID && (all || unmet) {
+				calls.Go(func() { n.callMember(ctx, id) })
 			}
 		}
-		if n.leaderless() || n.missesMember() {
-			n.callRound(ctx)
-		}
+		calls.Wait()
 		select {
 		case <-ctx.Done():
 			return
@@ -108,20 +110,68 @@ func (n *Node) missesMember() bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return !responding[s.ID] })
 }
 
-func (n *Node) callRound(ctx context.Context) {
+func (n *Node) callMember(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*announceEvery)
 	defer cancel()
-	var calls sync.WaitGroup
-	for _, id := range slices.Sorted(maps.Keys(n.addresses.known())) {
-		if id != n.config.ID {
-			calls.Go(func() {
-				if theirs, err := n.links.identity(ctx, id); err == nil {
-					n.addresses.hear(id, theirs.Addresses)
-				}
-			})
+	var probing sync.WaitGroup
+	probing.Go(func() { n.probe(ctx, id, n.incarnationOf(id), n.addresses.of(id)) })
+	theirs, err := n.links.identity(ctx, id)
+	probing.Wait()
+	if err != nil {
+		return
+	}
+	n.addresses.hear(id, theirs.Addresses)
+	if n.lastMeeting(id).incarnation == "" { // v0.1.0 cannot be probed
+		n.meet(id, meeting{incarnation: theirs.Incarnation})
+	}
+}
+
+// peersRecord is the part of peers that outlasts a restart.
+type peersRecord struct {
+	Cluster  string            `json:"cluster,omitempty"`
+	Claimant string            `json:"claimant,omitempty"`
+	Diverged map[string]string `json:"diverged,omitempty"` // the evidence goes when logs are compacted
+}
+
+func (n *Node) loadPeers(hasData bool) error {
+	record := peersRecord{Diverged: n.peers.diverged}
+	err := loadJSON(n.stores.Stable, raftstore.KeyPeers, &record)
+	n.storedPeers, n.peers.claimant = encodeJSON(record), record.Claimant
+	if hasData || n.admission.Load() != 0 && n.config.Seed == nil {
+		n.learnCluster(record.Cluster)
+	}
+	return err
+}
+
+// storePeers writes the record if it has changed. Only admit and then keepPeers call it.
+func (n *Node) storePeers() error {
+	cluster := n.clusterName()
+	n.peers.mu.Lock()
+	record := encodeJSON(peersRecord{cluster, n.peers.claimant, n.peers.diverged})
+	n.peers.mu.Unlock()
+	if bytes.Equal(record, n.storedPeers) {
+		return nil
+	}
+	n.storedPeers = record
+	return n.stores.Stable.Set([]byte(raftstore.KeyPeers), record)
+}
+
+// keepPeers stores what this node learns about its peers, until ctx ends.
+func (n *Node) keepPeers(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-n.peers.changed:
+		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
+		}
+		err := n.storePeers()
+		if err == nil && n.formed() && n.config.Advertise != "" {
+			err = n.addresses.keep(n.stores.Stable, n.addresses.known())
+		}
+		if err != nil {
+			n.logger.Warn("failed to store information about the members", "error", err)
 		}
 	}
-	calls.Wait()
 }
 
 // rosterEvery is the pause between two checks whether the members have changed.
@@ -138,7 +188,7 @@ func (n *Node) keepRoster(ctx context.Context) {
 			if err == nil {
 				kept = members
 			} else if !failing {
-				n.logger.Warn("the list of members in the data directory is not up to date; it is tried again", "error", err)
+				n.logger.Warn("failed to write the member list to the data directory; retrying", "error", err)
 			}
 			failing = err != nil
 		}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/committer"
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/leaderview"
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/proposer"
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
@@ -45,6 +47,8 @@ type Node struct {
 	comparison comparison
 	forming    forming
 	addresses  *addresses
+	peers      peers
+	port       io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
 	reconfiguration reconfiguration
@@ -54,6 +58,12 @@ type Node struct {
 	admission       atomic.Uint64 // the index that this node's log has yet to reach, 0 for none
 
 	transferring atomic.Bool // one transfer of the leadership is under way
+
+	// What an earlier run left in the data directory. They never change.
+	rosterBefore  datadir.Members
+	appliedBefore lineage.Point
+
+	storedPeers []byte // see storePeers
 
 	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
 	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once

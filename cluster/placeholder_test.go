@@ -216,7 +216,7 @@ func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
 				require.FailNow(t, "the wrong node goes on")
 			}
 			require.ErrorIs(t, err, cluster.ErrDiffers)
-			require.ErrorContains(t, err, "a, b hold the state")
+			require.ErrorContains(t, err, "a, b have state hash")
 			require.ErrorContains(t, err, "leasehold repair")
 			v.close("c")
 			require.ErrorIs(t, v.tryOpen("c", addresses), cluster.ErrDiffers)

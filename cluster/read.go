@@ -16,6 +16,9 @@ import (
 // Errors: ErrUnavailable, ErrClosed.
 func (n *Node) Barrier(ctx context.Context) error {
 	for {
+		if err := n.peers.suspended.err(); err != nil {
+			return err
+		}
 		_, changed := n.leaders.View()
 		attempt := n.barriers.join(nil)
 		select {
@@ -55,8 +58,15 @@ func (n *Node) barrier() (uint64, error) {
 		case <-asking.Done():
 		}
 	}()
+	applied := n.history().End.Index
 	index, err := n.readIndex(asking, current.Leader)
 	if err != nil {
+		return 0, err
+	}
+	if index < applied && current.Leader != n.config.ID && !seeded.ReadBeforeNoop && !seeded.ReadVerifyLeader {
+		n.diverge(current.Leader, "")
+	}
+	if err := n.divergedFrom(current.Leader); err != nil {
 		return 0, err
 	}
 	if seeded.AppliedIndex {
@@ -104,6 +114,9 @@ func (n *Node) round() (uint64, error) {
 	if term == nil {
 		return 0, errNotLeader
 	}
+	if err := n.peers.suspended.err(); err != nil {
+		return 0, err
+	}
 	r := n.core()
 	start := time.Now()
 	index := r.CommitIndex()
@@ -132,7 +145,7 @@ func (n *Node) round() (uint64, error) {
 			n.committer.Probe()
 			again.Reset(n.config.ElectionTimeout / 10)
 		case <-ctx.Done():
-			return 0, fmt.Errorf("no majority answered the leader of term %d: %w", term.number, ErrUnavailable)
+			return 0, fmt.Errorf("no majority responded to the leader of term %d: %w", term.number, ErrUnavailable)
 		}
 	}
 	if r.State() != raft.Leader || r.CurrentTerm() != term.number {

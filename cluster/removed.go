@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
+	"github.com/leasehold/leasehold/cluster/internal/peerport"
 )
 
 const (
@@ -66,44 +69,53 @@ func (n *Node) leaderless() bool {
 	return current.Leader == "" || n.admission.Load() != 0
 }
 
-// askWhetherMember returns ErrNotMember or ErrWiped if a member of a running cluster answers that this node is not one.
-// If no member knows more than that a new cluster is about to form from a restored state, it returns errFormer.
+// askWhetherMember returns ErrNotMember or ErrWiped if that is the verdict of this node's cluster. If no member knows more than that a
+// new cluster is about to form from a restored state, it returns errFormer.
 func (n *Node) askWhetherMember(ctx context.Context) error {
 	if n.config.JoinDial == nil {
 		return nil
 	}
-	places := make(map[string]bool)
+	var places []string
 	for id := range n.addresses.known() {
-		for _, address := range n.addresses.of(id) {
-			places[address] = id != n.config.ID
+		if id != n.config.ID {
+			places = append(places, n.addresses.of(id)...)
 		}
 	}
+	question := n.joinQuestion()
+	question.Only = true
 	var former error
-	for address, other := range places {
-		if !other {
-			continue
-		}
+	for _, address := range nonEmpty(places...) {
 		attempt, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
-		answer, err := n.askToJoin(attempt, address, true)
+		answer, err := n.ask(attempt, address, question)
 		cancel()
 		switch {
+		case errors.Is(err, errFormer):
+			former = err
+		case answer.ID == "" || !n.believes(answer, question.Committed.Index):
 		case err == nil:
 			return nil
 		case errors.Is(err, ErrNotMember):
-			return fmt.Errorf("node %s was removed from the cluster, as %s says: %w", n.config.ID, answer.ID, ErrNotMember)
-		case errors.Is(err, ErrWiped) && !n.outlived(answer):
+			return fmt.Errorf("node %s was removed from the cluster (confirmed with a quorum by %s): %w", n.config.ID, answer.ID, ErrNotMember)
+		case errors.Is(err, ErrWiped):
 			return err
-		case errors.Is(err, errFormer):
-			former = err
 		}
 	}
 	return former
 }
 
-// outlived reports whether an answer comes from a node of the former cluster, from whose state this node's cluster was
-// restored. Nodes of the former cluster may return at addresses that this node still knows, and take this node for a
-// wiped one. A restored cluster has higher revisions than the former one.
-func (n *Node) outlived(answer joinAnswer) bool {
-	known := n.addresses.incarnationOf(answer.ID)
-	return known != "" && known != answer.Incarnation && answer.Revision < n.State().Revision()
+// believes reports whether a verdict rests on committed state of this node's cluster, no older than what this node had applied when it
+// asked. The sender has passed a read barrier (see stillMember). A node without data believes the cluster that its flags name.
+func (n *Node) believes(answer joinAnswer, applied uint64) bool {
+	switch {
+	case n.core() == nil:
+		return true
+	case !n.sameCluster(answer.ID, peerport.Introduction{Cluster: answer.Cluster, Incarnation: answer.Incarnation}):
+		if answer.Cluster != "" {
+			n.peers.obstacle.set(fmt.Errorf("cannot connect to %s: %w", answer.ID, errOtherCluster), n.evidenceLasts())
+		}
+		return false
+	case answer.Process == "": // versions up to v0.3.1 do not describe their history
+		return answer.Revision >= n.State().Revision()
+	}
+	return n.compareHistory(answer) != lineage.Conflict && answer.Committed.Index >= max(applied, n.admission.Load())
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
@@ -39,12 +38,8 @@ type Simulation struct {
 // Open opens a node on a peer port as OpenDirectory does, but neither locks nor probes a directory. config supplies the
 // incarnation, the seed and the stores.
 func (s Simulation) Open(config Config, port net.Listener) (*Node, error) {
-	var roster datadir.Members
-	if config.Dir != "" {
-		roster = datadir.ReadMembers(config.Dir)
-	}
 	config.Simulation = s
-	return openOnPort(Directory{Config: config, Port: port}, roster, func() error { return nil })
+	return openOnPort(Directory{Config: config, Port: port}, func() error { return nil })
 }
 
 // RaftParts are what Raft calls, above all caches and guards.

@@ -18,6 +18,9 @@ import (
 //
 // Errors: ErrUnknownOutcome, ErrUnavailable, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
+	if err := n.peers.suspended.err(); err != nil {
+		return fsm.Result{}, fmt.Errorf("propose %s: %w", command.Key, err)
+	}
 	result, err := n.proposer.Propose(ctx, command)
 	if err != nil {
 		return fsm.Result{}, fmt.Errorf("propose %s: %w", command.Key, err)
@@ -64,6 +67,10 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 // answerPropose hands a peer's commands to the committer. It decodes each of them first: a command that this node does not
 // know must not get into a log that this node has to apply.
 func (n *Node) answerPropose(peer string, payload []byte, reply rpc.Reply) {
+	if err := n.peers.suspended.err(); err != nil {
+		reply.Reject(err.Error())
+		return
+	}
 	if len(payload) < 4 {
 		reply.Reject("no commands")
 		return

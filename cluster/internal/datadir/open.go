@@ -15,7 +15,6 @@ import (
 // Directory is a data directory that this process has locked, with what its files tell a node that starts.
 type Directory struct {
 	Incarnation string     // random name of the directory
-	Members     Members    // of the cluster, as an earlier run wrote them down; nil if none did
 	Restored    *fsm.State // state with which a new cluster begins, nil for an empty one
 	Rejoin      *Rejoin    // what a Repair has left for this start, nil if none has
 
@@ -56,7 +55,6 @@ func (d *Directory) read(dir, id string) (err error) {
 	if d.Incarnation, err = incarnation(dir); err != nil {
 		return err
 	}
-	d.Members = ReadMembers(dir)
 	d.Restored, err = restored(dir)
 	return err
 }

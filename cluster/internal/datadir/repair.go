@@ -29,7 +29,8 @@ const (
 
 // laidAside lists what a data directory may hold, in the order in which a Repair moves it away. The log goes first:
 // without it no start takes the rest for a whole directory, so the next start notices a Repair that was interrupted.
-var laidAside = append(raftstore.Files(), incarnationFile, incarnationFile+".tmp", MembersFile, MembersFile+".tmp", differsFile)
+var laidAside = append(raftstore.Files(), incarnationFile, incarnationFile+".tmp", MembersFile, MembersFile+".tmp", differsFile,
+	appliedFile, appliedFile+".tmp")
 
 // Repair is the data directory of a node that does not run, locked by this process. BeginRepair finds out what is wrong with it. Empty
 // moves its contents away, so that at its next start the node joins the cluster as a new one would. That is safe only once the cluster

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	// ErrNotMember says that a node is not a member of the cluster.
+	// ErrNotMember says that this node knows no such member. It may lag behind its cluster.
 	ErrNotMember = errors.New("not a member of the cluster")
 	// ErrWrongPeer says that another node than the one that was dialed proved itself at the other end.
 	ErrWrongPeer = errors.New("certificate names another node")
@@ -25,8 +25,8 @@ type Handshaker interface {
 	Server(ctx context.Context, raw net.Conn, supported []string, verify func(protocol string, offered, names []string) error) (net.Conn, error)
 }
 
-// verifyCaller decides whether to accept a connection. It returns the caller's ID if the caller must be a member.
-func (p *Port) verifyCaller(protocol string, offered, names []string) (string, error) {
+// verifyCaller checks a caller's certificate. It returns the caller's ID, except for a join.
+func (p *Port) verifyCaller(protocol string, names []string) (string, error) {
 	switch protocol {
 	case "":
 		return "", errors.New("peer asks for no protocol")
@@ -34,13 +34,10 @@ func (p *Port) verifyCaller(protocol string, offered, names []string) (string, e
 		return "", accepts(names, "")
 	}
 	id, err := p.identify(names)
-	if errors.Is(err, ErrNotMember) && protocol == protocolRaft && p.mayHaveJoined(offered) {
-		return "", nil
+	if errors.Is(err, ErrNotMember) && protocol == protocolRaft && len(names) > 0 {
+		return names[len(names)-1], nil // Config.AcceptRaft decides
 	}
-	if err != nil {
-		return "", err
-	}
-	return id, p.recognize(id, offered)
+	return id, err
 }
 
 // identify returns the ID of the member at the other end. A certificate that names no member, or several, is an error.

@@ -33,7 +33,7 @@ func (p *Port) watch(conn net.Conn) {
 		case <-time.After(time.Until(time.Now().Truncate(time.Second).Add(time.Second))):
 		}
 		closeSilent(p.ctx, conn, unansweredLimit, func() {
-			p.config.Logger.Warn("closing a connection: the other machine answers nothing", "address", conn.RemoteAddr(), "for", unansweredLimit)
+			p.config.Logger.Warn("closing a connection: the remote host does not respond", "address", conn.RemoteAddr(), "for", unansweredLimit)
 		})
 	})
 }

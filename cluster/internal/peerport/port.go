@@ -27,7 +27,7 @@ const handshakeTimeout = 5 * time.Second
 
 var errClosed = fmt.Errorf("peer port is closed: %w", net.ErrClosed)
 
-// Config configures the peer port. Every field but Dial, Handshaker and Leaderless is required.
+// Config configures the peer port. Every field but Dial, Handshaker and Opened is required.
 type Config struct {
 	// ID is this node's.
 	ID string
@@ -45,13 +45,13 @@ type Config struct {
 	Resolve func(id string) []string
 	// Member reports whether a node of this ID belongs to the cluster.
 	Member func(id string) bool
-	// Leaderless reports whether this node may have no leader. It may then have missed that a member has joined.
-	Leaderless func() bool
-	// Incarnation is the random name of this node's data directory. IncarnationOf returns that of a member, "" if it is
-	// not known.
-	Incarnation   string
-	IncarnationOf func(id string) string
-	Logger        hclog.Logger
+	// Introduce returns what this node tells a member when it opens a connection for Raft.
+	Introduce func(id string) Introduction
+	// AcceptRaft decides on a connection for Raft from an authenticated node, which need not be a member.
+	AcceptRaft func(ctx context.Context, id string, caller Introduction) error
+	// Opened, unless nil, is closed once the functions above may be called. Connections wait until then.
+	Opened <-chan struct{}
+	Logger hclog.Logger
 }
 
 // Port is the one port on which nodes talk with each other, both for raft and for calls. Each side proves by its
@@ -195,6 +195,13 @@ func (p *Port) dialAt(ctx context.Context, left int, address, id, protocol strin
 
 // listen accepts until Close.
 func (p *Port) listen() {
+	if p.config.Opened != nil {
+		select {
+		case <-p.config.Opened:
+		case <-p.ctx.Done():
+			return
+		}
+	}
 	refused := quietlog.NewRefusals(p.config.Logger, "refused peer connection")
 	for {
 		raw, err := p.config.Listener.Accept()
@@ -239,10 +246,11 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 	}
 	var protocol, id string
 	var names []string
+	var caller Introduction
 	supported := []string{protocolRaft, protocolCall, protocolJoin}
 	conn, err := p.config.Handshaker.Server(ctx, raw, supported, func(negotiated string, offered, presented []string) (err error) {
-		protocol, names = negotiated, presented
-		id, err = p.verifyCaller(protocol, offered, names)
+		protocol, names, caller = negotiated, presented, introductionIn(offered)
+		id, err = p.verifyCaller(protocol, names)
 		return err
 	})
 	if err != nil {
@@ -260,6 +268,8 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 	consumer := p.raft
 	if protocol != protocolRaft {
 		consumer = p.call
+	} else if err := p.config.AcceptRaft(ctx, id, caller); err != nil {
+		return err
 	}
 	select {
 	case consumer <- peerConn{conn, id}:

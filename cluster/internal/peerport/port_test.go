@@ -44,9 +44,8 @@ func (w *network) openRotating(t *testing.T, id string, certificate func() *tls.
 			}
 			return nil
 		},
-		Member:        func(id string) bool { return slices.Contains([]string{"a", "b", "c"}, id) },
-		IncarnationOf: func(string) string { return "" },
-		Logger:        hclog.NewNullLogger(),
+		Member: func(id string) bool { return slices.Contains([]string{"a", "b", "c"}, id) },
+		Logger: hclog.NewNullLogger(),
 	})
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
 	return p

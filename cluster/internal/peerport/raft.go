@@ -16,8 +16,11 @@ func (p *Port) AcceptRaft(ctx context.Context) (net.Conn, error) {
 	return nil, errClosed
 }
 
-// DialRaft opens a connection for Raft to a member. Unless incarnation is empty, a node with another data directory refuses it
-// (see mark).
+// DialRaft opens a connection for Raft to a member. Unless incarnation is empty, a node with another data directory rejects it.
 func (p *Port) DialRaft(ctx context.Context, id, incarnation string) (net.Conn, error) {
-	return p.dial(ctx, id, protocolRaft, p.mark(id, incarnation))
+	own := p.config.Introduce(id)
+	if incarnation != "" {
+		own.Expects, own.Strict = incarnation, true
+	}
+	return p.dial(ctx, id, protocolRaft, own.marks()...)
 }

@@ -48,6 +48,10 @@ func withoutCaller(command any) waitingCall {
 
 // prepare makes a call fit for Raft, or answers it and returns false.
 func (t *Transport) prepare(call *raft.RPC) bool {
+	if err := t.screen(*call); err != nil {
+		reject(*call, err)
+		return false
+	}
 	switch req := call.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if hasPlaceholder(req) {

@@ -1,8 +1,10 @@
 package raftnet
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -62,14 +64,20 @@ func openPorts(t *testing.T, ids ...string) map[string]*peerport.Port {
 	for _, id := range ids {
 		certificate := authority.Issue(t, id)
 		port := peerport.Listen(peerport.Config{
-			ID:            id,
-			Certificate:   func() *tls.Certificate { return &certificate },
-			Roots:         func() *x509.CertPool { return authority.Roots },
-			Listener:      listeners[id],
-			Resolve:       func(id string) []string { return []string{addresses[id]} },
-			Member:        func(id string) bool { return slices.Contains(ids, id) },
-			IncarnationOf: func(string) string { return "" },
-			Logger:        hclog.NewNullLogger(),
+			ID:          id,
+			Certificate: func() *tls.Certificate { return &certificate },
+			Roots:       func() *x509.CertPool { return authority.Roots },
+			Listener:    listeners[id],
+			Resolve:     func(id string) []string { return []string{addresses[id]} },
+			Member:      func(id string) bool { return slices.Contains(ids, id) },
+			Introduce:   func(string) peerport.Introduction { return peerport.Introduction{} },
+			AcceptRaft: func(_ context.Context, _ string, caller peerport.Introduction) error {
+				if caller.Strict {
+					return errors.New("another incarnation")
+				}
+				return nil
+			},
+			Logger: hclog.NewNullLogger(),
 		})
 		t.Cleanup(func() { require.NoError(t, port.Close()) })
 		ports[id] = port

@@ -146,7 +146,7 @@ func verifyMeta(path string) (newest boltMeta, err error) {
 // a newer version's.
 func verifyNames(conf map[string][]byte) error {
 	known := []string{KeyCurrentTerm, keyVote}
-	for _, value := range []string{keyOwner, keySegments, KeyAddresses, KeyAdmission, KeyBound, KeyForming} {
+	for _, value := range []string{keyOwner, keySegments, KeyAddresses, KeyAdmission, KeyBound, KeyForming, KeyPeers, KeyPlacement} {
 		known = append(known, value, value+sumSuffix)
 	}
 	for name := range conf {

@@ -11,5 +11,7 @@ const (
 	KeyAddresses     = "LeaseholdAddresses" // last known addresses of the members
 	KeyAdmission     = "LeaseholdAdmission" // index that the log of a node that joined has yet to reach
 	KeyBound         = "LeaseholdBound"     // addresses by which a node has asked to join a cluster that may have accepted it
+	KeyPeers         = "LeaseholdPeers"     // the cluster's ID, and the peers that conflict with this node
+	KeyPlacement     = "LeaseholdPlacement" // addresses in the flags of the last start
 	KeyForming       = "LeaseholdForming"   // incarnations of the initial members, kept by the member that forms the cluster
 )

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -12,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A node of a restored cluster is started with its directory from before the restore. It exits with a status other than 0, and the
-// commands in its log repair it.
+// A node of a restored cluster is started with its directory from before the restore. It keeps running, logs the cause, and can
+// be repaired.
 func TestANodeWithADirectoryFromBeforeARestoreSaysWhatHelps(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -35,10 +36,13 @@ func TestANodeWithADirectoryFromBeforeARestoreSaysWhatHelps(t *testing.T) {
 	require.NoError(t, os.RemoveAll(data))
 	require.NoError(t, os.Rename(former, data))
 	ended = c.nextEnd(3)
-	_ = c.tryRestart(3) // it may serve for a moment
+	restart := make(chan error, 1)
+	go func() { restart <- c.tryRestart(3) }()
+	require.Eventually(t, func() bool { return strings.Contains(c.file("node-3", "log"), "different clusters") }, patience, 10*time.Millisecond)
+	require.False(t, ended())
+	c.signal(3, syscall.SIGTERM)
 	require.Eventually(t, ended, patience, 10*time.Millisecond)
-	assert.Contains(t, c.said(), "node-3: ended (exit status 1)")
-	assert.Contains(t, c.file("node-3", "log"), "if that is lost, move away what this one holds, and let the peers fill it (`leasehold repair --data-is-lost`)")
+	<-restart
 
 	require.NoError(t, os.Rename(data, former))
 	require.NoError(t, os.Mkdir(data, 0o700))

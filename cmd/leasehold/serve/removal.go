@@ -79,7 +79,7 @@ func tellRemoval(node *cluster.Node, config Config, logger hclog.Logger) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, cluster.ErrNotMember):
-		logger.Info("this node is no member of the cluster any more and ends; to let it come back, move away what its data directory holds and start it with --join",
+		logger.Info("this node was removed from the cluster and exits; to add it again, start it with --join and a new, empty data directory",
 			"reason", err, "directory", config.DataDir)
 		return nil
 	}

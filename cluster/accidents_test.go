@@ -1,0 +1,310 @@
+package cluster_test
+
+import (
+	"maps"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// reopen starts nodes at their addresses.
+func (v *village) reopen(addresses map[string]string, ids ...string) {
+	for _, id := range ids {
+		v.open(id, listenAt(v.t, addresses[id]), addresses)
+	}
+}
+
+// images returns a village with copies of the directories of closed nodes.
+func (v *village) images(ids ...string) *village {
+	copies := &village{t: v.t, log: v.log, roots: v.roots, dirs: map[string]string{}, certificates: v.certificates, nodes: map[string]*cluster.Node{}}
+	for _, id := range ids {
+		copies.dirs[id] = v.t.TempDir()
+		require.NoError(v.t, os.CopyFS(copies.dirs[id], os.DirFS(v.dirs[id])))
+	}
+	v.t.Cleanup(func() { copies.close(ids...) })
+	return copies
+}
+
+func (v *village) put(id string, names ...string) {
+	v.t.Helper()
+	for _, name := range names {
+		_, err := v.nodes[id].Propose(patient(v.t), create(name, "value"))
+		require.NoError(v.t, err)
+	}
+}
+
+// has makes a linearizable read.
+func (v *village) has(id, name string) bool {
+	v.t.Helper()
+	require.NoError(v.t, v.nodes[id].Barrier(patient(v.t)))
+	return stored(v.nodes[id], name) != ""
+}
+
+func (v *village) awaitNotReady(id, reason string) {
+	v.t.Helper()
+	require.EventuallyWithT(v.t, func(t *assert.CollectT) {
+		assert.ErrorContains(t, v.nodes[id].Ready(), reason)
+	}, clustertest.Patience, 10*time.Millisecond)
+	require.NoError(v.t, v.nodes[id].RemovedBy())
+}
+
+// alone bootstraps a cluster of a, and returns its initial members.
+func (v *village) alone() map[string]string {
+	ports, initial := v.ports("a")
+	v.open("a", ports["a"], initial)
+	v.awaitReady("a")
+	return initial
+}
+
+// grow lets b and c join a, and returns all addresses.
+func (v *village) grow(initial map[string]string) map[string]string {
+	ports, addresses := v.ports("b", "c")
+	for id, port := range ports {
+		v.join(id, port, initial["a"])
+		v.await("a", id, "voter")
+	}
+	v.put("b", "held")
+	require.True(v.t, v.has("c", "held"))
+	maps.Copy(addresses, initial)
+	return addresses
+}
+
+func TestTheFirstNodeWithoutItsVolumeDoesNotBootstrapAgain(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	initial := v.alone()
+	addresses := v.grow(initial)
+	v.close("a")
+	unmounted := v.images("a")
+	require.NoError(t, os.RemoveAll(unmounted.dirs["a"]))
+	unmounted.reopen(initial, "a")
+	unmounted.awaitNotReady("a", "the data directory is empty")
+
+	unmounted.close("a")
+	require.NoError(t, unmounted.belongs("a", v.members("b")), "repair recognizes the cluster")
+	v.close("b", "c")
+	unmounted.reopen(initial, "a")
+	unmounted.awaitNotReady("a", "the data directory is empty")
+	unmounted.close("a")
+
+	v.reopen(addresses, "a", "b")
+	assert.True(t, v.has("a", "held"))
+}
+
+func TestANodeThatBootstrappedAgainStopsServingAndRemovesNobody(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	initial := v.alone()
+	addresses := v.grow(initial)
+	v.close("a", "b", "c")
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.reopen(initial, "a")
+	v.awaitReady("a")
+
+	v.reopen(addresses, "b")
+	v.awaitNotReady("a", "bootstrapped its own cluster")
+	_, err := v.nodes["a"].Propose(patient(t), create("held", "by another"))
+	assert.ErrorIs(t, err, cluster.ErrUnavailable)
+	assert.ErrorIs(t, v.nodes["a"].Barrier(patient(t)), cluster.ErrUnavailable)
+	v.awaitNotReady("b", "different clusters")
+	v.reopen(addresses, "c")
+	assert.True(t, v.has("b", "held"))
+}
+
+func TestAnotherClusterAtTheMembersAddressesRemovesNobody(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	v.close("a", "b", "c")
+	first := v.images("c")
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	require.NoError(t, os.RemoveAll(v.dirs["b"]))
+	v.reopen(map[string]string{"a": addresses["a"], "b": addresses["b"]}, "a", "b")
+	v.put("a", "second")
+	first.reopen(addresses, "c")
+	first.awaitNotReady("c", "different clusters")
+	assert.True(t, v.has("b", "second"))
+}
+
+// After the restart, b's flags and snapshot have the former address and incarnation of c. Only b can win.
+func TestAMajorityWithAReplacementOnAnotherHostElectsALeader(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	require.NoError(t, v.nodes["b"].Raft().Snapshot().Error())
+	v.close("c")
+	former := v.images("c")
+	_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
+	require.NoError(t, err)
+	require.NoError(t, os.RemoveAll(v.dirs["c"]))
+	ports, moved := v.ports("c")
+	v.join("c", ports["c"], addresses["a"])
+	v.await("c", "c", "voter")
+	v.close("c")
+	v.put("b", "acknowledged")
+	v.close("a", "b")
+
+	former.reopen(addresses, "c")
+	v.reopen(addresses, "b")
+	v.join("c", listenAt(t, moved["c"]), addresses["a"])
+	assert.True(t, v.has("c", "acknowledged"))
+}
+
+// rolledBack returns closed nodes with the write "newer", and images of a and b from before it.
+func rolledBack(t *testing.T) (v, older *village, addresses map[string]string) {
+	v = newVillage(t, "a", "b", "c")
+	addresses = v.formed()
+	v.close("a", "b", "c")
+	older = v.images("a", "b")
+	v.reopen(addresses, "a", "b", "c")
+	v.put("c", "one", "two", "three", "newer")
+	v.close("c", "a", "b")
+	return v, older, addresses
+}
+
+func TestARolledBackMajorityLeavesTheNewerLogIntact(t *testing.T) {
+	t.Parallel()
+	for name, writes := range map[string][]string{"shorter log": {"other"}, "longer log": {"1", "2", "3", "4", "5", "6", "7", "8", "9", "other"}} {
+		t.Run(name, func(t *testing.T) {
+			v, older, addresses := rolledBack(t)
+			older.reopen(addresses, "a", "b")
+			older.put("a", writes...)
+			v.reopen(addresses, "c")
+			v.awaitNotReady("c", "conflicts with that of a, b: a member was started from an older copy")
+			assert.False(t, older.has("b", "newer"))
+
+			v.close("c")
+			state, err := cluster.Salvage(v.dirs["c"], hclog.NewNullLogger())
+			require.NoError(t, err)
+			assert.NotNil(t, state.Get(create("newer", "").Key))
+			assert.Nil(t, state.Get(create("other", "").Key))
+
+			older.close("a", "b")
+			v.reopen(addresses, "c")
+			v.awaitNotReady("c", "conflicts with that of a, b")
+			v.reopen(addresses, "a")
+			assert.True(t, v.has("c", "newer"), "the cluster recovers once a current directory is back")
+		})
+	}
+}
+
+func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
+	t.Parallel()
+	v, older, addresses := rolledBack(t)
+	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.ElectionTimeout = time.Hour })
+	older.reopen(addresses, "a", "b")
+	older.awaitNotReady("a", "which c has applied")
+	v.close("c")
+	v.reopen(addresses, "c")
+	assert.True(t, older.has("a", "newer"))
+}
+
+func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
+	t.Parallel()
+	v, older, addresses := rolledBack(t)
+	warning := &sighting{text: "started from an older copy"}
+	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: warning}) })
+	v.reopen(addresses, "a", "b")
+	v.awaitReady("a", "b", "c")
+	v.lead("c")
+	v.put("a", "latest", "very latest")
+	require.False(t, warning.seen.Load())
+	v.close("a")
+	older.reopen(addresses, "a")
+	assert.True(t, older.has("a", "latest"))
+	assert.True(t, warning.seen.Load())
+}
+
+func TestANodeRolledBackToBeforeTheGrowthStopsServing(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	initial := v.alone()
+	v.close("a")
+	older := v.images("a")
+	v.reopen(initial, "a")
+	addresses := v.grow(initial)
+	v.close("a", "b", "c")
+	older.reopen(initial, "a")
+	older.put("a", "other")
+
+	v.reopen(addresses, "b")
+	v.awaitNotReady("b", "older copy")
+	require.NoError(t, v.nodes["b"].AskWhetherMember(patient(t)))
+	v.reopen(addresses, "c")
+	older.awaitNotReady("a", "older copy")
+	assert.True(t, v.has("b", "held"))
+}
+
+// cloned returns a running cluster whose log has the members' addresses, and images of its nodes.
+func cloned(t *testing.T) (v, clones *village, addresses map[string]string) {
+	v = newVillage(t, "a", "b", "c")
+	addresses = v.formed()
+	require.NoError(t, v.nodes["a"].RaiseLevel(patient(t), fsm.LevelMembers))
+	require.Eventually(t, func() bool {
+		return maps.Equal(addresses, v.nodes["a"].RecordedAddresses())
+	}, clustertest.Patience, 10*time.Millisecond)
+	v.close("a", "b", "c")
+	clones = v.images("a", "b", "c")
+	v.reopen(addresses, "a", "b", "c")
+	v.put("a", "production")
+	v.awaitReady("a", "b", "c")
+	return v, clones, addresses
+}
+
+func TestClonesDoNotDialTheOriginal(t *testing.T) {
+	t.Parallel()
+	for _, third := range []string{"moved", "omitted", "inherited"} {
+		t.Run("the third address is "+third, func(t *testing.T) {
+			v, clones, addresses := cloned(t)
+			ports, drill := clones.ports("a", "b", "c")
+			for _, port := range ports {
+				require.NoError(t, port.Close())
+			}
+			switch third {
+			case "omitted":
+				delete(drill, "c")
+			case "inherited":
+				drill["c"] = addresses["c"]
+			}
+			for _, name := range []string{"drill", "after a restart"} {
+				clones.reopen(drill, "a", "b")
+				clones.put("a", name)
+				for id, address := range addresses {
+					assert.NotContains(t, clones.nodes["a"].AddressesOf(id), address)
+					assert.True(t, v.has(id, "production"))
+					assert.False(t, v.has(id, name))
+				}
+				clones.close("a", "b")
+			}
+		})
+	}
+}
+
+func TestASingleCloneStaysIsolatedWhenItsOriginalStops(t *testing.T) {
+	t.Parallel()
+	v, clones, addresses := cloned(t)
+	ports, own := clones.ports("c")
+	clones.open("c", ports["c"], addresses)
+	clones.close("c")
+	v.close("c")
+	clones.open("c", listenAt(t, own["c"]), addresses)
+	clones.awaitNotReady("c", "is a copy of a node that was running at "+addresses["c"])
+	assert.Equal(t, addresses["c"], memberOf(t, v.nodes["a"], "c").Address)
+}
+
+func TestACloneWithUnchangedFlagsIsRejected(t *testing.T) {
+	t.Parallel()
+	v, clones, addresses := cloned(t)
+	ports, _ := clones.ports("c")
+	clones.open("c", ports["c"], addresses, func(c *cluster.Config) { c.Advertise = addresses["c"] })
+	clones.awaitNotReady("c", "the member is the one at "+addresses["c"])
+	assert.True(t, v.has("c", "production"))
+}

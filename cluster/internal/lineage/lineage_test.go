@@ -1,0 +1,51 @@
+package lineage
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func entry(index, term uint64, data string) *raft.Log {
+	return &raft.Log{Index: index, Term: term, Data: []byte(data)}
+}
+
+// history is compacted up to entry 4, and committed up to entry 7 of 8.
+func history(t *testing.T) History {
+	log := raft.NewInmemStore()
+	require.NoError(t, log.StoreLogs([]*raft.Log{entry(5, 2, "a"), entry(6, 4, "b"), entry(7, 4, "c"), entry(8, 4, "d")}))
+	return History{log, Point{Index: 7, Term: 4}}
+}
+
+func TestOnlyEntriesThatFitNoSingleHistoryConflict(t *testing.T) {
+	for name, c := range map[string]struct {
+		point Point
+		want  Relation
+	}{
+		"nothing":                       {Point{}, Unknown},
+		"the tip":                       {history(t).Tip(), Shared},
+		"an earlier entry":              {pointOf(entry(5, 2, "a")), Shared},
+		"an earlier entry without sum":  {Point{Index: 5, Term: 2}, Shared},
+		"another term":                  {pointOf(entry(5, 3, "a")), Conflict},
+		"a reused term":                 {pointOf(entry(7, 4, "x")), Conflict},
+		"compacted":                     {Point{Index: 3, Term: 2}, Unknown},
+		"compacted, of a later term":    {Point{Index: 3, Term: 5}, Conflict},
+		"replaces an uncommitted entry": {pointOf(entry(8, 5, "x")), Unknown},
+		"later, of an earlier term":     {Point{Index: 9, Term: 3}, Conflict},
+	} {
+		assert.Equal(t, c.want, history(t).Compare(c.point), name)
+	}
+}
+
+func TestAnAppendMayReplaceOnlyUncommittedEntries(t *testing.T) {
+	contradicts := func(index, term uint64, entries ...*raft.Log) bool {
+		return history(t).Contradicts(&raft.AppendEntriesRequest{PrevLogEntry: index, PrevLogTerm: term, Entries: entries})
+	}
+	assert.False(t, contradicts(0, 0))
+	assert.False(t, contradicts(6, 4, entry(7, 4, "c"), entry(8, 5, "x")))
+	assert.True(t, contradicts(6, 4, entry(7, 5, "c")))
+	assert.True(t, contradicts(6, 4, entry(7, 4, "x")))
+	assert.True(t, contradicts(6, 3))
+}

@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
+	"github.com/leasehold/leasehold/cluster/internal/peerport"
+)
+
+// A copy of a data directory has the right cluster ID and incarnation. To tell it from the original, a node calls back at the address
+// that it knows, asks which process runs there, and compares their histories. A node acts only on the probes that it makes itself.
+
+// verifyProcess probes a member when a new process calls in its name. If the member does not respond, the caller is accepted: it may
+// have moved.
+func (n *Node) verifyProcess(ctx context.Context, id string, caller peerport.Introduction) error {
+	if caller.Process != "" && n.core() != nil && n.lastMeeting(id).process != caller.Process {
+		answer, address := n.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
+		switch {
+		case address == "":
+			n.meet(id, meeting{incarnation: caller.Incarnation, process: caller.Process})
+		case answer.Process != caller.Process:
+			return fmt.Errorf("two nodes run with copies of the data directory of %s; the member is the one at %s: stop the other", id, address)
+		}
+	}
+	return n.divergedFrom(id)
+}
+
+// probe finds a node's data directory at one of the addresses, and compares their histories. It returns the address, "" if none responds.
+func (n *Node) probe(ctx context.Context, id, incarnation string, addresses []string) (joinAnswer, string) {
+	question := n.joinQuestion()
+	answer, address := n.locate(ctx, id, incarnation, addresses, question)
+	if address == "" {
+		return answer, ""
+	}
+	if incarnation == n.incarnationOf(id) {
+		n.addresses.show(id, answer.Address)
+	}
+	n.meet(id, meeting{incarnation, answer.Process, answer.Committed, time.Now()})
+	if n.compareHistory(answer) == lineage.Conflict {
+		question.CallBack = true
+		n.locate(ctx, id, incarnation, []string{address}, question)
+	}
+	return answer, address
+}
+
+// locate asks at all addresses at once, and returns the first of them at which that incarnation responds.
+func (n *Node) locate(ctx context.Context, id, incarnation string, addresses []string, question joinQuestion) (joinAnswer, string) {
+	if n.config.JoinDial == nil || incarnation == "" {
+		return joinAnswer{}, ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, TimingOf(n.config.ElectionTimeout).Call)
+	defer cancel()
+	question.Only, question.Probe = true, true
+	answers := make([]chan joinAnswer, len(addresses))
+	for i, address := range addresses {
+		answers[i] = make(chan joinAnswer, 1)
+		go func() {
+			answer, _ := n.ask(ctx, address, question)
+			answers[i] <- answer
+		}()
+	}
+	found, at := joinAnswer{}, ""
+	for i, address := range addresses {
+		if answer := <-answers[i]; at == "" && answer.ID == id && answer.Incarnation == incarnation {
+			found, at = answer, address
+			cancel()
+		}
+	}
+	return found, at
+}
+
+// callBack probes a node that has found a conflict. After a rollback this node may not know it as a member.
+func (n *Node) callBack(ctx context.Context, question joinQuestion) {
+	if n.core() == nil || !n.sameCluster(question.ID, peerport.Introduction{Cluster: question.Cluster, Incarnation: question.Incarnation}) {
+		return
+	}
+	addresses := append(n.addresses.of(question.ID), question.Address)
+	if answer, address := n.locate(ctx, question.ID, question.Incarnation, addresses, n.joinQuestion()); address != "" {
+		n.compareHistory(answer)
+	}
+}
+
+// ledVoters returns the voters as ID/INCARNATION, or nil while this node knows no leader.
+func (n *Node) ledVoters() []string {
+	if n.leaderless() {
+		return nil
+	}
+	return n.voterNames()
+}
+
+func (n *Node) voterNames() (names []string) {
+	for _, server := range n.servers() {
+		if id := string(server.ID); server.Suffrage == raft.Voter {
+			names = append(names, string(raftAddress(id, n.incarnationOf(id))))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (n *Node) lastMeeting(id string) meeting {
+	n.peers.mu.Lock()
+	defer n.peers.mu.Unlock()
+	return n.peers.met[id]
+}
+
+func (n *Node) meet(id string, m meeting) {
+	n.peers.mu.Lock()
+	defer n.peers.mu.Unlock()
+	n.peers.met[id] = m
+	if former, diverged := n.peers.diverged[id]; diverged && former != m.incarnation { // it was replaced
+		delete(n.peers.diverged, id)
+		signal(n.peers.changed)
+	}
+}

@@ -1,0 +1,83 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+
+	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+)
+
+// A directory that starts at a new address has either moved or been copied, as for a restore drill. A copy must not reach the original
+// cluster, whose addresses it has in its stable store and its log, and perhaps in its flags.
+
+// placement is what a node remembers of its last start.
+type placement struct {
+	Advertise string            `json:"advertise,omitempty"`
+	Given     map[string]string `json:"given,omitempty"`     // Config.Initial
+	Relocated bool              `json:"relocated,omitempty"` // the addresses in the log may be those of the original cluster
+	Original  string            `json:"original,omitempty"`  // where the node was running of which this one is a copy
+	Ignored   map[string]string `json:"ignored,omitempty"`   // flags that a copy has inherited
+}
+
+// settle compares this start with the last one. A node with a new address forgets all former addresses if its flags move another member
+// too, or if it is still running at its former address.
+func (n *Node) settle(ctx context.Context, hasData bool) error {
+	a, self := n.addresses, n.config.ID
+	var last placement
+	if err := loadJSON(n.stores.Stable, raftstore.KeyPlacement, &last); err != nil {
+		return err
+	}
+	next, former := last, last.Advertise
+	next.Advertise, next.Given = n.config.Advertise, nil
+	if len(a.given) > 0 {
+		next.Given = a.given
+	}
+	if former == "" { // an earlier version ran last
+		former = a.kept[self]
+	}
+	kept, inherited, othersMoved := make(map[string]string), make(map[string]string), false
+	maps.Copy(kept, a.kept)
+	for id, address := range a.given {
+		switch {
+		case id == self:
+		case address == last.Given[id] || address == a.kept[id]:
+			inherited[id] = address
+		default:
+			othersMoved = true
+			if last.Advertise != "" { // the flag is newer than the stored address
+				delete(kept, id)
+			}
+		}
+	}
+	if hasData && former != "" && next.Advertise != "" && next.Advertise != former {
+		next.Original, next.Ignored = "", nil
+		if !othersMoved || len(inherited) > 0 {
+			if _, next.Original = n.locate(ctx, self, n.config.Incarnation, nonEmpty(former, last.Original), n.joinQuestion()); next.Original != "" {
+				next.Ignored = inherited
+			}
+		}
+		if othersMoved || next.Original != "" {
+			next.Relocated, kept = true, map[string]string{self: former}
+			n.logger.Info("the node has a new address and no longer uses the members' former addresses", "former", former)
+		}
+	}
+	a.placement = next
+	if err := a.isolation(); err != nil {
+		n.logger.Warn("not connecting to the original cluster", "reason", err)
+	}
+	// In this order, a start after a crash comes to the same result.
+	if err := a.keep(n.stores.Stable, kept); err != nil || reflect.DeepEqual(next, last) {
+		return err
+	}
+	return n.stores.Stable.Set([]byte(raftstore.KeyPlacement), encodeJSON(next))
+}
+
+// isolation returns an error if this node is known to be a copy.
+func (a *addresses) isolation() error {
+	if a.placement.Original == "" {
+		return nil
+	}
+	return fmt.Errorf("the data directory is a copy of a node that was running at %s, so this node connects only to new addresses in --initial-cluster", a.placement.Original)
+}
