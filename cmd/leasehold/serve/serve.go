@@ -62,7 +62,7 @@ func Command() *cobra.Command {
 			process.LogLibraries(logger.Named("library"))
 			tellUnknownVariables(cmd.Flags(), logger)
 			err := serve(ctx, config, hangup, logger)
-			if errors.Is(err, errStillMember) {
+			if errors.Is(err, errStillMember) || diskFull(err) { // a disk can fill up again during the start
 				process.Restart(ctx, err, logger)
 			}
 			return err
