@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -98,6 +99,12 @@ func (s snapshotsOn) Create(version raft.SnapshotVersion, index, term uint64, co
 		return sink, err
 	}
 	return &slowSink{SnapshotSink: sink, disk: s.disk}, err
+}
+
+// Open takes time, so that a leader that sends snapshots in a loop does not stop the simulated clock.
+func (s snapshotsOn) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	time.Sleep(100 * time.Millisecond)
+	return s.SnapshotStore.Open(id)
 }
 
 type slowSink struct {
