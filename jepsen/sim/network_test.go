@@ -145,3 +145,19 @@ func TestWritersWaitForReaders(t *testing.T) {
 		assert.Equal(t, window, sent)
 	})
 }
+
+func TestAClientLearnsOfARejectedHandshakeAtItsFirstRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := join(t)
+		go func() {
+			_, _ = plainHandshake("b").Server(t.Context(), j.far, []string{"other", "raft"}, func(protocol string, offered, names []string) error {
+				assert.Equal(t, []any{"raft", []string{"raft", "mark"}, []string{"a"}}, []any{protocol, offered, names})
+				return errRefused
+			})
+		}()
+		conn, err := plainHandshake("a").Client(t.Context(), j.near, []string{"raft", "mark"}, func(string, []string) error { return nil })
+		require.NoError(t, err)
+		_, err = conn.Read(make([]byte, 1))
+		assert.ErrorIs(t, err, errAlert)
+	})
+}

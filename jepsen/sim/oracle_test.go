@@ -59,3 +59,19 @@ func TestTheOracleRejectsEachContradiction(t *testing.T) {
 		assert.ErrorContains(t, contradict(o), want)
 	}
 }
+
+func TestAQuorumMustHoldForAnUndecidedChangeOfMembers(t *testing.T) {
+	a, b, c := &instance{nodeID: "a"}, &instance{nodeID: "b"}, &instance{nodeID: "c"}
+	o := newOracle()
+	o.begin([]*instance{a, b, c})
+	assert.True(t, o.quorum([]*instance{a, c}))
+	assert.False(t, o.quorum([]*instance{a, {nodeID: "c", incarnation: "other"}}))
+
+	withoutC := raft.EncodeConfiguration(raft.Configuration{Servers: o.members[:2]})
+	require.NoError(t, o.stored([]*raft.Log{{Index: 5, Term: 2, Type: raft.LogConfiguration, Data: withoutC}}))
+	assert.False(t, o.quorum([]*instance{a, c}))
+	assert.False(t, o.removed(c.server()))
+
+	require.NoError(t, o.applied(&raft.Log{Index: 5, Term: 3}))
+	assert.True(t, o.quorum([]*instance{a, c}), "another entry took its place")
+}

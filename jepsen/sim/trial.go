@@ -65,7 +65,6 @@ func newTrial(seed uint64, o Options) *trial {
 		t.plan.Nodes = cmp.Or(o.Nodes, pick(t.rand, 3, 3, 3, 4, 5))
 		t.plan.addAccidents(&t.limits, t.rand)
 	}
-	t.gate()
 	return t
 }
 

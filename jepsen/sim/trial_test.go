@@ -71,6 +71,30 @@ func TestAPowerLossTakesWhatWasNotSynced(t *testing.T) {
 	assert.NotEmpty(t, sentence)
 }
 
+func TestTheClusterSurvivesEachAccident(t *testing.T) {
+	o := Options{Nodes: 3, Scratch: t.TempDir()}
+	for _, kind := range slices.Compact(slices.Concat(accidents, finalAccidents)) {
+		trial := newPlainTrial(1, o)
+		trial.limits = cluster.Config{}
+		trial.plan = trialPlan{
+			Nodes: 3, Grown: true, Accidents: []accident{growth, kind}, Round: time.Second, Faults: []fault{kill},
+			FaultEvery: time.Second, CallEvery: 100 * ms, Downtime: 50 * ms, Link: ms, Sync: ms, Snapshot: ms,
+		}
+		b, err := trial.bubble(t, o)
+		require.NoError(t, err)
+		assert.Equal(t, check.Pass, b.Report.Verdict, "%s: %s", kind, b.Report.Sentence)
+		assert.Positive(t, b.Report.Counts[string(kind)], kind)
+	}
+}
+
+func TestATrialFindsAHealthyNodeThatExits(t *testing.T) {
+	sentence, _ := firstFailure(t, func(p *trialPlan) { p.Files = false }, func(config *cluster.Config) {
+		exit := config.Exit
+		time.AfterFunc(time.Second, func() { exit(cluster.ErrWiped) })
+	})
+	assert.Contains(t, sentence, "is healthy, but exits")
+}
+
 // misreading changes each value before it applies it.
 type misreading struct{ raft.BatchingFSM }
 
