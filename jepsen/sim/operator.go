@@ -72,11 +72,11 @@ func (t *trial) withoutFaults(d time.Duration) {
 // outage sometimes takes a minority away until the next outage or endOutage, and demands that the others serve. Those may restart
 // too, and they include the members that were absent before.
 func (t *trial) outage() {
-	if t.rand.Float64() >= t.plan.Outages || !t.formed.Load() {
+	if t.rand.Float64() >= t.plan.Outages || len(t.absent) > 0 && t.rand.IntN(2) == 0 || !t.formed.Load() {
 		return
 	}
 	voters, staying := t.shuffledVoters(), t.instancesWith((*instance).member)
-	restart, lag := t.rand.IntN(2) == 0, t.rand.IntN(3) == 0
+	restart, lag := t.rand.IntN(2) == 0, t.rand.IntN(2) == 0
 	var absent []func()
 	for _, i := range voters {
 		rest := slices.DeleteFunc(slices.Clone(staying), func(other *instance) bool { return other == i })
@@ -149,11 +149,17 @@ func (t *trial) newID() string {
 
 func (t *trial) newAddress() string { return fmt.Sprint("host-", t.addresses.Add(1), peerPort) }
 
-// newMember returns an instance that will join through the other nodes, in random order.
+// newMember returns an instance that will join through the other nodes. It asks an absent one first, which knows least.
 func (t *trial) newMember(id, address string) *instance {
 	f := flags{address: address}
-	for _, i := range t.instancesWith(func(i *instance) bool { return !i.foreign && !t.oracle.removed(i.server()) }) {
-		f.join = slices.Insert(f.join, rand.N(len(f.join)+1), i.address())
+	others := t.instancesWith(func(i *instance) bool { return !i.foreign && !t.oracle.removed(i.server()) })
+	for _, k := range rand.Perm(len(others)) {
+		i := others[k]
+		at := 0
+		if i.present() {
+			at = len(f.join)
+		}
+		f.join = slices.Insert(f.join, at, i.address())
 	}
 	return t.newInstance(id, f, false, nil)
 }

@@ -80,7 +80,7 @@ func (p *trialPlan) churn(limits *cluster.Config, r *rand.Rand) {
 func (p *trialPlan) addAccidents(limits *cluster.Config, r *rand.Rand) {
 	p.Rounds, p.Joins, p.Removals, p.Early, p.Files = 0, 0, 0, false, p.Files && r.IntN(2) == 0
 	p.Round, p.CallEvery = spread(r.Float64(), 500*ms, 3*time.Second), spread(r.Float64(), 60*ms, 300*ms)
-	p.Lossy, p.Disruptive, p.Outages = p.Lossy/2, p.Disruptive/2, pick(r, 0, 0.5, 1)
+	p.Lossy, p.Disruptive, p.Outages = p.Lossy/2, p.Disruptive/2, pick(r, 0, 0.6, 1, 1)
 	limits.SnapshotBytes = pick(r, 0, 2<<10, limits.SnapshotBytes)
 	if p.Grown = r.IntN(3) == 0; p.Grown {
 		p.Accidents = []accident{growth}
