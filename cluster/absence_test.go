@@ -189,5 +189,5 @@ func TestANonvoterThatIsToldToStandDoesNot(t *testing.T) {
 	v.open("a", ports["a"], map[string]string{"a": addresses["a"]})
 	v.join("d", ports["d"], addresses["a"], func(c *cluster.Config) { c.JoinAsNonvoter = true })
 	v.awaitReady("d")
-	require.ErrorContains(t, v.nodes["a"].Campaign("d"), "no voter")
+	require.ErrorContains(t, v.nodes["a"].Campaign("d"), "not a voter")
 }

@@ -56,6 +56,18 @@ func (v *village) awaitNotReady(id, reason string) {
 	require.NoError(v.t, v.nodes[id].RemovedBy())
 }
 
+// compact makes nodes drop their whole log.
+func (v *village) compact(ids ...string) {
+	for _, id := range ids {
+		require.NoError(v.t, v.nodes[id].Barrier(patient(v.t)))
+		r := v.nodes[id].Raft()
+		settings := r.ReloadableConfig()
+		settings.TrailingLogs = 0
+		require.NoError(v.t, r.ReloadConfig(settings))
+		require.NoError(v.t, r.Snapshot().Error())
+	}
+}
+
 // alone bootstraps a cluster of a, and returns its initial members.
 func (v *village) alone() map[string]string {
 	ports, initial := v.ports("a")
@@ -117,6 +129,28 @@ func TestANodeThatBootstrappedAgainStopsServingAndRemovesNobody(t *testing.T) {
 	v.awaitNotReady("b", "different clusters")
 	v.reopen(addresses, "c")
 	assert.True(t, v.has("b", "held"))
+
+	_, err = v.nodes["b"].RemoveMember(patient(t), "a", false)
+	require.NoError(t, err)
+	for range 3 { // a call from before the removal may still arrive
+		v.nodes["a"].ExpireSuspension()
+		v.awaitNotReady("a", "bootstrapped its own cluster")
+	}
+	v.close("b", "c")
+	require.Eventually(t, func() bool { v.nodes["a"].ExpireSuspension(); return v.nodes["a"].Ready() == nil }, clustertest.Patience, 10*time.Millisecond)
+}
+
+func TestANonvoterKeepsTheOnlyVoterFromServingWithoutItsVolume(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b")
+	initial := v.alone()
+	ports, _ := v.ports("b")
+	v.join("b", ports["b"], initial["a"], func(c *cluster.Config) { c.JoinAsNonvoter = true })
+	v.awaitReady("b")
+	v.close("a")
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.reopen(initial, "a")
+	v.awaitNotReady("a", "but b expects")
 }
 
 func TestAnotherClusterAtTheMembersAddressesRemovesNobody(t *testing.T) {
@@ -166,6 +200,7 @@ func rolledBack(t *testing.T) (v, older *village, addresses map[string]string) {
 	older = v.images("a", "b")
 	v.reopen(addresses, "a", "b", "c")
 	v.put("c", "one", "two", "three", "newer")
+	v.compact("c")
 	v.close("c", "a", "b")
 	return v, older, addresses
 }
@@ -177,6 +212,7 @@ func TestARolledBackMajorityLeavesTheNewerLogIntact(t *testing.T) {
 			v, older, addresses := rolledBack(t)
 			older.reopen(addresses, "a", "b")
 			older.put("a", writes...)
+			older.compact("a", "b")
 			v.reopen(addresses, "c")
 			v.awaitNotReady("c", "conflicts with that of a, b: a member was started from an older copy")
 			assert.False(t, older.has("b", "newer"))
@@ -231,6 +267,7 @@ func TestANodeRolledBackToBeforeTheGrowthStopsServing(t *testing.T) {
 	older := v.images("a")
 	v.reopen(initial, "a")
 	addresses := v.grow(initial)
+	v.compact("b", "c")
 	v.close("a", "b", "c")
 	older.reopen(initial, "a")
 	older.put("a", "other")
@@ -241,6 +278,12 @@ func TestANodeRolledBackToBeforeTheGrowthStopsServing(t *testing.T) {
 	v.reopen(addresses, "c")
 	older.awaitNotReady("a", "older copy")
 	assert.True(t, v.has("b", "held"))
+
+	older.close("a")
+	v.put("b", "later")
+	v.compact("b", "c")
+	v.reopen(addresses, "a")
+	assert.True(t, v.has("a", "later"), "its current directory is accepted again")
 }
 
 // cloned returns a running cluster whose log has the members' addresses, and images of its nodes.
@@ -291,11 +334,12 @@ func TestClonesDoNotDialTheOriginal(t *testing.T) {
 func TestASingleCloneStaysIsolatedWhenItsOriginalStops(t *testing.T) {
 	t.Parallel()
 	v, clones, addresses := cloned(t)
-	ports, own := clones.ports("c")
+	ports, _ := clones.ports("c")
 	clones.open("c", ports["c"], addresses)
 	clones.close("c")
 	v.close("c")
-	clones.open("c", listenAt(t, own["c"]), addresses)
+	ports, _ = clones.ports("c")
+	clones.open("c", ports["c"], addresses)
 	clones.awaitNotReady("c", "is a copy of a node that was running at "+addresses["c"])
 	assert.Equal(t, addresses["c"], memberOf(t, v.nodes["a"], "c").Address)
 }

@@ -56,7 +56,7 @@ func TestAReplicaThatDiffersEndsItself(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		require.NotNil(t, ended.Load())
 		require.ErrorIs(t, *ended.Load(), cluster.ErrDiffers)
-		require.ErrorContains(t, *ended.Load(), "node-1, node-2 hold")
+		require.ErrorContains(t, *ended.Load(), "node-1, node-2 have")
 		assert.Error(t, c.Node(3).Ready())
 		assert.GreaterOrEqual(t, c.Node(3).Summary().AgreedIndex, agreed)
 		for _, node := range c.Nodes()[:2] {

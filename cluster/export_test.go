@@ -81,3 +81,6 @@ func (n *Node) RecordedAddresses() map[string]string {
 	}
 	return all
 }
+
+// ExpireSuspension has the effect of a long time without contact.
+func (n *Node) ExpireSuspension() { n.peers.suspended.current.Store(nil) }

@@ -39,8 +39,10 @@ type joinQuestion struct {
 	// Versions up to v0.3.1 ignore the rest.
 	Cluster   string        `json:"cluster,omitempty"`
 	Committed lineage.Point `json:"committed,omitzero"`
-	Probe     bool          `json:"probe,omitempty"`    // with Only: the asker wants no verdict
-	CallBack  bool          `json:"callBack,omitempty"` // with Probe: the asker has found a conflict
+	Probe     bool          `json:"probe,omitempty"`     // with Only: the asker wants no verdict
+	Peer      string        `json:"peer,omitempty"`      // with Probe: the ID that the asker expects here
+	Directory string        `json:"directory,omitempty"` // and its incarnation
+	CallBack  bool          `json:"callBack,omitempty"`  // with Probe: the asker has found a conflict
 }
 
 // joinAnswer is the answer of the cluster, which the member that was asked passes on.
@@ -147,7 +149,7 @@ func (n *Node) loadBinding() error {
 func (n *Node) joinQuestion() joinQuestion {
 	return joinQuestion{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise,
-		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.clusterName(), Committed: n.history().Tip(),
+		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.clusterName(), Committed: n.fullHistory().Tip(),
 	}
 }
 
@@ -239,7 +241,7 @@ func (n *Node) answerJoining(ctx context.Context, conn net.Conn) error {
 	}
 	answer.ID, answer.Incarnation, answer.Revision = n.config.ID, n.config.Incarnation, n.State().Revision()
 	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.clusterName(), n.peers.process, n.config.Advertise, n.ledVoters()
-	history := n.history()
+	history := n.fullHistory()
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
@@ -254,11 +256,9 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 	case proven != nil && !slices.Contains(proven, question.ID):
 		return joinAnswer{}, fmt.Errorf("the certificate names %v, not %s", proven, question.ID)
 	case question.Probe:
-		if question.CallBack {
-			n.callBack(ctx, question)
-		}
+		n.probedBy(ctx, question)
 		return joinAnswer{}, nil
-	case n.otherCluster(question.ID, peerport.Introduction{Cluster: question.Cluster}):
+	case n.otherCluster(question.ID, question.introduction()):
 		return joinAnswer{}, errOtherCluster
 	case n.peers.suspended.err() != nil:
 		return joinAnswer{}, n.peers.suspended.err()

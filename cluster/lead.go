@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"context"
+	"hash/crc32"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -103,10 +105,9 @@ func (n *Node) lead(ctx context.Context) error {
 			return err
 		}
 	}
-	if n.machine.Cluster() == "" {
-		if _, err := n.committer.Commit(ctx, fsm.ClusterCommand(n.newClusterName())); err != nil {
-			return err
-		}
+	start := lineage.Point{Index: index, Term: entry.Term, Leader: crc32.ChecksumIEEE([]byte(n.peers.process))}
+	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(n.newClusterName()), lineage.TermCommand(start)); err != nil {
+		return err
 	}
 	// A new or restored cluster has the machine's default, which large writes would fill before compact first runs.
 	if limit := uint64(n.config.HistoryBytes); n.History().Limit() > limit {

@@ -90,6 +90,11 @@ func (n *Node) announce(ctx context.Context) {
 				calls.Go(func() { n.callMember(ctx, id) })
 			}
 		}
+		n.peers.mu.Lock()
+		for _, rival := range n.peers.rivals {
+			calls.Go(func() { n.callBack(ctx, rival) })
+		}
+		n.peers.mu.Unlock()
 		calls.Wait()
 		select {
 		case <-ctx.Done():

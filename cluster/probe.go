@@ -13,7 +13,7 @@ import (
 )
 
 // A copy of a data directory has the right cluster ID and incarnation. To tell it from the original, a node calls back at the address
-// that it knows, asks which process runs there, and compares their histories. A node acts only on the probes that it makes itself.
+// that it knows, asks which process runs there, and compares their histories.
 
 // verifyProcess probes a member when a new process calls in its name. If the member does not respond, the caller is accepted: it may
 // have moved.
@@ -21,6 +21,8 @@ func (n *Node) verifyProcess(ctx context.Context, id string, caller peerport.Int
 	if caller.Process != "" && n.core() != nil && n.lastMeeting(id).process != caller.Process {
 		answer, address := n.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
 		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
 		case address == "":
 			n.meet(id, meeting{incarnation: caller.Incarnation, process: caller.Process})
 		case answer.Process != caller.Process:
@@ -33,6 +35,7 @@ func (n *Node) verifyProcess(ctx context.Context, id string, caller peerport.Int
 // probe finds a node's data directory at one of the addresses, and compares their histories. It returns the address, "" if none responds.
 func (n *Node) probe(ctx context.Context, id, incarnation string, addresses []string) (joinAnswer, string) {
 	question := n.joinQuestion()
+	question.Peer, question.Directory = id, incarnation
 	answer, address := n.locate(ctx, id, incarnation, addresses, question)
 	if address == "" {
 		return answer, ""
@@ -74,15 +77,40 @@ func (n *Node) locate(ctx context.Context, id, incarnation string, addresses []s
 	return found, at
 }
 
-// callBack probes a node that has found a conflict. After a rollback this node may not know it as a member.
-func (n *Node) callBack(ctx context.Context, question joinQuestion) {
-	if n.core() == nil || !n.sameCluster(question.ID, peerport.Introduction{Cluster: question.Cluster, Incarnation: question.Incarnation}) {
+// probedBy handles the probe of a node that has found a conflict, or that expects a member of another cluster here.
+func (n *Node) probedBy(ctx context.Context, question joinQuestion) {
+	switch caller := question.introduction(); {
+	case question.Peer != n.config.ID:
+		return
+	case n.otherCluster(question.ID, caller):
+		n.noteClaim(question.ID, caller)
+	case question.CallBack && n.core() != nil:
+		n.callBack(ctx, question)
+	default:
 		return
 	}
-	addresses := append(n.addresses.of(question.ID), question.Address)
-	if answer, address := n.locate(ctx, question.ID, question.Incarnation, addresses, n.joinQuestion()); address != "" {
+	if n.peers.suspended.err() != nil {
+		n.peers.mu.Lock()
+		defer n.peers.mu.Unlock()
+		n.peers.rivals[question.ID] = question
+	}
+}
+
+// callBack probes the sender of a probe, which this node may not know as a member. It is repeated for each node that has suspended this
+// one: that node stops calling when its cluster removes this member, but it goes on serving.
+func (n *Node) callBack(ctx context.Context, question joinQuestion) {
+	addresses := nonEmpty(append(n.addresses.of(question.ID), question.Address)...)
+	switch answer, address := n.locate(ctx, question.ID, question.Incarnation, addresses, n.joinQuestion()); {
+	case address == "":
+	case n.otherCluster(question.ID, question.introduction()):
+		n.noteClaim(question.ID, question.introduction())
+	default:
 		n.compareHistory(answer)
 	}
+}
+
+func (q joinQuestion) introduction() peerport.Introduction {
+	return peerport.Introduction{Cluster: q.Cluster, Incarnation: q.Incarnation, Expects: q.Directory}
 }
 
 // ledVoters returns the voters as ID/INCARNATION, or nil while this node knows no leader.

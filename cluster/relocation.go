@@ -52,9 +52,10 @@ func (n *Node) settle(ctx context.Context, hasData bool) error {
 		}
 	}
 	if hasData && former != "" && next.Advertise != "" && next.Advertise != former {
-		next.Original, next.Ignored = "", nil
-		if !othersMoved || len(inherited) > 0 {
-			if _, next.Original = n.locate(ctx, self, n.config.Incarnation, nonEmpty(former, last.Original), n.joinQuestion()); next.Original != "" {
+		if next.Advertise == last.Original { // it takes the original's place
+			next.Original, next.Ignored = "", nil
+		} else if last.Original == "" && (!othersMoved || len(inherited) > 0) {
+			if _, next.Original = n.locate(ctx, self, n.config.Incarnation, []string{former}, n.joinQuestion()); next.Original != "" {
 				next.Ignored = inherited
 			}
 		}

@@ -34,9 +34,18 @@ func (n *Node) history() lineage.History {
 	return lineage.History{Log: n.stores.Log, End: end}
 }
 
+// fullHistory also covers the compacted part of the log. It takes the machine's lock, so appends do not use it.
+func (n *Node) fullHistory() lineage.History {
+	h := lineage.History{Log: n.stores.Log, End: n.appliedBefore, Terms: lineage.TermsOf(n.machine)}
+	if h.Terms.Applied.Index >= h.End.Index {
+		h.End = h.Terms.Applied
+	}
+	return h
+}
+
 // compareHistory completes the comparison that the sender of an answer has begun, and acts on the result.
 func (n *Node) compareHistory(answer joinAnswer) lineage.Relation {
-	relation := max(answer.Relation, n.history().Compare(answer.Committed))
+	relation := max(answer.Relation, n.fullHistory().Compare(answer.Committed))
 	switch {
 	case relation == lineage.Shared: // its current data directory is back
 		n.reconcile(answer.ID)
@@ -110,6 +119,9 @@ func (n *Node) screen(call raft.WithRPCHeader, currentTerm func() uint64) error 
 			n.diverge(from, "")
 		}
 	case *raft.InstallSnapshotRequest:
+		if history.End.Index > 0 { // only the sender can tell whether its snapshot contains this node's history
+			n.probe(n.ctx, from, n.lastMeeting(from).incarnation, n.addresses.of(from))
+		}
 		if history.Compare(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}) == lineage.Conflict {
 			n.diverge(from, "")
 		}
@@ -131,7 +143,7 @@ func (n *Node) lacksCommitted(logEnd lineage.Point) error {
 	defer n.peers.mu.Unlock()
 	for id, m := range n.peers.met {
 		if _, diverged := n.peers.diverged[id]; !diverged && logEnd.Before(m.committed) && time.Since(m.at) < n.evidenceLasts() {
-			err := fmt.Errorf("a candidate lacks entry %d, which %s has applied; if this lasts, members were started from older copies of their data directories", m.committed.Index, id)
+			err := fmt.Errorf("a candidate lacks entry %d, which %s has applied; if this persists, %w", m.committed.Index, id, errDiverged)
 			n.peers.obstacle.set(err, n.evidenceLasts())
 			return err
 		}
@@ -146,9 +158,9 @@ const appliedEvery = 100 * time.Millisecond
 func (n *Node) keepApplied(ctx context.Context) {
 	for kept := n.appliedBefore.Index; ; {
 		stopping := n.machine.WaitIndex(ctx, kept+1) != nil || ctx.Err() != nil
-		if index, term := n.machine.Applied(); index > kept {
-			kept = index
-			if err := datadir.WriteApplied(n.config.Dir, n.config.Incarnation, index, term); err != nil {
+		if applied := n.fullHistory().End; applied.Index > kept {
+			kept = applied.Index
+			if err := datadir.WriteApplied(n.config.Dir, n.config.Incarnation, applied); err != nil {
 				n.logger.Debug("failed to store the applied index", "error", err)
 			}
 		}

@@ -33,10 +33,11 @@ type peers struct {
 	obstacle  condition              // what may explain that it has no leader
 	changed   chan struct{}          // capacity 1: there is something to store
 
-	mu       sync.Mutex         // guards what follows
-	met      map[string]meeting // by ID
-	diverged map[string]string  // incarnations of the nodes whose history conflicts with this one's, by ID
-	claimant string             // see noteClaim
+	mu       sync.Mutex              // guards what follows
+	met      map[string]meeting      // by ID
+	diverged map[string]string       // incarnations of the nodes whose history conflicts with this one's, by ID
+	rivals   map[string]joinQuestion // the probes that have suspended this node, by ID
+	claimant string                  // see noteClaim
 }
 
 // meeting is the last contact with a member's process.
@@ -51,7 +52,7 @@ func (n *Node) clusterName() string {
 	if name := n.peers.cluster.Load(); name != nil {
 		return *name
 	}
-	name := n.machine.Cluster()
+	name := lineage.Cluster(n.machine)
 	n.learnCluster(name)
 	return name
 }
@@ -117,7 +118,7 @@ func (n *Node) checkMember(id string, peer peerport.Introduction) error {
 
 // noteClaim handles a call from another cluster that has a member with this node's ID and address. If this node bootstraps alone, it
 // is probably that member without its volume, and would give each Lease a second holder. So it never bootstraps after such a call. If it
-// already has, it rejects requests while the calls go on. A restore replaces the former cluster on purpose.
+// already has, it rejects requests while it is in contact with the caller. A restore replaces the former cluster on purpose.
 func (n *Node) noteClaim(by string, caller peerport.Introduction) {
 	switch stage := n.life.now(); {
 	case stage.phase == waiting && len(n.forms()) == 1:

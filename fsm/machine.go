@@ -107,6 +107,18 @@ func (m *Machine) Incarnation(node string) (string, bool) {
 	return incarnation, ok
 }
 
+// Sessions returns the open session of each node, and the result of Applied at the same moment.
+func (m *Machine) Sessions() (open map[string]SessionID, index, term uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	open = make(map[string]SessionID, len(m.sessions.open))
+	for id, session := range m.sessions.open {
+		open[session.node] = id
+	}
+	index, term = m.Applied()
+	return open, index, term
+}
+
 // StoreConfiguration implements raft.ConfigurationStore. Raft calls it instead of ApplyBatch when it applies entries
 // one at a time. The machine keeps only the index, which must advance, and not the configuration.
 func (m *Machine) StoreConfiguration(index uint64, _ raft.Configuration) {

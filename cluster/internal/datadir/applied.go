@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -15,18 +16,18 @@ import (
 // which entries must never be replaced. Any earlier value is still true, so the file is not synced, and is ignored if it is corrupt.
 const appliedFile = "applied"
 
-// ReadApplied returns what WriteApplied stored for this incarnation, or zeros.
-func ReadApplied(dir, incarnation string) (index, term uint64) {
+// ReadApplied returns what WriteApplied stored for this incarnation, or the zero value.
+func ReadApplied(dir, incarnation string) (p lineage.Point) {
 	data, _ := os.ReadFile(filepath.Join(dir, appliedFile))
-	if _, err := fmt.Sscanf(string(data), "%d %d", &index, &term); err != nil || string(data) != appliedLine(incarnation, index, term) {
-		return 0, 0
+	if _, err := fmt.Sscanf(string(data), "%d %d %d", &p.Index, &p.Term, &p.Leader); err != nil || string(data) != appliedLine(incarnation, p) {
+		return lineage.Point{}
 	}
-	return index, term
+	return p
 }
 
 // WriteApplied overwrites the file in place.
-func WriteApplied(dir, incarnation string, index, term uint64) error {
-	path, line := filepath.Join(dir, appliedFile), appliedLine(incarnation, index, term)
+func WriteApplied(dir, incarnation string, p lineage.Point) error {
+	path, line := filepath.Join(dir, appliedFile), appliedLine(incarnation, p)
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return durable.WriteShared(path, []byte(line))
@@ -39,7 +40,7 @@ func WriteApplied(dir, incarnation string, index, term uint64) error {
 }
 
 // appliedLine always has the same length.
-func appliedLine(incarnation string, index, term uint64) string {
-	numbers := fmt.Sprintf("%020d %020d", index, term)
+func appliedLine(incarnation string, p lineage.Point) string {
+	numbers := fmt.Sprintf("%020d %020d %010d", p.Index, p.Term, p.Leader)
 	return fmt.Sprintf("%s %08x\n", numbers, crc32.ChecksumIEEE([]byte(numbers+incarnation)))
 }

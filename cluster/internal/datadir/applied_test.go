@@ -7,19 +7,18 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 )
 
 func TestACorruptOrForeignAppliedIndexIsIgnored(t *testing.T) {
 	dir := t.TempDir()
-	read := func(incarnation string) [2]uint64 {
-		index, term := ReadApplied(dir, incarnation)
-		return [2]uint64{index, term}
-	}
-	assert.Zero(t, read("A"))
-	require.NoError(t, WriteApplied(dir, "A", 9, 2))
-	require.NoError(t, WriteApplied(dir, "A", 1234, 5))
-	assert.Equal(t, [2]uint64{1234, 5}, read("A"))
-	assert.Zero(t, read("B"))
+	last := lineage.Point{Index: 1234, Term: 5, Leader: 77}
+	assert.Zero(t, ReadApplied(dir, "A"))
+	require.NoError(t, WriteApplied(dir, "A", lineage.Point{Index: 9, Term: 2}))
+	require.NoError(t, WriteApplied(dir, "A", last))
+	assert.Equal(t, last, ReadApplied(dir, "A"))
+	assert.Zero(t, ReadApplied(dir, "B"))
 
 	path := filepath.Join(dir, appliedFile)
 	data, err := os.ReadFile(path)
@@ -30,7 +29,7 @@ func TestACorruptOrForeignAppliedIndexIsIgnored(t *testing.T) {
 	for i := range data {
 		data[i] ^= 1
 		require.NoError(t, os.WriteFile(path, data, 0o600))
-		assert.Zero(t, read("A"), "byte %d", i)
+		assert.Zero(t, ReadApplied(dir, "A"), "byte %d", i)
 		data[i] ^= 1
 	}
 }

@@ -1,5 +1,5 @@
-// Package lineage detects that two members have committed different histories. Raft rules that out unless members forget votes and
-// entries, as they do when they start from older copies of their data directories. The package only compares; it starts no goroutine.
+// Package lineage identifies a cluster and its committed history. Raft rules out two histories in one cluster, unless members forget
+// votes and entries, as they do when they start from older copies of their data directories. The package starts no goroutine.
 package lineage
 
 import (
@@ -10,14 +10,20 @@ import (
 
 // Point names a log entry. Members that were rolled back can reuse a term, so index and term alone do not identify one.
 type Point struct {
-	Index uint64 `json:"index"`
-	Term  uint64 `json:"term"`
-	Sum   uint32 `json:"sum,omitempty"` // CRC of a command's data; 0 if unknown
+	Index  uint64 `json:"index"`
+	Term   uint64 `json:"term"`
+	Sum    uint32 `json:"sum,omitempty"`    // checksum of the entry's data and type; 0 if unknown
+	Leader uint32 `json:"leader,omitempty"` // random name of the term's leader; 0 unless it was recorded up to Index
 }
 
 // Before reports whether a log that ends at p is less up to date than one that ends at other (the Raft paper, 5.4.1).
 func (p Point) Before(other Point) bool {
 	return p.Term < other.Term || p.Term == other.Term && p.Index < other.Index
+}
+
+// crosses reports whether no log can have both entries: terms never fall along a log.
+func (p Point) crosses(other Point) bool {
+	return p.Index >= other.Index && p.Term < other.Term || p.Index <= other.Index && p.Term > other.Term
 }
 
 // Relation is the result of a comparison. Of the results of two members, the greater one holds.
@@ -31,14 +37,15 @@ const (
 
 // History is a log that is committed up to End.
 type History struct {
-	Log raft.LogStore
-	End Point
+	Log   raft.LogStore
+	End   Point
+	Terms Terms // optional
 }
 
 // Tip returns End, with its sum if the log still has that entry.
 func (h History) Tip() Point {
 	if p, held := h.at(h.End.Index); held && p.Term == h.End.Term {
-		return p
+		h.End.Sum = p.Sum
 	}
 	return h.End
 }
@@ -48,8 +55,14 @@ func (h History) Compare(p Point) Relation {
 	switch {
 	case p.Index == 0 || h.End.Index == 0:
 		return Unknown
-	case p.Index >= h.End.Index && p.Term < h.End.Term, p.Index <= h.End.Index && p.Term > h.End.Term: // terms never fall along a log
+	case p.crosses(h.End), p.Term == h.End.Term && p.Leader != 0 && h.End.Leader != 0 && p.Leader != h.End.Leader:
 		return Conflict
+	}
+	return max(h.Terms.compare(p), h.compareEntry(p))
+}
+
+func (h History) compareEntry(p Point) Relation {
+	switch {
 	case p.Index > h.End.Index:
 		return Unknown
 	case p.Index == h.End.Index && p.Sum == 0:
@@ -86,9 +99,5 @@ func (h History) at(index uint64) (p Point, held bool) {
 }
 
 func pointOf(entry *raft.Log) Point {
-	p := Point{Index: entry.Index, Term: entry.Term}
-	if entry.Type == raft.LogCommand {
-		p.Sum = crc32.ChecksumIEEE(entry.Data)
-	}
-	return p
+	return Point{Index: entry.Index, Term: entry.Term, Sum: crc32.ChecksumIEEE(entry.Data) + uint32(entry.Type)}
 }
