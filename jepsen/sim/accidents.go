@@ -100,7 +100,7 @@ func (t *trial) grow() {
 
 // replace removes a member and adds an empty directory under its ID. The former directory may come back afterwards.
 func (t *trial) replace(former *instance) {
-	address, failed := pick(t.rand, former.address(), t.newAddress()), t.rand.IntN(3) > 0
+	address, failed := pick(t.rand, former.address(), t.newAddress(), t.newAddress()), t.rand.IntN(3) > 0
 	t.underFaults(func(ctx context.Context) error {
 		if failed {
 			t.hold(former)

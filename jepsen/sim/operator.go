@@ -41,8 +41,10 @@ func (t *trial) underFaults(work func(context.Context) error) {
 	}))
 	defer t.onChange.Store(nil)
 	t.disturb(round, t.callNodes)
+	unfinished := false
 	if interrupt {
 		sleep(unstruck, rand.N(2*time.Second))
+		unfinished = working.Err() == nil
 		t.outage()
 	}
 	if sleep(working, 3*time.Second) { // the work may need the absent members
@@ -55,7 +57,7 @@ func (t *trial) underFaults(work func(context.Context) error) {
 	if <-working.Done(); err != nil {
 		t.fail(fmt.Errorf("the operator is stuck after the last fault: %w", err))
 	}
-	if !interrupt {
+	if !interrupt || unfinished {
 		t.outage()
 	}
 }
@@ -72,11 +74,12 @@ func (t *trial) withoutFaults(d time.Duration) {
 // outage sometimes takes a minority away until the next outage or endOutage, and demands that the others serve. Those may restart
 // too, and they include the members that were absent before.
 func (t *trial) outage() {
-	if t.rand.Float64() >= t.plan.Outages || len(t.absent) > 0 && t.rand.IntN(2) == 0 || !t.formed.Load() {
+	lagging := t.instancesWith(func(i *instance) bool { return i.lagging.Load() })
+	if t.rand.Float64() >= t.plan.Outages || len(lagging) > 0 && t.rand.IntN(2) == 0 || !t.formed.Load() {
 		return
 	}
 	voters, staying := t.shuffledVoters(), t.instancesWith((*instance).member)
-	restart, lag := t.rand.IntN(2) == 0, t.rand.IntN(2) == 0
+	restart, lag := t.rand.IntN(3) > 0, t.rand.IntN(6) < len(voters)-2 // a small cluster cannot change members while one lags
 	var absent []func()
 	for _, i := range voters {
 		rest := slices.DeleteFunc(slices.Clone(staying), func(other *instance) bool { return other == i })
