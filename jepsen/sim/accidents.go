@@ -268,9 +268,7 @@ func (t *trial) rollBack(voters []*instance) {
 	t.rolledBack.Store(true)
 
 	apart := pick(t.rand, 0, time.Second, 4*time.Second)
-	applied := intact[0].everApplied.Load()
 	for _, i := range intact {
-		applied = min(applied, i.everApplied.Load())
 		t.bed.network.freeze(i.name, 1)
 	}
 	for _, image := range images {
@@ -283,13 +281,7 @@ func (t *trial) rollBack(voters []*instance) {
 	for _, i := range intact {
 		t.bed.network.freeze(i.name, -1)
 	}
-	sleep(t.ctx, 2*maxResend)
-	// A documented limit: once the restored nodes have compacted their logs past the newer one's end, nothing is left to compare.
-	compacted := slices.ContainsFunc(images, func(i *instance) bool {
-		n := t.node(i.name)
-		return n != nil && n.progress.deleted.Load() >= applied
-	})
-	sleep(t.ctx, 2*time.Second)
+	sleep(t.ctx, 4*time.Second)
 
 	if t.oracle.quorum(intact) {
 		for _, i := range slices.Concat(intact, images) {
@@ -299,7 +291,7 @@ func (t *trial) rollBack(voters []*instance) {
 	since := newOracle()
 	for _, i := range slices.Concat(intact, images, intact) {
 		_ = t.call(i.name, 300*ms, func(ctx context.Context, p *process) error {
-			if !i.foreign && !compacted {
+			if !i.foreign {
 				if err := t.oracle.read(acknowledged, p.node.State()); err != nil {
 					t.fail(fmt.Errorf("%s loses its newer state after a rollback of others: %w", i.name, err))
 				}

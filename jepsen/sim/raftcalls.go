@@ -98,7 +98,6 @@ func (l siteLog) StoreLogs(entries []*raft.Log) error {
 
 func (l siteLog) DeleteRange(from, to uint64) error {
 	defer l.node.around("DeleteRange")()
-	l.node.progress.deleted.Store(to)
 	return l.LogStore.DeleteRange(from, to)
 }
 

@@ -80,9 +80,9 @@ func (r *Result) missed() (states []string) {
 
 // progress is what the calls of a process have shown of it.
 type progress struct {
-	last                             atomic.Pointer[raft.Log] // of its log
-	applied, snapshot, read, deleted atomic.Uint64            // the last index of each
-	term                             atomic.Uint64            // the last that it has stored
+	last                    atomic.Pointer[raft.Log] // of its log
+	applied, snapshot, read atomic.Uint64            // the last index of each
+	term                    atomic.Uint64            // the last that it has stored
 }
 
 func (t *trial) reach(states ...rareState) {
