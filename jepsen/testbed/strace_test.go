@@ -47,7 +47,7 @@ func TestFailingDiskIsFelt(t *testing.T) {
 	if err := b.Supports(nemesis.CanStallDisk); err != nil {
 		t.Skip(err)
 	}
-	require.NoError(t, b.Disk("n1", nemesis.Disk{SyncError: true, WriteError: true}))
+	require.NoError(t, b.Disk("n1", nemesis.Disk{SyncError: true}))
 	code, _, err := b.request(t.Context(), "n1", http.MethodPost, leases, lease("lost"))
 	require.True(t, err != nil || code >= 500, "a write succeeded on a disk that fails: %d", code)
 	require.Eventually(t, func() bool { return !b.Alive("n1") }, patience, 10*time.Millisecond, "the end of a node that gives up is seen")
