@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"testing"
@@ -351,4 +352,18 @@ func TestACloneWithUnchangedFlagsIsRejected(t *testing.T) {
 	clones.open("c", ports["c"], addresses, func(c *cluster.Config) { c.Advertise = addresses["c"] })
 	clones.awaitNotReady("c", "the member is the one at "+addresses["c"])
 	assert.True(t, v.has("c", "production"))
+}
+
+func TestANodeWhoseFlagsAreAheadOfARollingMoveSaysWhatHelps(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	v.close("a")
+	ports, final := v.ports("a", "b", "c")
+	require.NoError(t, errors.Join(ports["b"].Close(), ports["c"].Close()))
+	v.open("a", ports["a"], final)
+	v.awaitNotReady("a", "must list where the members run now")
+	v.close("a")
+	v.reopen(map[string]string{"a": final["a"], "b": addresses["b"], "c": addresses["c"]}, "a")
+	v.awaitReady("a")
 }

@@ -106,7 +106,8 @@ func (n *Node) listenForCluster(ctx context.Context) error {
 		return err
 	}
 	reason := fmt.Errorf("the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
-		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`", claimant)
+		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`; "+
+		"if that cluster is no longer in use, stop its nodes and restart this one with a new data directory", claimant)
 	n.logger.Error("not bootstrapping a new cluster", "reason", reason)
 	n.readiness.fail(reason)
 	<-ctx.Done()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -39,10 +40,12 @@ func (n *Node) settle(ctx context.Context, hasData bool) error {
 	}
 	kept, inherited, othersMoved := make(map[string]string), make(map[string]string), false
 	maps.Copy(kept, a.kept)
+	// An earlier version did not store its flags. If they lack this node's new address, they were not rewritten for this start.
+	unchanged := last.Advertise == "" && a.given[self] != next.Advertise
 	for id, address := range a.given {
 		switch {
 		case id == self:
-		case address == last.Given[id] || address == a.kept[id]:
+		case unchanged || address == last.Given[id] || address == a.kept[id]:
 			inherited[id] = address
 		default:
 			othersMoved = true
@@ -81,4 +84,14 @@ func (a *addresses) isolation() error {
 		return nil
 	}
 	return fmt.Errorf("the data directory is a copy of a node that was running at %s, so this node connects only to new addresses in --initial-cluster", a.placement.Original)
+}
+
+// stranded returns an error if this node has forgotten the former addresses, and has found no member at the new ones.
+func (a *addresses) stranded() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.placement.Relocated || len(a.shown) > 0 {
+		return nil
+	}
+	return errors.New("no member responds, and this node ignores the addresses from before its move: --initial-cluster must list where the members run now")
 }

@@ -119,8 +119,9 @@ func (n *Node) screen(call raft.WithRPCHeader, currentTerm func() uint64) error 
 			n.diverge(from, "")
 		}
 	case *raft.InstallSnapshotRequest:
-		if history.End.Index > 0 { // only the sender can tell whether its snapshot contains this node's history
-			n.probe(n.ctx, from, n.lastMeeting(from).incarnation, n.addresses.of(from))
+		// Only the sender can tell whether its snapshot contains this node's history. Versions up to v0.3.1 cannot, and name no process.
+		if sender := n.lastMeeting(from); history.End.Index > 0 && sender.process != "" {
+			n.probe(n.ctx, from, sender.incarnation, n.addresses.of(from))
 		}
 		if history.Compare(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}) == lineage.Conflict {
 			n.diverge(from, "")

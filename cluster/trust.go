@@ -149,7 +149,7 @@ func (n *Node) explainedBarrier(ctx context.Context) error {
 	if err == nil || n.peers.suspended.err() != nil {
 		return err
 	}
-	if cause := cmp.Or(n.addresses.isolation(), n.divergence(), n.peers.obstacle.err()); cause != nil {
+	if cause := cmp.Or(n.addresses.isolation(), n.divergence(), n.peers.obstacle.err(), n.addresses.stranded()); cause != nil {
 		return fmt.Errorf("%v: %w", cause, ErrUnavailable)
 	}
 	return err

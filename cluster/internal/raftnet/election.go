@@ -44,15 +44,19 @@ func (t *Transport) Reload(change func(*raft.ReloadableConfig)) error {
 // that when a reload both lowers the heartbeat timeout and changes the election timeout, by however little (raft.go, runCandidate).
 func (t *Transport) restartRound(extra time.Duration) {
 	r := t.raft.Load()
+	candidate := r.State() == raft.Candidate
 	_ = t.Reload(func(settings *raft.ReloadableConfig) { // valid: the election timeout exceeds the heartbeat timeout
 		t.election.restarts++
 		settings.ElectionTimeout = settings.HeartbeatTimeout + extra + time.Duration(1+t.election.restarts%1000)
-		if r.State() == raft.Candidate {
+		if candidate {
 			raised := *settings
 			raised.HeartbeatTimeout++
 			_ = r.ReloadConfig(raised)
 		}
 	})
+	if !candidate && r.State() == raft.Candidate { // it may have read the former timeout
+		t.restartRound(extra)
+	}
 }
 
 // Electing reports whether a node has been slow to store a term or a vote within the last election timeout.
