@@ -150,10 +150,11 @@ func (t *trial) awaitExit(n *trialNode) {
 	}
 }
 
-// exit implements cluster.Config.Exit. A member may exit only if its disk has no room for the log.
+// exit implements cluster.Config.Exit. A member may exit only if its disk has no room for the log, or for the restored state
+// without which Raft cannot start.
 func (n *trialNode) exit(reason error) {
 	n.note("exits:", reason)
-	full := errors.Is(reason, syscall.ENOSPC) && !errors.Is(reason, errSnapshotTooLarge)
+	full := errors.Is(reason, syscall.ENOSPC) && (!errors.Is(reason, errSnapshotTooLarge) || n.progress.term.Load() == 0)
 	if !full && !n.oracle.removed(n.server()) {
 		n.check(fmt.Errorf("is healthy, but exits: %w", reason))
 	}

@@ -260,7 +260,7 @@ func (l siteLogger) log(message string, args []any) {
 	l.node.note(message, args...)
 	if !l.sites {
 		l.node.reachIf(strings.Contains(message, "asked a faster member to lead"), slowLeaderYielded)
-		l.node.reachIf(strings.Contains(message, "reaches the leader much worse"), lossyLeaderReplaced)
+		l.node.reachIf(strings.Contains(message, "much slower connections to the leader"), lossyLeaderReplaced)
 		return
 	}
 	if slices.Contains(args, "path") { // the library is about to create or remove files
