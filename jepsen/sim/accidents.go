@@ -111,7 +111,10 @@ func (t *trial) replace(former *instance) {
 		if !failed {
 			t.hold(former)
 		}
-		return t.join(ctx, former.nodeID, address)
+		if err := t.join(ctx, former.nodeID, address); err != nil || !t.anyLags() {
+			return err
+		}
+		return t.join(ctx, t.newID(), t.newAddress()) // a member that lags should miss more than one change
 	})
 	if t.rand.IntN(3) == 0 && former.holds.Load() == 1 {
 		t.reach(formerReturned)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
 )
 
@@ -28,6 +29,7 @@ type instance struct {
 	released    chan struct{} // capacity 1: holds has dropped
 	leaving     atomic.Bool   // its removal was requested
 	lagging     atomic.Bool   // it gets heartbeats, but no entries, as during a long snapshot
+	preempted   atomic.Bool   // see strayJoined
 	everApplied atomic.Uint64 // the highest index that any of its processes has applied
 }
 
@@ -79,7 +81,7 @@ func (t *trial) newInstance(id string, f flags, foreign bool, original *instance
 	}
 	i.nextFlags.Store(&f)
 	i.holds.Store(1)
-	m := &machine{id: i.name, incarnation: "dir-" + i.name, disk: newDisk(t.plan.Sync, rand.Uint64())}
+	m := &machine{id: i.name, incarnation: incarnationOf(i.name), disk: newDisk(t.plan.Sync, rand.Uint64())}
 	var err error
 	if original != nil {
 		t.still()
@@ -155,11 +157,27 @@ func (t *trial) awaitExit(n *trialNode) {
 func (n *trialNode) exit(reason error) {
 	n.note("exits:", reason)
 	full := errors.Is(reason, syscall.ENOSPC) && (!errors.Is(reason, errSnapshotTooLarge) || n.progress.term.Load() == 0)
-	if !full && !n.oracle.removed(n.server()) {
+	if errors.Is(reason, cluster.ErrWiped) && n.trial.strayJoined(n.nodeID) {
+		n.preempted.Store(true)
+	} else if !full && !n.oracle.removed(n.server()) {
 		n.check(fmt.Errorf("is healthy, but exits: %w", reason))
 	}
 	signal(n.exited)
 }
+
+// strayJoined reports whether the cluster has committed the join of an accidentally empty directory. The request can outlive its
+// process and take effect once the ID is free. The replacement is then rejected until the operator removes the ID again.
+func (t *trial) strayJoined(id string) bool {
+	for _, stray := range t.instancesWith(func(i *instance) bool { return i.foreign && i.nodeID == id && i.incarnation == incarnationOf(i.name) }) {
+		if t.oracle.recorded(stray.incarnation) {
+			return true
+		}
+	}
+	return false
+}
+
+// incarnationOf returns the incarnation of an instance that is not a copy.
+func incarnationOf(name string) string { return "dir-" + name }
 
 func (t *trial) instancesWith(match func(*instance) bool) []*instance {
 	t.mu.Lock()

@@ -83,6 +83,17 @@ func (o *oracle) removed(server raft.ServerAddress) bool {
 	return o.added[server] > 0 && !hasServer(o.members, server)
 }
 
+func memberRecord(incarnation string) fact {
+	return fact{what: "the member record of", name: incarnation}
+}
+
+// recorded reports whether a state machine has ever had a member with this incarnation.
+func (o *oracle) recorded(incarnation string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.facts[memberRecord(incarnation)] != nil
+}
+
 // superseded reports whether every configuration from an applied index on has another directory under the ID of server.
 func (o *oracle) superseded(server raft.ServerAddress, applied uint64) bool {
 	o.mu.Lock()

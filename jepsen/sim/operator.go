@@ -74,8 +74,7 @@ func (t *trial) withoutFaults(d time.Duration) {
 // outage sometimes takes a minority away until the next outage or endOutage, and demands that the others serve. Those may restart
 // too, and they include the members that were absent before.
 func (t *trial) outage() {
-	lagging := t.instancesWith(func(i *instance) bool { return i.lagging.Load() })
-	if t.rand.Float64() >= t.plan.Outages || len(lagging) > 0 && t.rand.IntN(2) == 0 || !t.formed.Load() {
+	if t.rand.Float64() >= t.plan.Outages || t.anyLags() && t.rand.IntN(2) == 0 || !t.formed.Load() {
 		return
 	}
 	voters, staying := t.shuffledVoters(), t.instancesWith((*instance).member)
@@ -107,6 +106,10 @@ func (t *trial) outage() {
 	t.endOutage()
 	t.absent = absent
 	t.awaitMajority(patience)
+}
+
+func (t *trial) anyLags() bool {
+	return len(t.instancesWith(func(i *instance) bool { return i.lagging.Load() })) > 0
 }
 
 func (t *trial) endOutage() {
@@ -174,6 +177,9 @@ func (t *trial) join(ctx context.Context, id, address string) error {
 		if !sleep(ctx, 50*ms) {
 			return fmt.Errorf("%s does not become a voter", i.name)
 		}
+		if i.preempted.Swap(false) {
+			_ = t.requestRemoval(id) // after a failure, the node is rejected again
+		}
 	}
 	if rand.N(2) == 0 {
 		t.transfer(t.oracle.lastLeader(), i.name, time.Second)
@@ -184,10 +190,7 @@ func (t *trial) join(ctx context.Context, id, address string) error {
 // remove asks for the removal of a member until that succeeds or ctx ends.
 func (t *trial) remove(ctx context.Context, i *instance) error {
 	for i.leaving.Store(true); ; {
-		err := t.call(t.anyNode(), 5*time.Second, func(ctx context.Context, p *process) error {
-			_, err := p.node.RemoveMember(ctx, i.nodeID, false)
-			return err
-		})
+		err := t.requestRemoval(i.nodeID)
 		t.note(i.name, "removal:", err)
 		if errors.Is(err, cluster.ErrNotMember) && t.forgotten(i) {
 			return nil
@@ -196,6 +199,13 @@ func (t *trial) remove(ctx context.Context, i *instance) error {
 			return err
 		}
 	}
+}
+
+func (t *trial) requestRemoval(id string) error {
+	return t.call(t.anyNode(), 5*time.Second, func(ctx context.Context, p *process) error {
+		_, err := p.node.RemoveMember(ctx, id, false)
+		return err
+	})
 }
 
 // forgotten reports whether the cluster no longer lists the ID of an instance.

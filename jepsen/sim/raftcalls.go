@@ -59,6 +59,11 @@ func (m siteMachine) compare() {
 		m.node.progress.applied.Store(index)
 		m.node.everApplied.Store(max(index, m.node.everApplied.Load()))
 		m.node.check(m.node.oracle.agree(fact{what: "the state's hash at entry", number: index}, hash))
+		if m.node.trial.onChange.Load() != nil { // the operator is at work
+			for _, member := range m.machine.Members() {
+				m.node.oracle.first(memberRecord(member.Incarnation), true)
+			}
+		}
 		if move := m.node.trial.move; move != nil {
 			move.applied(m.machine.State().Move())
 		}
