@@ -17,7 +17,7 @@ import (
 // semicolon, the payload of the reply.
 const (
 	kindIdentity  byte = 2  // asks for a node's identity, and whether it belongs to a cluster: nothing; identity
-	kindPropose   byte = 3  // commands for the log: count (4 bytes), commands; results
+	kindPropose   byte = 3  // commands for the log: count (4 bytes), commands; results, perhaps a raftnet.Notice
 	kindReadIndex byte = 4  // asks the leader for a read index: nothing; index (8 bytes)
 	kindTransfer  byte = 5  // asks the leader to resign in favour of another voter: its ID, or nothing for any; nothing
 	kindMember    byte = 6  // asks the leader about the members, or to change them: memberRequest; memberAnswer

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/leasehold/leasehold/cluster/internal/committer"
 	"github.com/leasehold/leasehold/cluster/internal/proposer"
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
@@ -34,7 +36,7 @@ func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, er
 //  2. sendToLeader passes the group to the leader's committer: directly, or by a call that answerPropose takes there.
 //  3. The committer batches the groups of all nodes into one log entry, and hands it to Raft.
 //  4. Raft stores the entry on a majority. The leader's machine applies it, and the results return the same way.
-//  5. The commit index reaches the followers with the next entry or a probe. Their machines apply the entry too.
+//  5. The commit index reaches the followers with those results, the next entry or a probe. Their machines apply the entry too.
 //  6. The proposer wakes the caller once this node's machine has applied the command.
 func (n *Node) connectWrites() {
 	n.proposer = proposer.New(proposer.Config{
@@ -60,7 +62,9 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 			done(nil, err)
 			return
 		}
-		done(decodeResults(payload, count))
+		results, notice, err := decodeResults(payload, count)
+		done(results, err)
+		n.transport.Heed(raft.ServerID(leader), notice)
 	}, binary.BigEndian.AppendUint32(nil, uint32(count)), commands)
 }
 
@@ -81,13 +85,12 @@ func (n *Node) answerPropose(peer string, payload []byte, reply rpc.Reply) {
 		reply.Reject(err.Error())
 		return
 	}
-	n.committer.Submit(commands, count, func(_ uint64, results []fsm.Result, err error) {
+	n.committer.Submit(commands, count, func(index uint64, results []fsm.Result, err error) {
 		if err != nil {
 			reply.Fail(err)
 			return
 		}
-		n.committer.Hurry(peer)
-		reply.Done(appendResults(make([]byte, 0, 6*len(results)), results))
+		reply.Done(n.committer.Notice(peer, index).Append(appendResults(make([]byte, 0, 6*len(results)+24), results)))
 	})
 }
 
@@ -114,21 +117,20 @@ func appendResults(dst []byte, results []fsm.Result) []byte {
 	return dst
 }
 
-// decodeResults ignores trailing bytes: a leader of v0.3 appends its commit index.
-func decodeResults(data []byte, count int) (results []fsm.Result, err error) {
+func decodeResults(data []byte, count int) (results []fsm.Result, rest []byte, err error) {
 	results = make([]fsm.Result, count)
 	for i := range results {
 		if len(data) < 2 {
-			return nil, fmt.Errorf("%w: %w", errUncertain, errResults)
+			return nil, nil, fmt.Errorf("%w: %w", errUncertain, errResults)
 		}
 		revision, n := binary.Uvarint(data[1:])
 		if n <= 0 {
-			return nil, fmt.Errorf("%w: %w", errUncertain, errResults)
+			return nil, nil, fmt.Errorf("%w: %w", errUncertain, errResults)
 		}
 		results[i] = fsm.Result{Outcome: fsm.Outcome(data[0]), Revision: revision}
 		data = data[1+n:]
 	}
-	return results, nil
+	return results, data, nil
 }
 
 var errResults = errors.New("reply has fewer results than commands were sent")

@@ -125,6 +125,17 @@ func (c *Committer) Probe() { c.notifier.probe() }
 // Hurry makes a follower learn at once of all that is committed now.
 func (c *Committer) Hurry(id string) { c.notifier.hurry(raft.ServerID(id)) }
 
+// Notice returns what a follower needs to apply the entry at index, for the answer to its commands. If the follower is not known to
+// hold that entry, a probe follows as soon as it does.
+func (c *Committer) Notice(id string, index uint64) raftnet.Notice {
+	notice := c.notifier.notice(raft.ServerID(id))
+	if notice.Index < index {
+		c.Hurry(id)
+		return raftnet.Notice{}
+	}
+	return notice
+}
+
 // Submit queues count encoded commands for the log. It calls done once, possibly before it returns, with the index of
 // their entry and their results, or with rpc.ErrNotApplied or rpc.ErrUncertain. done must not block.
 func (c *Committer) Submit(commands []byte, count int, done func(index uint64, results []fsm.Result, err error)) {

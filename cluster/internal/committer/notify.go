@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
 )
 
@@ -86,6 +87,17 @@ func (s *notifier) hurry(id raft.ServerID) {
 			l.ring()
 		}
 	})
+}
+
+// notice returns what a call would now tell a follower. It does not count as told: older versions ignore it.
+func (s *notifier) notice(id raft.ServerID) raftnet.Notice {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx == nil || s.ctx.Err() != nil {
+		return raftnet.Notice{}
+	}
+	index, indexTerm := s.config.Machine.Applied()
+	return s.config.Transport.Notice(id, s.term, index, indexTerm)
 }
 
 // each calls do with each follower while this node leads, under the lock.

@@ -26,6 +26,8 @@ func (t *Transport) forward() {
 			select {
 			case call := <-t.inner.Consumer():
 				waiting = append(waiting, waitingCall{RPC: call})
+			case req := <-t.notices:
+				waiting = append(waiting, withoutCaller(req))
 			case <-t.closed:
 				return
 			}
