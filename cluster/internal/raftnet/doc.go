@@ -6,8 +6,9 @@
 // of them holds. It counts an answer by the time when its request was sent, so that a leader that was paused takes no old
 // answer for a fresh one.
 //
-// Transport saves calls: it defers entries that a quorum does not need, skips heartbeats after other calls, and takes a commit index
-// from the answer to a proposal.
+// Transport may reject, delay or shorten a call. It never adds entries or invents a response to save CPU.
+//
+// A follower also takes a commit index from the response to a proposal (notice.go).
 //
 // Outgoing calls run on their callers' goroutines, except AskToLead and the reports of election.go.
 // One goroutine passes incoming calls to Raft, from Attach until Close.

@@ -14,7 +14,7 @@ type Notice struct{ Term, Index, IndexTerm uint64 }
 const noticeBytes = 3 * 8
 
 // Notice returns a notice of a committed entry for a follower, or of the last one before it that the follower is known to hold.
-// It returns the zero value whenever a probe would not be sent.
+// It returns the zero value if this node is muted or has left the term.
 func (t *Transport) Notice(id raft.ServerID, term, index, indexTerm uint64) Notice {
 	known := t.matches.of(id, term)
 	if known.index == 0 || cmp.Or(t.mutedErr(), t.inTerm(term)) != nil {
