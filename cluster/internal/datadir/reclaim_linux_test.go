@@ -33,6 +33,8 @@ func TestAStartDoesNotWaitForSpaceThatItsOwnRedundantFilesOccupy(t *testing.T) {
 				for index := range uint64(16) {
 					require.NoError(t, s.Log.StoreLog(&raft.Log{Index: 11 + index, Term: 2, Data: make([]byte, 1<<20)}))
 				}
+				// This append waits for the rotation. A log that ends in a full segment needs space for the next one to open.
+				require.NoError(t, s.Log.StoreLog(&raft.Log{Index: 27, Term: 2}))
 				storeSnapshot(t, s, 26)
 			}
 			require.NoError(t, s.Close())
