@@ -81,7 +81,7 @@ func replaceMember(t *testing.T, c *clustertest.Cluster, number int) {
 func TestALaggingMemberCannotMakeTheLeaderExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := withLaggingMember(t, new(string), make(chan error, 5))
-		time.Sleep(5 * time.Minute)
+		time.Sleep(2 * time.Minute)
 		require.NoError(t, c.Node(5).RemovedBy())
 	})
 }
