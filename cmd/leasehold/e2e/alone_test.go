@@ -83,6 +83,10 @@ func TestConnectionsLeaveANodeTheFilesThatItNeeds(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, http.StatusCreated, code, answer)
 	}
+	require.Eventually(t, func() bool {
+		code, _, _ := node.ask(client, 1, http.MethodGet, "/readyz", "")
+		return code == http.StatusOK
+	}, patience, 50*time.Millisecond)
 	write(0)
 	for range 400 {
 		conn, err := net.Dial("tcp", devtest.Loopback(node.port))
