@@ -32,9 +32,9 @@ func (c lossyConn) Write(p []byte) (int, error) {
 
 func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.T) {
 	for name, scene := range map[string]struct {
-		size  int
-		lossy func(from, to, leader, follower string) bool
-		terms uint64
+		size    int
+		lossy   func(from, to, leader, follower string) bool
+		changes int
 	}{
 		"the leader of three is lossy": {3, func(from, to, leader, _ string) bool { return from == leader || to == leader }, 1},
 		"the leader of five is lossy":  {5, func(from, to, leader, _ string) bool { return from == leader || to == leader }, 1},
@@ -64,8 +64,14 @@ func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.
 				c.WaitReady()
 				term := c.Node(c.Leader()).Summary().Term
 				roles.Store(&[2]string{fmt.Sprint("node-", c.Leader()), fmt.Sprint("node-", c.Follower())})
-				time.Sleep(time.Minute)
-				assert.Equal(t, term+scene.terms, c.Node(c.Leader()).Summary().Term)
+				led := map[uint64]bool{term: true} // terms with a leader; an election may take more than one round
+				for range 600 {
+					time.Sleep(100 * time.Millisecond)
+					if status := c.Node(c.Leader()).Summary(); status.Role == "leader" {
+						led[status.Term] = true
+					}
+				}
+				assert.Len(t, led, 1+scene.changes)
 				roles.Store(nil)
 				time.Sleep(time.Second)
 				c.Close()
