@@ -48,6 +48,7 @@ var bans = []ban{
 		why: "a decision needs no store, user, clock, network or file",
 	},
 	{from: "fsm/... cluster/... httpapi/...", to: "github.com/spf13/...", why: "only commands read flags"},
+	{from: "cmd/leasehold/... httpapi/...", to: "k8s.io/client-go/kubernetes/...", why: "it links all Kubernetes types into every process"},
 	// pki and kubernetes are missing from commandPackages because other commands make certificates and manifests with them.
 	{from: "cmd/leasehold/*", to: commandPackages, why: "only package main puts commands together"},
 }

@@ -15,8 +15,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/watch"
-	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
 
@@ -54,6 +54,10 @@ type answer struct {
 // Connect returns the Server for one Lease. It sends nothing yet.
 func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, error) {
 	c := &Cluster{namespace: namespace, name: name, changes: make(chan *coordinationv1.Lease, 1)}
+	scheme := runtime.NewScheme() // client-go's typed client would link all Kubernetes types
+	if err := coordinationv1.AddToScheme(scheme); err != nil {
+		return nil, err
+	}
 	for _, at := range contexts {
 		base := &http.Transport{DialContext: (&net.Dialer{Timeout: requestTimeout}).DialContext, TLSHandshakeTimeout: requestTimeout, ForceAttemptHTTP2: true}
 		transport, err := at.Transport(base)
@@ -62,19 +66,22 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 		}
 		connections := connrotation.NewDialer(base.DialContext) // a credential plugin has put its own dialer there
 		base.DialContext = connections.DialContext
-		client, err := coordination.NewForConfigAndClient(&rest.Config{
+		client, err := rest.RESTClientForConfigAndClient(&rest.Config{
 			Host:           at.URL,
+			APIPath:        "/apis",
 			QPS:            -1,
 			WarningHandler: rest.NoWarnings{},
 			ContentConfig: rest.ContentConfig{
-				ContentType:        runtime.ContentTypeProtobuf,
-				AcceptContentTypes: runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON,
+				GroupVersion:         &coordinationv1.SchemeGroupVersion,
+				NegotiatedSerializer: serializer.NewCodecFactory(scheme).WithoutConversion(),
+				ContentType:          runtime.ContentTypeProtobuf,
+				AcceptContentTypes:   runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON,
 			},
 		}, &http.Client{Transport: transport})
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", at.URL, err)
 		}
-		c.addresses = append(c.addresses, address{at.URL, client.RESTClient(), connections})
+		c.addresses = append(c.addresses, address{at.URL, client, connections})
 	}
 	return c, nil
 }
