@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -30,6 +31,7 @@ func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
 		certificates[id] = &certificate
 	}
 	ctx := patient(t)
+	var dialed atomic.Bool
 	open := func() (nodes []*cluster.Node) {
 		for id := range members {
 			if listeners[id] == nil {
@@ -43,7 +45,11 @@ func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
 					Exit:   func(err error) { t.Error(err) },
 					Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: newTestLog(t)}),
 				},
-				Port:        listeners[id],
+				Port: listeners[id],
+				DialPeer: func(ctx context.Context, network, address string) (net.Conn, error) {
+					dialed.Store(true)
+					return new(net.Dialer).DialContext(ctx, network, address)
+				},
 				Certificate: func() *tls.Certificate { return certificates[id] },
 				Roots:       func() *x509.CertPool { return authority.Roots },
 			})
@@ -66,6 +72,7 @@ func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
 		require.NoError(t, err)
 	}
 	closeAll(nodes)
+	require.True(t, dialed.Load(), "DialPeer opens the connections")
 	nodes = open()
 	for i, node := range nodes {
 		require.NoError(t, node.Barrier(ctx))

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/etcd"
@@ -106,9 +107,13 @@ func (c *MoveConfig) dial(keeper *trust.Keeper) (*grpc.ClientConn, error) {
 	if c.scheme() == "https://" {
 		secure = reloadedTLS{credentials.NewTLS(nil), keeper.MainEtcd}
 	}
+	dialer := new(dial.Dialer)
 	soon := backoff.DefaultConfig
 	soon.BaseDelay, soon.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own would keep Leases down for two minutes after etcd's return
 	return grpc.NewClient("main-etcd:///etcd", grpc.WithResolvers(names), grpc.WithTransportCredentials(secure), grpc.WithNoProxy(),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return dialer.DialContext(ctx, "tcp", address)
+		}),
 		grpc.WithUnaryInterceptor(markUnsent),
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: 5 * time.Second}),

@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
@@ -308,6 +309,7 @@ func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, logg
 			Logger: logger,
 		},
 		Port:        peers,
+		DialPeer:    new(dial.Dialer).DialContext,
 		Certificate: keeper.PeerCertificate,
 		Roots:       keeper.PeerAuthorities,
 	}
