@@ -2,18 +2,30 @@ package kubeconfig
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	_ "k8s.io/client-go/plugin/pkg/client/auth" // auth-provider, as in kubectl
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/transport"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
+)
+
+const (
+	// connectTimeout is that of client-go.
+	connectTimeout = 30 * time.Second
+	// resolveTimeout allows for two unresponsive name servers, which cost 5 s each.
+	resolveTimeout = 15 * time.Second
 )
 
 // Context is one way to reach a server as one user.
@@ -30,6 +42,7 @@ type Context struct {
 
 	transport *transport.Config
 	tls       *tls.Config // nil for the defaults of crypto/tls
+	dialer    *dial.Dialer
 }
 
 // Context returns the context of that name, or the current one for "". It reads the files that the context names. If the user comes
@@ -81,6 +94,10 @@ func contextOf(name, namespace string, config *rest.Config) (context Context, er
 	if !strings.Contains(context.URL, "://") { // kubectl would speak HTTP without TLS, and send no credentials
 		return Context{}, fmt.Errorf("server %q must begin with https://", context.URL)
 	}
+	context.dialer = &dial.Dialer{Timeout: connectTimeout}
+	if config.ExecProvider != nil { // the plugin wraps it, to close the connections when its certificate changes
+		config.Dial = context.dialer.DialContext
+	}
 	if context.transport, err = config.TransportConfig(); err != nil {
 		return Context{}, err
 	}
@@ -94,16 +111,39 @@ func contextOf(name, namespace string, config *rest.Config) (context Context, er
 }
 
 // Transport sets the context's proxy and TLS configuration in base, and returns a transport that adds the context's credentials.
+// If base has no dialer, or the user comes from an exec plugin, it also sets the context's dialer, which remembers the server's addresses.
 func (c Context) Transport(base *http.Transport) (http.RoundTripper, error) {
 	base.TLSClientConfig = c.tls.Clone()
-	base.Proxy = http.ProxyFromEnvironment
-	if c.transport.Proxy != nil {
-		base.Proxy = c.transport.Proxy
-	}
+	base.Proxy = c.proxy
 	if c.transport.DialHolder != nil {
 		base.DialContext = c.transport.DialHolder.Dial
 	}
+	//lint:ignore SA1019 DialContext would override the caller's Dial
+	if base.DialContext == nil && base.Dial == nil {
+		base.DialContext = c.dialer.DialContext
+	}
 	return transport.HTTPWrappersForConfig(c.transport, base)
+}
+
+// Resolve waits until the context's dialer has the addresses of the server or its proxy, so that slow DNS does not use up the timeout of
+// the first request. That request reports a failure.
+func (c Context) Resolve(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL, nil)
+	if err != nil {
+		return
+	}
+	if proxy, err := c.proxy(request); err == nil {
+		c.dialer.Resolve(ctx, cmp.Or(proxy, request.URL).Hostname())
+	}
+}
+
+func (c Context) proxy(request *http.Request) (*url.URL, error) {
+	if c.transport.Proxy != nil {
+		return c.transport.Proxy(request)
+	}
+	return http.ProxyFromEnvironment(request)
 }
 
 // Certificate returns the user's client certificate, nil if there is none or a plugin has it.

@@ -1,6 +1,7 @@
 package kubeconfig
 
 import (
+	"context"
 	"encoding/pem"
 	"fmt"
 	"io"
@@ -163,6 +164,34 @@ users:
 	require.NoError(t, err)
 	_, err = config.Context("")
 	assert.ErrorContains(t, err, "context eks")
+}
+
+func TestRequestsUseTheAddressesThatResolveFound(t *testing.T) {
+	url, _ := apiServer(t)
+	dir := t.TempDir()
+	plugin := write(t, dir+"/plugin", `#!/bin/sh
+echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCredential", "status": {"token": "secret"}}'`)
+	require.NoError(t, os.Chmod(plugin, 0o700))
+	for _, user := range []string{"token: secret", "exec: {apiVersion: client.authentication.k8s.io/v1beta1, command: ./plugin}"} {
+		config, err := Load(write(t, dir+"/config", `{current-context: a, contexts: [{name: a, context: {cluster: c, user: u}}], users: [{name: u, user: {%s}}],
+			clusters: [{name: c, cluster: {server: "%s", insecure-skip-tls-verify: true}}]}`, user, strings.Replace(url, "127.0.0.1", "node.invalid", 1)))
+		require.NoError(t, err)
+		at, err := config.Context("")
+		require.NoError(t, err)
+		at.transport.Proxy = http.ProxyURL(nil) // ignore the environment
+		var failing atomic.Bool
+		at.dialer.Lookup = func(context.Context, string) ([]net.IPAddr, error) {
+			if failing.Load() {
+				return nil, &net.DNSError{IsTimeout: true}
+			}
+			return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, nil
+		}
+		at.Resolve(t.Context())
+		failing.Store(true)
+		said, err := ask(t, at)
+		require.NoError(t, err, user)
+		assert.Equal(t, "/x Bearer secret", said)
+	}
 }
 
 func TestProxyAndServerNameAreHeeded(t *testing.T) {

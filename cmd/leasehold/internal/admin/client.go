@@ -111,7 +111,7 @@ func readyFirst(ctx context.Context, contexts []kubeconfig.Context) []kubeconfig
 	if len(contexts) < 2 {
 		return contexts
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
 		index          int
@@ -120,6 +120,9 @@ func readyFirst(ctx context.Context, contexts []kubeconfig.Context) []kubeconfig
 	results := make(chan result, len(contexts))
 	for i, at := range contexts {
 		go func() {
+			at.Resolve(ctx)
+			ctx, cancel := context.WithTimeout(ctx, Timeout)
+			defer cancel()
 			status, err := askNode(ctx, at)
 			refused := errors.Is(err, ErrRefused) // the user may have the right for the request, and not that for the status
 			results <- result{i, err == nil || refused, status.Ready || refused && at.Serves(ctx)}

@@ -62,6 +62,7 @@ func askAll(ctx context.Context, contexts []kubeconfig.Context, nodes []Node) {
 }
 
 func askNode(ctx context.Context, at kubeconfig.Context) (NodeStatus, error) {
+	at.Resolve(ctx)
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	answer, err := askAt(ctx, at, http.MethodGet, StatusPath, nil)

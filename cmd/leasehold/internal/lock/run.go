@@ -59,6 +59,7 @@ type wrapper struct {
 	messages  io.Writer
 	signals   chan os.Signal
 	guard     *guard.Guard
+	server    *contend.Cluster
 	contender *contend.Contender
 	told      bool // tell has been called
 	// A SIGINT has reached this process, or from the terminal the command alone.
@@ -77,7 +78,7 @@ func (o options) run(contexts []kubeconfig.Context, messages io.Writer) error {
 		return err
 	}
 	defer server.Close()
-	w := &wrapper{options: o, messages: messages, signals: make(chan os.Signal, 16)}
+	w := &wrapper{options: o, messages: messages, server: server, signals: make(chan os.Signal, 16)}
 	w.contender = &contend.Contender{
 		Server: server, Identity: host + "_" + uuid.NewString(), Duration: o.duration, Once: o.once, Now: guard.Now, Tell: w.tell,
 	}
@@ -127,6 +128,7 @@ func (w *wrapper) acquire() (contend.Hold, error) {
 			interrupted <- nil
 		}
 	}()
+	w.server.Resolve(ctx)
 	hold, err := w.contender.Acquire(ctx, w.wait)
 	cancel()
 	if cause := <-interrupted; cause != nil {

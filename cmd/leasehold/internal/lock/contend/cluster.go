@@ -43,6 +43,7 @@ type address struct {
 	url         string
 	client      rest.Interface
 	connections *connrotation.Dialer
+	resolve     func(context.Context)
 }
 
 type answer struct {
@@ -59,12 +60,17 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 		return nil, err
 	}
 	for _, at := range contexts {
-		base := &http.Transport{DialContext: (&net.Dialer{Timeout: requestTimeout}).DialContext, TLSHandshakeTimeout: requestTimeout, ForceAttemptHTTP2: true}
+		base := &http.Transport{TLSHandshakeTimeout: requestTimeout, ForceAttemptHTTP2: true}
 		transport, err := at.Transport(base)
 		if err != nil {
 			return nil, err
 		}
-		connections := connrotation.NewDialer(base.DialContext) // a credential plugin has put its own dialer there
+		dial := base.DialContext
+		connections := connrotation.NewDialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout) // a dial outlives its request
+			defer cancel()
+			return dial(ctx, network, address)
+		})
 		base.DialContext = connections.DialContext
 		client, err := rest.RESTClientForConfigAndClient(&rest.Config{
 			Host:           at.URL,
@@ -81,9 +87,21 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", at.URL, err)
 		}
-		c.addresses = append(c.addresses, address{at.URL, client, connections})
+		c.addresses = append(c.addresses, address{at.URL, client, connections, at.Resolve})
 	}
 	return c, nil
+}
+
+// Resolve looks up the names of all addresses, so that a later failover needs no DNS. It returns when the first lookup has ended.
+func (c *Cluster) Resolve(ctx context.Context) {
+	ended := make(chan struct{}, len(c.addresses))
+	for _, at := range c.addresses {
+		go func() {
+			at.resolve(ctx)
+			ended <- struct{}{}
+		}()
+	}
+	<-ended
 }
 
 // Read asks the address in use. If that fails or is slow, it asks all others too, and goes on with the first that answers.
