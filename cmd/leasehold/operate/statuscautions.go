@@ -37,6 +37,7 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s)", n.ID, strings.Join(flags, ", ")), strings.Join(details, "\n\n")})
 		}
 	}
+	all = append(all, rejectedCertificates(nodes, now)...)
 	all = append(all, overlaps(nodes)...)
 	all = append(all, differences(nodes)...)
 	for _, n := range nodes {
@@ -70,6 +71,24 @@ func bootstrapCautions(nodes []admin.Node) (all []caution) {
 		all = append(all, caution{n.ID + " could bootstrap a second cluster",
 			fmt.Sprintf("%s would bootstrap a second cluster if it started with an empty data directory, because its initial-cluster names only itself: "+
 				"add `join: %s` to its configuration file, or restart it with --join", n.ID, strings.Join(peers, ","))})
+	}
+	return all
+}
+
+// rejectedCertificates returns a caution for each problem that is likely, or that another node does not have. A separate CA for servers
+// looks like a mistake to each node, but on all nodes it is probably intended.
+func rejectedCertificates(nodes []admin.Node, now time.Time) (all []caution) {
+	for _, n := range nodes {
+		for _, p := range n.CertificateProblems {
+			passes := func(other admin.Node) bool {
+				return other.Version == n.Version && // an older version reports no problems
+					slices.ContainsFunc(other.Certificates, func(c admin.Certificate) bool { return c.Name == p.Name && c.Expires.After(now) }) &&
+					!slices.ContainsFunc(other.CertificateProblems, func(q admin.CertificateProblem) bool { return q.Name == p.Name })
+			}
+			if p.Likely || slices.ContainsFunc(nodes, passes) {
+				all = append(all, caution{fmt.Sprintf("clients may reject the %s certificate of %s", p.Name, n.ID), n.ID + ": " + p.Reason})
+			}
+		}
 	}
 	return all
 }

@@ -61,3 +61,21 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		assert.Contains(t, below, c.below)
 	}
 }
+
+func TestAnUncertainCertificateProblemCountsOnlyIfAnotherNodeLacksIt(t *testing.T) {
+	now := time.Now()
+	node := func(id string, problems ...admin.CertificateProblem) (n admin.Node) {
+		n.ID, n.CertificateProblems = id, problems
+		n.Certificates = []admin.Certificate{{Name: "etcd", Expires: now.Add(2 * expiresSoon)}}
+		return n
+	}
+	uncertain, likely := admin.CertificateProblem{Name: "etcd", Reason: "why"}, admin.CertificateProblem{Name: "etcd", Reason: "why", Likely: true}
+	want := []caution{{"clients may reject the etcd certificate of n1", "n1: why"}}
+	assert.Equal(t, want, cautions([]admin.Node{node("n1", likely)}, now))
+	assert.Equal(t, want, cautions([]admin.Node{node("n1", uncertain), node("n2")}, now))
+	assert.Empty(t, cautions([]admin.Node{node("n1", uncertain), node("n2", uncertain)}, now))
+
+	older := node("n2")
+	older.Version = "v0.3.1"
+	assert.Empty(t, cautions([]admin.Node{node("n1", uncertain), older, {Error: "no response"}}, now))
+}

@@ -51,6 +51,9 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 	r.fault(err)
 	if keeper != nil {
 		keeper.TellExpiry()
+		for _, p := range keeper.Problems() {
+			r.warn("%s", p.Reason)
+		}
 		r.hostNames(config, keeper)
 	}
 	inUse := r.dataDirectory(config)

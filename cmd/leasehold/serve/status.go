@@ -66,6 +66,9 @@ func (a *account) status() (admin.NodeStatus, error) {
 	for _, o := range a.keeper.Overlaps() {
 		status.Overlaps = append(status.Overlaps, admin.Overlap(o))
 	}
+	for _, p := range a.keeper.Problems() {
+		status.CertificateProblems = append(status.CertificateProblems, admin.CertificateProblem{Name: p.Certificate, Reason: p.Reason, Likely: p.Likely})
+	}
 	status.ReviewFailure = a.who.reviews.failure(time.Now())
 	if mover := a.mover.Load(); mover != nil {
 		status.MoveAlarms = mover.Alarms()

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -29,6 +31,29 @@ func TestTheStatusHasTheOverlapsOfAuthorities(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, status.Overlaps, 1)
 	assert.Equal(t, [2]string{"client-ca-file", "peer-ca-file"}, status.Overlaps[0].Flags)
+}
+
+func TestStatusAndCheckReportTheAPICertificateOnTheEtcdPort(t *testing.T) {
+	dir := t.TempDir()
+	program.MustRun(t, "pki", "init", "--dir", dir)
+	program.MustRun(t, "pki", "init", "--dir", filepath.Join(dir, "etcd"))
+	program.MustRun(t, "pki", "node", "--dir", dir, "--id", "node-1", "--name", "host1")
+	at := func(name string) string { return filepath.Join(dir, "node-1", name) }
+	config := Config{ID: "node-1", TLSCertFile: at("server.crt"), TLSKeyFile: at("server.key"), ClientCAFile: at("ca.crt"), TLSMinVersion: "VersionTLS13",
+		PeerCertFile: at("peer.crt"), PeerKeyFile: at("peer.key"), PeerCAFile: at("peer-ca.crt"),
+		Etcd: EtcdConfig{CertFile: at("server.crt"), KeyFile: at("server.key"), ClientCAFile: filepath.Join(dir, "etcd", "ca.crt")}}
+	keeper, who, err := readFiles(config, hclog.NewNullLogger())
+	require.NoError(t, err)
+	self := newAccount(config, keeper, who)
+	self.node.Store(clustertest.New(t, 1, clustertest.Options{Memory: true}).Node(1))
+	status, err := self.status()
+	require.NoError(t, err)
+	require.Len(t, status.CertificateProblems, 1)
+	assert.Equal(t, "etcd", status.CertificateProblems[0].Name)
+
+	var report strings.Builder
+	_ = checkStart(pflag.NewFlagSet("", pflag.ContinueOnError), &config, &report) // the configuration is incomplete
+	assert.Contains(t, report.String(), "warning: "+status.CertificateProblems[0].Reason)
 }
 
 // With a digest of a token file, a user who may read the status could find short tokens by trying.

@@ -17,18 +17,23 @@ func (k *Keeper) Overlaps() []Overlap { return *k.overlaps.Load() }
 
 // inUse is the value of each source, nil where there is none. It is comparable: a reload gives a new pointer.
 type inUse struct {
-	server, etcd                *tls.Certificate
-	peer                        *peerTrust
-	users, proxies, etcdClients *Authorities
+	server, etcd                          *tls.Certificate
+	peer                                  *peerTrust
+	users, proxies, etcdClients, mainEtcd *Authorities
 }
 
-// compareRoles finds the overlaps anew if a file has changed, and logs those that begin and end.
+// compareRoles finds the overlaps anew if a file has changed, and logs those that begin and end, and the likely Problems.
 func (k *Keeper) compareRoles() {
-	now := inUse{k.server.value(), k.etcd.value(), k.peer.value(), k.client.value(), k.frontProxy.value(), k.etcdClient.value()}
+	now := inUse{k.server.value(), k.etcd.value(), k.peer.value(), k.client.value(), k.frontProxy.value(), k.etcdClient.value(), k.mainCA.value()}
 	if now == k.compared {
 		return
 	}
 	k.compared = now
+	for _, p := range k.Problems() {
+		if p.Likely {
+			k.config.Logger.Warn(p.Reason)
+		}
+	}
 	var before []Overlap
 	next := k.findOverlaps(now)
 	if told := k.overlaps.Swap(&next); told != nil {

@@ -42,6 +42,8 @@ type NodeStatus struct {
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
+	// CertificateProblems are reasons other than expiry for which clients or peers may reject the node's certificates.
+	CertificateProblems []CertificateProblem `json:"certificateProblems,omitempty"`
 	// BootstrapsAlone is set if the node has peers, but would form a second cluster if it started with an empty data directory.
 	BootstrapsAlone bool `json:"bootstrapsAlone,omitempty"`
 	// ReviewFailure is why the cluster of --authorization-kubeconfig last gave no answer, if that was within a minute.
@@ -67,6 +69,13 @@ type Certificate struct {
 	Name    string    `json:"name"` // server, peer, client-ca or peer-ca
 	File    string    `json:"file"`
 	Expires time.Time `json:"expires"`
+}
+
+// CertificateProblem is a reason to reject one of a node's certificates.
+type CertificateProblem struct {
+	Name   string `json:"name"`   // server, peer or etcd
+	Reason string `json:"reason"` // with the fix
+	Likely bool   `json:"likely"` // false if a correct setup may look the same
 }
 
 // Overlap is two files of authorities that do not keep their roles apart.
