@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/segment"
 )
 
 // Config says where a log is.
@@ -42,7 +41,7 @@ func Open(config Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := wal.Open(config.Dir, wal.WithMetaStore(list), wal.WithSegmentFiler(segment.NewFiler(config.Dir, fileSystem{config.Sync})),
+	w, err := wal.Open(config.Dir, wal.WithMetaStore(list), wal.WithSegmentFiler(newFiler(config.Dir, fileSystem{config.Sync})),
 		wal.WithSegmentSize(config.SegmentBytes), wal.WithLogger(config.Logger))
 	if err != nil {
 		return nil, err
