@@ -102,7 +102,7 @@ func (s *server) insert(q *request, dryRun bool, decided *decide.Next) (*respons
 	if err != nil {
 		return nil, err
 	}
-	return &response{code: http.StatusCreated, object: s.stored(&command, result)}, nil
+	return &response{code: http.StatusCreated, object: written(&command, result)}, nil
 }
 
 // admit refuses to create an object in a namespace that is being deleted. It looks at this node's state, which may lag: before it

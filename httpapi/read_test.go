@@ -124,6 +124,21 @@ func TestRenderingsAreBounded(t *testing.T) {
 	assert.NotZero(t, held)
 }
 
+func TestResponsesToWritesAreNotCached(t *testing.T) {
+	d := openDoor(t)
+	cached := func() bool {
+		object := d.store.State().Get(fsm.Key{Resource: "leases", Namespace: "ns", Name: "a"})
+		return object.Rendering(func() any { return new(rendering) }).(*rendering).json.Load() != nil
+	}
+	require.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, leaseNamed("a")).StatusCode)
+	assert.False(t, cached(), "after a create")
+	written := d.do(t, "PATCH", leasesPath+"/a", `{"spec":{"holderIdentity":"y"}}`, "Content-Type", "application/merge-patch+json")
+	require.Equal(t, http.StatusOK, written.StatusCode)
+	assert.False(t, cached(), "after a change")
+	assert.Equal(t, written.body, d.do(t, "GET", leasesPath+"/a", "").body)
+	assert.True(t, cached(), "after a read")
+}
+
 func TestLargeAnswersOfWritesAreCompressedToo(t *testing.T) {
 	d := openDoor(t)
 	d.client.Transport.(*http.Transport).DisableCompression = true

@@ -9,13 +9,12 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// renderings caches the JSON of stored versions, so that a version is rendered once for its writer, all readers and all watches. Nothing
+// renderings caches the JSON of stored versions, so that a version is rendered once for all readers and all watches. Nothing
 // else is cached. Protobuf, and the fields that selectors and Tables need, are read from the stored bytes as cheaply as from any copy. A
 // decoded object would save a microsecond at the next write, but it is many small objects for the garbage collector to scan.
 //
 // The size of the cache is limited. Above the limit the oldest entries are dropped, and rendered again if needed. A heartbeat's JSON is
-// about 650 bytes, so 100,000 Leases that have all been listed take 65 MB. A node that serves no reads caches the answers to its last
-// writes. A version whose JSON was dropped keeps 48 bytes.
+// about 650 bytes, so 100,000 Leases that have all been listed take 65 MB. A version whose JSON was dropped keeps 48 bytes.
 type renderings struct {
 	limit func() int // in bytes
 

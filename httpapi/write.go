@@ -74,17 +74,13 @@ func (s *server) commit(ctx context.Context, key fsm.Key, dryRun bool, decision 
 		return command, err
 	})
 	if err == nil && len(command.Object) > 0 {
-		version = s.stored(&command, result)
+		version = written(&command, result)
 	}
 	return next, version, err
 }
 
-// stored returns the version that a command wrote. If the state still holds it, that very object is returned, so that it is rendered once
-// for the writer and for all watches.
-func (s *server) stored(command *fsm.Command, result fsm.Result) *fsm.Object {
-	if object := s.store.State().Get(command.Key); object != nil && object.Revision == result.Revision {
-		return object
-	}
+// written returns a copy of the version that a command wrote. The JSON of a copy is not cached, since most renewals are never read.
+func written(command *fsm.Command, result fsm.Result) *fsm.Object {
 	return &fsm.Object{Key: command.Key, UID: command.UID, Revision: result.Revision, Data: command.Object}
 }
 
