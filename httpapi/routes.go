@@ -21,7 +21,7 @@ import (
 type routes struct {
 	router    *mux.Router
 	endpoints map[string]endpoint
-	lease     endpoint // of leasePrefix + "{namespace}/leases/{name}"
+	lease     func(t target, r *http.Request, namespace, name string) target // the endpoint of what matchLease matches
 }
 
 // newRoutes registers all paths. API paths may end with a slash. A double slash is accepted only where it is registered. Paths are
@@ -46,9 +46,13 @@ func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, 
 		t.add(root+"/watch"+some+"/{name}", s.watchOnly(k))
 		t.add(root+"/watch"+some, s.watchOnly(k))
 		t.add(root+"/watch/"+k.Resource.Resource, s.watchOnly(k))
-	}
 
-	t.lease = t.endpoints[leasePrefix+"{namespace}/leases/{name}"]
+		if root+some == leasePrefix+"{namespace}/leases" {
+			t.lease = func(t target, r *http.Request, namespace, name string) target {
+				return s.byMethod(t.named(k, namespace, name), r)
+			}
+		}
+	}
 
 	s.addNamespaces(t, namespaces)
 	s.addReviews(t)
@@ -84,9 +88,9 @@ func (t *routes) addExactly(path string, e endpoint) {
 // find returns what the path and the method of a request ask for.
 func (t *routes) find(r *http.Request) target {
 	found := target{verb: strings.ToLower(r.Method)}
-	if vars := matchLease(r.URL.Path); vars != nil {
+	if namespace, name, ok := matchLease(r.URL.Path); ok {
 		found.known = true
-		found = t.lease(found, r, vars)
+		found = t.lease(found, r, namespace, name)
 	} else if match := new(mux.RouteMatch); t.router.Match(r, match) {
 		found.known = true
 		found = t.endpoints[match.Route.GetName()](found, r, match.Vars)
@@ -103,15 +107,12 @@ func (t *routes) find(r *http.Request) target {
 
 const leasePrefix = "/apis/coordination.k8s.io/v1/namespaces/"
 
-// matchLease returns the variables in the path of one Lease, nil for any other path. It spares a renewal the router's regular expressions.
-func matchLease(path string) map[string]string {
+// matchLease returns the variables in the path of one Lease. It spares a renewal the router's regular expressions and its map.
+func matchLease(path string) (namespace, name string, ok bool) {
 	rest, isAPI := strings.CutPrefix(path, leasePrefix)
-	namespace, rest, _ := strings.Cut(rest, "/")
+	namespace, rest, _ = strings.Cut(rest, "/")
 	name, isLease := strings.CutPrefix(rest, "leases/")
-	if !isAPI || !isLease || namespace == "" || name == "" || strings.Contains(name, "/") {
-		return nil
-	}
-	return map[string]string{"namespace": namespace, "name": name}
+	return namespace, name, isAPI && isLease && namespace != "" && name != "" && !strings.Contains(name, "/")
 }
 
 // index answers / with the paths that do not belong to a resource, and sends browsers to the page.

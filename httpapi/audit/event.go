@@ -177,7 +177,7 @@ const maxID = 64
 
 // ID returns the ID that a client gave its request, "" if it gave none or one that cannot stand in a log.
 func ID(header http.Header) string {
-	id := header.Get("Audit-ID")
+	id := header.Get("Audit-Id") // Get allocates for a name that is not canonical
 	if len(id) > maxID || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return ""
 	}

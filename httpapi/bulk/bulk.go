@@ -1,5 +1,5 @@
-// Package bulk sends a large answer over TLS with few system calls. crypto/tls writes each record of 16 KiB by itself.
-// The package starts no goroutine.
+// Package bulk sends a response over TLS with few system calls. crypto/tls writes each record of 16 KiB by itself, and HTTP/2 sends even a
+// small response as two records. The package starts no goroutine but that of a timer.
 package bulk
 
 import (
@@ -40,11 +40,16 @@ func WithConn(ctx context.Context, accepted net.Conn) context.Context {
 
 // Expect promises that the handler writes a body of size bytes now. The connection may hold bytes back until that many have come.
 func Expect(r *http.Request, size int) {
-	if size < writeBytes/4 || r.ProtoMajor != 1 || r.Method != http.MethodGet {
+	large := size >= writeBytes/4 && r.ProtoMajor == 1 && r.Method == http.MethodGet
+	small := size <= smallBody && r.ProtoMajor == 2 && r.Method != http.MethodHead
+	if !large && !small {
 		return
 	}
-	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+	switch c, ok := r.Context().Value(connKey{}).(*conn); {
+	case ok && large:
 		c.expected.Store(int64(size))
+	case ok:
+		c.pair.body.Store(int64(size))
 	}
 }
 
@@ -53,11 +58,12 @@ type conn struct {
 	net.Conn
 	expected atomic.Int64 // bytes that are sure to follow
 	held     []byte       // in a pooled buffer; nil while nothing is expected
+	pair     pair
 }
 
 func (c *conn) Write(record []byte) (int, error) {
 	if c.expected.Load() <= 0 {
-		return c.Conn.Write(record)
+		return c.pair.write(c.Conn, record)
 	}
 	if c.held == nil {
 		c.held = buffers.Get().(*[writeBytes]byte)[:0]

@@ -12,7 +12,11 @@ import (
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
-var specPath = field.NewPath("spec")
+var (
+	specPath        = field.NewPath("spec")
+	acquireTimePath = specPath.Child("acquireTime")
+	renewTimePath   = specPath.Child("renewTime")
+)
 
 // ValidateCreate returns the faults of a new Lease in the order of kube-apiserver: metadata, then the spec.
 func ValidateCreate(next *coordinationv1.Lease) field.ErrorList {
@@ -26,7 +30,7 @@ func ValidateUpdate(next, current *coordinationv1.Lease) field.ErrorList {
 }
 
 func validateSpec(spec *coordinationv1.LeaseSpec) field.ErrorList {
-	errs := append(object.ValidateTime(spec.AcquireTime, specPath.Child("acquireTime")), object.ValidateTime(spec.RenewTime, specPath.Child("renewTime"))...)
+	errs := append(object.ValidateTime(spec.AcquireTime, acquireTimePath), object.ValidateTime(spec.RenewTime, renewTimePath)...)
 	if spec.LeaseDurationSeconds != nil && *spec.LeaseDurationSeconds <= 0 {
 		errs = append(errs, field.Invalid(specPath.Child("leaseDurationSeconds"), *spec.LeaseDurationSeconds, "must be greater than 0"))
 	}

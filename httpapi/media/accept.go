@@ -109,7 +109,7 @@ func (e Encodings) Negotiate(accept string, offer Offer) (Accepted, error) {
 	switch accept {
 	case "", "application/json", "*/*", "application/json, */*":
 		return Accepted{Encoding: JSON}, nil
-	case "application/vnd.kubernetes.protobuf", "application/vnd.kubernetes.protobuf,application/json":
+	case "application/vnd.kubernetes.protobuf", "application/vnd.kubernetes.protobuf,application/json", "application/vnd.kubernetes.protobuf, */*":
 		return Accepted{Encoding: Protobuf}, nil
 	}
 	return e.negotiate(accept, offer)

@@ -285,7 +285,7 @@ func TestWhatCannotBeAccepted(t *testing.T) {
 
 func TestShortcutsOfNegotiationChangeNothing(t *testing.T) {
 	for _, offer := range []Offer{OfferWhole, OfferShapes, OfferStream} {
-		for _, accept := range []string{"", "application/json", "*/*", "application/json, */*", "application/vnd.kubernetes.protobuf", "application/vnd.kubernetes.protobuf,application/json"} {
+		for _, accept := range []string{"", "application/json", "*/*", "application/json, */*", "application/vnd.kubernetes.protobuf", "application/vnd.kubernetes.protobuf,application/json", "application/vnd.kubernetes.protobuf, */*"} {
 			short, err := Standard.Negotiate(accept, offer)
 			require.NoError(t, err)
 			if accept == "" {

@@ -3,6 +3,7 @@ package media
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 	"strconv"
 
 	"github.com/leasehold/leasehold/httpapi/internal/storedas"
@@ -183,6 +184,7 @@ func (a Accepted) AppendProtobuf(dst []byte, stored Stored) ([]byte, error) {
 	}
 	partial := a.Shape == Partial
 	apiVersion, kind := a.names(false)
-	dst = appendEnvelope(dst, apiVersion, kind, v.size(partial))
+	size := v.size(partial)
+	dst = appendEnvelope(slices.Grow(dst, envelopeSize(apiVersion, kind, size)), apiVersion, kind, size)
 	return append(v.append(dst, partial), envelopeTail...), nil
 }
