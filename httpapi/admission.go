@@ -32,6 +32,18 @@ type costlyParts struct {
 	paid int64 // the bytes for which work was taken
 }
 
+// admitConnection asks Config.Admit whether the connection may stay open after this request.
+func (s *server) admitConnection(q *request) error {
+	if s.config.Admit == nil || q.health || q.proven == nil || s.config.Admit(q.http, q.proven.Name) {
+		return nil
+	}
+	q.out.Header()["Connection"] = closing
+	if q.verb == "watch" {
+		return errTooManyConnections
+	}
+	return nil
+}
+
 // enter takes a place. Health checks need none: a supervisor would kill a server for being busy. Requests for metrics have a limit of their
 // own, since metrics are needed most when the server is busy.
 func (q *request) enter() error {

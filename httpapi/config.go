@@ -61,6 +61,14 @@ type Config struct {
 	// whose clients would lose the Leases that they hold. Nil means false.
 	Guest func() bool
 
+	// Electing reports whether the cluster is changing its leader, so that a client would gain nothing at another node. A node that is not
+	// ready then holds requests until their deadline, keeps its connections, and sets ElectionHeader. Nil means false.
+	Electing func() bool
+
+	// Admit is called for each authenticated request except health checks. It reports whether the request's connection may stay open. If
+	// not, the response closes the connection, and a watch gets 429. Nil admits all.
+	Admit func(r *http.Request, user string) bool
+
 	// QueueWait is how long a request waits for its user's share of one of the limits below before it gets 429. At most half of Deadline
 	// counts. 0 means that of cluster.TimingOf for the default election timeout.
 	QueueWait time.Duration

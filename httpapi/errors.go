@@ -25,16 +25,17 @@ import (
 
 // Errors of the pipeline itself. statusOf knows their codes.
 var (
-	errPanicked        = errors.New("this request caused an internal error; see the logs")
-	errTooManyRequests = share.ErrRefused
-	errTooManyWatches  = errors.New("too many watches, please try again later")
-	errLargeHeader     = errors.New("too many requests with large headers, please try again later")
-	errBodyTooLarge    = errors.New("limit is 3145728")
-	errUnauthorized    = errors.New("Unauthorized")
-	errNoSuchPath      = errors.New("the server could not find the requested resource")
-	errNoRBACAPI       = fmt.Errorf("%w: Leasehold keeps no roles or bindings in its API: %s", errNoSuchPath, rightsRemedy)
-	errNoSuchMethod    = errors.New("the server does not allow this method on the requested resource")
-	errLate            = errors.New("the change may or may not have been made: it took longer than a client may wait for it")
+	errPanicked           = errors.New("this request caused an internal error; see the logs")
+	errTooManyRequests    = share.ErrRefused
+	errTooManyWatches     = errors.New("too many watches, please try again later")
+	errTooManyConnections = errors.New("this node has too many connections for its memory, please try again later")
+	errLargeHeader        = errors.New("too many requests with large headers, please try again later")
+	errBodyTooLarge       = errors.New("limit is 3145728")
+	errUnauthorized       = errors.New("Unauthorized")
+	errNoSuchPath         = errors.New("the server could not find the requested resource")
+	errNoRBACAPI          = fmt.Errorf("%w: Leasehold keeps no roles or bindings in its API: %s", errNoSuchPath, rightsRemedy)
+	errNoSuchMethod       = errors.New("the server does not allow this method on the requested resource")
+	errLate               = errors.New("the change may or may not have been made: it took longer than a client may wait for it")
 )
 
 // statusOf returns the Status that the client gets for an error.
@@ -95,6 +96,8 @@ func statusOf(err error) *metav1.Status {
 	case errors.Is(err, errTooManyRequests), errors.Is(err, errTooManyWatches), errors.Is(err, errLargeHeader),
 		errors.Is(err, cluster.ErrOverloaded):
 		return failure(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(1))
+	case errors.Is(err, errTooManyConnections): // each retry costs a TLS handshake
+		return failure(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(10))
 	case errors.Is(err, cluster.ErrUnavailable), errors.Is(err, cluster.ErrClosed), errors.Is(err, auth.ErrUndecided):
 		return failure(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
 

@@ -6,9 +6,16 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 )
+
+// ElectionHeader is set on a failed /readyz while Config.Electing is true. A load balancer should then keep the node's connections.
+const ElectionHeader = "Leasehold-Election"
+
+// electionPoll is how often a watch that waits for an election checks the readiness.
+const electionPoll = 100 * time.Millisecond
 
 // check is one line of a health answer.
 type check struct {
@@ -31,12 +38,39 @@ func (s *server) ready() []check {
 }
 
 // checkQuorum refuses a request that needs a majority at once on a node that has lost it, so that the client has time to ask another
-// node. A node that is stopping still serves, and one that has not been ready yet lets the request wait for its first quorum.
+// node. A node that is stopping still serves. During an election, and before the node's first quorum, the request waits.
 func (s *server) checkQuorum() error {
-	if err := s.readiness(); err != nil && s.wasReady.Load() && !errors.Is(err, cluster.ErrClosed) {
+	if err := s.readiness(); err != nil && s.wasReady.Load() && !errors.Is(err, cluster.ErrClosed) && !s.electing(err) {
 		return fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
 	}
 	return nil
+}
+
+// awaitReady refuses a request on a node that is not ready. During an election it waits until the request's deadline.
+func (s *server) awaitReady(q *request) error {
+	err := s.store.Ready()
+	for ; s.electing(err) && time.Now().Before(s.deadline(q)); err = s.store.Ready() {
+		select {
+		case <-time.After(electionPoll):
+		case <-q.context().Done():
+			return q.context().Err()
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
+	}
+	return nil
+}
+
+// electing reports whether an election explains why the node is not ready. It does not explain a slow disk or a shutdown.
+func (s *server) electing(notReady error) bool {
+	return errors.Is(notReady, cluster.ErrUnavailable) && s.config.Electing != nil && s.config.Electing()
+}
+
+// betterElsewhere reports whether a client should try another node.
+func (s *server) betterElsewhere() bool {
+	err := s.store.Ready()
+	return err != nil && !s.electing(err)
 }
 
 // readiness returns the store's readiness, and notes when it is first ready.
@@ -51,7 +85,7 @@ func (s *server) readiness() error {
 // addHealth registers the health paths, and below each of them a path for every single check.
 func (s *server) addHealth(t *routes) {
 	for name, checks := range map[string]func() []check{"livez": s.alive, "healthz": s.alive, "readyz": s.ready} {
-		t.addExactly("/"+name, probe(func(q *request) (*response, error) { return health(q, name, checks()...), nil }))
+		t.addExactly("/"+name, probe(func(q *request) (*response, error) { return s.health(q, name, checks()...), nil }))
 		t.addExactly("/"+name+"/{check}", oneCheck(checks))
 	}
 }
@@ -75,16 +109,16 @@ func oneCheck(checks func() []check) endpoint {
 }
 
 // health answers ok. With ?verbose, or if a check fails, it answers a line for each check. The query's exclude leaves some out.
-func health(q *request, name string, checks ...check) *response {
+func (s *server) health(q *request, name string, checks ...check) *response {
 	var lines strings.Builder
-	failed := false
+	var failed error
 	excluded := q.query["exclude"]
 	for _, c := range checks {
 		switch {
 		case slices.Contains(excluded, c.name):
 			lines.WriteString("[+]" + c.name + " excluded: ok\n")
 		case c.err != nil:
-			failed = true
+			failed = c.err
 			reason := c.err.Error()
 			if q.stranger { // the reason names other nodes and their addresses
 				reason = "reason withheld"
@@ -100,7 +134,10 @@ func health(q *request, name string, checks ...check) *response {
 	}
 	_, verbose := q.query["verbose"]
 	switch {
-	case failed:
+	case failed != nil:
+		if s.electing(failed) {
+			answer.header.Set(ElectionHeader, "true")
+		}
 		answer.code = http.StatusInternalServerError
 		answer.document = []byte(lines.String() + name + " check failed\n")
 	case verbose:

@@ -2,13 +2,11 @@ package httpapi
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"runtime"
 	"runtime/debug"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/httpapi/audit"
 )
 
@@ -28,7 +26,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer q.leave()
 
 	answer, err := s.perform(q)
-	if errors.Is(err, errTooManyRequests) || errors.Is(err, errTooManyWatches) {
+	if errors.Is(err, errTooManyRequests) || errors.Is(err, errTooManyWatches) || errors.Is(err, errTooManyConnections) {
 		q.leave()
 		q.pause()
 	}
@@ -55,6 +53,9 @@ func (s *server) perform(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.admitConnection(q); err != nil {
+		return nil, err
+	}
 	if q.user, err = s.impersonate(q); err != nil {
 		return nil, err
 	}
@@ -74,8 +75,8 @@ func (s *server) perform(q *request) (*response, error) {
 	}
 	if q.verb == "watch" {
 		// A node that is not ready may lag without knowing it. Its watch would show old state for as long as it lasts.
-		if err := s.store.Ready(); err != nil {
-			return nil, fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
+		if err := s.awaitReady(q); err != nil {
+			return nil, err
 		}
 	}
 	if q.writes {

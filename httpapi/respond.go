@@ -86,7 +86,7 @@ func (s *server) refuse(w *writer, q *request, err error) {
 	if status.Details != nil && status.Details.RetryAfterSeconds > 0 {
 		answer.header.Set("Retry-After", strconv.Itoa(int(status.Details.RetryAfterSeconds)))
 	}
-	if status.Code >= http.StatusServiceUnavailable && s.store.Ready() != nil {
+	if status.Code >= http.StatusServiceUnavailable && s.betterElsewhere() {
 		answer.header["Connection"] = closing // the client's next connection may reach another node
 	}
 	if status.Reason == "Forbidden" {

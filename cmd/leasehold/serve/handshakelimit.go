@@ -3,7 +3,6 @@ package serve
 import (
 	"errors"
 	"net"
-	"runtime"
 	"sync/atomic"
 	"time"
 )
@@ -11,7 +10,7 @@ import (
 const (
 	// greetWithin is how long a TLS handshake may wait for its turn. Most clients give up after ten seconds, and a handshake with
 	// a client that has gone is wasted work.
-	greetWithin = 5 * time.Second
+	greetWithin = 8 * time.Second
 	// certificateAtLeast is less than what a server sends with its certificate, and more than a request for another client hello.
 	certificateAtLeast = 256 // bytes
 )
@@ -23,11 +22,8 @@ var errCrowded = errors.New("too many clients connect at once")
 // together would keep Raft off the CPUs for longer than the election timeout.
 type greeter struct {
 	net.Listener
-	turns chan struct{} // holds one element for each handshake that is being computed
+	turns *turns
 }
-
-// handshakeTurns returns the turns that the greeters of a node share: for half of the CPUs, but at least one.
-func handshakeTurns() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
 
 func (g *greeter) Accept() (net.Conn, error) {
 	conn, err := g.Listener.Accept()
@@ -41,9 +37,9 @@ func (g *greeter) Accept() (net.Conn, error) {
 // of the handshake, and never while it waits for the client.
 type guest struct {
 	net.Conn
-	turns   chan struct{}
-	turn    atomic.Bool // set while this connection holds a turn
-	greeted bool        // the server has sent its certificate; until then one goroutine at a time reads and writes
+	turns   *turns
+	turn    atomic.Pointer[turn] // nil while this connection holds none
+	greeted bool                 // the server has sent its certificate; until then one goroutine at a time reads and writes
 }
 
 func (g *guest) Read(p []byte) (int, error) {
@@ -73,19 +69,17 @@ func (g *guest) Close() error {
 }
 
 func (g *guest) enter() error {
-	late := time.NewTimer(greetWithin)
-	defer late.Stop()
-	select {
-	case g.turns <- struct{}{}:
-		g.turn.Store(true)
-		return nil
-	case <-late.C:
-		return errCrowded
+	var closed <-chan struct{}
+	if conn, ok := g.Conn.(interface{ Closed() <-chan struct{} }); ok {
+		closed = conn.Closed()
 	}
+	own, err := g.turns.take(closed)
+	g.turn.Store(own)
+	return err
 }
 
 func (g *guest) leave() {
-	if g.turn.CompareAndSwap(true, false) {
-		<-g.turns
+	if own := g.turn.Swap(nil); own != nil {
+		g.turns.release(own)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // greeting serves TLS behind a greeter with one turn. busy is called while the server computes a handshake.
 func greeting(t *testing.T, busy func()) (address string) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	server.Listener = &greeter{server.Listener, make(chan struct{}, 1)}
+	server.Listener = &greeter{server.Listener, newTurns(1)}
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		busy()
 		return nil, nil

@@ -22,6 +22,7 @@ type budget struct {
 	clients memory.Clients
 	logger  hclog.Logger
 	log     rate.Sometimes
+	logFull rate.Sometimes
 
 	// Set by apply.
 	node     follow.Node
@@ -29,7 +30,7 @@ type budget struct {
 }
 
 func newBudget(logger hclog.Logger) *budget {
-	return &budget{limit: memory.Adopt(logger), logger: logger, log: rate.Sometimes{Interval: 10 * time.Second}}
+	return &budget{limit: memory.Adopt(logger), logger: logger, log: rate.Sometimes{Interval: 10 * time.Second}, logFull: rate.Sometimes{Interval: time.Minute}}
 }
 
 // apply lowers the limits of the API to what the memory allows. The divisors fit 512 MiB; from 4 GiB on the API's own defaults hold.
@@ -37,6 +38,7 @@ func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
 	b.node, b.follower = node, follow.New(node)
 	settings.Follower = b.follower
 	settings.Authenticator = attributing{settings.Authenticator}
+	settings.Admit = b.admit
 	settings.MaxWatches = cmp.Or(settings.MaxWatches, int(b.limit.Share(128<<10, httpapi.DefaultMaxWatches)))
 	settings.MaxListBytes = b.limit.Share(8, httpapi.DefaultMaxListBytes)
 	settings.MaxBodyBytes = b.limit.Share(32, httpapi.DefaultMaxBodyBytes)
@@ -45,9 +47,22 @@ func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
 	settings.MaxRenderBytes = int64(b.limit / 4)
 }
 
-// listen returns the listener of the API port.
-func (b *budget) listen(port net.Listener) net.Listener {
+// listen returns the listener of the API port, whose connections may use so many file descriptors.
+func (b *budget) listen(port net.Listener, files int) net.Listener {
+	b.clients.SetLimit(b.limit, files)
 	return b.clients.Listener(port, b.limit, func() { b.shed("too many clients do not read", int64(b.limit/1024)) })
+}
+
+// admit implements httpapi.Config.Admit.
+func (b *budget) admit(r *http.Request, user string) bool {
+	admitted := b.clients.Admit(r, user)
+	if !admitted {
+		b.logFull.Do(func() {
+			b.logger.Warn("too many connections: further ones serve one request each and no watches; raise the memory limit or the limit on open files",
+				"max_connections", b.clients.Max, "memory", int64(b.limit), "user", hclog.Quote(user))
+		})
+	}
+	return admitted
 }
 
 // run frees memory whenever it is nearly used up, until ctx ends. apply must have been called.

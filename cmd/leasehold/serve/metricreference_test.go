@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/proxy"
+	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/memory"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
@@ -73,7 +74,7 @@ func metricReference(t *testing.T) string {
 	api, node := prometheus.NewRegistry(), prometheus.NewRegistry()
 	_, err := httpapi.New(httpapi.Config{Authenticator: &auth.Authenticator{}, Metrics: api}, emptyStore{machine: fsm.New(fsm.Options{})})
 	require.NoError(t, err)
-	node.MustRegister(nodemetrics.Status{Node: emptyStore{}}, nodemetrics.NewMeters(), newHandshakes(nil), version.Collector())
+	node.MustRegister(nodemetrics.Status{Node: emptyStore{}}, nodemetrics.NewMeters(), newHandshakes(nil), new(memory.Clients), version.Collector())
 	node.MustRegister(nodemetrics.Quota(fsm.New(fsm.Options{}), 0)...)
 	etcdPort := etcd.New(etcd.Config{}, nil)
 	defer etcdPort.Shutdown(t.Context())

@@ -3,6 +3,7 @@ package serve
 import (
 	"fmt"
 	"net"
+	"runtime"
 
 	"golang.org/x/net/netutil"
 
@@ -10,10 +11,13 @@ import (
 )
 
 // ports are a node's listeners. etcd is nil without --etcd-listen.
-type ports struct{ api, peer, etcd net.Listener }
+type ports struct {
+	api, peer, etcd net.Listener
+	turns           *turns // of the handshakes on api and etcd
+}
 
-// openPorts opens the ports and adds each to parts. Clients' connections beyond the limit on open files wait until others close. The
-// etcd port has a quarter of that limit to itself, so that the clients of one port cannot lock out those of the other.
+// openPorts opens the ports and adds each to parts. The etcd port has a quarter of the limit on open files to itself, so that the clients
+// of one port cannot lock out those of the other.
 func openPorts(config Config, room *budget, parts *started) (open ports, err error) {
 	listen := func(part, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)
@@ -34,14 +38,14 @@ func openPorts(config Config, room *budget, parts *started) (open ports, err err
 	if open.peer, err = listen("peer port", "peer-listen", config.PeerListen); err != nil {
 		return ports{}, err
 	}
-	turns := handshakeTurns()
+	open.turns = newTurns(runtime.GOMAXPROCS(0))
 	if config.Etcd.Listen != "" {
 		if open.etcd, err = listen("etcd port", "etcd-listen", config.Etcd.Listen); err != nil {
 			return ports{}, err
 		}
-		open.etcd = &greeter{netutil.LimitListener(open.etcd, etcdConnections), turns}
+		open.etcd = &greeter{netutil.LimitListener(open.etcd, etcdConnections), open.turns}
 	}
-	open.api = &greeter{netutil.LimitListener(room.listen(open.api), apiConnections), turns}
+	open.api = &greeter{room.listen(open.api, apiConnections), open.turns}
 	return open, nil
 }
 

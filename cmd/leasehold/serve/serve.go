@@ -160,8 +160,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return unlessStopped(ctx, explainOwner(err, config.DataDir), logger)
 	}
+	ports.turns.yieldTo(node.Barrier)
 	limited := newClientNode(node, config.QuotaBytes, data)
-	store := newLeavingStore(limited)
+	store := newLeavingStore(limited, room.clients.Count)
 	// The next parts stop after the node: operators can ask for the status until it has closed, and a slow disk of backups does not delay
 	// the transfer of its leadership. No return may come before the node itself is added, or it would stay open.
 	parts.add("comparison with other members", self.begin(ctx, node))
@@ -188,8 +189,10 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	mover, etcdMetrics := newMover(node, mainEtcd, etcdPort, &config, logger)
 	self.mover.Store(mover)
 	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
-	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who})
-	door, err := openDoor(store, node, who, self, events, tracer, collectors, room, config, logger)
+	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients})
+	elections := &election{node: node, timing: cluster.TimingOf(config.ElectionTimeout)}
+	parts.add("election observer", process.Background(ctx, elections.run))
+	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
 		return err
 	}
@@ -200,7 +203,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.add("controllers", process.Background(ctx, runControllers))                // their writes need a node that serves
 	parts.add("care of memory", process.Background(ctx, room.run))
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
-		"memory", int64(room.limit), "quota", config.QuotaBytes)
+		"memory", int64(room.limit), "quota", config.QuotaBytes, "max_connections", room.clients.Max)
 	// The start is complete without a quorum, or the first node of three could not be started.
 	defer process.NotifySystemd(ctx, progressCheck(node.Summary), logger)()
 
@@ -217,7 +220,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 }
 
 // openDoor returns the handler of the API port.
-func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, room *budget, config Config, logger hclog.Logger) (http.Handler, error) {
+func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, room *budget, config Config, logger hclog.Logger) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	for _, collector := range collectors {
 		if err := registry.Register(collector); err != nil {
@@ -231,10 +234,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID)},
 	}
 	admin.AddMemberPaths(extra, node)
-	connections, _, err := connectionLimits(config)
-	if err != nil {
-		return nil, err
-	}
+	connections := room.clients.Max
 	settings := httpapi.Config{
 		Authenticator: who.authenticator,
 		Rights:        who.allRights,
@@ -247,6 +247,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, who *identities, self *ac
 		Tracer:        tracer,
 		Extra:         extra,
 		Guest:         self.isGuest,
+		Electing:      elections.inProgress,
 
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),

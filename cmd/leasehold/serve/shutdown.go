@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/httpapi"
 )
 
@@ -47,17 +49,18 @@ func (s *apiServer) shutdown(ctx context.Context) error {
 	return s.Shutdown(ctx)
 }
 
-// drain reports the node as not ready, which ends watches and makes balancers choose other nodes, waits for ShutdownDelay and shuts the
-// HTTP server and the etcd server down. A second call does nothing.
+// drain reports the node as not ready, which makes balancers choose other nodes. It ends the watches, waits for the rest of ShutdownDelay,
+// and shuts the HTTP server and the etcd server down. A second call does nothing.
 func drain(store *leavingStore, server *apiServer, stopEtcd func(), config Config, logger hclog.Logger) {
 	if !store.leave() {
 		return
 	}
-	if config.ShutdownDelay > 0 {
-		// Clients leave with their next answer, once a balancer knows not to bring them back, and before it cuts their connections.
-		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.closing.Store(true) }).Stop()
-		time.Sleep(config.ShutdownDelay)
-	}
+	delay := time.After(config.ShutdownDelay)
+	store.endWatches(reconnect.Period(store.connections()))
+	// The other clients leave with their next answer, once a balancer knows not to bring them back, and before it cuts their connections.
+	defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.closing.Store(true) }).Stop()
+	<-delay
+
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	stopping.Go(stopEtcd)
@@ -72,34 +75,51 @@ func drain(store *leavingStore, server *apiServer, stopEtcd func(), config Confi
 // errLeaving makes /readyz say that the node is stopping, so that a balancer lets it finish its requests.
 var errLeaving = cluster.ErrClosed
 
+// watchGroups is in how many steps a stopping node ends its watches.
+const watchGroups = 100
+
 // leavingStore is a node's store that can report that it is not ready while it still answers. That is the first step of a
-// graceful stop: it ends watches and makes balancers choose other nodes.
+// graceful stop: it makes balancers choose other nodes.
 type leavingStore struct {
 	httpapi.Store
-	leaving chan struct{} // closed by leave
+	connections func() int                 // of clients
+	leaving     chan struct{}              // closed by leave
+	ending      [watchGroups]chan struct{} // closed by endWatches
 
 	mu     sync.Mutex // guards what follows
 	left   bool       // leaving is closed
 	inner  <-chan struct{}
-	merged chan struct{}  // closed once inner or leaving is
-	merges sync.WaitGroup // one goroutine for each inner that has been seen
+	merged [watchGroups]chan struct{} // each is nil, or closed once inner or its element of ending is
+	merges sync.WaitGroup             // one goroutine for each channel that has been in merged
 }
 
-func newLeavingStore(store httpapi.Store) *leavingStore {
-	return &leavingStore{Store: store, leaving: make(chan struct{})}
-}
-
-// leave makes the node not ready for good. It returns false if an earlier call has done so.
-func (s *leavingStore) leave() bool {
-	s.mu.Lock() // merges.Wait must not run while Serving starts a goroutine
-	left := s.left
-	if !left {
-		s.left = true
-		close(s.leaving)
+func newLeavingStore(store httpapi.Store, connections func() int) *leavingStore {
+	s := &leavingStore{Store: store, connections: connections, leaving: make(chan struct{})}
+	for i := range s.ending {
+		s.ending[i] = make(chan struct{})
 	}
-	s.mu.Unlock()
-	s.merges.Wait()
-	return !left
+	return s
+}
+
+// leave makes the node not ready for good. It returns false if an earlier call has done so. Otherwise endWatches must follow.
+func (s *leavingStore) leave() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.left {
+		return false
+	}
+	s.left = true
+	close(s.leaving)
+	return true
+}
+
+// endWatches ends the open watches evenly over a period, because their clients reconnect at once.
+func (s *leavingStore) endWatches(period time.Duration) {
+	for _, group := range s.ending {
+		time.Sleep(period / watchGroups)
+		close(group)
+	}
+	s.merges.Wait() // Serving starts no goroutine after leave
 }
 
 // Ready returns errLeaving after leave.
@@ -112,27 +132,33 @@ func (s *leavingStore) Ready() error {
 	}
 }
 
-// Serving returns a channel that is closed when the node stops being ready or leaves.
+// Serving returns a channel that is closed when the node stops being ready, or by endWatches. After leave it is closed already.
 func (s *leavingStore) Serving() <-chan struct{} {
 	inner := s.Store.Serving()
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	select {
-	case <-s.leaving:
-		return s.leaving
+	case <-inner:
+		return inner
 	default:
 	}
-	if inner == s.inner {
-		return s.merged
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.left {
+		return s.leaving
 	}
-	merged := make(chan struct{})
-	s.inner, s.merged = inner, merged
-	s.merges.Go(func() {
-		defer close(merged)
-		select {
-		case <-inner:
-		case <-s.leaving:
-		}
-	})
-	return merged
+	if inner != s.inner {
+		s.inner, s.merged = inner, [watchGroups]chan struct{}{}
+	}
+	group := rand.N(watchGroups)
+	if s.merged[group] == nil {
+		merged := make(chan struct{})
+		s.merged[group] = merged
+		s.merges.Go(func() {
+			defer close(merged)
+			select {
+			case <-inner:
+			case <-s.ending[group]:
+			}
+		})
+	}
+	return s.merged[group]
 }

@@ -4,9 +4,13 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/test/bufconn"
@@ -44,20 +48,41 @@ func (r *readiness) Ready() error             { return nil }
 func (r *readiness) Serving() <-chan struct{} { return r.serving }
 
 func TestLeavingEndsReadinessAndWatches(t *testing.T) {
-	store := newLeavingStore(&readiness{serving: make(chan struct{})})
+	store := newLeavingStore(&readiness{serving: make(chan struct{})}, nil)
 	serving := store.Serving()
 	assert.NoError(t, store.Ready())
-	assert.Equal(t, serving, store.Serving(), "one channel for all watches of a time")
 
 	store.leave()
 	assert.ErrorIs(t, store.Ready(), errLeaving)
-	<-serving
 	<-store.Serving()
+	store.endWatches(0)
+	<-serving
+}
+
+func TestAStoppingNodeEndsTheWatchesOfAFleetGradually(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hosts = 2000
+		store := newLeavingStore(&readiness{serving: make(chan struct{})}, func() int { return hosts })
+		var ended atomic.Int64
+		for range hosts {
+			serving := store.Serving()
+			go func() { <-serving; ended.Add(1) }()
+		}
+		server := newAPIServer(&http.Server{}, bufconn.Listen(1))
+		var stopped sync.WaitGroup
+		stopped.Go(func() { drain(store, server, func() {}, Config{ShutdownGrace: time.Second}, hclog.NewNullLogger()) })
+		time.Sleep(10 * time.Second)
+		assert.InDelta(t, hosts/2, ended.Load(), hosts/5)
+		assert.False(t, server.closing.Load(), "renewals would bring the other hosts' reconnections forward")
+		stopped.Wait()
+		synctest.Wait()
+		assert.EqualValues(t, hosts, ended.Load())
+	})
 }
 
 func TestWatchesEndWithTheNodesOwnReadinessAndBeginAnew(t *testing.T) {
 	node := &readiness{serving: make(chan struct{})}
-	store := newLeavingStore(node)
+	store := newLeavingStore(node, nil)
 	first := store.Serving()
 	close(node.serving)
 	<-first
@@ -70,4 +95,5 @@ func TestWatchesEndWithTheNodesOwnReadinessAndBeginAnew(t *testing.T) {
 	default:
 	}
 	store.leave()
+	store.endWatches(0)
 }

@@ -92,6 +92,7 @@ func (a *account) tell(*http.Request) (any, error) { return a.status() }
 const (
 	askSettings = "settings" // answered by settings
 	askStatus   = "status"   // answered by admin.NodeStatus
+	askServing  = "serving"  // answered by the result of serves
 )
 
 // settings is what all nodes of a cluster should have in common.
@@ -114,6 +115,9 @@ func (a *account) answer(ctx context.Context, question string) ([]byte, error) {
 	switch question {
 	case askSettings:
 		return json.Marshal(a.settings())
+	case askServing:
+		node := a.node.Load()
+		return json.Marshal(node != nil && serves(node.Summary()))
 	case askStatus:
 		status, err := a.status()
 		if err != nil {

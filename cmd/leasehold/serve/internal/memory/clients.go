@@ -21,6 +21,7 @@ const (
 
 // Clients knows the connections of an HTTP server, and estimates how much memory each user's take. Its zero value is ready to use.
 type Clients struct {
+	admission
 	open    sync.Map     // *connection by its remote address, which is a pointer
 	writing atomic.Int64 // connections with a write in progress
 }
@@ -41,6 +42,7 @@ func (c *Clients) Observe(server *http.Server) {
 	}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+			c.touch(conn)
 			bytes := estimate(r)
 			conn.requests.Add(bytes)
 			defer conn.requests.Add(-bytes)
@@ -89,8 +91,7 @@ func (c *Clients) Shed(bytes, least int64) (user string, closed int) {
 		if bytes <= 0 {
 			break
 		}
-		w.broken.Store(true)
-		_ = w.Close()
+		w.abort()
 		bytes -= w.bytes
 		closed++
 	}

@@ -14,6 +14,7 @@ const (
 	// is stored objects without pointers, which are cheap to mark, so Go's doubling would buy little CPU time with much memory.
 	smallHeapPercent, largeHeapPercent = 50, 25
 	ampleGarbage                       = 20 << 20
+	usualStacks                        = 8 << 20 // bytes; a node with a few hundred clients has less
 
 	// After quietAfter without a collection, a node that holds more than idleSlack bytes beyond its live heap returns them to the system.
 	// Go would keep them for the next burst.
@@ -44,7 +45,7 @@ func (l Limit) Run(ctx context.Context, relieve func(live int64)) {
 			quiet.Reset(quietAfter)
 			u := readUsage()
 			least = min(least, u.live)
-			if next := garbagePercent(u.live); tunes && next != percent {
+			if next := garbagePercent(u.live, u.stacks); tunes && next != percent {
 				percent = next
 				debug.SetGCPercent(percent)
 			}
@@ -55,9 +56,11 @@ func (l Limit) Run(ctx context.Context, relieve func(live int64)) {
 	}
 }
 
-// garbagePercent returns how far a heap with so many live bytes may grow before a collection.
-func garbagePercent(live int64) int {
-	return int(min(max(100*ampleGarbage/max(live, 1), largeHeapPercent), smallHeapPercent))
+// garbagePercent returns how far a heap with so many live bytes may grow before a collection. Large stacks mean thousands of
+// connections. Those are expensive to mark, and Raft's goroutines have to help, so their heap may double as is Go's default.
+func garbagePercent(live, stacks int64) int {
+	live = max(live, 1)
+	return int(max(min(max(100*ampleGarbage/live, largeHeapPercent), smallHeapPercent), min(300*(stacks-usualStacks)/live, 100)))
 }
 
 // notifyOfCollections signals after each collection until ctx ends. It costs an idle node nothing, as polling would.

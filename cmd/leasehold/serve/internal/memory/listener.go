@@ -1,8 +1,10 @@
 package memory
 
 import (
+	"container/list"
 	"math"
 	"net"
+	"sync"
 	"sync/atomic"
 )
 
@@ -36,8 +38,11 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn := &connection{Conn: accepted, listener: l}
+	conn := &connection{Conn: accepted, listener: l, closed: make(chan struct{})}
 	l.clients.open.Store(accepted.RemoteAddr(), conn)
+	if victim := l.clients.add(conn); victim != nil {
+		victim.abort()
+	}
 	return conn, nil
 }
 
@@ -49,6 +54,13 @@ type connection struct {
 	received atomic.Int64           // bytes since a request last ended
 	writing  atomic.Bool            // TLS makes one write at a time
 	broken   atomic.Bool            // a write has failed, or the connection is being shed
+	closed   chan struct{}
+	closing  sync.Once
+
+	// Guarded by admission.mu.
+	queue   *list.List // nil once the connection is closed or evicted
+	element *list.Element
+	owner   string // the user for whom it was admitted
 }
 
 func (c *connection) Read(p []byte) (int, error) {
@@ -79,9 +91,19 @@ func (c *connection) endWrite() {
 	}
 }
 
+// Closed returns a channel that is closed with the connection.
+func (c *connection) Closed() <-chan struct{} { return c.closed }
+
+func (c *connection) abort() {
+	c.broken.Store(true)
+	_ = c.Close()
+}
+
 // Close resets a broken connection. Otherwise the kernel would keep its unsent bytes for minutes.
 func (c *connection) Close() error {
 	c.listener.clients.open.Delete(c.RemoteAddr())
+	c.listener.clients.remove(c)
+	c.closing.Do(func() { close(c.closed) })
 	c.endWrite()
 	if tcp, ok := c.Conn.(*net.TCPConn); ok && c.broken.Load() {
 		_ = tcp.SetLinger(0)

@@ -100,3 +100,8 @@ func TestConnectionsThatWaitForTheirClientsAreShed(t *testing.T) {
 	assert.ErrorIs(t, <-failed, net.ErrClosed)
 	assert.EqualValues(t, allowed, clients.writing.Load())
 }
+
+func TestAHeapOfConnectionsMayDouble(t *testing.T) {
+	assert.Equal(t, largeHeapPercent, garbagePercent(100<<20, 2<<20))
+	assert.Equal(t, 100, garbagePercent(100<<20, 50<<20))
+}

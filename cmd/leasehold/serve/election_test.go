@@ -1,0 +1,78 @@
+package serve
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster"
+)
+
+// view is what node n1 of three voters and a nonvoter sees. A member that is missing from answers does not respond.
+type view struct {
+	leader  string
+	ready   bool
+	term    uint64
+	answers map[string]string
+	delay   time.Duration
+}
+
+type observed struct{ atomic.Pointer[view] }
+
+func (o *observed) Summary() cluster.Status {
+	v := o.Load()
+	return cluster.Status{ID: "n1", Leader: v.leader, Ready: v.ready, Term: v.term,
+		Members: []cluster.Member{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3", Voter: true}, {ID: "n4"}}}
+}
+
+func (o *observed) AskMembers(ctx context.Context, _ string) map[string]cluster.Answer {
+	v, answers := o.Load(), map[string]cluster.Answer{}
+	began := time.Now()
+	<-ctx.Done() // one member is always frozen
+	for _, id := range []string{"n2", "n3", "n4"} {
+		answers[id] = cluster.Answer{Err: ctx.Err()}
+		if body, responds := v.answers[id]; responds && time.Since(began) >= v.delay {
+			answers[id] = cluster.Answer{Body: []byte(body)}
+		}
+	}
+	return answers
+}
+
+func TestAnElectionIsToldFromIsolation(t *testing.T) {
+	for name, c := range map[string]struct {
+		view
+		electing bool
+	}{
+		"no fault":                        {view{leader: "n2", ready: true}, false},
+		"the leader has failed":           {view{answers: map[string]string{"n3": "false"}}, true},
+		"and this node is still ready":    {view{ready: true, answers: map[string]string{"n3": "false"}}, true},
+		"and the other node is far away":  {view{answers: map[string]string{"n3": "false"}, delay: 400 * time.Millisecond}, true},
+		"a new leader is not reached yet": {view{leader: "n3", term: 1, answers: map[string]string{"n3": "true"}}, true},
+		"isolated":                        {view{}, false},
+		"isolated with a nonvoter":        {view{answers: map[string]string{"n4": "false"}}, false},
+		"only the leader is out of reach": {view{answers: map[string]string{"n3": "true"}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := new(observed)
+				healthy := &view{leader: "n2", ready: true}
+				node.Store(healthy)
+				e := &election{node: node, timing: cluster.TimingOf(0)}
+				go e.run(t.Context())
+				synctest.Wait()
+
+				node.Store(&c.view)
+				time.Sleep(time.Second) // a node is ready for at least this long after it has lost its leader
+				assert.Equal(t, c.electing, e.inProgress())
+
+				node.Store(&view{term: c.term})
+				time.Sleep(4 * time.Second)
+				assert.False(t, e.inProgress(), "the node has been isolated meanwhile")
+			})
+		})
+	}
+}
