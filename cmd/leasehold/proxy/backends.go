@@ -2,13 +2,16 @@ package proxy
 
 import (
 	"context"
-	"crypto/tls"
+	"math"
 	"net"
 	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 )
 
 // condition is the result of the last check of a node.
@@ -19,12 +22,13 @@ const (
 	closed                     // takes no new connection, as while the node finishes its last requests
 	untrusted                  // answers with a certificate that is not trusted
 	unready                    // answers that it is not ready
+	electing                   // answers that it is not ready, but that no other node is better
 	stopping                   // answers that it is about to stop
 	ready
 )
 
 func (c condition) String() string {
-	return [...]string{"not answering", "not answering", "not trusted", "not ready", "not ready", "ready"}[c]
+	return [...]string{"not answering", "not answering", "not trusted", "not ready", "not ready", "not ready", "ready"}[c]
 }
 
 // backend is one node.
@@ -32,16 +36,18 @@ type backend struct {
 	address string // of the API port, which answers the checks
 	forward string // gets the connections
 	client  *http.Client
+	dialer  *dial.Dialer
 	asked   atomic.Pointer[time.Time] // when watch began the last health check
 
-	mu        sync.Mutex          // guards what follows
-	condition condition           // written under backends.mu too, so that either lock allows reading
-	why       string              // why the node is not ready
-	news      news                // what was logged of the condition
-	success   time.Time           // when it last reported that it is ready
-	taken     int                 // connections to it so far
-	open      map[net.Conn]func() // to the node; the function cuts it
-	drain     *time.Timer         // cuts the open connections; set while this node is not ready and another one is
+	mu        sync.Mutex       // guards what follows
+	condition condition        // written under backends.mu too, so that either lock allows reading
+	why       string           // why the node is not ready
+	news      news             // what was logged of the condition
+	success   time.Time        // when it last reported that it is ready
+	taken     int              // connections to it so far
+	open      map[*client]bool // connected to the node; true if the node has closed its side, and the client does not know yet
+	evacuation
+	handshakes
 }
 
 // backends is the set of nodes and the choice among them.
@@ -60,23 +66,19 @@ func newBackends(config Config) *backends {
 		if slices.Contains(config.Backends[:i], address) {
 			continue // named twice
 		}
-		s.all = append(s.all, &backend{
-			address: address,
-			forward: config.forwardAddress(i),
-			open:    map[net.Conn]func(){},
-			client: &http.Client{
-				Transport: &http.Transport{MaxIdleConns: 1, DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-					dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: config.Timeout}, Config: config.TLS()} // a dial outlives its request
-					return dialer.DialContext(ctx, network, address)
-				}},
-			},
-		})
+		b := &backend{address: address, forward: config.forwardAddress(i), open: map[*client]bool{}}
+		b.dialer = &dial.Dialer{Timeout: config.Timeout, Lookup: config.lookup}
+		b.client = &http.Client{Transport: &http.Transport{MaxIdleConns: 1, DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return b.dialTLS(ctx, config.TLS(), config.Timeout)
+		}}}
+		s.all = append(s.all, b)
 	}
 	return s
 }
 
 // pick returns the ready node with the fewest connections, in turn among equals; or nil and a channel that is closed
-// when one becomes ready. A node whose check is overdue comes last: it may have few connections because it hangs.
+// when one becomes ready. A node comes last if its check is overdue, or its handshakes queue or fail: that may be why it has few
+// connections.
 func (s *backends) pick() (*backend, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,6 +90,12 @@ func (s *backends) pick() (*backend, <-chan struct{}) {
 		load := len(b.open)
 		if time.Since(b.success) > s.config.Interval+s.config.Timeout/4 {
 			load += s.config.MaxConnections
+		}
+		if queued := int(b.inProgress.Load()); queued > usualHandshakes {
+			load += s.config.MaxConnections * queued / usualHandshakes
+		}
+		if b.failing() && s.next%trialEvery != 0 {
+			load = math.MaxInt
 		}
 		if b.condition == ready && (best == nil || load < least) {
 			best, least = b, load
@@ -135,11 +143,10 @@ func (s *backends) planCuts(changed *backend) {
 	for _, b := range s.all {
 		b.mu.Lock()
 		if b.drain != nil && (b == changed || !anyReady) {
-			b.drain.Stop()
-			b.drain = nil
+			b.cancelDrain()
 		}
-		if b.drain == nil && anyReady && b.condition != ready {
-			b.drain = time.AfterFunc(s.grace(b.condition), b.cut)
+		if b.drain == nil && anyReady && b.condition != ready && b.condition != electing {
+			s.drainAfter(b, s.grace(b.condition))
 		}
 		b.mu.Unlock()
 	}
@@ -148,7 +155,9 @@ func (s *backends) planCuts(changed *backend) {
 // grace returns how long connections stay with a node in a condition.
 func (s *backends) grace(c condition) time.Duration {
 	switch c {
-	case stopping, closed: // the node answers the requests in progress, and closes its connections itself
+	case stopping: // the node makes its clients leave one after another
+		return reconnect.Longest + s.config.timing().Patience
+	case closed: // the node answers the requests in progress, and closes its connections itself
 		return s.config.timing().Patience
 	case unready:
 		return s.config.Drain
@@ -156,37 +165,26 @@ func (s *backends) grace(c condition) time.Duration {
 	return 0
 }
 
-// cut ends every connection to the node, unless its drain timer has been stopped meanwhile.
-func (b *backend) cut() {
+func (b *backend) is(c condition) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.drain != nil {
-		for _, cut := range b.open {
-			cut()
-		}
-	}
+	return b.condition == c
 }
 
-func (b *backend) isReady() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.condition == ready
-}
-
-// hold records an open connection to the node. cut must not block. hold returns false if the node is not ready any more.
-func (b *backend) hold(node net.Conn, cut func()) bool {
+// hold records a client's open connection to the node. It returns false if the node is not ready any more.
+func (b *backend) hold(c *client) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.condition != ready {
 		return false
 	}
-	b.open[node] = cut
+	b.open[c] = false
 	b.taken++
 	return true
 }
 
-func (b *backend) release(node net.Conn) {
+func (b *backend) release(c *client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.open, node)
+	delete(b.open, c)
 }

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -9,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 )
 
 // twoBackends returns two ready nodes that nothing checks, and whether the one connection to the first has been cut.
@@ -17,7 +18,7 @@ func twoBackends(t *testing.T, electionTimeout time.Duration) (s *backends, a, b
 	a, b, cut = s.all[0], s.all[1], new(atomic.Bool)
 	s.report(a, ready, "")
 	s.report(b, ready, "")
-	require.True(t, a.hold(&net.TCPConn{}, func() { cut.Store(true) }))
+	require.True(t, a.hold(&client{accepted: time.Now(), cut: func() { cut.Store(true) }}))
 	return s, a, b, cut
 }
 
@@ -51,12 +52,34 @@ func TestConnectionsOutlastAnElectionAfterWhichOneNodeIsReadyFirst(t *testing.T)
 	})
 }
 
+func TestConnectionsStayWithANodeThatWaitsForAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, a, _, cut := twoBackends(t, 0)
+		s.report(a, electing, "")
+		time.Sleep(time.Minute)
+		assert.False(t, cut.Load())
+		s.report(a, unready, "")
+		time.Sleep(time.Second)
+		assert.True(t, cut.Load())
+	})
+}
+
+func TestANodeWhoseHandshakesQueueComesLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, a, b, _ := twoBackends(t, 0)
+		b.inProgress.Store(usualHandshakes + 1)
+		picked, _ := s.pick()
+		assert.Same(t, a, picked)
+	})
+}
+
 func TestAStoppingNodeHasTimeForItsLastRequests(t *testing.T) {
-	for _, found := range []condition{stopping, closed} {
+	const deadline = 2500 * time.Millisecond // of a write
+	for found, needed := range map[condition]time.Duration{stopping: reconnect.Longest + deadline, closed: deadline} {
 		synctest.Test(t, func(t *testing.T) {
 			s, a, _, cut := twoBackends(t, 0)
 			s.report(a, found, "")
-			time.Sleep(2500 * time.Millisecond) // the deadline of a write
+			time.Sleep(needed)
 			assert.False(t, cut.Load())
 			time.Sleep(time.Second)
 			assert.True(t, cut.Load())

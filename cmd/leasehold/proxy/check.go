@@ -2,12 +2,16 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/leasehold/leasehold/httpapi"
 )
 
 // shutdownCheck is the line of /readyz by which a node, like a kube-apiserver, says that it is stopping.
@@ -16,7 +20,9 @@ const shutdownCheck = "[-]shutdown failed"
 // watch checks a node's health until ctx ends.
 func (s *backends) watch(ctx context.Context, b *backend) {
 	defer b.client.CloseIdleConnections()
-	silent := false // the last reported check has timed out
+	silent := false                            // the last reported check has timed out
+	host, _, _ := net.SplitHostPort(b.address) // validate has checked it
+	b.dialer.Resolve(ctx, host)
 	for ctx.Err() == nil {
 		found, why := b.ask(ctx, s.config.Timeout)
 		// A single timeout may be the fault of one connection, or of a busy machine. The second try is shorter: a client of HTTP/2 stays
@@ -25,8 +31,8 @@ func (s *backends) watch(ctx context.Context, b *backend) {
 			found, why = b.ask(ctx, s.config.Timeout/2)
 		}
 		silent = why == silence
-		if found == ready && b.forward != b.address && !b.isReady() {
-			found, why = b.tryForward(ctx, s.config.Timeout)
+		if found == ready && b.forward != b.address && !b.is(ready) {
+			found, why = b.tryForward(ctx)
 		}
 		if ctx.Err() == nil {
 			s.report(b, found, why)
@@ -58,12 +64,34 @@ func (b *backend) ask(ctx context.Context, timeout time.Duration) (condition, st
 	if bytes.Contains(body, []byte(shutdownCheck)) {
 		return stopping, why
 	}
+	if response.Header.Get(httpapi.ElectionHeader) != "" {
+		return electing, why
+	}
 	return unready, why
 }
 
+// dialTLS opens a connection for health checks. It needs a timeout of its own, because a dial outlives its request.
+func (b *backend) dialTLS(ctx context.Context, config *tls.Config, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	plain, err := b.dialer.DialContext(ctx, "tcp", b.address)
+	if err != nil {
+		return nil, err
+	}
+	if config = cmp.Or(config.Clone(), new(tls.Config)); config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(b.address)
+	}
+	conn := tls.Client(plain, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		plain.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
 // tryForward connects once to the port that gets the connections, which a ready node may not have opened.
-func (b *backend) tryForward(ctx context.Context, timeout time.Duration) (condition, string) {
-	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", b.forward)
+func (b *backend) tryForward(ctx context.Context) (condition, string) {
+	conn, err := b.dialer.DialContext(ctx, "tcp", b.forward)
 	if err != nil {
 		return b.explainDial(err)
 	}

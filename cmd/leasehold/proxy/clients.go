@@ -16,6 +16,8 @@ const (
 	sample = 256
 	// maxWaiting bounds the connections that wait for room. Further ones are closed: in the backlog they would keep other addresses out.
 	maxWaiting = 32
+	// oneRequest is the time within which a client's bytes count as one request.
+	oneRequest = time.Second
 	// fullReminder is the least time between two log lines about a full balancer.
 	fullReminder = time.Minute
 )
@@ -26,7 +28,17 @@ type client struct {
 	source   string // its address without the port
 	cut      func() // ends the connection, and does not block
 	accepted time.Time
-	spoke    atomic.Int64 // nanoseconds from accepted to the last bytes from the client
+
+	// Written by Read.
+	spoke atomic.Int64  // nanoseconds from accepted to the last bytes from the client
+	sent  atomic.Int64  // bytes
+	done  atomic.Bool   // it will send no more
+	began time.Duration // from accepted to its last request
+	pause atomic.Int64  // nanoseconds between its last two requests, roughly
+
+	// Written by nodeSide.
+	answered    atomic.Int64 // nanoseconds from accepted to the last bytes from the node
+	established atomic.Bool  // the TLS handshake has succeeded
 }
 
 func newClient(conn net.Conn, cut func()) *client {
@@ -34,11 +46,23 @@ func newClient(conn net.Conn, cut func()) *client {
 	return &client{Conn: conn, source: source, cut: cut, accepted: time.Now()}
 }
 
-// Read notes when the client has last sent something.
+// Read notes when the client sends, and how much.
 func (c *client) Read(buffer []byte) (int, error) {
 	n, err := c.Conn.Read(buffer)
-	c.spoke.Store(int64(time.Since(c.accepted)))
+	now := time.Since(c.accepted)
+	c.spoke.Store(int64(now))
+	if now-c.began >= oneRequest {
+		c.pause.Store(int64(now - c.began))
+		c.began = now
+	}
+	c.sent.Add(int64(n))
+	c.done.Store(err != nil)
 	return n, err
+}
+
+// answeredWithin reports whether the node has just sent something, as it does before an orderly close.
+func (c *client) answeredWithin(d time.Duration) bool {
+	return time.Since(c.accepted)-time.Duration(c.answered.Load()) < d
 }
 
 func (c *client) silence(now time.Time) time.Duration {
@@ -49,6 +73,15 @@ func (c *client) silence(now time.Time) time.Duration {
 // spoken only briefly, as for one watch, so that leaked connections go as fast as they come.
 func (c *client) idle(now time.Time, timing cluster.Timing) bool {
 	return c.silence(now) >= min(max(time.Duration(c.spoke.Load()), timing.CheckTimeout), timing.Patience)
+}
+
+// stalled returns 1 for a client that has been waiting for its handshake, and else 0. If established clients had to make room for such
+// ones, they would join them, and an overload would never end.
+func (c *client) stalled(now time.Time, timing cluster.Timing) int {
+	if !c.established.Load() && c.idle(now, timing) {
+		return 1
+	}
+	return 0
 }
 
 // clients is the set of accepted connections, at most MaxConnections of them.
@@ -134,8 +167,9 @@ func (s *clients) remove(c *client) {
 	}
 }
 
-// victim returns the connection to close for a new one from source, or nil: of the address with most connections, the one that has been
-// silent longest. A connection that is not idle is spared, unless its address has most of all connections and another address needs one.
+// victim returns the connection to close for a new one from source, or nil. It prefers one that is stalled, then the address with most
+// connections, then the longest silent. A connection that is not idle is spared, unless its address has most of all connections and another
+// address needs one.
 func (s *clients) victim(source string) (best *client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +182,8 @@ func (s *clients) victim(source string) (best *client) {
 		if greedy := c.source != source && held > 1 && 2*held > len(s.all); !greedy && !c.idle(now, timing) {
 			continue
 		}
-		if best == nil || cmp.Or(cmp.Compare(held, s.bySource[best.source]), cmp.Compare(c.silence(now), best.silence(now))) > 0 {
+		if best == nil || cmp.Or(cmp.Compare(c.stalled(now, timing), best.stalled(now, timing)),
+			cmp.Compare(held, s.bySource[best.source]), cmp.Compare(c.silence(now), best.silence(now))) > 0 {
 			best = c
 		}
 	}

@@ -135,3 +135,15 @@ func TestAWaitingConnectionOfTheLargestSourceDoesNotKeepOthersOut(t *testing.T) 
 		assert.True(t, admitted, "within 15 s")
 	})
 }
+
+func TestAFullBalancerClosesStalledHandshakesBeforeEstablishedHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t, 2)
+		r.enter("10.0.0.1", "host").established.Store(true)
+		time.Sleep(5 * time.Second)
+		r.enter("10.0.0.1", "stalled")
+		time.Sleep(2 * time.Second)
+		r.enter("10.0.0.1", "new")
+		assert.Equal(t, []string{"stalled"}, r.cut)
+	})
+}

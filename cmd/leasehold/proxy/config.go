@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type Config struct {
 	Drain time.Duration
 	// Logger gets each backend's first condition, each change, and reminders while a backend is not ready. Default: none.
 	Logger hclog.Logger
+
+	lookup func(ctx context.Context, host string) ([]net.IPAddr, error) // replaces DNS in tests
 }
 
 func (c Config) validate() error {

@@ -18,6 +18,8 @@ var (
 		"Client connections that are open to the node.", []string{"backend"}, nil)
 	takenMetric = prometheus.NewDesc("leasehold_proxy_connections_total",
 		"Client connections to the node so far.", []string{"backend"}, nil)
+	handshakesMetric = prometheus.NewDesc("leasehold_proxy_handshakes_failed_total",
+		"Client connections to the node that ended before their TLS handshake had succeeded.", []string{"backend"}, nil)
 	failedMetric = prometheus.NewDesc("leasehold_proxy_connections_failed_total",
 		"Client connections that were closed because no node was ready.", nil, nil)
 	limitMetric = prometheus.NewDesc("leasehold_proxy_connections_limit",
@@ -30,7 +32,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (p *Proxy) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{upMetric, successMetric, openMetric, takenMetric, failedMetric, limitMetric, fullMetric, evictedMetric} {
+	for _, desc := range []*prometheus.Desc{upMetric, successMetric, openMetric, takenMetric, handshakesMetric, failedMetric, limitMetric, fullMetric, evictedMetric} {
 		descs <- desc
 	}
 }
@@ -39,7 +41,7 @@ func (p *Proxy) Describe(descs chan<- *prometheus.Desc) {
 func (p *Proxy) Collect(metrics chan<- prometheus.Metric) {
 	for _, b := range p.backends.all {
 		b.mu.Lock()
-		up, success, open, taken := 0.0, 0.0, len(b.open), b.taken
+		up, success, open, taken, failed := 0.0, 0.0, len(b.open), b.taken, b.failed
 		if b.condition == ready {
 			up = 1
 		}
@@ -51,6 +53,7 @@ func (p *Proxy) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, success, b.address)
 		metrics <- prometheus.MustNewConstMetric(openMetric, prometheus.GaugeValue, float64(open), b.address)
 		metrics <- prometheus.MustNewConstMetric(takenMetric, prometheus.CounterValue, float64(taken), b.address)
+		metrics <- prometheus.MustNewConstMetric(handshakesMetric, prometheus.CounterValue, float64(failed), b.address)
 	}
 	metrics <- prometheus.MustNewConstMetric(failedMetric, prometheus.CounterValue, float64(p.failed.Load()))
 	metrics <- prometheus.MustNewConstMetric(limitMetric, prometheus.GaugeValue, float64(p.config.MaxConnections))

@@ -4,11 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 )
+
+// dialEvery is the average pause between the dials of connections that have waited for a ready node.
+const dialEvery = time.Millisecond / 2
 
 // Proxy is a balancer.
 type Proxy struct {
@@ -16,6 +23,7 @@ type Proxy struct {
 	backends *backends
 	clients  *clients
 	failed   atomic.Int64 // client connections for which no node was ready
+	unserved atomic.Int64 // client connections that wait for a ready node
 }
 
 // New returns a balancer. It does nothing before Run.
@@ -82,41 +90,50 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 
 // carry connects one client to a node, and moves bytes until either side or ctx ends.
 func (p *Proxy) carry(ctx context.Context, c *client) {
-	b, node := p.connect(ctx, c.cut)
+	b, node := p.connect(ctx, c)
 	if node == nil {
 		if ctx.Err() == nil {
 			p.failed.Add(1)
 		}
 		return
 	}
-	defer b.release(node)
+	defer b.release(c)
 	context.AfterFunc(ctx, func() { node.Close() })
 
 	var upstream sync.WaitGroup
 	upstream.Go(func() { pipe(node, c, c.cut) })
-	pipe(c.Conn, node, c.cut)
+	from := p.backends.newNodeSide(ctx, b, c, node)
+	pipe(c.Conn, from, c.cut)
+	from.end()
 	upstream.Wait()
 }
 
-// connect returns a connection to a ready node, whose backend holds it with cut. It tries one ready node after the other and waits for
-// one if there is none, for at most Patience.
-func (p *Proxy) connect(ctx context.Context, cut func()) (*backend, net.Conn) {
+// connect returns a connection to a ready node, whose backend holds the client. It tries for Patience, and during an election
+// twice more: a client that is turned away only comes back.
+func (p *Proxy) connect(ctx context.Context, c *client) (*backend, net.Conn) {
+	for round := 1; ; round++ {
+		b, node := p.tryBackends(ctx, c)
+		if node != nil || round == 3 || !slices.ContainsFunc(p.backends.all, func(b *backend) bool { return b.is(electing) }) {
+			return b, node
+		}
+	}
+}
+
+// tryBackends tries one ready node after the other and waits for one if there is none, for at most Patience.
+func (p *Proxy) tryBackends(ctx context.Context, c *client) (*backend, net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, p.config.Patience)
 	defer cancel()
-	dialer := net.Dialer{Timeout: p.config.Timeout}
 	for {
 		b, changed := p.backends.pick()
 		if b == nil {
-			select {
-			case <-changed:
-				continue
-			case <-ctx.Done():
+			if !p.await(ctx, changed) {
 				return nil, nil
 			}
+			continue
 		}
-		node, err := dialer.DialContext(ctx, "tcp", b.forward)
+		node, err := b.dialer.DialContext(ctx, "tcp", b.forward)
 		switch {
-		case err == nil && b.hold(node, cut):
+		case err == nil && b.hold(c):
 			return b, node
 		case err == nil:
 			node.Close()
@@ -127,6 +144,21 @@ func (p *Proxy) connect(ctx context.Context, cut func()) (*backend, net.Conn) {
 			p.backends.report(b, closed, why) // one lost packet must not cut the node's other clients: the next check decides
 		}
 	}
+}
+
+// await waits until a node has become ready, and returns false if ctx ends first. A crowd then continues gradually: thousands of dials at
+// once would time out, and would all go to the first node.
+func (p *Proxy) await(ctx context.Context, changed <-chan struct{}) bool {
+	p.unserved.Add(1)
+	defer p.unserved.Add(-1)
+	select {
+	case <-changed:
+	case <-ctx.Done():
+	}
+	if crowd := p.unserved.Load(); crowd > reconnect.AtOnce {
+		pause(ctx, rand.N(time.Duration(crowd)*dialEvery))
+	}
+	return ctx.Err() == nil
 }
 
 // temporary reports whether Accept may work again later, as when the process is out of file descriptors.

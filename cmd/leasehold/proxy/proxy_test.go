@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/httpapi"
 )
 
 const patience = 30 * time.Second
@@ -140,7 +141,7 @@ func TestOneDialThatTimesOutCutsNoOtherClient(t *testing.T) {
 	require.NoError(t, err)
 	b := p.backends.all[0]
 	p.backends.report(b, ready, "")
-	_, node := p.connect(t.Context(), func() {})
+	_, node := p.connect(t.Context(), new(client))
 	require.Nil(t, node)
 	assert.Positive(t, p.backends.grace(b.condition))
 }
@@ -263,6 +264,35 @@ func TestAClosedForwardPortIsLogged(t *testing.T) {
 		c.ForwardPorts, c.Logger = []string{strconv.Itoa(closed)}, hclog.New(&hclog.LoggerOptions{Output: told})
 	}, a, a.address())
 	assert.Contains(t, <-told, "at "+devtest.Loopback(closed)+" (--forward-port): connection refused")
+}
+
+func TestTheElectionHeaderIsRecognized(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(httpapi.ElectionHeader, "true")
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
+	defer server.Close()
+	found, _ := (&backend{address: server.Listener.Addr().String(), client: server.Client()}).ask(t.Context(), patience)
+	assert.Equal(t, electing, found)
+}
+
+func TestAnUnresponsiveNameServerStopsNoConnection(t *testing.T) {
+	a := startNode(t, "a")
+	var silent atomic.Bool
+	address := startProxy(t, func(c *Config) {
+		c.lookup = func(ctx context.Context, _ string) ([]net.IPAddr, error) {
+			if silent.Load() {
+				<-ctx.Done()
+			}
+			return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, ctx.Err()
+		}
+	}, a, "example.com:"+a.port()) // the name in httptest's certificate
+	for _, silence := range []bool{false, true} {
+		silent.Store(silence)
+		name, err := ask(t, a, address)
+		require.NoError(t, err)
+		assert.Equal(t, "a", name)
+	}
 }
 
 func TestALargeAnswerArrivesWhole(t *testing.T) {

@@ -1,0 +1,124 @@
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
+)
+
+const (
+	sweepEvery = 100 * time.Millisecond
+	// maxBatch is the most connections that one sweep cuts, unless more are needed to finish within longestEvacuation.
+	maxBatch = reconnect.AtOnce / 2
+	// longestEvacuation leaves a kubelet, which renews a Lease of 40 s every 10 s, time for one more attempt.
+	longestEvacuation = 15 * time.Second
+	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
+	orderlyClose = 250 * time.Millisecond
+)
+
+// evacuation is a backend's state for cutting connections. Clients that send frequently are cut at once. The others follow as fast as the
+// remaining nodes complete handshakes, so that no holder has to queue behind a fleet. A node that recovers keeps the rest.
+//
+// The backend's lock guards all fields.
+type evacuation struct {
+	drain    *time.Timer // set while the node should lose its clients
+	draining bool        // drain has fired
+	least    int         // connections that each sweep cuts; 0 unless another sweep is due
+}
+
+// drainAfter makes a node lose its clients after a time. The caller holds b.mu.
+func (s *backends) drainAfter(b *backend, grace time.Duration) {
+	var timer *time.Timer
+	timer = time.AfterFunc(grace, func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if b.drain == timer {
+			b.draining = true
+			s.startSweeps(b)
+		}
+	})
+	b.drain = timer
+}
+
+// cancelDrain undoes drainAfter. The caller holds b.mu.
+func (b *backend) cancelDrain() {
+	b.drain.Stop()
+	b.drain, b.draining = nil, false
+}
+
+// awaitTurn is called when a node has closed a connection, and returns when the client may learn that. A killed node closes all of its
+// connections at once. ctx ends when the connection is cut.
+func (s *backends) awaitTurn(ctx context.Context, b *backend, c *client) {
+	b.mu.Lock()
+	if _, open := b.open[c]; !open || len(b.open) <= reconnect.AtOnce || s.rank(b, c) == 0 || c.answeredWithin(orderlyClose) {
+		b.mu.Unlock()
+		return
+	}
+	b.open[c] = true
+	s.startSweeps(b)
+	b.mu.Unlock()
+	<-ctx.Done()
+}
+
+// rank orders clients by how often they sent while the node was healthy. A client that renews more often has less time to reconnect. Rank 0
+// includes client-go's default elector. The caller holds b.mu.
+func (s *backends) rank(b *backend, c *client) int {
+	return int(max(time.Duration(c.pause.Load()), c.silence(b.success)) / s.config.timing().Patience)
+}
+
+// startSweeps calls sweep, unless a call is due. The caller holds b.mu.
+func (s *backends) startSweeps(b *backend) {
+	switch {
+	case b.least > 0:
+	case len(b.open) <= reconnect.AtOnce:
+		s.sweep(b, reconnect.AtOnce)
+	default:
+		s.sweep(b, 0) // the clients of rank 0 get a head start
+	}
+}
+
+// sweep cuts the connections of rank 0 and so many others, and repeats while it finds any. Within a rank the longest silent go first,
+// because they will send next. The caller holds b.mu.
+func (s *backends) sweep(b *backend, batch int) {
+	type candidate struct {
+		client  *client
+		rank    int
+		silence time.Duration
+	}
+	var due []candidate
+	for c, closed := range b.open {
+		if !closed && !b.draining {
+			continue
+		}
+		if rank := s.rank(b, c); rank > 0 {
+			due = append(due, candidate{c, rank, c.silence(b.success)})
+		} else {
+			b.cut(c)
+		}
+	}
+	slices.SortFunc(due, func(x, y candidate) int {
+		return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(y.silence, x.silence))
+	})
+	for _, next := range due[:min(batch, len(due))] {
+		b.cut(next.client)
+	}
+	if len(due) <= batch {
+		b.least = 0
+		return
+	}
+	b.least = max(b.least, len(due)/int(longestEvacuation/sweepEvery)+1)
+	time.AfterFunc(sweepEvery, func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		s.sweep(b, max(b.least, min(maxBatch, reconnect.AtOnce-s.handshaking())))
+	})
+}
+
+// cut ends a connection. The caller holds b.mu.
+func (b *backend) cut(c *client) {
+	c.cut()
+	delete(b.open, c)
+}

@@ -1,0 +1,97 @@
+package proxy
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// fleet is two ready nodes. The first has an elector, and 1,500 hosts that renew every 10 s. Each context ends when its client is cut.
+type fleet struct {
+	*backends
+	a, b    *backend
+	elector *client
+	hosts   []*client // longest silent first
+	open    map[*client]context.Context
+}
+
+func newFleet(t *testing.T) *fleet {
+	f := &fleet{open: map[*client]context.Context{}}
+	f.backends, f.a, f.b, _ = twoBackends(t, 0)
+	connect := func() *client {
+		ctx, cut := context.WithCancel(t.Context())
+		c := &client{Conn: talker{}, accepted: time.Now(), cut: cut}
+		f.open[c] = ctx
+		require.True(t, f.a.hold(c))
+		return c
+	}
+	f.elector = connect()
+	for range 1500 {
+		f.hosts = append(f.hosts, connect())
+	}
+	time.Sleep(10 * time.Second)
+	for i, host := range f.hosts {
+		time.Sleep(10 * time.Second / 1500)
+		if host.speak(); i%300 == 0 {
+			f.elector.speak()
+		}
+	}
+	f.report(f.a, ready, "")
+	return f
+}
+
+func (f *fleet) cut(clients ...*client) (n int) {
+	synctest.Wait()
+	for _, c := range clients {
+		if f.open[c].Err() != nil {
+			n++
+		}
+	}
+	return n
+}
+
+func TestElectorsLeaveAFrozenNodeFirstAndHostsGradually(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.report(f.a, dead, "")
+		assert.Equal(t, 1, f.cut(f.elector))
+		assert.Zero(t, f.cut(f.hosts...))
+		time.Sleep(time.Second)
+		assert.Equal(t, 10*maxBatch, f.cut(f.hosts...))
+		assert.Equal(t, 10*maxBatch, f.cut(f.hosts[:10*maxBatch]...), "the next to renew go first")
+
+		f.report(f.a, ready, "")
+		time.Sleep(time.Minute)
+		assert.Equal(t, 10*maxBatch, f.cut(f.hosts...), "a node that recovers keeps the rest")
+	})
+}
+
+func TestHostsLeaveMoreSlowlyWhileHandshakesQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.b.inProgress.Store(1000)
+		f.report(f.a, dead, "")
+		time.Sleep(longestEvacuation / 2)
+		assert.InDelta(t, 750, f.cut(f.hosts...), 100)
+		time.Sleep(longestEvacuation / 2)
+		assert.Equal(t, 1500, f.cut(f.hosts...))
+		time.Sleep(time.Second) // the last sweep
+	})
+}
+
+func TestHostsLearnGraduallyThatTheirNodeWasKilled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		for c, ctx := range f.open {
+			go func() { f.awaitTurn(ctx, f.a, c); c.cut() }()
+		}
+		assert.Equal(t, 1, f.cut(f.elector))
+		assert.Zero(t, f.cut(f.hosts...))
+		time.Sleep(longestEvacuation)
+		assert.Equal(t, 1500, f.cut(f.hosts...), "even if no health check fails")
+	})
+}
