@@ -35,6 +35,13 @@ type Holders struct {
 	FloodBytes int64 `json:"floodBytes,omitempty"`
 	// PacketLoss is the percentage of packets that a lossy node loses. With 0 each fault draws its own.
 	PacketLoss int `json:"packetLoss,omitempty"`
+	// HAProxy is the path of an HAProxy between kube-apiserver and the members of etcd.
+	HAProxy string `json:"haproxy,omitempty"`
+	// Hosts is the size of a fleet that runs beside the electors. With HostsWatch each host also watches its Lease. EagerPercent of the hosts
+	// ignore Retry-After.
+	Hosts        int  `json:"hosts,omitempty"`
+	HostsWatch   bool `json:"hostsWatch,omitempty"`
+	EagerPercent int  `json:"eagerPercent,omitempty"`
 }
 
 func (s *Spec) holds() bool { return slices.Contains(s.Workloads, HoldersWorkload) }
@@ -43,6 +50,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	h := s.Holders
 	if !s.holds() {
 		require(h.APIServer+h.Etcd+h.Store == "" && h.PacketLoss == 0, "--kube-apiserver, --etcd, --lease-store and --packet-loss need --workload holders")
+		require(h.HAProxy == "" && h.Hosts == 0, "--haproxy and --hosts need --workload holders")
 		return
 	}
 	require(len(s.Workloads) == 1, "--workload: holders runs alone")
@@ -52,6 +60,11 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store: %q is neither leasehold nor etcd", h.Store)
 	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd need each other")
 	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store: etcd needs --kube-apiserver")
+	require(h.HAProxy == "" || h.Store == storeEtcd, "--haproxy needs --lease-store etcd")
+	require(h.Hosts >= 0 && h.Hosts <= 100_000, "--hosts: %d is not from 0 to 100,000", h.Hosts)
+	require(h.Hosts == 0 || h.APIServer == "", "--hosts and --kube-apiserver exclude each other")
+	require(h.Hosts == 0 || len(s.Nemesis) > 0, "--hosts needs --nemesis")
+	require(h.EagerPercent >= 0 && h.EagerPercent <= 100, "--ignore-retry-after: %d is not from 0 to 100", h.EagerPercent)
 	require(h.PacketLoss >= 0 && h.PacketLoss <= 100, "--packet-loss: %d is not from 0 to 100", h.PacketLoss)
 	require(h.FloodBytes >= 0 && h.FloodBytes <= 1e11, "--flood-bytes: %d is not from 0 to 100 GB", h.FloodBytes)
 }
@@ -61,7 +74,10 @@ func (s *Spec) front() *testbed.Front {
 	if !s.holds() {
 		return nil
 	}
-	return &testbed.Front{APIServer: s.Holders.APIServer, Etcd: s.Holders.Etcd, EtcdNodes: s.Holders.Store == storeEtcd}
+	h := s.Holders
+	kinds, _ := nemesis.SelectTurns(s.Nemesis...) // Validate has checked the names
+	return &testbed.Front{APIServer: h.APIServer, Etcd: h.Etcd, EtcdNodes: h.Store == storeEtcd, HAProxy: h.HAProxy, Hosts: h.Hosts,
+		Names: slices.ContainsFunc(kinds, func(k nemesis.Kind) bool { return slices.Contains(k.Needs, nemesis.CanFailDNS) })}
 }
 
 // diskBytes returns the size of a node's disk, or 0 for the usual one. Floods need room for the log, and for several snapshots.
@@ -73,13 +89,16 @@ func (s *Spec) diskBytes() int64 {
 }
 
 // holders prepares the workload holders, and adds its hooks.
-func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error) {
+func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error, err error) {
 	bed := r.cluster.bed
 	r.progress.say("%d electors %s", workload.HolderCount(r.spec.Nodes), bed.Route())
 	holders := workload.NewHolders(workload.HoldersOptions{URL: bed.FrontURL(), CAFile: bed.CAFile(), Token: bed.TokenOf(testbed.Holder),
-		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.APIServer == ""})
-	hooks.Settle, hooks.Flood = holders.Settle, r.flood
-	return holders.Run
+		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.APIServer == "", Imbalance: r.spec.Holders.Hosts / 30})
+	hooks.Settle, hooks.Flood, hooks.SilenceDNS = holders.Settle, r.flood, bed.SilenceNameServer
+	if r.spec.Holders.Hosts > 0 {
+		return r.withFleet(hooks, holders.Run)
+	}
+	return holders.Run, nil
 }
 
 // FloodCommand is the command with which a run starts its own program again, for a flood. That command must call Flood.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/fleet"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
 	"github.com/leasehold/leasehold/jepsen/report"
 	"github.com/leasehold/leasehold/jepsen/workload"
@@ -52,6 +53,7 @@ type facts struct {
 	Notices       []string           `json:"notices,omitempty"`
 	Overloads     []overload         `json:"starved,omitempty"`
 	Harness       report.Environment `json:"harness"`
+	Fleet         []fleet.Turn       `json:"fleet,omitempty"`
 }
 
 // Rejudge judges the history in a run's folder with the present checkers, and replaces the report.
@@ -78,6 +80,9 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 		verdict = check.JudgeHolders(h, spec.holdersOptions(f))
 	} else {
 		verdict = check.Judge(h, spec.checkOptions(f))
+	}
+	if spec.Holders.Hosts > 0 {
+		verdict.Results = append(verdict.Results, fleet.Judge(f.Fleet))
 	}
 	logs, err := judgeLogs(dir, f, h)
 	if err != nil {

@@ -238,7 +238,8 @@ func (r *run) work(ctx context.Context) error {
 // clients prepares the workload, and adds its hooks. cleanUp is nil for a workload that cannot use a remote cluster.
 func (r *run) clients(hooks *nemesis.Hooks) (work, cleanUp func(context.Context) error, err error) {
 	if r.spec.holds() {
-		return r.holders(hooks), nil, nil
+		work, err = r.holders(hooks)
+		return work, nil, err
 	}
 	clients, err := workload.New(workload.Options{
 		Endpoints: r.cluster.endpoints, Recorder: r.recorder, Seed: r.spec.Seed, Rate: r.spec.Rate, Clients: r.spec.Clients,

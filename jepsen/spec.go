@@ -129,6 +129,10 @@ func (s *Spec) Work() string {
 	switch {
 	case s.Protocol == protocolEtcd:
 		return names + " via etcd"
+	case s.Holders.Hosts > 0:
+		return fmt.Sprintf("%s with %d hosts", names, s.Holders.Hosts)
+	case s.Holders.HAProxy != "":
+		return names + " via kube-apiserver and HAProxy in etcd"
 	case s.Holders.Store == storeEtcd:
 		return names + " via kube-apiserver in etcd"
 	case s.Holders.APIServer != "":

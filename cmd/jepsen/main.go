@@ -66,6 +66,6 @@ Exit codes: 0 pass, 1 a guarantee was broken, 2 unknown, 3 the run shows nothing
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(runCommand(), matrixCommand(), checkCommand(), selftestCommand(), simCommand(), serveCommand(), minimizeCommand(), kindsCommand(), floodCommand(), ledgerCommand())
+	root.AddCommand(runCommand(), matrixCommand(), checkCommand(), selftestCommand(), simCommand(), serveCommand(), minimizeCommand(), kindsCommand(), floodCommand(), fleetCommand(), ledgerCommand())
 	return root
 }

@@ -24,6 +24,7 @@ func runCommand() *cobra.Command {
   jepsen run --workload register --pair pause-leader+partition-one-way --seed 7
   jepsen run --protocol etcd --nemesis kill,partition,pause
   jepsen run --workload holders --nemesis one-node,flood
+  jepsen run --workload holders --hosts 5000 --nemesis leader-killed,leader-frozen,all-nodes
   jepsen run --workload lock --nemesis kill,partition,pause --rate 50
   jepsen run --workload register,list,watch --url https://127.0.0.1:6443 --token-file token --ca-file ca.crt`,
 		Args: cobra.NoArgs,
@@ -80,6 +81,11 @@ func (f *runFlags) runOne(cmd *cobra.Command, kind string, spec jepsen.Spec) err
 // printOutcome prints the result of a run; the last line is the verdict. It returns a verdictError unless that is a pass.
 func printOutcome(cmd *cobra.Command, outcome jepsen.Outcome) error {
 	fmt.Fprint(cmd.OutOrStdout(), outcome.Report.Losses)
+	for _, result := range outcome.Report.Results {
+		if result.Checker == "fleet" {
+			fmt.Fprint(cmd.OutOrStdout(), result.Note)
+		}
+	}
 	if figures := outcome.Figures.String(); figures != "" {
 		fmt.Fprintln(cmd.OutOrStdout(), figures)
 	}

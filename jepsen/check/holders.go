@@ -14,6 +14,8 @@ const (
 	// starved is how long the harness may stand still, in all, between an elector's last renewal and its loss. The electors and the network
 	// run in the harness's process, so after a longer time the loss proves nothing.
 	starved = int64(2 * time.Second)
+	// rollingRestart is the kind of fault that names all nodes, but excuses no loss: only one is down at a time.
+	rollingRestart = "all-restarted"
 )
 
 // HoldersOptions describe a run of the workload holders where the history does not.
@@ -137,7 +139,9 @@ func (j *holdersJudge) judgeLosses(e *holder) {
 func (j *holdersJudge) faultyNodes(from, to int64) int {
 	var nodes []string
 	for _, w := range j.faults.during(from, to) {
-		nodes = append(nodes, w.Nodes...)
+		if w.Kind != rollingRestart {
+			nodes = append(nodes, w.Nodes...)
+		}
 	}
 	slices.Sort(nodes)
 	return len(slices.Compact(nodes))

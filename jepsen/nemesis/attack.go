@@ -73,6 +73,9 @@ func (n *Nemesis) attack(ctx context.Context, e Entry) error {
 	if ctx.Err() != nil {
 		return n.cluster.release(lasting, e.Name) // targets may have claimed a node; the fault wants nothing else yet
 	}
+	if err == nil && len(a.nodes) > 0 && kind.Name != restartedInTurn {
+		n.hooks.Strike(e.Name, a.nodes)
+	}
 	a.read, a.struck = n.hooks.Meter.Read(), time.Now()
 	a.note("inFlight", "%d", a.read.InFlight)
 	a.record(history.Start, "", nil)

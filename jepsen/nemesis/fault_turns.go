@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -67,6 +68,36 @@ func restartOne(a *attack) error {
 	done, err := a.cluster.restart(a.lasting, a.nodes[0], nil)
 	a.effect = textIf(done, "%s ended and was started again", a.nodes[0])
 	return err
+}
+
+// restartEach is a rolling restart. It outlasts the fault's time if the nodes have many clients.
+func restartEach(a *attack) error {
+	defer func(during context.Context) { a.ctx = during }(a.ctx)
+	a.ctx = a.lasting
+	return a.inTurn(func(_ int, node string) (bool, error) {
+		a.hooks.Strike(a.Name, []string{node})
+		return a.cluster.restart(a.lasting, node, nil)
+	})
+}
+
+func killWithoutDNS(a *attack) error {
+	if a.hooks.SilenceDNS == nil {
+		return fmt.Errorf("the workload has no DNS server: %w", ErrUnsupported)
+	}
+	a.hooks.SilenceDNS(true)
+	return kill(a)
+}
+
+func restoreDNS(a *attack) error {
+	if a.hooks.SilenceDNS != nil {
+		a.hooks.SilenceDNS(false)
+	}
+	return nil
+}
+
+func queriesDropped(a *attack) string {
+	n, killed := a.hooks.SilenceDNS(true), silent(a)
+	return textIf(n > 0 && killed != "", "%d DNS queries were dropped; %s", n, killed)
 }
 
 // flood runs a flood. It takes longer than the fault's time, because the user first creates its Leases and at the end deletes them.

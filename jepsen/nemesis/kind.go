@@ -36,6 +36,8 @@ type Kind struct {
 	// Bursts means that it needs a workload that supports bursts.
 	Bursts bool
 
+	// set is the set of a kind of Turns, unless its family decides that.
+	set string
 	// draw makes the kind's random choices for a schedule. It may be nil.
 	draw func(r *rand.Rand, c *Choice)
 	// The steps of a fault, in their order; each may be nil. targets chooses the nodes, and may wait for a leader. start causes the

@@ -29,6 +29,10 @@ type Hooks struct {
 	Settle func(ctx context.Context) error
 	// Flood lets another user flood the cluster for a time, and removes that user's Leases. It returns what the cluster answered.
 	Flood func(ctx context.Context, kind string, length time.Duration) (effect string, err error)
+	// Strike is called just before a fault of a schedule in turns strikes nodes, and again for each further node of a rolling restart.
+	Strike func(fault string, nodes []string)
+	// SilenceDNS makes the DNS server drop all queries, or respond again. It returns how many it has dropped since the last call.
+	SilenceDNS func(silent bool) int64
 	// Sampled receives each sample of a node. If it is nil, samples are recorded in the history.
 	Sampled func(node string, s history.Sample)
 	// Patience is how long Run waits, only once, until a healed node is ready. It is for clusters that may be ruined for good. If it is 0, Run
@@ -66,6 +70,9 @@ func New(target Target, recorder *history.Recorder, hooks Hooks) *Nemesis {
 	}
 	if hooks.Settle == nil {
 		hooks.Settle = func(context.Context) error { return nil }
+	}
+	if hooks.Strike == nil {
+		hooks.Strike = func(string, []string) {}
 	}
 	operator, _ := target.(Operator)
 	witness, _ := target.(Witness)

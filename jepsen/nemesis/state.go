@@ -11,7 +11,7 @@ import (
 )
 
 // stopTime bounds how long a node may take to end gracefully, and to start.
-const stopTime = 20 * time.Second
+const stopTime = 45 * time.Second
 
 // wantedState merges the active faults and applies the result to the nodes. Faults use the target only through it. So two faults of one node or
 // link never contradict each other, and the node or link is healthy again only when both are over.

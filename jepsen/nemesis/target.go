@@ -113,6 +113,7 @@ const (
 	CanExchange          Capability = "versions"   // Operator.Upgrade
 	CanRebuild           Capability = "backup"     // Operator.Rebuild
 	CanScaleTimeouts     Capability = "clock-rate" // the flag --election-timeout
+	CanFailDNS           Capability = "dns"        // Hooks.SilenceDNS
 )
 
 // StartOptions hold the flags and environment of one start of a node, in addition to the usual ones.

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,11 +10,17 @@ import (
 
 // The sets of the kinds that come in turns.
 const (
-	oneNodeSet = "one-node"
-	floodSet   = "flood"
+	oneNodeSet  = "one-node"
+	floodSet    = "flood"
+	allNodesSet = "all-nodes"
+	dnsSet      = "dns"
 )
 
-// Turns returns the kinds that come one at a time: each fault of one node, and each flood of another user. Kinds has none of them.
+// restartedInTurn is the kind that names all nodes, but strikes one at a time.
+const restartedInTurn = "all-restarted"
+
+// Turns returns the kinds that come one at a time: each fault of one node, of all nodes and of DNS, and each flood of another user.
+// Kinds has none of them.
 func Turns() []Kind { return slices.Clone(turns) }
 
 // turns has the floods last, because a store may be slow for long after them.
@@ -52,6 +59,15 @@ var turns = slices.Concat(
 		Does:  "never returns from a sync. If it ends, it is started on the same disk.",
 		start: hangDisk, effect: firstOf(diskTrouble, delayed)}),
 	[]Kind{
+		{Name: "leader-killed-without-dns", Family: Killing, set: dnsSet, Nodes: 3, Needs: []Capability{CanFailDNS},
+			Does:    "The DNS server of the proxy and the nodes stops responding, and the leader is killed.",
+			targets: theBusyLeader, start: killWithoutDNS, stop: restoreDNS, effect: queriesDropped},
+		{Name: restartedInTurn, Family: Killing, set: allNodesSet, Nodes: 3,
+			Does:    "The nodes are stopped gracefully and started again, each as soon as the one before is ready.",
+			targets: allNodes, run: restartEach, effect: restarted},
+		{Name: "all-killed", Family: Killing, set: allNodesSet, Longest: 5 * time.Second,
+			Does:    "All nodes are killed at once, and started again. The clients only have to recover.",
+			targets: allNodes, start: kill, effect: silent},
 		{Name: "flood-lists", Family: Load, run: flood,
 			Does: "Another user lists 5,000 Leases of 1 kB from 200 goroutines."},
 		{Name: "flood-small-writes", Family: Load, run: flood,
@@ -79,7 +95,7 @@ func (k Kind) Set() string {
 	if k.Family == Load {
 		return floodSet
 	}
-	return oneNodeSet
+	return cmp.Or(k.set, oneNodeSet)
 }
 
 // SelectTurns returns the named kinds in the order of Turns. A name is that of a kind or a set, that of a kind without its role, or "all".

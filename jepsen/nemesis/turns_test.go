@@ -47,8 +47,10 @@ func TestTurnsComeOneAtATimeAndStrikeTheirRole(t *testing.T) {
 		}, "one-node", "flood")
 		require.NoError(t, x.err)
 		x.sound(t)
-		require.Len(t, x.history.Windows, len(Turns()))
-		assert.Equal(t, len(Turns())+1, settled)
+		kinds, err := SelectTurns("one-node", "flood")
+		require.NoError(t, err)
+		require.Len(t, x.history.Windows, len(kinds))
+		assert.Equal(t, len(kinds)+1, settled)
 		assert.Equal(t, 1, Cover(x.history).AtOnce)
 		for _, w := range x.history.Windows {
 			assert.Empty(t, w.Error, w.Name)
@@ -66,6 +68,13 @@ func TestTurnsComeOneAtATimeAndStrikeTheirRole(t *testing.T) {
 			assert.Contains(t, w.Nodes[0], carrier, w.Name)
 		}
 	}
+}
+
+func TestARollingRestartStrikesOneNodeAtATime(t *testing.T) {
+	struck := map[string][]int{}
+	x := tryTurns(t, time.Second, "", Hooks{Strike: func(fault string, nodes []string) { struck[fault] = append(struck[fault], len(nodes)) }}, "all-nodes")
+	require.NoError(t, x.err)
+	assert.Equal(t, map[string][]int{"all-restarted-1": {1, 1, 1}, "all-killed-1": {3}}, struck)
 }
 
 func TestTurnsRepeatUntilTheTimeIsOver(t *testing.T) {

@@ -53,6 +53,7 @@ var promises = [...]Promise{
 	{"E1", "one holder in the store", "A lease changes its holder only by a write that had read the state before; the count of changes rises by one each time."},
 	{"E2", "one leader at a time", "While no elector is paused or on a wrong clock, no two of them believe at the same time that they hold the same lease."},
 	{"H1", "a healthy holder keeps its Lease", "An elector with client-go's default timing keeps its Lease through any fault of one node, and whatever another user sends."},
+	{"H2", "a fleet stays connected", "When one node fails, no Lease of a host expires, and there are at most 1.2 reconnections for each connection of that node."},
 	{"K1", "one command at a time", "No process of a command under leasehold lock runs once the next command has begun, whatever happens to its wrapper, its guard, its link or the nodes."},
 	{"K2", "tokens rise", "Each command under leasehold lock gets a higher token than the one before it."},
 	{"K3", "exit statuses are true", "leasehold lock ends with its command's status, with that for a lost Lease, or with the one that the fault done to it explains."},

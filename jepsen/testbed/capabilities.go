@@ -29,6 +29,8 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 		reason = "this server, or an earlier version beside it, knows no backups"
 	case c == nemesis.CanChangeMembers && t.mode == Proxy:
 		reason = "in mode proxy no address of a node holds for all the others"
+	case c == nemesis.CanFailDNS && t.names == nil:
+		reason = "the nodes have no DNS names in mode proxy, or if they are members of etcd"
 	case c == nemesis.CanLosePackets && t.mode == Proxy:
 		reason = "mode proxy passes streams on and sees no packets that it could lose"
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk) && t.mode != Root:

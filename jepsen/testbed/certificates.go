@@ -45,7 +45,7 @@ func (t *Testbed) issueAll() error {
 		own := filepath.Join(t.secrets(), node)
 		host, _, _ := strings.Cut(t.net.addresses(node).public, ":")
 		server := x509.Certificate{Subject: pkix.Name{CommonName: node}, IPAddresses: []net.IP{net.ParseIP(host), net.IPv4(127, 0, 0, 1)},
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
+			DNSNames: []string{hostName(node)}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 		peer := x509.Certificate{Subject: pkix.Name{CommonName: node}, DNSNames: []string{node},
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
 		errs = append(errs, os.MkdirAll(own, 0o700), t.clientCA.issue(filepath.Join(own, serverName), server), t.peerCA.issue(filepath.Join(own, peerName), peer))
@@ -66,16 +66,22 @@ func newAuthority(name string) (*certificate, error) {
 
 // issue writes a new key and the certificate that template describes to base.key and base.crt.
 func (ca *certificate) issue(base string, template x509.Certificate) error {
+	certificate, key, err := ca.sign(template)
+	if err != nil {
+		return err
+	}
+	return errors.Join(replaceFile(base+".key", key), replaceFile(base+".crt", certificate))
+}
+
+// sign returns the certificate that template describes and its new key, in PEM.
+func (ca *certificate) sign(template x509.Certificate) (certificate, key []byte, err error) {
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	c, err := newCertificate(template, ca)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(c.key)
-	if err != nil {
-		return err
-	}
-	return errors.Join(replaceFile(base+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), replaceFile(base+".crt", c.pem))
+	return c.pem, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
 // newCertificate returns a certificate for a new key, self-signed if ca is nil. It is valid for a year, and from yesterday on, because a

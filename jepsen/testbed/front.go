@@ -24,6 +24,12 @@ type Front struct {
 	APIServer, Etcd string
 	// EtcdNodes makes each node a member of etcd instead of Leasehold. Options.Flags go to the members.
 	EtcdNodes bool
+	// HAProxy is the path of an HAProxy through which kube-apiserver reaches the members of etcd, or "".
+	HAProxy string
+	// Hosts is how many clients with certificates the proxies must carry. With any, nodes and proxies get only half of the CPUs.
+	Hosts int
+	// Names makes the proxy and the nodes reach the nodes by DNS names, where the mode allows it.
+	Names bool
 }
 
 // Two users that may do everything with Leases, and nothing else.
@@ -51,9 +57,10 @@ type front struct {
 	thread    *nodeThread
 	ports     []*port
 	processes []*process
-	address   string // where clients connect
-	route     string // see Route
-	balanced  bool   // a kube-apiserver reaches the nodes through the proxy
+	address   string   // where clients connect
+	further   []string // URLs of further proxies
+	route     string   // see Route
+	balanced  bool     // a kube-apiserver reaches the nodes through the proxy
 }
 
 // FrontURL returns the URL of the Front, and CAFile the file with the authority of its certificates.
@@ -84,6 +91,8 @@ func (t *Testbed) frontFlags() []string {
 	switch {
 	case t.behindKubernetes():
 		return []string{"--publish-identity=false", "--coordinated-leader-election=false"}
+	case t.options.Front != nil && t.options.Front.Hosts > 0:
+		return []string{"--rbac-path", filepath.Join(t.secrets(), rightsFile), "--client-ca-file", t.CAFile()}
 	case t.options.Front != nil:
 		return []string{"--rbac-path", filepath.Join(t.secrets(), rightsFile)}
 	}
@@ -92,13 +101,24 @@ func (t *Testbed) frontFlags() []string {
 
 func (t *Testbed) openFront(ctx context.Context) (err error) {
 	t.front.thread = startNodeThread()
-	if err := os.MkdirAll(t.frontDir(), 0o700); err != nil {
+	if err := errors.Join(t.pinServers(t.front.thread), os.MkdirAll(t.frontDir(), 0o700)); err != nil {
 		return err
 	}
 	if t.behindKubernetes() {
 		return t.startKubernetes(ctx)
 	}
 	t.front.route = "through leasehold proxy"
+	proxies, err := t.proxies()
+	if err != nil {
+		return err
+	}
+	for range proxies - 1 {
+		address, err := t.startProxy()
+		if err != nil {
+			return err
+		}
+		t.front.further = append(t.front.further, "https://"+address)
+	}
 	if t.front.address, err = t.startProxy(); err != nil {
 		return err
 	}
@@ -113,7 +133,7 @@ func (t *Testbed) startProxy(flags ...string) (string, error) {
 	}
 	var backends []string
 	for _, node := range t.order {
-		backends = append(backends, t.net.addresses(node).public)
+		backends = append(backends, t.named(node, t.net.addresses(node).public))
 	}
 	argv := []string{t.options.Binary, "proxy", "--listen", address, "--ca-file", t.CAFile(), "--backends", strings.Join(backends, ",")}
 	return address, t.startInFront("proxy", append(argv, flags...)...)

@@ -9,6 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// queueLength is how many packets an interface holds for the harness. A killed node closes thousands of connections at once.
+const queueLength = 30000
+
 // interfaceUp switches on a network interface of this thread's namespace. If address is not nil, it also sets the address, a network mask of 24
 // bits, and the size of the largest packet.
 func interfaceUp(name string, address *netip.Addr, mtu uint32) error {
@@ -29,6 +32,8 @@ func interfaceUp(name string, address *netip.Addr, mtu uint32) error {
 		err = errors.Join(set("packet size", unix.SIOCSIFMTU),
 			request.SetInet4Addr(address.AsSlice()), set("address", unix.SIOCSIFADDR),
 			request.SetInet4Addr([]byte{255, 255, 255, 0}), set("network mask", unix.SIOCSIFNETMASK))
+		request.SetUint32(queueLength)
+		_ = set("queue length", unix.SIOCSIFTXQLEN) // needs root on the host
 	}
 	request.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
 	return errors.Join(err, set("state", unix.SIOCSIFFLAGS))

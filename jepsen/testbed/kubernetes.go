@@ -71,7 +71,12 @@ func (t *Testbed) leaseStores(ctx context.Context) (urls []string, err error) {
 		version, err := t.run(ctx, t.options.Front.Etcd, "--version")
 		version, _, _ = strings.Cut(version, "\n")
 		t.front.route = fmt.Sprintf("through kube-apiserver, which lists the members of etcd (%s)", version)
-		return urls, err
+		if err != nil || t.options.Front.HAProxy == "" {
+			return urls, err
+		}
+		t.front.route, t.front.balanced = fmt.Sprintf("through kube-apiserver and HAProxy to the members of etcd (%s)", version), true
+		url, err := t.startHAProxy(ctx)
+		return []string{url}, err
 	}
 	help, err := t.run(ctx, t.options.Binary, "proxy", "--help")
 	if err != nil || !strings.Contains(help, "--forward-port ") {
@@ -115,6 +120,21 @@ func (t *Testbed) memberCommand(n *node) []string {
 		"--cert-file", own + ".crt", "--key-file", own + ".key",
 		"--listen-peer-urls", "http://" + at.peer, "--initial-advertise-peer-urls", "http://" + at.peer,
 		"--initial-cluster", strings.ReplaceAll(t.members(n.id), "=", "=http://")}
+}
+
+// transferMember is Transfer for the members of etcd.
+func (t *Testbed) transferMember(ctx context.Context, leader, to string) error {
+	var status struct {
+		Header struct {
+			Member string `json:"member_id"`
+		}
+	}
+	if _, err := t.send(ctx, sampleTimeout, to, http.MethodPost, "/v3/maintenance/status", strings.NewReader("{}"), into(&status)); err != nil {
+		return err
+	}
+	request := strings.NewReader(fmt.Sprintf(`{"targetID": %q}`, status.Header.Member))
+	_, err := t.send(ctx, transferTimeout, leader, http.MethodPost, "/v3/maintenance/transfer-leadership", request, nil)
+	return err
 }
 
 // sampleMember is Sample for a member of etcd. A member counts as ready while it knows a leader, which it names by number.

@@ -30,7 +30,7 @@ func reexec(mode Mode, environment ...string) (*exec.Cmd, error) {
 		}
 		cmd.SysProcAttr.Cloneflags = unix.CLONE_NEWNET | unix.CLONE_NEWNS
 	case UserNS:
-		cmd.SysProcAttr.Cloneflags = unix.CLONE_NEWNET | unix.CLONE_NEWUSER
+		cmd.SysProcAttr.Cloneflags = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWUSER
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Geteuid(), Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getegid(), Size: 1}}
 	default:
@@ -95,4 +95,12 @@ func prepareNamespaces(mode Mode) error {
 		}
 	}
 	return interfaceUp("lo", nil, 0)
+}
+
+// mountOver replaces a file by another until undo is called. The process must be in the mount namespace that Enter has made.
+func mountOver(target, source string) (undo func() error, err error) {
+	if err := unix.Mount(source, target, "", unix.MS_BIND, ""); err != nil {
+		return nil, fmt.Errorf("mount over %s: %w", target, err)
+	}
+	return func() error { return unix.Unmount(target, unix.MNT_DETACH) }, nil
 }

@@ -150,7 +150,7 @@ func (t *Testbed) members(node string) string {
 	at := t.net.addresses(node)
 	members := make([]string, 0, len(t.order))
 	for _, other := range t.order {
-		members = append(members, other+"="+at.peers[other])
+		members = append(members, other+"="+t.named(other, at.peers[other]))
 	}
 	return strings.Join(members, ",")
 }

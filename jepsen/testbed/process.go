@@ -25,6 +25,11 @@ type process struct {
 // the harness, however that ends. Its output is appended to log. ended is called once, when the process has ended, before anything that
 // waits for the end continues.
 func startProcess(by *nodeThread, argv, env []string, log string, ended func(*process)) (*process, error) {
+	return startConnected(by, argv, env, log, nil, ended)
+}
+
+// startConnected is startProcess with conn, unless that is nil, as the standard input and output.
+func startConnected(by *nodeThread, argv, env []string, log string, conn *os.File, ended func(*process)) (*process, error) {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
@@ -32,6 +37,9 @@ func startProcess(by *nodeThread, argv, env []string, log string, ended func(*pr
 	defer out.Close()
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = env, out, out
+	if conn != nil {
+		cmd.Stdin, cmd.Stdout = conn, conn
+	}
 	cmd.SysProcAttr = childAttributes()
 	if err := by.do(cmd.Start); err != nil {
 		return nil, err

@@ -54,6 +54,9 @@ func (t *Testbed) Transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return fmt.Errorf("transfer leadership: %w", err)
 	}
+	if t.runsEtcd() {
+		return t.transferMember(ctx, leader, to)
+	}
 	path := transferPath
 	if to != "" {
 		path += "?to=" + url.QueryEscape(to)

@@ -29,6 +29,7 @@ type Testbed struct {
 	nodes map[string]*node
 	net   network
 	front front
+	names *nameServer // nil unless usesNames
 
 	token    string
 	clientCA *certificate
@@ -86,8 +87,11 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 	if err := t.writeSecrets(); err != nil {
 		return err
 	}
+	if err := t.startNameServer(); err != nil {
+		return err
+	}
 	for _, id := range t.order {
-		if err := t.addNode(id); err != nil {
+		if err := errors.Join(t.addNode(id), t.pinServers(t.net.thread(id))); err != nil {
 			return fmt.Errorf("create %s: %w", id, err)
 		}
 		for _, other := range t.others(id) {
@@ -147,7 +151,7 @@ func (t *Testbed) logEnd(name string) string {
 func (t *Testbed) Close() error { return t.closeOnce() }
 
 func (t *Testbed) close() error {
-	errs := []error{t.closeFront()}
+	errs := []error{t.closeFront(), t.names.close()}
 	for name := range t.nodes {
 		errs = append(errs, t.withNode("end strace of", name, (*node).detachTracer))
 	}

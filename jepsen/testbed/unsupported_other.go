@@ -20,6 +20,12 @@ func probe(Mode) error             { return errors.New("only Linux has the names
 func runInside(Mode, string) error { return nemesis.ErrUnsupported }
 func prepareNamespaces(Mode) error { return nemesis.ErrUnsupported }
 
+func mountOver(string, string) (func() error, error) { return nil, nemesis.ErrUnsupported }
+
+func splitCPUs() (clients, servers []int) { return nil, nil }
+func pinThread([]int) error               { return nil }
+func lowerThreadPriority() error          { return nil }
+
 func newPacketNetwork([]string) (network, error) { return nil, nemesis.ErrUnsupported }
 
 func newImage(string, int64) (*image, error) { return nil, nemesis.ErrUnsupported }

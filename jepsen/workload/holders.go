@@ -40,6 +40,8 @@ type HoldersOptions struct {
 	Nodes              []string
 	// Balanced means that URL is a balancer of connections, and that the common name in a server's certificate is the name of the node.
 	Balanced bool
+	// Imbalance is by how many connections of other clients the nodes may differ.
+	Imbalance int
 }
 
 // Holders are client-go's electors, each with connections of its own and a Lease that nobody else wants. So every loss is needless.
@@ -111,8 +113,9 @@ func (h *Holders) spread(ctx context.Context) {
 			c.close()
 		}
 	}()
+	most := 2 * (len(h.all) + h.options.Imbalance)
 	for _, one := range h.all {
-		for one.away() && len(astray) < 2*len(h.all) {
+		for one.away() && len(astray) < most {
 			c, err := connect(&h.options, one.timing.Timeout)
 			if err != nil {
 				return
@@ -122,7 +125,7 @@ func (h *Holders) spread(ctx context.Context) {
 			}
 		}
 	}
-	if len(astray) >= 2*len(h.all) {
+	if len(astray) >= most {
 		wait.For(ctx, time.Second/2) // the balancer does not use some node yet
 	}
 }

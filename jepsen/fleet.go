@@ -1,0 +1,67 @@
+package jepsen
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/jepsen/internal/fleet"
+	"github.com/leasehold/leasehold/jepsen/nemesis"
+)
+
+// FleetCommand is the command with which a run starts its own program again, for the hosts of a fleet. That command must call Fleet.
+const FleetCommand = "fleet"
+
+// Fleet runs the hosts for which a run has started this process.
+func Fleet(ctx context.Context, in io.Reader, out io.Writer) error { return fleet.Serve(ctx, in, out) }
+
+// withFleet runs a fleet beside the electors, and adds it to their hooks.
+func (r *run) withFleet(hooks *nemesis.Hooks, work func(context.Context) error) (func(context.Context) error, error) {
+	bed, h := r.cluster.bed, r.spec.Holders
+	ca, errCA := os.ReadFile(bed.CAFile())
+	self, errSelf := os.Executable()
+	if err := errors.Join(errCA, errSelf); err != nil {
+		return nil, err
+	}
+	options := fleet.Options{URLs: bed.FrontURLs(), CA: ca, Nodes: r.cluster.nodes, Watch: h.HostsWatch, EagerPercent: h.EagerPercent}
+	for i := range h.Hosts {
+		name := fmt.Sprintf("host-%05d", i)
+		certificate, key, err := bed.IssueUser(name)
+		if err != nil {
+			return nil, err
+		}
+		options.Hosts = append(options.Hosts, fleet.Identity{Name: name, Certificate: certificate, Key: key})
+	}
+	conn, err := bed.StartClient(FleetCommand, self, FleetCommand)
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := fleet.Start(conn, options)
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	r.progress.say("%d hosts through %d proxies; %s", h.Hosts, len(options.URLs), bed.Pinning())
+
+	hooks.LookEvery = time.Second // a status request hashes all Leases
+	settleElectors := hooks.Settle
+	var failed error // of Strike; the hooks are called one at a time
+	hooks.Strike = func(fault string, nodes []string) {
+		failed = errors.Join(failed, hosts.Strike(fault, nodes, len(nodes) > 1))
+	}
+	hooks.Settle = func(ctx context.Context) error {
+		err := errors.Join(failed, hosts.Settle())
+		r.Fleet = slices.Clone(hosts.Turns)
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+		return settleElectors(ctx)
+	}
+	return func(ctx context.Context) error {
+		err := work(ctx)
+		return errors.Join(err, conn.Close())
+	}, nil
+}

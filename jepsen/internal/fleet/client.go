@@ -1,0 +1,78 @@
+package fleet
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// Client controls a fleet, and records what each fault does to it. It is not safe for concurrent use.
+type Client struct {
+	requests *json.Encoder
+	replies  *json.Decoder
+	turn     *Turn // from a fault's first Strike until Settle
+
+	// Turns has an element for each fault.
+	Turns []Turn
+}
+
+// Turn is the effect of one fault on the fleet, until the fleet has recovered.
+type Turn struct {
+	Fault string `json:"fault"`
+	// Affected counts the connections that the fault's nodes had when it struck them.
+	Affected int `json:"affected"`
+	// Outage means that all nodes were down together, so that nothing but recovery is promised.
+	Outage bool `json:"outage,omitempty"`
+	Counts
+}
+
+// Start starts the hosts of the Serve at the other end of conn.
+func Start(conn io.ReadWriter, options Options) (*Client, error) {
+	c := &Client{requests: json.NewEncoder(conn), replies: json.NewDecoder(conn)}
+	return c, c.requests.Encode(options)
+}
+
+// Strike must be called just before a fault strikes nodes. A fault may strike several times.
+func (c *Client) Strike(fault string, nodes []string, outage bool) error {
+	r, err := c.ask(askCensus)
+	if c.turn == nil {
+		c.turn = &Turn{Fault: fault, Outage: outage}
+	}
+	for _, node := range nodes {
+		c.turn.Affected += r.Connections[node]
+	}
+	return err
+}
+
+// Settle waits until the fleet has recovered, and ends the current turn. It then spreads the hosts evenly for the next one.
+func (c *Client) Settle() error {
+	r, err := c.ask(askSettle)
+	if c.turn != nil {
+		c.turn.Counts = r.Counts
+		c.Turns, c.turn = append(c.Turns, *c.turn), nil
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := c.ask(askSpread); err != nil {
+		return err
+	}
+	if r, err = c.ask(askSettle); err == nil && r.Counts.Expired > 0 {
+		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
+	}
+	return err
+}
+
+func (c *Client) ask(request string) (r reply, err error) {
+	if err = c.requests.Encode(request); err == nil {
+		err = c.replies.Decode(&r)
+	}
+	if err == nil && r.Error != "" {
+		err = errors.New(r.Error)
+	}
+	if err != nil {
+		err = fmt.Errorf("fleet: %w", err)
+	}
+	return r, err
+}

@@ -1,0 +1,218 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/jepsen/wait"
+)
+
+const (
+	// startsPerSecond is the rate at which hosts start, and at which spread moves them.
+	startsPerSecond = 250
+	// settleWithin bounds the wait for a fleet to recover.
+	settleWithin = 2 * time.Minute
+)
+
+// Options describe a fleet.
+type Options struct {
+	URLs  []string // of the proxies; the hosts are divided evenly among them
+	CA    []byte   // PEM
+	Nodes []string
+	Hosts []Identity
+	Watch bool // each host also watches its Lease
+	// EagerPercent of the hosts ignore Retry-After.
+	EagerPercent int
+}
+
+// Identity is a host's name, with its client certificate and key in PEM.
+type Identity struct {
+	Name             string
+	Certificate, Key []byte
+}
+
+// Counts describe a period.
+type Counts struct {
+	// Reconnections counts the times that a host began to connect. Duplicates counts further connections that it opened before that one was
+	// established: Go's transport dials for each waiting request, and keeps only the first connection.
+	Reconnections int           `json:"reconnections"`
+	Duplicates    int           `json:"duplicates"`
+	Failed        int           `json:"failed"`  // requests without a response, or with 429 or 5xx
+	Expired       int           `json:"expired"` // Leases
+	Gap           time.Duration `json:"gap"`     // the longest from a Lease's renewTime until its next renewal was acknowledged
+}
+
+// tally collects Counts.
+type tally struct {
+	mu     sync.Mutex // guards counts; taken after a host's
+	counts Counts
+}
+
+func (t *tally) dial(duplicate bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if duplicate {
+		t.counts.Duplicates++
+	} else {
+		t.counts.Reconnections++
+	}
+}
+
+func (t *tally) fail() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts.Failed++
+}
+
+func (t *tally) gap(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts.Gap = max(t.counts.Gap, d)
+	if d > leaseDuration {
+		t.counts.Expired++
+	}
+}
+
+// take returns the counts, and begins a new period.
+func (t *tally) take() (counts Counts) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	counts, t.counts = t.counts, Counts{}
+	return counts
+}
+
+// fleet is the set of running hosts.
+type fleet struct {
+	options Options
+	hosts   []*host
+	tally   tally
+}
+
+// The requests of a Client.
+const (
+	askCensus = "census"
+	askSettle = "settle"
+	askSpread = "spread"
+)
+
+// reply is the response to a request of a Client.
+type reply struct {
+	Connections map[string]int // by node
+	Counts      Counts
+	Error       string
+}
+
+// Serve runs a fleet for the Client at the other end of in and out, until in is closed or ctx ends.
+func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+	requests, replies := json.NewDecoder(in), json.NewEncoder(out)
+	f := new(fleet)
+	if err := requests.Decode(&f.options); err != nil {
+		return fmt.Errorf("read the options: %w", err)
+	}
+	for i := range f.options.Hosts {
+		h, err := newHost(&f.options, i, &f.tally)
+		if err != nil {
+			return err
+		}
+		f.hosts = append(f.hosts, h)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	ramp := max(1, time.Duration(len(f.hosts))*time.Second/startsPerSecond/renewEvery) * renewEvery // whole periods give an even load
+	for _, h := range f.hosts {
+		running.Go(func() {
+			wait.For(ctx, rand.N(ramp))
+			lease := h.fetch(ctx) // it opens the connection
+			if f.options.Watch && lease != nil {
+				running.Go(func() { h.watch(ctx) })
+			}
+			h.renew(ctx)
+		})
+	}
+	for ctx.Err() == nil {
+		var request string
+		if err := requests.Decode(&request); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		if err := replies.Encode(f.respond(ctx, request)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *fleet) respond(ctx context.Context, request string) (r reply) {
+	var err error
+	switch request {
+	case askSettle:
+		err = f.settle(ctx)
+		r.Counts = f.tally.take()
+	case askSpread:
+		err = f.spread(ctx)
+	}
+	if err != nil {
+		r.Error = err.Error()
+	}
+	r.Connections = make(map[string]int)
+	for _, h := range f.hosts {
+		r.Connections[h.lastNode()]++
+	}
+	return r
+}
+
+// settle waits until every host has renewed its Lease within about one period, and its watch has shown that.
+func (f *fleet) settle(ctx context.Context) error {
+	for began := time.Now(); wait.For(ctx, 250*time.Millisecond); {
+		var behind []*host
+		for _, h := range f.hosts {
+			if !h.current(f.options.Watch) {
+				behind = append(behind, h)
+			}
+		}
+		if len(behind) == 0 {
+			return nil
+		}
+		if time.Since(began) > settleWithin {
+			for _, h := range behind {
+				h.acknowledge(time.Time{}) // ends its open gap
+			}
+			return fmt.Errorf("after %s, %d of %d hosts do not renew or watch their Leases", settleWithin, len(behind), len(f.hosts))
+		}
+	}
+	return ctx.Err()
+}
+
+// spread evens out the hosts of each proxy over the nodes. It closes surplus connections, and the proxy gives their successors to the node
+// that has the fewest.
+func (f *fleet) spread(ctx context.Context) error {
+	share := len(f.hosts)/len(f.options.URLs)/len(f.options.Nodes) + 1
+	for began := time.Now(); time.Since(began) < settleWithin; {
+		seen, moved := make(map[[2]string]int), 0
+		for _, h := range f.hosts {
+			route := [2]string{h.url, h.lastNode()}
+			if seen[route]++; seen[route] > share+share/50+3 {
+				h.disconnect()
+				if moved++; moved%10 == 0 {
+					wait.For(ctx, 10*time.Second/startsPerSecond)
+				}
+			}
+		}
+		if moved == 0 {
+			return nil
+		}
+		if err := f.settle(ctx); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("after %s, the proxy has not spread the hosts evenly", settleWithin)
+}
