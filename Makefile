@@ -1,6 +1,8 @@
 # Everything here works with Go and make alone, except what asks for kubectl or a C compiler and says so.
 
 GO      ?= go
+# As in a release. Without this tag the linker keeps every exported method.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -tags=grpcnotrace
 # make lint runs vet. .ci/run replaces this by a command that also fails when a test skips.
 GOTEST  ?= $(GO) test -vet=off
 DIR     ?= .leasehold
@@ -9,7 +11,8 @@ ROUNDS  ?= 5
 SECONDS ?= 10
 SEEDS   ?= 1000
 SEED    ?= 1
-FAULTS  ?= one-node,flood
+FAULTS  ?= one-node,dns,flood
+HOSTS   ?= 5000
 LIMIT   ?= 1s
 PARTS   ?= .*
 ENGINE  ?= podman
@@ -29,10 +32,10 @@ CHART   := cmd/leasehold/charttest
 LOCK    := cmd/leasehold/leaselock
 # Stamped with the commit, whatever the environment says: a run of the chaos harness tells what it tried.
 BUILD   := $(GO) build -buildvcs=auto
-# The tag of what only the chaos harness may use.
-SEEDED  := jepsenbugs
+# The tag of what only the chaos harness may use. -tags replaces those of GOFLAGS.
+SEEDED  := jepsenbugs,grpcnotrace
 # A run of the workload holders. Its first pass over the faults is whole, however short the limit.
-HOLDERS := --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
+HOLDERS  = --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
 # A run of the workload lock, with more than 1,000 hand-overs.
 LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
@@ -47,7 +50,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-kubernetes kubeadm
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-kubernetes kubeadm fleet
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -68,7 +71,8 @@ image: PLATFORMS = linux/$(ARCH)
 image: release ## Build the container image from a release (IMAGE, ARCH; needs podman, or ENGINE=docker)
 	$(ENGINE) build --platform linux/$(ARCH) --build-arg TARGETARCH=$(ARCH) -f docs/deploy/Dockerfile -t $(IMAGE) dist/image
 
-run: build ## Build, then run three nodes on loopback until interrupted (DIR, PORT)
+run: ## Build the server, then run three nodes on loopback until interrupted (DIR, PORT)
+	$(BUILD) -o bin/ ./cmd/leasehold
 	bin/leasehold dev --dir $(DIR) --base-port $(PORT)
 
 # An unchanged server keeps its time, and so go test keeps its cached results.
@@ -133,7 +137,6 @@ gain: ## Measure the main etcd's load, and a stall of it, before and after a mov
 	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GOTEST) -count=1 -v -timeout 30m -run '^TestGain$$' .
 
 compare: ROUNDS = 3
-compare: SECONDS = 3
 compare: ## Measure Leasehold, alone and behind a kube-apiserver, beside kube-apiserver with etcd and etcd alone (ROUNDS, SECONDS)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_ROUNDS=$(ROUNDS) LEASEHOLD_KUBETEST_SECONDS=$(SECONDS) $(GOTEST) -count=1 -v -timeout 2h -run '^TestCompare$$' .
 
@@ -172,14 +175,19 @@ sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the m
 jepsen: build ## Break a cluster for five minutes and judge it; the pictures are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
-holders: build ## Judge that electors keep their Leases through each fault of one node and each flood (FAULTS; LIMIT=1h for more passes)
+holders: build ## Judge that electors keep their Leases through each fault of one node, a failed DNS server and each flood (FAULTS; LIMIT=1h for more passes)
 	bin/jepsen run $(HOLDERS)
 
-holders-kubernetes: build ## Do the same behind a kube-apiserver, with etcd and with Leasehold as its store of Leases (FAULTS, LIMIT)
+holders-kubernetes: FAULTS = one-node,flood
+holders-kubernetes: build ## Do the same behind a kube-apiserver: with etcd, etcd behind HAProxy, and Leasehold (FAULTS, LIMIT; needs haproxy)
 	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/kube-apiserver k8s.io/kubernetes/cmd/kube-apiserver
 	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd || test $$? = 1
+	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd --haproxy haproxy || test $$? = 1
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd
+
+fleet: build ## Check that a fleet stays connected through a failover and a rolling restart, and recovers from an outage (HOSTS)
+	bin/jepsen run --workload holders --hosts $(HOSTS) --nemesis leader-killed,leader-frozen,all-nodes --interval 14s
 
 locks: build ## Judge that no two commands under leasehold lock overlap, in five minutes of faults of nodes and wrappers (SEED)
 	bin/jepsen run $(LOCKS) --seed $(SEED)
@@ -208,7 +216,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: make each nightly-... below and kubeadm, also after one has failed
+nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm and fleet, also after one has failed
 	$(MAKE) -k $(NIGHTLY)
 
 nightly-race: ## Run all tests of the main module three times under the race detector

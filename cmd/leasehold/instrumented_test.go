@@ -59,7 +59,7 @@ func TestReleasesHoldNothingOfTheSeededFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds two binaries")
 	}
-	release, instrumented := builtWith(t), builtWith(t, "-tags", "jepsenbugs")
+	release, instrumented := builtWith(t), builtWith(t, "-tags", "jepsenbugs,grpcnotrace")
 	for _, mark := range marks(t) {
 		assert.False(t, bytes.Contains(release, []byte(mark)), "the release says %s", mark)
 		assert.True(t, bytes.Contains(instrumented, []byte(mark)), "the instrumented binary does not say %s, then the test shows nothing", mark)

@@ -45,6 +45,7 @@ func TestCompare(t *testing.T) {
 	c.describe(t)
 	t.Run("KubeAPIServer", c.withKubeAPIServer)
 	t.Run("Etcd", c.withEtcd)
+	t.Run("Memory", c.memoryUnderRenewals)
 	if !t.Failed() {
 		fmt.Println(c.page.String())
 	}
