@@ -94,7 +94,7 @@ func contextOf(name, namespace string, config *rest.Config) (context Context, er
 	if !strings.Contains(context.URL, "://") { // kubectl would speak HTTP without TLS, and send no credentials
 		return Context{}, fmt.Errorf("server %q must begin with https://", context.URL)
 	}
-	context.dialer = &dial.Dialer{Timeout: connectTimeout}
+	context.dialer = &dial.Dialer{Timeout: connectTimeout, Unverified: config.Insecure || !strings.HasPrefix(context.URL, "https://")}
 	if config.ExecProvider != nil { // the plugin wraps it, to close the connections when its certificate changes
 		config.Dial = context.dialer.DialContext
 	}

@@ -167,14 +167,15 @@ users:
 }
 
 func TestRequestsUseTheAddressesThatResolveFound(t *testing.T) {
-	url, _ := apiServer(t)
+	url, ca := apiServer(t)
 	dir := t.TempDir()
+	write(t, dir+"/ca.crt", "%s", ca)
 	plugin := write(t, dir+"/plugin", `#!/bin/sh
 echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCredential", "status": {"token": "secret"}}'`)
 	require.NoError(t, os.Chmod(plugin, 0o700))
 	for _, user := range []string{"token: secret", "exec: {apiVersion: client.authentication.k8s.io/v1beta1, command: ./plugin}"} {
 		config, err := Load(write(t, dir+"/config", `{current-context: a, contexts: [{name: a, context: {cluster: c, user: u}}], users: [{name: u, user: {%s}}],
-			clusters: [{name: c, cluster: {server: "%s", insecure-skip-tls-verify: true}}]}`, user, strings.Replace(url, "127.0.0.1", "node.invalid", 1)))
+			clusters: [{name: c, cluster: {server: "%s", certificate-authority: ca.crt, tls-server-name: example.com}}]}`, user, strings.Replace(url, "127.0.0.1", "node.invalid", 1)))
 		require.NoError(t, err)
 		at, err := config.Context("")
 		require.NoError(t, err)
@@ -191,6 +192,21 @@ echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCreden
 		said, err := ask(t, at)
 		require.NoError(t, err, user)
 		assert.Equal(t, "/x Bearer secret", said)
+	}
+}
+
+func TestAddressesAreNotRememberedForAServerThatIsNotVerified(t *testing.T) {
+	for _, cluster := range []string{`server: "https://node.invalid", insecure-skip-tls-verify: true`, `server: "http://node.invalid"`} {
+		config, err := Load(write(t, t.TempDir()+"/config",
+			`{current-context: a, contexts: [{name: a, context: {cluster: c}}], clusters: [{name: c, cluster: {%s}}]}`, cluster))
+		require.NoError(t, err)
+		at, err := config.Context("")
+		require.NoError(t, err)
+		at.dialer.Lookup = func(context.Context, string) ([]net.IPAddr, error) {
+			t.Errorf("%s: the address was looked up to be remembered", cluster)
+			return nil, nil
+		}
+		at.Resolve(t.Context())
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"sync/atomic"
@@ -13,7 +14,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -41,6 +41,7 @@ type server struct {
 	connections *http.Transport
 	transport   http.RoundTripper // adds the credentials
 	serves      func(context.Context) bool
+	resolve     func(context.Context)
 }
 
 func newClient(o options) (*client, error) {
@@ -55,7 +56,6 @@ func newClient(o options) (*client, error) {
 	c := &client{namespace: o.namespace, name: o.name, selector: o.selector, home: cmp.Or(contexts[0].Namespace, "default")}
 	for _, at := range contexts {
 		connections := &http.Transport{
-			DialContext:         (&dial.Dialer{Timeout: connectTimeout}).DialContext,
 			TLSHandshakeTimeout: connectTimeout,
 			ForceAttemptHTTP2:   true,
 			HTTP2:               &http.HTTP2Config{SendPingTimeout: connectTimeout, PingTimeout: connectTimeout},
@@ -64,9 +64,27 @@ func newClient(o options) (*client, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.servers = append(c.servers, server{at.URL, connections, transport, at.Serves})
+		dial := connections.DialContext
+		connections.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+			defer cancel()
+			return dial(ctx, network, address)
+		}
+		c.servers = append(c.servers, server{at.URL, connections, transport, at.Serves, at.Resolve})
 	}
 	return c, nil
+}
+
+// resolve looks up the names of all servers, so that a later failover needs no DNS. It returns when the first lookup has ended.
+func (c *client) resolve(ctx context.Context) {
+	ended := make(chan struct{}, len(c.servers))
+	for _, s := range c.servers {
+		go func() {
+			s.resolve(ctx)
+			ended <- struct{}{}
+		}()
+	}
+	<-ended
 }
 
 // contextsOf returns the named context, or else the current one, and the other nodes of its cluster. A node that is named stays alone.

@@ -48,6 +48,7 @@ Leases could be read, whatever their state.`,
 				return err
 			}
 			defer c.disconnect()
+			c.resolve(cmd.Context())
 			return o.explain(o.run(cmd.Context(), c, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 		},
 	}

@@ -107,7 +107,7 @@ func (c *MoveConfig) dial(keeper *trust.Keeper) (*grpc.ClientConn, error) {
 	if c.scheme() == "https://" {
 		secure = reloadedTLS{credentials.NewTLS(nil), keeper.MainEtcd}
 	}
-	dialer := new(dial.Dialer)
+	dialer := &dial.Dialer{Unverified: c.scheme() != "https://"}
 	soon := backoff.DefaultConfig
 	soon.BaseDelay, soon.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own would keep Leases down for two minutes after etcd's return
 	return grpc.NewClient("main-etcd:///etcd", grpc.WithResolvers(names), grpc.WithTransportCredentials(secure), grpc.WithNoProxy(),

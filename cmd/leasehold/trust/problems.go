@@ -89,7 +89,7 @@ func (k *Keeper) checkEtcdIssuer(chain []*x509.Certificate) (reason string, like
 		reason += ", and looks like a certificate of the peer port"
 	}
 	return fmt.Sprintf("%s: this is correct only if kube-apiserver's --etcd-cafile holds its issuer, %q; otherwise replace it with one from etcd's CA",
-		reason, chain[0].Issuer), mainEtcd != nil
+		reason, chain[0].Issuer), false
 }
 
 // signedBy reports whether a chain leads to one of the CAs, which may be nil or have expired.

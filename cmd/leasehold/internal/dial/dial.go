@@ -4,7 +4,7 @@
 // so one unresponsive name server fails every connection with a shorter timeout.
 //
 // A lookup runs in a goroutine that outlives its caller, for at most a minute. A remembered address may belong to another host by now:
-// callers must authenticate the server, as TLS does.
+// callers must authenticate the server, as TLS does, or set Unverified.
 package dial
 
 import (
@@ -33,6 +33,8 @@ const (
 type Dialer struct {
 	// Timeout bounds connecting, but not the wait for a name's first addresses. Zero means no limit.
 	Timeout time.Duration
+	// Unverified means that the caller does not authenticate the server. The Dialer then remembers nothing, and acts as net.Dialer.
+	Unverified bool
 	// Lookup resolves a name; nil is net.DefaultResolver.
 	Lookup func(ctx context.Context, host string) ([]net.IPAddr, error)
 
@@ -46,7 +48,7 @@ type Dialer struct {
 // first, the lookup continues and serves later calls.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
-	if err != nil || !strings.HasPrefix(network, "tcp") || !isName(host) {
+	if err != nil || d.Unverified || !strings.HasPrefix(network, "tcp") || !isName(host) {
 		return (&net.Dialer{Timeout: d.Timeout}).DialContext(ctx, network, address)
 	}
 	l := d.refresh(host)
@@ -64,7 +66,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 // Resolve returns once host has addresses, its lookup has failed, or ctx has ended. It keeps the first lookup out of the timeout of a
 // request. The next dial reports a failure.
 func (d *Dialer) Resolve(ctx context.Context, host string) {
-	if isName(host) {
+	if isName(host) && !d.Unverified {
 		_, _ = d.refresh(host).addresses(ctx)
 	}
 }
@@ -91,6 +93,9 @@ func (d *Dialer) race(ctx context.Context, network, port string, waiting []strin
 		failure  error
 	)
 	defer close(returned)
+	if l.ended() { // or the select below would start a second address at once
+		resolved, waiting = nil, l.found
+	}
 	for {
 		var next <-chan time.Time
 		if len(waiting) > 0 {

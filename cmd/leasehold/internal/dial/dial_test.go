@@ -228,3 +228,16 @@ func TestZeroDialerReachesNamesAndAddresses(t *testing.T) {
 	}
 	assert.Len(t, d.lookups, 1)
 }
+
+func TestOnlyTheFirstAddressIsDialedIfItAccepts(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		n.publish(0, first, second)
+		for range 20 {
+			host, err := n.dial()
+			require.NoError(t, err)
+			assert.Equal(t, first, host)
+		}
+		synctest.Wait()
+		assert.Zero(t, n.closed.Load(), "spare connections")
+	})
+}

@@ -2,6 +2,7 @@ package contend
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
@@ -167,7 +168,9 @@ func (w *waiter) givesUp(err error, tried time.Duration) bool {
 	if w.failures++; w.failures == 1 {
 		w.failing, w.complained = tried, false
 	}
-	if refused(err) {
+	// A server that has responded before may have moved. Its old address can belong to another host until the next lookup has ended.
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if moved := untrusted && w.last != nil && w.Now()-w.failing < patience; refused(err) && !moved {
 		w.refusals++
 	}
 	if w.refusals >= w.Server.Addresses() || w.Now()-w.failing >= patience && w.Now()-w.began >= w.wait {

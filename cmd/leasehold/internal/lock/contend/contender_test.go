@@ -2,6 +2,7 @@ package contend
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -190,6 +191,21 @@ func TestAWaitEndsWithTheErrorOfAServerThatKeepsFailing(t *testing.T) {
 			require.Error(t, err)
 			assert.NotErrorIs(t, err, ErrBusy)
 			assert.True(t, c.from <= s.now() && s.now() <= c.to, "%v after %v", err, s.now())
+		})
+	}
+}
+
+func TestAWaiterOutlastsAnotherHostAtItsServersOldAddress(t *testing.T) {
+	for lasts, acquires := range map[time.Duration]bool{4 * second: true, time.Minute: false} {
+		simulate(t, func(t *testing.T, s *store) {
+			a, _ := s.contender("a", sound)
+			_, err := a.Acquire(t.Context(), Forever)
+			require.NoError(t, err)
+			b, l := s.contender("b", sound)
+			time.AfterFunc(second, func() { l.set(way{refusal: &tls.CertificateVerificationError{Err: errors.New("other name")}, blind: true}) })
+			defer time.AfterFunc(second+lasts, func() { l.set(sound) }).Stop()
+			_, err = b.Acquire(t.Context(), Forever)
+			assert.Equal(t, acquires, err == nil, "%v", err)
 		})
 	}
 }
