@@ -34,7 +34,7 @@ type costlyParts struct {
 
 // admitConnection asks Config.Admit whether the connection may stay open after this request.
 func (s *server) admitConnection(q *request) error {
-	if s.config.Admit == nil || q.health || q.proven == nil || s.config.Admit(q.http, q.proven.Name) {
+	if s.config.Admit == nil || q.health || q.stranger || s.config.Admit(q.http, q.proven.Name) {
 		return nil
 	}
 	q.out.Header()["Connection"] = closing

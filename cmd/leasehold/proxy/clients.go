@@ -31,14 +31,12 @@ type client struct {
 
 	// Written by Read.
 	spoke atomic.Int64  // nanoseconds from accepted to the last bytes from the client
-	sent  atomic.Int64  // bytes
-	done  atomic.Bool   // it will send no more
 	began time.Duration // from accepted to its last request
 	pause atomic.Int64  // nanoseconds between its last two requests, roughly
 
-	// Written by nodeSide.
+	// Written by carry.
 	answered    atomic.Int64 // nanoseconds from accepted to the last bytes from the node
-	established atomic.Bool  // the TLS handshake has succeeded
+	established atomic.Bool  // the client has completed its TLS handshake
 }
 
 func newClient(conn net.Conn, cut func()) *client {
@@ -46,7 +44,7 @@ func newClient(conn net.Conn, cut func()) *client {
 	return &client{Conn: conn, source: source, cut: cut, accepted: time.Now()}
 }
 
-// Read notes when the client sends, and how much.
+// Read notes when the client sends.
 func (c *client) Read(buffer []byte) (int, error) {
 	n, err := c.Conn.Read(buffer)
 	now := time.Since(c.accepted)
@@ -55,8 +53,6 @@ func (c *client) Read(buffer []byte) (int, error) {
 		c.pause.Store(int64(now - c.began))
 		c.began = now
 	}
-	c.sent.Add(int64(n))
-	c.done.Store(err != nil)
 	return n, err
 }
 

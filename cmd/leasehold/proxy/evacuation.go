@@ -27,6 +27,7 @@ type evacuation struct {
 	drain    *time.Timer // set while the node should lose its clients
 	draining bool        // drain has fired
 	least    int         // connections that each sweep cuts; 0 unless another sweep is due
+	began    time.Time   // of the first sweep
 }
 
 // drainAfter makes a node lose its clients after a time. The caller holds b.mu.
@@ -64,24 +65,25 @@ func (s *backends) awaitTurn(ctx context.Context, b *backend, c *client) {
 }
 
 // rank orders clients by how often they sent while the node was healthy. A client that renews more often has less time to reconnect. Rank 0
-// includes client-go's default elector. The caller holds b.mu.
+// includes client-go's default elector, also with slow renewals. The caller holds b.mu.
 func (s *backends) rank(b *backend, c *client) int {
-	return int(max(time.Duration(c.pause.Load()), c.silence(b.success)) / s.config.timing().Patience)
+	return int(max(time.Duration(c.pause.Load()), c.silence(b.success)) / (s.config.timing().Patience * 5 / 3))
 }
 
 // startSweeps calls sweep, unless a call is due. The caller holds b.mu.
 func (s *backends) startSweeps(b *backend) {
-	switch {
-	case b.least > 0:
-	case len(b.open) <= reconnect.AtOnce:
-		s.sweep(b, reconnect.AtOnce)
-	default:
-		s.sweep(b, 0) // the clients of rank 0 get a head start
+	if b.least > 0 {
+		return
 	}
+	if b.began = time.Now(); len(b.open) <= reconnect.AtOnce {
+		s.sweep(b, reconnect.AtOnce)
+		return
+	}
+	s.sweep(b, 0) // the clients of rank 0 get a head start
 }
 
-// sweep cuts the connections of rank 0 and so many others, and repeats while it finds any. Within a rank the longest silent go first,
-// because they will send next. The caller holds b.mu.
+// sweep cuts the connections of rank 0, those that have been used since the first sweep, and so many others. It repeats while it finds any.
+// Within a rank the longest silent go first, because they will send next. The caller holds b.mu.
 func (s *backends) sweep(b *backend, batch int) {
 	type candidate struct {
 		client  *client
@@ -93,7 +95,7 @@ func (s *backends) sweep(b *backend, batch int) {
 		if !closed && !b.draining {
 			continue
 		}
-		if rank := s.rank(b, c); rank > 0 {
+		if rank := s.rank(b, c); rank > 0 && c.silence(b.began) >= 0 {
 			due = append(due, candidate{c, rank, c.silence(b.success)})
 		} else {
 			b.cut(c)

@@ -95,3 +95,17 @@ func TestHostsLearnGraduallyThatTheirNodeWasKilled(t *testing.T) {
 		assert.Equal(t, 1500, f.cut(f.hosts...), "even if no health check fails")
 	})
 }
+
+// Over HTTP/1.1, an elector whose connection is cut takes the next one from its pool.
+func TestARequestOnAQuietConnectionToAFailedNodeIsCutAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.report(f.a, dead, "")
+		time.Sleep(sweepEvery / 2)
+		last := f.hosts[len(f.hosts)-1]
+		last.speak()
+		time.Sleep(sweepEvery)
+		assert.Equal(t, 1, f.cut(last))
+		time.Sleep(longestEvacuation)
+	})
+}

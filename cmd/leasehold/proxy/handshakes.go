@@ -1,8 +1,7 @@
 package proxy
 
 import (
-	"context"
-	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -19,6 +18,8 @@ const (
 	alertBytes = 48
 	// changeCipherSpec is the size of the record with which a client begins its second flight.
 	changeCipherSpec = 6
+	// alertWithin is how soon a node rejects a client's certificate.
+	alertWithin = 2 * time.Second
 )
 
 // handshakes is what a backend knows of its clients' TLS handshakes. A health check does not show them: the etcd port has another certificate
@@ -42,68 +43,84 @@ func (s *backends) handshaking() (n int) {
 	return n
 }
 
-// nodeSide reads what a node sends to one client, and infers from sizes and order whether the TLS handshake succeeds.
-//
-// It does once the node has sent more than alerts after the client's second flight: a session ticket, Finished, HTTP/2's settings or a
-// response. It also does if that flight is more than alerts and the client then closes first, as Go does with a spare connection.
-type nodeSide struct {
-	net.Conn
-	ctx      context.Context // ends when the connection is cut
+// stage is how far a TLS handshake has come.
+type stage int
+
+const (
+	unspoken stage = iota // the client has sent nothing, as in a TCP health check
+	hello                 // it waits for the node's first flight
+	answered              // it has that flight
+	accepted              // it has sent more than alerts since, so it accepts the node's certificate
+	alerted               // the node has responded to that with no more than alerts
+	finished
+)
+
+// handshake infers from the sizes and the order of a connection's bytes whether its TLS handshake succeeds.
+type handshake struct {
 	backends *backends
 	backend  *backend
 	client   *client
 
-	hello int64 // bytes from the client when the node first sent something
-	later int   // bytes from the node since the client has sent more
+	mu    sync.Mutex // guards what follows
+	stage stage
+	bytes int       // in this stage, of the side whose turn it is
+	since time.Time // the stage accepted
 }
 
-func (s *backends) newNodeSide(ctx context.Context, b *backend, c *client, node net.Conn) *nodeSide {
-	b.inProgress.Add(1)
-	return &nodeSide{Conn: node, ctx: ctx, backends: s, backend: b, client: c}
-}
-
-func (n *nodeSide) Read(buffer []byte) (int, error) {
-	size, err := n.Conn.Read(buffer)
-	if size > 0 {
-		n.client.answered.Store(int64(time.Since(n.client.accepted)))
-	}
-	if !n.client.established.Load() {
-		n.observe(size)
-	}
-	if err != nil && n.ctx.Err() == nil {
-		n.backends.awaitTurn(n.ctx, n.backend, n.client)
-	}
-	return size, err
-}
-
-func (n *nodeSide) observe(size int) {
-	sent := n.client.sent.Load()
-	if n.hello == 0 && size > 0 {
-		n.hello = sent
-	}
-	if n.hello == 0 || sent == n.hello {
-		return
-	}
-	spare := n.later == 0 && n.client.done.Load() && sent-n.hello > changeCipherSpec+alertBytes
-	if n.later += size; n.later > alertBytes || spare {
-		n.client.established.Store(true)
-		n.backends.handshakeEnded(n.backend, true)
-	}
-}
-
-// end must be called after the last Read. A client that has sent nothing, such as a TCP health check, does not count.
-func (n *nodeSide) end() {
+// fromClient notes that the client has sent bytes, or that it will send no more if size is 0.
+func (h *handshake) fromClient(size int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	switch {
-	case n.client.established.Load():
-	case n.client.sent.Load() > 0:
-		n.backends.handshakeEnded(n.backend, false)
-	default:
-		n.backend.inProgress.Add(-1)
+	case h.stage == unspoken && size > 0:
+		h.stage = hello
+		h.backend.inProgress.Add(1)
+	case h.stage == answered:
+		if h.bytes += size; h.bytes > changeCipherSpec+alertBytes {
+			h.stage, h.bytes, h.since = accepted, 0, time.Now()
+			h.client.established.Store(true)
+			h.backend.inProgress.Add(-1)
+		}
+	case h.stage == accepted && size == 0: // as Go does with a spare connection
+		h.finish(true)
 	}
+}
+
+// fromNode notes that the node has sent bytes. After a successful handshake they are a session ticket, Finished, HTTP/2's settings, a
+// response, or much later the close_notify of an unused connection.
+func (h *handshake) fromNode(size int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch h.stage {
+	case hello:
+		h.stage = answered
+	case accepted, alerted:
+		h.stage = alerted
+		if h.bytes += size; h.bytes > alertBytes || time.Since(h.since) > alertWithin {
+			h.finish(true)
+		}
+	}
+}
+
+// end must be called when the connection has ended.
+func (h *handshake) end() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch h.stage {
+	case hello, answered:
+		h.finish(false)
+		h.backend.inProgress.Add(-1)
+	case alerted:
+		h.finish(false)
+	}
+}
+
+func (h *handshake) finish(succeeded bool) {
+	h.stage = finished
+	h.backends.handshakeEnded(h.backend, succeeded)
 }
 
 func (s *backends) handshakeEnded(b *backend, succeeded bool) {
-	b.inProgress.Add(-1)
 	b.mu.Lock()
 	if succeeded {
 		b.failedInARow = 0

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -41,7 +42,7 @@ func TestABackendWhoseHandshakesFailBlocksNoClient(t *testing.T) {
 					} else {
 						response.Body.Close()
 					}
-					require.Eventually(t, func() bool { return p.backends.handshaking() == 0 }, patience, time.Millisecond)
+					require.Eventually(t, func() bool { return failed(p.backends.all[0]) == failures }, patience, time.Millisecond)
 				}
 				assert.LessOrEqual(t, failures, failedHandshakes+40/trialEvery)
 				assert.Greater(t, failures, failedHandshakes, "a repair would go unnoticed")
@@ -50,21 +51,29 @@ func TestABackendWhoseHandshakesFailBlocksNoClient(t *testing.T) {
 	}
 }
 
-func TestAClientThatClosesAfterItsHandshakeIsNoFailure(t *testing.T) {
-	a := startNode(t, "a")
-	port := &node{Server: httptest.NewUnstartedServer(http.NotFoundHandler())}
-	port.TLS = &tls.Config{SessionTicketsDisabled: true}
-	port.StartTLS()
-	t.Cleanup(port.Close)
-	p, address := balance(t, []string{port.port()}, a)
-	conn, err := tls.Dial("tcp", address, a.Client().Transport.(*http.Transport).TLSClientConfig)
-	require.NoError(t, err)
-	require.NoError(t, conn.NetConn().Close())
-	require.Eventually(t, func() bool { return p.backends.handshaking() == 0 }, patience, time.Millisecond)
-	b := p.backends.all[0]
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	assert.Zero(t, b.failed)
+func TestUnusedConnectionsAreNoFailedHandshakes(t *testing.T) {
+	const finishedBytes, closeNotify = 64, 24
+	for name, rest := range map[string]func(*handshake){
+		"a TCP health check":           nil,
+		"the client closes a spare":    func(h *handshake) { h.fromClient(0); h.fromNode(closeNotify) },
+		"the node closes an idle one":  func(h *handshake) { time.Sleep(10 * time.Second); h.fromNode(closeNotify) },
+		"the proxy cuts a waiting one": func(*handshake) {},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, a, _, _ := twoBackends(t, 0)
+			h := &handshake{backends: s, backend: a, client: new(client)}
+			if rest != nil {
+				h.fromClient(1500)
+				h.fromNode(2000)
+				h.fromClient(finishedBytes)
+				assert.Zero(t, s.handshaking(), name)
+				rest(h)
+			}
+			h.end()
+			assert.Zero(t, a.failed, name)
+			assert.Zero(t, s.handshaking(), name)
+		})
+	}
 }
 
 // balance runs a balancer to further ports of nodes, and waits until all are ready.
@@ -87,4 +96,10 @@ func unsigned(config *tls.Config) []byte {
 	der := append([]byte(nil), config.Certificates[0].Certificate[0]...)
 	der[len(der)-1]++
 	return der
+}
+
+func failed(b *backend) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.failed
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -100,12 +101,34 @@ func (p *Proxy) carry(ctx context.Context, c *client) {
 	defer b.release(c)
 	context.AfterFunc(ctx, func() { node.Close() })
 
+	h := &handshake{backends: p.backends, backend: b, client: c}
+	defer h.end()
+	fromClient := observed{c, func(size int, _ error) { h.fromClient(size) }}
+	fromNode := observed{node, func(size int, err error) {
+		if size > 0 {
+			c.answered.Store(int64(time.Since(c.accepted)))
+			h.fromNode(size)
+		}
+		if err != nil && ctx.Err() == nil {
+			p.backends.awaitTurn(ctx, b, c)
+		}
+	}}
 	var upstream sync.WaitGroup
-	upstream.Go(func() { pipe(node, c, c.cut) })
-	from := p.backends.newNodeSide(ctx, b, c, node)
-	pipe(c.Conn, from, c.cut)
-	from.end()
+	upstream.Go(func() { pipe(node, fromClient, c.cut) })
+	pipe(c.Conn, fromNode, c.cut)
 	upstream.Wait()
+}
+
+// observed is a reader that reports the result of each Read before it returns.
+type observed struct {
+	io.Reader
+	report func(size int, err error)
+}
+
+func (o observed) Read(buffer []byte) (int, error) {
+	size, err := o.Reader.Read(buffer)
+	o.report(size, err)
+	return size, err
 }
 
 // connect returns a connection to a ready node, whose backend holds the client. It tries for Patience, and during an election

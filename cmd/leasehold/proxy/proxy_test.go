@@ -278,20 +278,21 @@ func TestTheElectionHeaderIsRecognized(t *testing.T) {
 
 func TestAnUnresponsiveNameServerStopsNoConnection(t *testing.T) {
 	a := startNode(t, "a")
-	var silent atomic.Bool
+	var silent, asked atomic.Bool
 	address := startProxy(t, func(c *Config) {
 		c.lookup = func(ctx context.Context, _ string) ([]net.IPAddr, error) {
 			if silent.Load() {
+				asked.Store(true)
 				<-ctx.Done()
 			}
 			return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, ctx.Err()
 		}
 	}, a, "example.com:"+a.port()) // the name in httptest's certificate
-	for _, silence := range []bool{false, true} {
-		silent.Store(silence)
+	for lookupHangs := false; !lookupHangs; silent.Store(true) { // a dial starts a lookup at most once a second
+		lookupHangs = asked.Load()
 		name, err := ask(t, a, address)
 		require.NoError(t, err)
-		assert.Equal(t, "a", name)
+		require.Equal(t, "a", name)
 	}
 }
 

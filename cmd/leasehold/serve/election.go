@@ -20,9 +20,10 @@ type electorate interface {
 //
 // It affects only how long requests and connections wait, never their results.
 type election struct {
-	node   electorate
-	timing cluster.Timing
-	until  atomic.Pointer[time.Time]
+	node    electorate
+	timing  cluster.Timing
+	newTerm func() // called by run
+	until   atomic.Pointer[time.Time]
 }
 
 // inProgress reports whether this node has recently seen a new term, or a majority of voters that does not serve clients either.
@@ -44,7 +45,9 @@ func (e *election) run(ctx context.Context) {
 		}
 		own := e.node.Summary()
 		electing := own.Term != term // with pre-vote, an isolated node stays in its term
-		term = own.Term
+		if term = own.Term; electing {
+			e.newTerm()
+		}
 		switch {
 		case serves(own):
 			timeout = e.timing.CheckEvery
@@ -57,6 +60,22 @@ func (e *election) run(ctx context.Context) {
 		}
 		if electing {
 			e.until.Store(new(time.Now().Add(2 * e.timing.Call))) // for two attempts at a read barrier
+		}
+	}
+}
+
+// awaitAlone returns when no other member serves clients, or ctx ends. Once one has served, it allows for an election.
+func (e *election) awaitAlone(ctx context.Context) {
+	var served time.Time
+	for ctx.Err() == nil {
+		if _, better := e.ask(ctx, e.node.Summary(), e.timing.CheckTimeout); better {
+			served = time.Now()
+		} else if time.Since(served) >= e.timing.Patience {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(e.timing.CheckEvery):
 		}
 	}
 }

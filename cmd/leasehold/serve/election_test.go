@@ -61,7 +61,7 @@ func TestAnElectionIsToldFromIsolation(t *testing.T) {
 				node := new(observed)
 				healthy := &view{leader: "n2", ready: true}
 				node.Store(healthy)
-				e := &election{node: node, timing: cluster.TimingOf(0)}
+				e := &election{node: node, timing: cluster.TimingOf(0), newTerm: func() {}}
 				go e.run(t.Context())
 				synctest.Wait()
 
@@ -75,4 +75,23 @@ func TestAnElectionIsToldFromIsolation(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAStoppingNodeIsAloneWhenNoOtherMemberServes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := new(observed)
+		e := &election{node: node, timing: cluster.TimingOf(0)}
+		serving, stopping := &view{answers: map[string]string{"n2": "true"}}, &view{answers: map[string]string{"n2": "false"}}
+		node.Store(serving)
+		var alone atomic.Bool
+		go func() { e.awaitAlone(t.Context()); alone.Store(true) }()
+		for _, v := range []*view{serving, stopping, serving} { // an election
+			node.Store(v)
+			time.Sleep(2 * time.Second)
+		}
+		assert.False(t, alone.Load())
+		node.Store(stopping)
+		time.Sleep(5 * time.Second)
+		assert.True(t, alone.Load())
+	})
 }

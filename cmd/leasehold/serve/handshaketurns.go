@@ -37,7 +37,7 @@ type turns struct {
 	mu      sync.Mutex    // guards what follows
 	free    []*turn       // not empty only while none is waiting
 	waiting list.List     // of chan *turn, each with capacity 1
-	fastest time.Duration // of all successful barriers, so the network's share of one; 0 before the first
+	fastest time.Duration // of the successful barriers in this term, so the network's share of one; 0 before the first
 }
 
 // turn is the right to compute one handshake at a time. Only its holder uses the fields.
@@ -58,6 +58,13 @@ func newTurns(cpus int) *turns {
 
 // yieldTo sets the read barrier.
 func (t *turns) yieldTo(barrier func(context.Context) error) { t.barrier.Store(&barrier) }
+
+// remeasure forgets how long a barrier takes at best. A new leader may be farther away.
+func (t *turns) remeasure() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.fastest = 0
+}
 
 // take waits for a turn, until greetWithin has passed or closed is closed.
 func (t *turns) take(closed <-chan struct{}) (*turn, error) {

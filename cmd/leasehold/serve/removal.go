@@ -22,6 +22,10 @@ type removal struct {
 
 func newRemoval() *removal { return &removal{asked: make(chan struct{}), left: make(chan struct{})} }
 
+// departForRemoval bounds the time over which a node ends its watches before its removal. With ownRemoval it is within the 10 s that the
+// leader waits.
+const departForRemoval = 6 * time.Second
+
 // ownRemoval is a little more than a command may take.
 const ownRemoval = 3 * time.Second
 

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
@@ -162,7 +163,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	}
 	ports.turns.yieldTo(node.Barrier)
 	limited := newClientNode(node, config.QuotaBytes, data)
-	store := newLeavingStore(limited, room.clients.Count)
+	store := newLeavingStore(limited)
 	// The next parts stop after the node: operators can ask for the status until it has closed, and a slow disk of backups does not delay
 	// the transfer of its leadership. No return may come before the node itself is added, or it would stay open.
 	parts.add("comparison with other members", self.begin(ctx, node))
@@ -190,7 +191,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	self.mover.Store(mover)
 	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients})
-	elections := &election{node: node, timing: cluster.TimingOf(config.ElectionTimeout)}
+	elections := &election{node: node, timing: cluster.TimingOf(config.ElectionTimeout), newTerm: ports.turns.remeasure}
 	parts.add("election observer", process.Background(ctx, elections.run))
 	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
@@ -198,10 +199,15 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	}
 	giveBack()
 	entrance.open(door)
-	parts.add("requests", func() { drain(store, server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
-	parts.add("identity Lease", process.Background(ctx, publishIdentity))            // its writes need a node that serves
-	parts.add("controllers", process.Background(ctx, runControllers))                // their writes need a node that serves
+	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
+	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // its writes need a node that serves
+	parts.add("controllers", process.Background(ctx, runControllers))         // their writes need a node that serves
 	parts.add("care of memory", process.Background(ctx, room.run))
+	depart := func(longest time.Duration) {
+		self.leaving.Store(true)
+		store.leave(min(reconnect.Period(room.clients.Count()), longest), elections.awaitAlone)
+	}
+	parts.add("watches", func() { depart(reconnect.Longest) }) // it can take long, so all other parts still run
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
 		"memory", int64(room.limit), "quota", config.QuotaBytes, "max_connections", room.clients.Max)
 	// The start is complete without a quorum, or the first node of three could not be started.
@@ -212,7 +218,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		logger.Info("stopping")
 	case err = <-failed:
 	case <-leaving.asked:
-		leaving.empty(func() { drain(store, server, stopEtcd, config, logger) })
+		depart(departForRemoval)
+		leaving.empty(func() { drain(server, stopEtcd, config, logger) })
 		err = awaitRemoval(ctx, node)
 	case <-node.Removed():
 	}
@@ -234,7 +241,10 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID)},
 	}
 	admin.AddMemberPaths(extra, node)
-	connections := room.clients.Max
+	connections, _, err := connectionLimits(config)
+	if err != nil {
+		return nil, err
+	}
 	settings := httpapi.Config{
 		Authenticator: who.authenticator,
 		Rights:        who.allRights,

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/httpapi"
 )
 
@@ -25,6 +24,7 @@ type apiServer struct {
 	*http.Server
 	listener net.Listener
 	closing  atomic.Bool
+	drained  atomic.Bool
 }
 
 func newAPIServer(server *http.Server, listener net.Listener) *apiServer {
@@ -49,18 +49,16 @@ func (s *apiServer) shutdown(ctx context.Context) error {
 	return s.Shutdown(ctx)
 }
 
-// drain reports the node as not ready, which makes balancers choose other nodes. It ends the watches, waits for the rest of ShutdownDelay,
-// and shuts the HTTP server and the etcd server down. A second call does nothing.
-func drain(store *leavingStore, server *apiServer, stopEtcd func(), config Config, logger hclog.Logger) {
-	if !store.leave() {
+// drain waits for ShutdownDelay, and shuts the HTTP server and the etcd server down. The store must have left. A second call does nothing.
+func drain(server *apiServer, stopEtcd func(), config Config, logger hclog.Logger) {
+	if server.drained.Swap(true) {
 		return
 	}
-	delay := time.After(config.ShutdownDelay)
-	store.endWatches(reconnect.Period(store.connections()))
-	// The other clients leave with their next answer, once a balancer knows not to bring them back, and before it cuts their connections.
-	defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.closing.Store(true) }).Stop()
-	<-delay
-
+	if config.ShutdownDelay > 0 {
+		// Clients leave with their next answer, once a balancer knows not to bring them back, and before it cuts their connections.
+		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.closing.Store(true) }).Stop()
+		time.Sleep(config.ShutdownDelay)
+	}
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	stopping.Go(stopEtcd)
@@ -82,9 +80,8 @@ const watchGroups = 100
 // graceful stop: it makes balancers choose other nodes.
 type leavingStore struct {
 	httpapi.Store
-	connections func() int                 // of clients
-	leaving     chan struct{}              // closed by leave
-	ending      [watchGroups]chan struct{} // closed by endWatches
+	leaving chan struct{}              // closed by leave
+	ending  [watchGroups]chan struct{} // closed by leave, one after another
 
 	mu     sync.Mutex // guards what follows
 	left   bool       // leaving is closed
@@ -93,33 +90,42 @@ type leavingStore struct {
 	merges sync.WaitGroup             // one goroutine for each channel that has been in merged
 }
 
-func newLeavingStore(store httpapi.Store, connections func() int) *leavingStore {
-	s := &leavingStore{Store: store, connections: connections, leaving: make(chan struct{})}
+func newLeavingStore(store httpapi.Store) *leavingStore {
+	s := &leavingStore{Store: store, leaving: make(chan struct{})}
 	for i := range s.ending {
 		s.ending[i] = make(chan struct{})
 	}
 	return s
 }
 
-// leave makes the node not ready for good. It returns false if an earlier call has done so. Otherwise endWatches must follow.
-func (s *leavingStore) leave() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// leave makes the node not ready for good, and ends the open watches evenly over a period, because their clients reconnect at once. It
+// ends the rest when awaitAlone returns, which must happen when its context ends. A second call does nothing.
+func (s *leavingStore) leave(period time.Duration, awaitAlone func(context.Context)) {
+	s.mu.Lock() // merges.Wait must not run while Serving starts a goroutine
 	if s.left {
-		return false
+		s.mu.Unlock()
+		return
 	}
 	s.left = true
 	close(s.leaving)
-	return true
-}
-
-// endWatches ends the open watches evenly over a period, because their clients reconnect at once.
-func (s *leavingStore) endWatches(period time.Duration) {
+	s.mu.Unlock()
+	ctx, hurry := context.WithTimeout(context.Background(), period)
+	defer hurry()
+	if period > 0 {
+		s.merges.Go(func() {
+			awaitAlone(ctx)
+			hurry()
+		})
+	}
 	for _, group := range s.ending {
-		time.Sleep(period / watchGroups)
+		select {
+		case <-time.After(period / watchGroups):
+		case <-ctx.Done():
+		}
 		close(group)
 	}
-	s.merges.Wait() // Serving starts no goroutine after leave
+	hurry()
+	s.merges.Wait()
 }
 
 // Ready returns errLeaving after leave.
@@ -132,7 +138,7 @@ func (s *leavingStore) Ready() error {
 	}
 }
 
-// Serving returns a channel that is closed when the node stops being ready, or by endWatches. After leave it is closed already.
+// Serving returns a channel that is closed when the node stops being ready, or by leave.
 func (s *leavingStore) Serving() <-chan struct{} {
 	inner := s.Store.Serving()
 	select {

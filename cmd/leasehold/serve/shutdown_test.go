@@ -4,17 +4,16 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/httpapi"
 )
 
@@ -48,33 +47,30 @@ func (r *readiness) Ready() error             { return nil }
 func (r *readiness) Serving() <-chan struct{} { return r.serving }
 
 func TestLeavingEndsReadinessAndWatches(t *testing.T) {
-	store := newLeavingStore(&readiness{serving: make(chan struct{})}, nil)
+	store := newLeavingStore(&readiness{serving: make(chan struct{})})
 	serving := store.Serving()
 	assert.NoError(t, store.Ready())
 
-	store.leave()
+	store.leave(0, nil)
 	assert.ErrorIs(t, store.Ready(), errLeaving)
 	<-store.Serving()
-	store.endWatches(0)
 	<-serving
 }
 
-func TestAStoppingNodeEndsTheWatchesOfAFleetGradually(t *testing.T) {
+func TestAStoppingNodeEndsWatchesGraduallyWhileAnotherNodeServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const hosts = 2000
-		store := newLeavingStore(&readiness{serving: make(chan struct{})}, func() int { return hosts })
+		store := newLeavingStore(&readiness{serving: make(chan struct{})})
 		var ended atomic.Int64
 		for range hosts {
 			serving := store.Serving()
 			go func() { <-serving; ended.Add(1) }()
 		}
-		server := newAPIServer(&http.Server{}, bufconn.Listen(1))
-		var stopped sync.WaitGroup
-		stopped.Go(func() { drain(store, server, func() {}, Config{ShutdownGrace: time.Second}, hclog.NewNullLogger()) })
+		alone := make(chan struct{})
+		go store.leave(reconnect.Period(hosts), func(context.Context) { <-alone })
 		time.Sleep(10 * time.Second)
 		assert.InDelta(t, hosts/2, ended.Load(), hosts/5)
-		assert.False(t, server.closing.Load(), "renewals would bring the other hosts' reconnections forward")
-		stopped.Wait()
+		close(alone)
 		synctest.Wait()
 		assert.EqualValues(t, hosts, ended.Load())
 	})
@@ -82,7 +78,7 @@ func TestAStoppingNodeEndsTheWatchesOfAFleetGradually(t *testing.T) {
 
 func TestWatchesEndWithTheNodesOwnReadinessAndBeginAnew(t *testing.T) {
 	node := &readiness{serving: make(chan struct{})}
-	store := newLeavingStore(node, nil)
+	store := newLeavingStore(node)
 	first := store.Serving()
 	close(node.serving)
 	<-first
@@ -94,6 +90,5 @@ func TestWatchesEndWithTheNodesOwnReadinessAndBeginAnew(t *testing.T) {
 		t.Fatal("ready again, but watches would end at once")
 	default:
 	}
-	store.leave()
-	store.endWatches(0)
+	store.leave(0, nil)
 }

@@ -32,6 +32,7 @@ type account struct {
 	agreement agreement
 	node      atomic.Pointer[cluster.Node] // nil while the data directory is being opened
 	mover     atomic.Pointer[etcd.Mover]   // nil until the etcd port is open
+	leaving   atomic.Bool                  // the node is stopping
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
@@ -117,7 +118,7 @@ func (a *account) answer(ctx context.Context, question string) ([]byte, error) {
 		return json.Marshal(a.settings())
 	case askServing:
 		node := a.node.Load()
-		return json.Marshal(node != nil && serves(node.Summary()))
+		return json.Marshal(node != nil && !a.leaving.Load() && serves(node.Summary()))
 	case askStatus:
 		status, err := a.status()
 		if err != nil {

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// bytesPerConnection is the part of the limit for one connection with a watch, and its share of the store and of the collector's headroom.
-	bytesPerConnection = 128 << 10
+	// A connection takes about 53 kB, or 100 kB with a watch. So a node always admits one for each ampleBytes of its limit, and one for
+	// each leastBytes while its heap has room.
+	ampleBytes, leastBytes = 256 << 10, 96 << 10
 	// fewConnections is how many connections a user never loses to another user.
 	fewConnections = 16
 )
@@ -19,9 +20,11 @@ const (
 // are in their handshake, check the health, or serve a single request. When that is full too, a new connection replaces the one of them
 // that has been idle longest. So the port always accepts connections, and those without credentials never displace admitted ones.
 type admission struct {
-	// Max is how many connections are admitted. Set by SetLimit; without it there is no limit.
+	// Max is how many connections are admitted at most. SetLimit sets these fields; without it there is no limit.
 	Max      int
-	withRest int // Max and the reserve
+	assured  int // admitted even if the heap is full
+	reserve  int // connections beyond Max
+	heapFull func() bool
 
 	mu                sync.Mutex            // guards what follows, and each connection's queue and element
 	pending           list.List             // of *connection that is not admitted, longest idle first
@@ -32,8 +35,18 @@ type admission struct {
 
 // SetLimit derives the limits from the memory, and from how many file descriptors the connections may use. Call it before Listener.
 func (a *admission) SetLimit(memory Limit, files int) {
-	a.Max = int(memory.Share(bytesPerConnection, int64(files-files/8)))
-	a.withRest = min(files, a.Max+a.Max/7+1)
+	a.Max = int(memory.Share(leastBytes, int64(files-files/8)))
+	a.assured = int(memory.Share(ampleBytes, int64(a.Max)))
+	a.reserve = max(1, min(files-a.Max, a.Max/7))
+	a.heapFull = func() bool {
+		u := readUsage()
+		return u.live+u.stacks > memory.tight()/8*7 // before Run has to close connections
+	}
+}
+
+// full reports whether no further connection can be admitted. The caller holds a.mu.
+func (a *admission) full() bool {
+	return a.Max > 0 && (a.admitted >= a.Max || a.admitted >= a.assured && a.heapFull())
 }
 
 // Count returns the number of admitted connections.
@@ -48,10 +61,10 @@ func (a *admission) add(conn *connection) (victim *connection) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	conn.queue, conn.element = &a.pending, a.pending.PushBack(conn)
-	if a.Max == 0 || a.admitted+a.pending.Len() <= a.withRest {
-		return nil
+	if pending := a.pending.Len(); a.Max > 0 && pending > a.reserve && (a.admitted+pending > a.Max+a.reserve || a.full()) {
+		return a.evict(&a.pending)
 	}
-	return a.evict(&a.pending)
+	return nil
 }
 
 // touch notes that a request has arrived on a connection.
@@ -87,7 +100,7 @@ func (a *admission) admit(conn *connection, user string) (admitted bool, victim 
 	if own == nil {
 		own = list.New()
 	}
-	if a.Max > 0 && a.admitted >= a.Max {
+	if a.full() {
 		largest := own
 		for _, other := range a.byUser {
 			if other.Len() > largest.Len() {
@@ -143,7 +156,7 @@ var (
 	openMetric = prometheus.NewDesc("leasehold_connections",
 		"Open connections to the API port that count towards the limit: those of authenticated clients.", nil, nil)
 	limitMetric = prometheus.NewDesc("leasehold_connections_limit",
-		"Connections that the API port keeps open, by the node's memory and its limit on open files.", nil, nil)
+		"The most connections that the API port keeps open, by the node's memory and its limit on open files. It keeps fewer if its heap is full.", nil, nil)
 	refusedMetric = prometheus.NewDesc("leasehold_connections_over_limit_total",
 		"Requests whose connection was closed after the response, because the node was at its limit.", nil, nil)
 	replacedMetric = prometheus.NewDesc("leasehold_connections_evicted_total",

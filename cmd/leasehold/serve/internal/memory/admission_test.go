@@ -70,10 +70,10 @@ func closed(conns ...*connection) (n int) {
 func TestTheLimitOnConnectionsFollowsMemoryAndFiles(t *testing.T) {
 	var a admission
 	a.SetLimit(512<<20, 1<<20)
-	assert.Equal(t, 4096, a.Max)
+	assert.Equal(t, []int{2048, 5461}, []int{a.assured, a.Max})
 	a.SetLimit(64<<30, 8000)
 	assert.Equal(t, 7000, a.Max)
-	assert.Equal(t, 8000, a.withRest)
+	assert.Equal(t, 1000, a.reserve)
 }
 
 func TestEstablishedHostsKeepTheirConnectionsAtTheLimit(t *testing.T) {
@@ -87,6 +87,16 @@ func TestEstablishedHostsKeepTheirConnectionsAtTheLimit(t *testing.T) {
 	require.NoError(t, hosts[0].Close())
 	assert.True(t, p.request(late, "late host"))
 	assert.Equal(t, p.Max, p.Count())
+}
+
+func TestAFullHeapLowersTheLimitToWhatIsAssured(t *testing.T) {
+	p := newPort(t)
+	p.assured, p.heapFull = 30, func() bool { return true }
+	for p.request(p.connect(), fmt.Sprint("host-", p.Count())) {
+	}
+	assert.Equal(t, 30, p.Count())
+	p.heapFull = func() bool { return false }
+	assert.True(t, p.request(p.connect(), "late host"))
 }
 
 func TestOneUserCannotLockOthersOut(t *testing.T) {
