@@ -202,7 +202,9 @@ func TestAWaiterOutlastsAnotherHostAtItsServersOldAddress(t *testing.T) {
 			_, err := a.Acquire(t.Context(), Forever)
 			require.NoError(t, err)
 			b, l := s.contender("b", sound)
-			time.AfterFunc(second, func() { l.set(way{refusal: &tls.CertificateVerificationError{Err: errors.New("other name")}, blind: true}) })
+			time.AfterFunc(second, func() {
+				l.set(way{refusal: &tls.CertificateVerificationError{Err: errors.New("other name")}, blind: true})
+			})
 			defer time.AfterFunc(second+lasts, func() { l.set(sound) }).Stop()
 			_, err = b.Acquire(t.Context(), Forever)
 			assert.Equal(t, acquires, err == nil, "%v", err)
