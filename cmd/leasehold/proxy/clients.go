@@ -30,9 +30,10 @@ type client struct {
 	accepted time.Time
 
 	// Written by Read.
-	spoke atomic.Int64  // nanoseconds from accepted to the last bytes from the client
-	began time.Duration // from accepted to its last request
-	pause atomic.Int64  // nanoseconds between its last two requests, roughly
+	spoke   atomic.Int64  // nanoseconds from accepted to the last bytes from the client
+	began   time.Duration // from accepted to its last request
+	pause   atomic.Int64  // nanoseconds between its last two requests, roughly
+	regular atomic.Bool   // the pause before that was about as long
 
 	// Written by carry.
 	answered    atomic.Int64 // nanoseconds from accepted to the last bytes from the node
@@ -50,7 +51,9 @@ func (c *client) Read(buffer []byte) (int, error) {
 	now := time.Since(c.accepted)
 	c.spoke.Store(int64(now))
 	if now-c.began >= oneRequest {
-		c.pause.Store(int64(now - c.began))
+		pause := now - c.began
+		before := time.Duration(c.pause.Swap(int64(pause)))
+		c.regular.Store((pause - before).Abs() < before/4)
 		c.began = now
 	}
 	return n, err

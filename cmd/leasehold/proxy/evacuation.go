@@ -82,8 +82,11 @@ func (s *backends) startSweeps(b *backend) {
 	s.sweep(b, 0) // the clients of rank 0 get a head start
 }
 
-// sweep cuts the connections of rank 0, those that have been used since the first sweep, and so many others. It repeats while it finds any.
-// Within a rank the longest silent go first, because they will send next. The caller holds b.mu.
+// sweep cuts the connections of rank 0, and so many others. It repeats while it finds any. Within a rank the longest silent go first, because
+// they will send next. The caller holds b.mu.
+//
+// It also cuts a connection with a new request, which may be an elector's from a pool of HTTP/1.1 connections. The regular renewals of a
+// fleet wait: they come faster than a small node completes their handshakes.
 func (s *backends) sweep(b *backend, batch int) {
 	type candidate struct {
 		client  *client
@@ -95,7 +98,7 @@ func (s *backends) sweep(b *backend, batch int) {
 		if !closed && !b.draining {
 			continue
 		}
-		if rank := s.rank(b, c); rank > 0 && c.silence(b.began) >= 0 {
+		if rank := s.rank(b, c); rank > 0 && (c.silence(b.began) >= 0 || c.regular.Load()) {
 			due = append(due, candidate{c, rank, c.silence(b.success)})
 		} else {
 			b.cut(c)

@@ -97,15 +97,26 @@ func TestHostsLearnGraduallyThatTheirNodeWasKilled(t *testing.T) {
 }
 
 // Over HTTP/1.1, an elector whose connection is cut takes the next one from its pool.
-func TestARequestOnAQuietConnectionToAFailedNodeIsCutAtOnce(t *testing.T) {
+func TestARequestToAFailedNodeIsCutAtOnceUnlessItIsARegularRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
+		pooled, host := f.hosts[0], f.hosts[1499]
+		for range 6 {
+			host.speak()
+			time.Sleep(10 * time.Second)
+		}
+		for _, other := range f.hosts[1:1499] { // so that they are cut before both
+			other.pause.Store(int64(6 * time.Second))
+			other.spoke.Store(int64(time.Since(other.accepted) - 6*time.Second))
+		}
+		f.report(f.a, ready, "")
 		f.report(f.a, dead, "")
 		time.Sleep(sweepEvery / 2)
-		last := f.hosts[len(f.hosts)-1]
-		last.speak()
+		pooled.speak()
+		host.speak()
 		time.Sleep(sweepEvery)
-		assert.Equal(t, 1, f.cut(last))
+		assert.Equal(t, 1, f.cut(pooled))
+		assert.Zero(t, f.cut(host))
 		time.Sleep(longestEvacuation)
 	})
 }
