@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
-	"k8s.io/apimachinery/pkg/util/uuid"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 )
 
@@ -89,10 +89,11 @@ func writeAll(t *testing.T, client *clientv3.Client, revisions []int64) {
 		writers.Go(func() {
 			lease, encoder := newLease(""), protobuf.NewSerializer(nil, nil)
 			lease.SetGroupVersionKind(coordinationv1.SchemeGroupVersion.WithKind("Lease"))
-			lease.Namespace, lease.UID, lease.CreationTimestamp = metav1.NamespaceDefault, uuid.NewUUID(), metav1.Now()
+			lease.Namespace, lease.CreationTimestamp = metav1.NamespaceDefault, metav1.Unix(1e9, 0)
 			lease.Annotations = map[string]string{"padding": strings.Repeat("x", 300)}
 			for i := first; i < len(revisions); i += memoryWriters {
 				lease.Name, lease.Spec.RenewTime = fmt.Sprint("node-", i), new(metav1.NowMicro())
+				lease.UID = types.UID(fmt.Sprintf("00000000-0000-0000-0000-%012d", i))
 				value, err := runtime.Encode(encoder, lease)
 				assert.NoError(t, err)
 				key := "/registry/leases/default/" + lease.Name
