@@ -62,11 +62,10 @@ func (s *scene) badInput() {
 }
 
 func (s *scene) signals() {
-	s.write("listen", `for s in TERM INT HUP QUIT USR1 USR2; do trap "echo got $s" $s; done; mkfifo never; exec 3<>never; echo ready; while :; do read -t 0.1 <&3; done`)
-	a := s.lock(`bash -c 'trap : TERM INT HUP QUIT USR1 USR2; bash listen; :'`)
+	a := s.lock(`bash -c 'trap : TERM INT HUP QUIT USR1 USR2; listen; :'`)
 	a.awaitOutput("ready")
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
-		got := "got " + strings.TrimPrefix(unix.SignalName(signal), "SIG")
+		got := "got " + unix.SignalName(signal)
 		before := strings.Count(a.Output(), got)
 		s.signal(signal, a.pid())
 		s.await(got, func() bool { return strings.Count(a.Output(), got) > before })

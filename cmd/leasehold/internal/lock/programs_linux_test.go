@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -25,13 +27,28 @@ import (
 const tick = 50 * time.Millisecond
 
 func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "work" {
+	switch filepath.Base(os.Args[0]) {
+	case "work":
 		work(os.Args[1], os.Args[2:])
-		return
+	case "listen":
+		listen()
+	default:
+		devtest.Main(m, func() error {
+			return errors.Join(exec.Command("install", "-m", "755", os.Args[0], filepath.Join(devtest.Dir(), "work")).Run(),
+				os.Symlink("work", filepath.Join(devtest.Dir(), "listen")))
+		})
 	}
-	devtest.Main(m, func() error {
-		return exec.Command("install", "-m", "755", os.Args[0], filepath.Join(devtest.Dir(), "work")).Run()
-	})
+}
+
+// listen prints each signal that it gets. A trap in bash would not do: it misses a signal that arrives while the same trap is finishing.
+func listen() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2)
+	time.AfterFunc(5*time.Minute, func() { os.Exit(1) }) // if the test itself is killed
+	fmt.Println("ready")
+	for s := range signals {
+		fmt.Println("got", unix.SignalName(s.(syscall.Signal)))
+	}
 }
 
 // work appends a line to the file log at each tick. SIGUSR1 ends it cleanly. A deaf one ignores SIGTERM, and a slow one goes on for 30 s.
