@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -37,11 +37,9 @@ type client struct {
 }
 
 type server struct {
-	url         string
+	kubeconfig.Context
 	connections *http.Transport
 	transport   http.RoundTripper // adds the credentials
-	serves      func(context.Context) bool
-	resolve     func(context.Context)
 }
 
 func newClient(o options) (*client, error) {
@@ -64,27 +62,10 @@ func newClient(o options) (*client, error) {
 		if err != nil {
 			return nil, err
 		}
-		dial := connections.DialContext
-		connections.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-			defer cancel()
-			return dial(ctx, network, address)
-		}
-		c.servers = append(c.servers, server{at.URL, connections, transport, at.Serves, at.Resolve})
+		connections.DialContext = dial.WithTimeout(connections.DialContext, connectTimeout)
+		c.servers = append(c.servers, server{at, connections, transport})
 	}
 	return c, nil
-}
-
-// resolve looks up the names of all servers, so that a later failover needs no DNS. It returns when the first lookup has ended.
-func (c *client) resolve(ctx context.Context) {
-	ended := make(chan struct{}, len(c.servers))
-	for _, s := range c.servers {
-		go func() {
-			s.resolve(ctx)
-			ended <- struct{}{}
-		}()
-	}
-	<-ended
 }
 
 // contextsOf returns the named context, or else the current one, and the other nodes of its cluster. A node that is named stays alone.
@@ -103,7 +84,7 @@ func (c *client) skipSilent(ctx context.Context) {
 	}
 	for range len(c.servers) {
 		asking, cancel := context.WithTimeout(ctx, readyTimeout)
-		serves := c.servers[0].serves(asking)
+		serves := c.servers[0].Serves(asking)
 		cancel()
 		if serves {
 			return
@@ -167,10 +148,10 @@ func (c *client) page(ctx context.Context, namespace string, query url.Values, t
 	}
 	defer body.Close()
 	if err := json.NewDecoder(body).Decode(&p); err != nil {
-		return p, fmt.Errorf("read the Leases of %s: %w", c.servers[0].url, cmp.Or(context.Cause(ctx), err))
+		return p, fmt.Errorf("read the Leases of %s: %w", c.servers[0].URL, cmp.Or(context.Cause(ctx), err))
 	}
 	if p.Kind != "LeaseList" {
-		return p, fmt.Errorf("the answer of %s is not a list of Leases", c.servers[0].url)
+		return p, fmt.Errorf("the answer of %s is not a list of Leases", c.servers[0].URL)
 	}
 	return p, nil
 }
@@ -184,7 +165,7 @@ func (c *client) get(ctx context.Context, namespace string, query url.Values) (i
 	if c.name != "" { // in the probe too, so that a right to this one name is enough
 		query.Set("fieldSelector", "metadata.name="+c.name)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.url+path+"leases?"+query.Encode(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.URL+path+"leases?"+query.Encode(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -193,14 +174,14 @@ func (c *client) get(ctx context.Context, namespace string, query url.Values) (i
 	sent := time.Now()
 	response, err := at.transport.RoundTrip(request)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", at.url, cmp.Or(context.Cause(ctx), err))
+		return nil, fmt.Errorf("%s: %w", at.URL, cmp.Or(context.Cause(ctx), err))
 	}
 	if response.StatusCode != http.StatusOK {
 		defer response.Body.Close()
 		var status refusal
 		_ = json.NewDecoder(io.LimitReader(response.Body, 1<<16)).Decode(&status) // a proxy may answer without a Status
 		status.Code = int32(response.StatusCode)
-		return nil, fmt.Errorf("%s answers %d: %w", at.url, status.Code, &status)
+		return nil, fmt.Errorf("%s answers %d: %w", at.URL, status.Code, &status)
 	}
 	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
 		c.ahead.Store(int64(clockAhead(date, sent, time.Now())))

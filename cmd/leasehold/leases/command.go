@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
@@ -48,7 +49,7 @@ Leases could be read, whatever their state.`,
 				return err
 			}
 			defer c.disconnect()
-			c.resolve(cmd.Context())
+			dial.ResolveAll(cmd.Context(), c.servers)
 			return o.explain(o.run(cmd.Context(), c, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 		},
 	}

@@ -91,7 +91,7 @@ func (c *client) resume(ctx context.Context, report func(update)) (accepted bool
 			return true, context.Cause(ctx)
 		}
 		if err != nil {
-			return true, cmp.Or(context.Cause(ctx), fmt.Errorf("watch %s: %w", c.servers[0].url, err))
+			return true, cmp.Or(context.Cause(ctx), fmt.Errorf("watch %s: %w", c.servers[0].URL, err))
 		}
 		report(next)
 	}

@@ -38,7 +38,7 @@ type Dialer struct {
 	// Lookup resolves a name; nil is net.DefaultResolver.
 	Lookup func(ctx context.Context, host string) ([]net.IPAddr, error)
 
-	connect func(ctx context.Context, network, address string) (net.Conn, error) // replaces TCP in tests
+	connect Func // replaces TCP in tests
 
 	mu      sync.Mutex // guards lookups
 	lookups map[string]*lookup
@@ -68,6 +68,31 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 func (d *Dialer) Resolve(ctx context.Context, host string) {
 	if isName(host) && !d.Unverified {
 		_, _ = d.refresh(host).addresses(ctx)
+	}
+}
+
+// ResolveAll calls Resolve on all servers at once, so that a later failover needs no DNS. It returns when the first call has ended.
+// servers must not be empty.
+func ResolveAll[Server interface{ Resolve(context.Context) }](ctx context.Context, servers []Server) {
+	ended := make(chan struct{}, len(servers))
+	for _, server := range servers {
+		go func() {
+			server.Resolve(ctx)
+			ended <- struct{}{}
+		}()
+	}
+	<-ended
+}
+
+// Func is the type of DialContext.
+type Func = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// WithTimeout bounds each call of dial. A request's timeout does not, because http.Transport lets a dial outlive its request.
+func WithTimeout(dial Func, timeout time.Duration) Func {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return dial(ctx, network, address)
 	}
 }
 

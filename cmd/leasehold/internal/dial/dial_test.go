@@ -241,3 +241,36 @@ func TestOnlyTheFirstAddressIsDialedIfItAccepts(t *testing.T) {
 		assert.Zero(t, n.closed.Load(), "spare connections")
 	})
 }
+
+// server takes delay to resolve.
+type server struct {
+	delay    time.Duration
+	resolved atomic.Bool
+}
+
+func (s *server) Resolve(context.Context) {
+	time.Sleep(s.delay)
+	s.resolved.Store(true)
+}
+
+func TestResolveAllWaitsOnlyForTheFirstServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		late, early := &server{delay: time.Minute}, &server{delay: time.Second}
+		ResolveAll(t.Context(), []*server{late, early})
+		assert.True(t, early.resolved.Load())
+		assert.False(t, late.resolved.Load())
+		time.Sleep(time.Minute)
+		assert.True(t, late.resolved.Load())
+	})
+}
+
+func TestWithTimeoutEndsADialThatHasNoDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		_, err := WithTimeout(hang, time.Second)(t.Context(), "tcp", "node:443")
+		assert.ErrorIs(t, err, context.DeadlineExceeded)
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"k8s.io/klog/v2"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/contend"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -59,7 +60,7 @@ type wrapper struct {
 	messages  io.Writer
 	signals   chan os.Signal
 	guard     *guard.Guard
-	server    *contend.Cluster
+	contexts  []kubeconfig.Context
 	contender *contend.Contender
 	told      bool // tell has been called
 	// A SIGINT has reached this process, or from the terminal the command alone.
@@ -78,7 +79,7 @@ func (o options) run(contexts []kubeconfig.Context, messages io.Writer) error {
 		return err
 	}
 	defer server.Close()
-	w := &wrapper{options: o, messages: messages, server: server, signals: make(chan os.Signal, 16)}
+	w := &wrapper{options: o, messages: messages, contexts: contexts, signals: make(chan os.Signal, 16)}
 	w.contender = &contend.Contender{
 		Server: server, Identity: host + "_" + uuid.NewString(), Duration: o.duration, Once: o.once, Now: guard.Now, Tell: w.tell,
 	}
@@ -128,7 +129,7 @@ func (w *wrapper) acquire() (contend.Hold, error) {
 			interrupted <- nil
 		}
 	}()
-	w.server.Resolve(ctx)
+	dial.ResolveAll(ctx, w.contexts)
 	hold, err := w.contender.Acquire(ctx, w.wait)
 	cancel()
 	if cause := <-interrupted; cause != nil {

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -43,7 +43,6 @@ type address struct {
 	url         string
 	client      rest.Interface
 	connections *connrotation.Dialer
-	resolve     func(context.Context)
 }
 
 type answer struct {
@@ -65,12 +64,7 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 		if err != nil {
 			return nil, err
 		}
-		dial := base.DialContext
-		connections := connrotation.NewDialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, requestTimeout) // a dial outlives its request
-			defer cancel()
-			return dial(ctx, network, address)
-		})
+		connections := connrotation.NewDialer(dial.WithTimeout(base.DialContext, requestTimeout))
 		base.DialContext = connections.DialContext
 		client, err := rest.RESTClientForConfigAndClient(&rest.Config{
 			Host:           at.URL,
@@ -87,21 +81,9 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", at.URL, err)
 		}
-		c.addresses = append(c.addresses, address{at.URL, client, connections, at.Resolve})
+		c.addresses = append(c.addresses, address{at.URL, client, connections})
 	}
 	return c, nil
-}
-
-// Resolve looks up the names of all addresses, so that a later failover needs no DNS. It returns when the first lookup has ended.
-func (c *Cluster) Resolve(ctx context.Context) {
-	ended := make(chan struct{}, len(c.addresses))
-	for _, at := range c.addresses {
-		go func() {
-			at.resolve(ctx)
-			ended <- struct{}{}
-		}()
-	}
-	<-ended
 }
 
 // Read asks the address in use. If that fails or is slow, it asks all others too, and goes on with the first that answers.
