@@ -38,7 +38,7 @@ type Config struct {
 	// Listener is the peer port.
 	Listener net.Listener
 	// Dial opens a connection to host:port; nil is TCP.
-	Dial func(ctx context.Context, address string) (net.Conn, error)
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Handshaker replaces TLS in a simulation; nil is mutual TLS with Certificate and Roots.
 	Handshaker Handshaker
 	// Resolve returns the addresses at which a node may be, each a host:port, the likeliest first.
@@ -78,9 +78,7 @@ type peerConn struct {
 // Listen starts to accept connections, until Close.
 func Listen(config Config) *Port {
 	if config.Dial == nil {
-		config.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
-		}
+		config.Dial = new(net.Dialer).DialContext
 	}
 	if config.Handshaker == nil {
 		config.Handshaker = mutualTLS{config.Certificate, config.Roots}
@@ -172,7 +170,7 @@ func (p *Port) dialAt(ctx context.Context, left int, address, id, protocol strin
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(left))
 		defer cancel()
 	}
-	raw, err := p.config.Dial(ctx, address)
+	raw, err := p.config.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, nil, err
 	}
