@@ -64,6 +64,12 @@ func (c *client) answeredWithin(d time.Duration) bool {
 	return time.Since(c.accepted)-time.Duration(c.answered.Load()) < d
 }
 
+// unanswered reports whether the client waits for a response from a node that was last healthy at the given time. Much older bytes, such
+// as an acknowledgement of HTTP/2, need none.
+func (c *client) unanswered(healthy time.Time) bool {
+	return c.spoke.Load() > c.answered.Load() && c.silence(healthy) < oneRequest
+}
+
 func (c *client) silence(now time.Time) time.Duration {
 	return now.Sub(c.accepted) - time.Duration(c.spoke.Load())
 }

@@ -27,7 +27,6 @@ type evacuation struct {
 	drain    *time.Timer // set while the node should lose its clients
 	draining bool        // drain has fired
 	least    int         // connections that each sweep cuts; 0 unless another sweep is due
-	began    time.Time   // of the first sweep
 }
 
 // drainAfter makes a node lose its clients after a time. The caller holds b.mu.
@@ -64,8 +63,8 @@ func (s *backends) awaitTurn(ctx context.Context, b *backend, c *client) {
 	<-ctx.Done()
 }
 
-// rank orders clients by how often they sent while the node was healthy. A client that renews more often has less time to reconnect. Rank 0
-// includes client-go's default elector, also with slow renewals. The caller holds b.mu.
+// rank orders clients by how often they send. A client that renews more often has less time to reconnect. Rank 0 includes client-go's default
+// elector, also with slow renewals. The caller holds b.mu.
 func (s *backends) rank(b *backend, c *client) int {
 	return int(max(time.Duration(c.pause.Load()), c.silence(b.success)) / (s.config.timing().Patience * 5 / 3))
 }
@@ -75,7 +74,7 @@ func (s *backends) startSweeps(b *backend) {
 	if b.least > 0 {
 		return
 	}
-	if b.began = time.Now(); len(b.open) <= reconnect.AtOnce {
+	if len(b.open) <= reconnect.AtOnce {
 		s.sweep(b, reconnect.AtOnce)
 		return
 	}
@@ -85,8 +84,8 @@ func (s *backends) startSweeps(b *backend) {
 // sweep cuts the connections of rank 0, and so many others. It repeats while it finds any. Within a rank the longest silent go first, because
 // they will send next. The caller holds b.mu.
 //
-// It also cuts a connection with a new request, which may be an elector's from a pool of HTTP/1.1 connections. The regular renewals of a
-// fleet wait: they come faster than a small node completes their handshakes.
+// It also cuts a connection with an unanswered request. That may be an elector's, from a pool of HTTP/1.1 connections or after a timeout
+// that has raised its rank. The regular renewals of a fleet wait: they come faster than a small node completes their handshakes.
 func (s *backends) sweep(b *backend, batch int) {
 	type candidate struct {
 		client  *client
@@ -98,7 +97,7 @@ func (s *backends) sweep(b *backend, batch int) {
 		if !closed && !b.draining {
 			continue
 		}
-		if rank := s.rank(b, c); rank > 0 && (c.silence(b.began) >= 0 || c.regular.Load()) {
+		if rank := s.rank(b, c); rank > 0 && (!c.unanswered(b.success) || c.regular.Load()) {
 			due = append(due, candidate{c, rank, c.silence(b.success)})
 		} else {
 			b.cut(c)

@@ -2,6 +2,8 @@ package proxy
 
 import (
 	"context"
+	"io"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +38,8 @@ func newFleet(t *testing.T) *fleet {
 	time.Sleep(10 * time.Second)
 	for i, host := range f.hosts {
 		time.Sleep(10 * time.Second / 1500)
-		if host.speak(); i%300 == 0 {
+		host.speak()
+		if host.answer(); i%300 == 0 {
 			f.elector.speak()
 		}
 	}
@@ -86,6 +89,7 @@ func TestHostsLeaveMoreSlowlyWhileHandshakesQueue(t *testing.T) {
 func TestHostsLearnGraduallyThatTheirNodeWasKilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
+		time.Sleep(orderlyClose)
 		for c, ctx := range f.open {
 			go func() { f.awaitTurn(ctx, f.a, c); c.cut() }()
 		}
@@ -120,3 +124,71 @@ func TestARequestToAFailedNodeIsCutAtOnceUnlessItIsARegularRenewal(t *testing.T)
 		time.Sleep(longestEvacuation)
 	})
 }
+
+func TestARequestThatHangsBeforeTheFailureIsDetectedIsCutAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		hanging, answered := f.hosts[1498], f.hosts[1499]
+		time.Sleep(oneRequest)
+		hanging.speak()
+		answered.speak()
+		time.Sleep(time.Millisecond)
+		answered.answer()
+		f.report(f.a, ready, "")
+		time.Sleep(oneRequest)
+		for _, c := range []*client{hanging, answered} {
+			c.pause.Store(int64(time.Minute))
+		}
+		f.report(f.a, dead, "")
+		assert.Equal(t, 1, f.cut(hanging))
+		assert.Zero(t, f.cut(answered))
+		time.Sleep(longestEvacuation)
+	})
+}
+
+func TestAnElectorThatTimesOutDuringASlowElectionStillLeavesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.elector.speak()
+		f.report(f.b, electing, "")
+		f.report(f.a, dead, "")
+		time.Sleep(5*time.Second + time.Millisecond)
+		f.elector.speak()
+		require.Zero(t, f.cut(f.elector))
+		f.report(f.b, ready, "")
+		time.Sleep(time.Millisecond)
+		assert.Equal(t, 1, f.cut(f.elector))
+		time.Sleep(longestEvacuation)
+	})
+}
+
+func TestARegularRenewalToAKilledNodeWaitsForItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		host, accepted := net.Pipe()
+		dialed, node := net.Pipe()
+		ctx, cut := context.WithCancel(t.Context())
+		context.AfterFunc(ctx, func() { accepted.Close() })
+		c := &client{Conn: accepted, accepted: time.Now(), cut: cut}
+		f.open[c] = ctx
+		require.True(t, f.a.hold(c))
+		go f.relay(ctx, f.a, c, dialed)
+		go func() { _, _ = io.Copy(io.Discard, node) }()
+		renew := func() {
+			_, err := host.Write([]byte("renewal"))
+			require.NoError(t, err)
+		}
+		for range 2 {
+			time.Sleep(10 * time.Second)
+			renew()
+		}
+		time.Sleep(10 * time.Second)
+		node.Close()
+		renew()
+		assert.Zero(t, f.cut(c))
+		time.Sleep(longestEvacuation)
+		assert.Equal(t, 1, f.cut(c))
+	})
+}
+
+func (c *client) answer() { c.answered.Store(int64(time.Since(c.accepted))) }

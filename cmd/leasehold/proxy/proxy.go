@@ -99,22 +99,37 @@ func (p *Proxy) carry(ctx context.Context, c *client) {
 		return
 	}
 	defer b.release(c)
-	context.AfterFunc(ctx, func() { node.Close() })
+	p.backends.relay(ctx, b, c, node)
+}
 
-	h := &handshake{backends: p.backends, backend: b, client: c}
+// relay moves bytes between a client and its node. If the node fails, in either direction, the client learns that when its turn comes.
+func (s *backends) relay(ctx context.Context, b *backend, c *client, node net.Conn) {
+	context.AfterFunc(ctx, func() { node.Close() })
+	h := &handshake{backends: s, backend: b, client: c}
 	defer h.end()
-	fromClient := observed{c, func(size int, _ error) { h.fromClient(size) }}
+	var clientErr error
+	fromClient := observed{c, func(size int, err error) {
+		clientErr = err
+		h.fromClient(size)
+	}}
 	fromNode := observed{node, func(size int, err error) {
 		if size > 0 {
 			c.answered.Store(int64(time.Since(c.accepted)))
 			h.fromNode(size)
 		}
 		if err != nil && ctx.Err() == nil {
-			p.backends.awaitTurn(ctx, b, c)
+			s.awaitTurn(ctx, b, c)
 		}
 	}}
 	var upstream sync.WaitGroup
-	upstream.Go(func() { pipe(node, fromClient, c.cut) })
+	upstream.Go(func() {
+		pipe(node, fromClient, func() {
+			if clientErr == nil && ctx.Err() == nil { // so the write has failed
+				s.awaitTurn(ctx, b, c)
+			}
+			c.cut()
+		})
+	})
 	pipe(c.Conn, fromNode, c.cut)
 	upstream.Wait()
 }
