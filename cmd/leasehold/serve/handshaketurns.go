@@ -18,6 +18,9 @@ const (
 	minRest    = 2 * time.Millisecond // shorter ones add up, because timers are not exact
 	maxRest    = 50 * time.Millisecond
 
+	// shortQueue is the longest wait for which handshakes are still served in the order of their arrival.
+	shortQueue = 1500 * time.Millisecond
+
 	// handshakeSlice is how long a turn is used between two read barriers.
 	handshakeSlice = 25 * time.Millisecond
 	// barrierWithin bounds that barrier, so that a health check's handshake meets its timeout on a node without a quorum.
@@ -26,8 +29,8 @@ const (
 
 // turns decides when the TLS handshakes on all ports of a node are computed.
 //
-// The newest goes first. In a queue that is longer than the clients' timeouts, the oldest would always be about to give up; and a holder
-// that retries must not wait behind a whole fleet.
+// In a short queue the oldest goes first: the proxy cuts electors before a fleet, whose handshakes then keep the queue from emptying. In a
+// long queue the newest goes first, because the oldest is about to give up, and a holder that retries must not wait behind a whole fleet.
 //
 // While handshakes queue, they alternate with read barriers. A barrier is slow whenever Raft is short of CPU time, on whichever node, so
 // new connections get only the time that Raft and the established clients leave.
@@ -36,7 +39,7 @@ type turns struct {
 
 	mu      sync.Mutex    // guards what follows
 	free    []*turn       // not empty only while none is waiting
-	waiting list.List     // of chan *turn, each with capacity 1
+	waiting list.List     // of waiter, oldest first
 	fastest time.Duration // of the successful barriers in this term, so the network's share of one; 0 before the first
 }
 
@@ -45,6 +48,12 @@ type turn struct {
 	granted time.Time
 	owed    time.Duration // rest that has not been taken yet
 	used    time.Duration // since the last barrier, with the rests
+}
+
+// waiter is a handshake without a turn.
+type waiter struct {
+	since   time.Time
+	granted chan *turn // capacity 1
 }
 
 // newTurns returns one turn for every two CPUs, but at least one.
@@ -70,7 +79,7 @@ func (t *turns) remeasure() {
 func (t *turns) take(closed <-chan struct{}) (*turn, error) {
 	granted := make(chan *turn, 1)
 	t.mu.Lock()
-	place := t.waiting.PushBack(granted)
+	place := t.waiting.PushBack(waiter{time.Now(), granted})
 	t.grant()
 	t.mu.Unlock()
 
@@ -141,11 +150,15 @@ func (t *turns) pass(own *turn) {
 	t.grant()
 }
 
-// grant gives a free turn to the newest waiting handshake. The caller holds t.mu.
+// grant gives a free turn to a waiting handshake. The caller holds t.mu.
 func (t *turns) grant() {
 	if last := len(t.free) - 1; last >= 0 && t.waiting.Len() > 0 {
 		own := t.free[last]
 		t.free, own.granted = t.free[:last], time.Now()
-		t.waiting.Remove(t.waiting.Back()).(chan *turn) <- own
+		next := t.waiting.Front()
+		if time.Since(next.Value.(waiter).since) > shortQueue {
+			next = t.waiting.Back()
+		}
+		t.waiting.Remove(next).(waiter).granted <- own
 	}
 }

@@ -12,22 +12,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheNewestHandshakeGoesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		turns, order := newTurns(1), make(chan int, 3)
-		first, err := turns.take(nil)
-		require.NoError(t, err)
-		for i := range 3 {
-			go func() {
-				own, _ := turns.take(nil)
-				order <- i
-				turns.release(own)
-			}()
-			synctest.Wait()
-		}
-		turns.release(first)
-		assert.Equal(t, []int{2, 1, 0}, []int{<-order, <-order, <-order})
-	})
+func TestTheNewestHandshakeGoesFirstOnlyInALongQueue(t *testing.T) {
+	for waited, want := range map[time.Duration][]int{time.Second: {0, 1, 2}, 2 * time.Second: {2, 1, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			turns, order := newTurns(1), make(chan int, 3)
+			first, err := turns.take(nil)
+			require.NoError(t, err)
+			for i := range 3 {
+				go func() {
+					own, _ := turns.take(nil)
+					order <- i
+					turns.release(own)
+				}()
+				synctest.Wait()
+			}
+			time.Sleep(waited)
+			turns.release(first)
+			assert.Equal(t, want, []int{<-order, <-order, <-order}, "after %s", waited)
+		})
+	}
 }
 
 func TestAHandshakeLeavesTheQueueWithItsConnectionOrItsClient(t *testing.T) {
