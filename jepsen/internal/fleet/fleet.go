@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// startsPerSecond is the rate at which hosts start, and at which spread moves them.
+	// startsPerSecond is the rate at which hosts start.
 	startsPerSecond = 250
+	// movesPerSecond is the rate at which spread moves hosts. It is low, so that spread is not a fault of its own.
+	movesPerSecond = 100
 	// settleWithin bounds the wait for a fleet to recover.
 	settleWithin = 2 * time.Minute
 )
@@ -203,7 +205,7 @@ func (f *fleet) spread(ctx context.Context) error {
 			if seen[route]++; seen[route] > share+share/50+3 {
 				h.disconnect()
 				if moved++; moved%10 == 0 {
-					wait.For(ctx, 10*time.Second/startsPerSecond)
+					wait.For(ctx, 10*time.Second/movesPerSecond)
 				}
 			}
 		}
