@@ -15,6 +15,8 @@ const (
 	maxBatch = reconnect.AtOnce / 2
 	// longestEvacuation leaves a kubelet, which renews a Lease of 40 s every 10 s, time for one more attempt.
 	longestEvacuation = 15 * time.Second
+	// reconnectTime is how long a host takes to reconnect during an evacuation.
+	reconnectTime = 750 * time.Millisecond
 	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
 	orderlyClose = 250 * time.Millisecond
 )
@@ -69,6 +71,17 @@ func (s *backends) rank(b *backend, c *client) int {
 	return int(max(time.Duration(c.pause.Load()), c.silence(b.success)) / (s.config.timing().Patience * 5 / 3))
 }
 
+// lead estimates the time until a client's next request before which it can still reconnect. Clients that reconnect in time lose no
+// renewal and open one connection. Otherwise Go's transport dials twice, for the watch and for the renewal.
+func (c *client) lead(now time.Time) time.Duration {
+	pause := time.Duration(c.pause.Load())
+	lead := pause - c.silence(now)
+	if lead < reconnectTime {
+		lead += pause
+	}
+	return lead
+}
+
 // startSweeps calls sweep, unless a call is due. The caller holds b.mu.
 func (s *backends) startSweeps(b *backend) {
 	if b.least > 0 {
@@ -81,30 +94,31 @@ func (s *backends) startSweeps(b *backend) {
 	s.sweep(b, 0) // the clients of rank 0 get a head start
 }
 
-// sweep cuts the connections of rank 0, and so many others. It repeats while it finds any. Within a rank the longest silent go first, because
-// they will send next. The caller holds b.mu.
+// sweep cuts the connections of rank 0, and so many others. It repeats while it finds any. Within a rank it follows lead. The caller
+// holds b.mu.
 //
 // It also cuts a connection with an unanswered request. That may be an elector's, from a pool of HTTP/1.1 connections or after a timeout
 // that has raised its rank. The regular renewals of a fleet wait: they come faster than a small node completes their handshakes.
 func (s *backends) sweep(b *backend, batch int) {
 	type candidate struct {
-		client  *client
-		rank    int
-		silence time.Duration
+		client *client
+		rank   int
+		lead   time.Duration
 	}
 	var due []candidate
+	now := time.Now()
 	for c, closed := range b.open {
 		if !closed && !b.draining {
 			continue
 		}
 		if rank := s.rank(b, c); rank > 0 && (!c.unanswered(b.success) || c.regular.Load()) {
-			due = append(due, candidate{c, rank, c.silence(b.success)})
+			due = append(due, candidate{c, rank, c.lead(now)})
 		} else {
 			b.cut(c)
 		}
 	}
 	slices.SortFunc(due, func(x, y candidate) int {
-		return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(y.silence, x.silence))
+		return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(x.lead, y.lead))
 	})
 	for _, next := range due[:min(batch, len(due))] {
 		b.cut(next.client)

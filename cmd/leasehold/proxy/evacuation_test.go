@@ -39,6 +39,7 @@ func newFleet(t *testing.T) *fleet {
 	for i, host := range f.hosts {
 		time.Sleep(10 * time.Second / 1500)
 		host.speak()
+		host.pause.Store(int64(10 * time.Second))
 		if host.answer(); i%300 == 0 {
 			f.elector.speak()
 		}
@@ -65,7 +66,8 @@ func TestElectorsLeaveAFrozenNodeFirstAndHostsGradually(t *testing.T) {
 		assert.Zero(t, f.cut(f.hosts...))
 		time.Sleep(time.Second)
 		assert.Equal(t, 10*maxBatch, f.cut(f.hosts...))
-		assert.Equal(t, 10*maxBatch, f.cut(f.hosts[:10*maxBatch]...), "the next to renew go first")
+		assert.Zero(t, f.cut(f.hosts[:100]...), "they cannot reconnect before they renew")
+		assert.Equal(t, 250, f.cut(f.hosts[150:400]...), "the next to renew go first")
 
 		f.report(f.a, ready, "")
 		time.Sleep(time.Minute)
