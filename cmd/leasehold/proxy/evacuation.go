@@ -15,6 +15,9 @@ const (
 	maxBatch = reconnect.AtOnce / 2
 	// longestEvacuation leaves a kubelet, which renews a Lease of 40 s every 10 s, time for one more attempt.
 	longestEvacuation = 15 * time.Second
+	// headStart is the first part of that time, in which hosts are cut only while few handshakes queue. The nodes complete hardly any
+	// during an election, and electors reconnect only with their next renewal.
+	headStart = 3 * time.Second
 	// reconnectTime is how long a host takes to reconnect during an evacuation.
 	reconnectTime = 750 * time.Millisecond
 	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
@@ -28,7 +31,8 @@ const (
 type evacuation struct {
 	drain    *time.Timer // set while the node should lose its clients
 	draining bool        // drain has fired
-	least    int         // connections that each sweep cuts; 0 unless another sweep is due
+	began    time.Time   // of the first sweep; zero unless another is due
+	least    int         // connections that each sweep cuts
 }
 
 // drainAfter makes a node lose its clients after a time. The caller holds b.mu.
@@ -84,14 +88,14 @@ func (c *client) lead(now time.Time) time.Duration {
 
 // startSweeps calls sweep, unless a call is due. The caller holds b.mu.
 func (s *backends) startSweeps(b *backend) {
-	if b.least > 0 {
+	if !b.began.IsZero() {
 		return
 	}
-	if len(b.open) <= reconnect.AtOnce {
+	if b.began = time.Now(); len(b.open) <= reconnect.AtOnce {
 		s.sweep(b, reconnect.AtOnce)
 		return
 	}
-	s.sweep(b, 0) // the clients of rank 0 get a head start
+	s.sweep(b, 0) // the clients of rank 0 go first
 }
 
 // sweep cuts the connections of rank 0, and so many others. It repeats while it finds any. Within a rank it follows lead. The caller
@@ -124,10 +128,12 @@ func (s *backends) sweep(b *backend, batch int) {
 		b.cut(next.client)
 	}
 	if len(due) <= batch {
-		b.least = 0
+		b.began, b.least = time.Time{}, 0
 		return
 	}
-	b.least = max(b.least, len(due)/int(longestEvacuation/sweepEvery)+1)
+	if now.Sub(b.began) >= headStart {
+		b.least = max(b.least, len(due)/int((longestEvacuation-headStart)/sweepEvery)+1)
+	}
 	time.AfterFunc(sweepEvery, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()

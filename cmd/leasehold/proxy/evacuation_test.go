@@ -80,9 +80,11 @@ func TestHostsLeaveMoreSlowlyWhileHandshakesQueue(t *testing.T) {
 		f := newFleet(t)
 		f.b.inProgress.Store(1000)
 		f.report(f.a, dead, "")
-		time.Sleep(longestEvacuation / 2)
+		time.Sleep(headStart)
+		assert.Zero(t, f.cut(f.hosts...), "the electors' handshakes are in that queue")
+		time.Sleep((longestEvacuation - headStart) / 2)
 		assert.InDelta(t, 750, f.cut(f.hosts...), 100)
-		time.Sleep(longestEvacuation / 2)
+		time.Sleep((longestEvacuation - headStart) / 2)
 		assert.Equal(t, 1500, f.cut(f.hosts...))
 		time.Sleep(time.Second) // the last sweep
 	})
@@ -185,11 +187,16 @@ func TestARegularRenewalToAKilledNodeWaitsForItsTurn(t *testing.T) {
 			renew()
 		}
 		time.Sleep(10 * time.Second)
+		f.b.inProgress.Store(1000)
 		node.Close()
 		renew()
 		assert.Zero(t, f.cut(c))
+		time.Sleep(2 * time.Second)
+		assert.Zero(t, f.cut(c))
+		renew()
+		time.Sleep(2 * sweepEvery)
+		assert.Equal(t, 1, f.cut(c), "this request is not regular")
 		time.Sleep(longestEvacuation)
-		assert.Equal(t, 1, f.cut(c))
 	})
 }
 

@@ -125,6 +125,10 @@ func (s *backends) relay(ctx context.Context, b *backend, c *client, node net.Co
 	upstream.Go(func() {
 		pipe(node, fromClient, func() {
 			if clientErr == nil && ctx.Err() == nil { // so the write has failed
+				upstream.Go(func() { // a further request can bring the turn forward
+					_, _ = io.Copy(io.Discard, fromClient)
+					c.cut()
+				})
 				s.awaitTurn(ctx, b, c)
 			}
 			c.cut()

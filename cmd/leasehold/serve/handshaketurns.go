@@ -18,8 +18,8 @@ const (
 	minRest    = 2 * time.Millisecond // shorter ones add up, because timers are not exact
 	maxRest    = 50 * time.Millisecond
 
-	// shortQueue is the longest wait for which handshakes are still served in the order of their arrival.
-	shortQueue = 1500 * time.Millisecond
+	// shortQueue is how long the oldest handshake may have waited and still get every other turn. It outlasts an election.
+	shortQueue = greetWithin / 2
 
 	// handshakeSlice is how long a turn is used between two read barriers.
 	handshakeSlice = 25 * time.Millisecond
@@ -29,8 +29,9 @@ const (
 
 // turns decides when the TLS handshakes on all ports of a node are computed.
 //
-// In a short queue the oldest goes first: the proxy cuts electors before a fleet, whose handshakes then keep the queue from emptying. In a
-// long queue the newest goes first, because the oldest is about to give up, and a holder that retries must not wait behind a whole fleet.
+// The newest goes first, so that a health check or a holder that retries does not wait behind a whole fleet. The oldest gets every other
+// turn: the proxy cuts electors before a fleet, whose handshakes then keep the queue from emptying. In a long queue it gets none, because
+// its client is about to give up.
 //
 // While handshakes queue, they alternate with read barriers. A barrier is slow whenever Raft is short of CPU time, on whichever node, so
 // new connections get only the time that Raft and the established clients leave.
@@ -40,6 +41,7 @@ type turns struct {
 	mu      sync.Mutex    // guards what follows
 	free    []*turn       // not empty only while none is waiting
 	waiting list.List     // of waiter, oldest first
+	oldest  bool          // the oldest handshake has had the last turn
 	fastest time.Duration // of the successful barriers in this term, so the network's share of one; 0 before the first
 }
 
@@ -156,7 +158,7 @@ func (t *turns) grant() {
 		own := t.free[last]
 		t.free, own.granted = t.free[:last], time.Now()
 		next := t.waiting.Front()
-		if time.Since(next.Value.(waiter).since) > shortQueue {
+		if t.oldest = !t.oldest && time.Since(next.Value.(waiter).since) <= shortQueue; !t.oldest {
 			next = t.waiting.Back()
 		}
 		t.waiting.Remove(next).(waiter).granted <- own

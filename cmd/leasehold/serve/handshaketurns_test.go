@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheNewestHandshakeGoesFirstOnlyInALongQueue(t *testing.T) {
-	for waited, want := range map[time.Duration][]int{time.Second: {0, 1, 2}, 2 * time.Second: {2, 1, 0}} {
+func TestTheOldestHandshakeGetsEveryOtherTurnOnlyInAShortQueue(t *testing.T) {
+	for waited, want := range map[time.Duration][]int{3 * time.Second: {2, 0, 1}, 5 * time.Second: {2, 1, 0}} {
 		synctest.Test(t, func(t *testing.T) {
 			turns, order := newTurns(1), make(chan int, 3)
 			first, err := turns.take(nil)
