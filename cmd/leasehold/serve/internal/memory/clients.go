@@ -28,8 +28,9 @@ type Clients struct {
 
 type connectionKey struct{}
 
-// Observe makes c count the requests of a server, which must serve a Listener of c.
+// Observe makes c count the requests of a server, which must serve a Listener of c. It also takes over closing idle connections.
 func (c *Clients) Observe(server *http.Server) {
+	c.closeIdle(server)
 	handler, connContext := server.Handler, server.ConnContext
 	server.ConnContext = func(ctx context.Context, accepted net.Conn) context.Context {
 		if conn, ok := c.open.Load(accepted.RemoteAddr()); ok {

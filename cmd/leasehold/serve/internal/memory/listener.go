@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -56,6 +57,7 @@ type connection struct {
 	broken   atomic.Bool            // a write has failed, or the connection is being shed
 	closed   chan struct{}
 	closing  sync.Once
+	idle     atomic.Pointer[time.Timer] // closes it; nil until it is first idle
 
 	// Guarded by admission.mu.
 	queue   *list.List // nil once the connection is closed or evicted
@@ -104,6 +106,7 @@ func (c *connection) Close() error {
 	c.listener.clients.open.Delete(c.RemoteAddr())
 	c.listener.clients.remove(c)
 	c.closing.Do(func() { close(c.closed) })
+	c.stopIdle()
 	c.endWrite()
 	if tcp, ok := c.Conn.(*net.TCPConn); ok && c.broken.Load() {
 		_ = tcp.SetLinger(0)
