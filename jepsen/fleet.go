@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/jepsen/internal/fleet"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
+	"github.com/leasehold/leasehold/jepsen/workload"
 )
 
 // FleetCommand is the command with which a run starts its own program again, for the hosts of a fleet. That command must call Fleet.
@@ -20,7 +21,7 @@ const FleetCommand = "fleet"
 func Fleet(ctx context.Context, in io.Reader, out io.Writer) error { return fleet.Serve(ctx, in, out) }
 
 // withFleet runs a fleet beside the electors, and adds it to their hooks.
-func (r *run) withFleet(hooks *nemesis.Hooks, work func(context.Context) error) (func(context.Context) error, error) {
+func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(context.Context) error, error) {
 	bed, h := r.cluster.bed, r.spec.Holders
 	ca, errCA := os.ReadFile(bed.CAFile())
 	self, errSelf := os.Executable()
@@ -47,21 +48,24 @@ func (r *run) withFleet(hooks *nemesis.Hooks, work func(context.Context) error) 
 	r.progress.say("%d hosts through %d proxies; %s", h.Hosts, len(options.URLs), bed.Pinning())
 
 	hooks.LookEvery = time.Second // a status request hashes all Leases
-	settleElectors := hooks.Settle
-	var failed error // of Strike; the hooks are called one at a time
+	var failed error              // of Strike; the hooks are called one at a time
 	hooks.Strike = func(fault string, nodes []string) {
 		failed = errors.Join(failed, hosts.Strike(fault, nodes, len(nodes) > 1))
 	}
 	hooks.Settle = func(ctx context.Context) error {
 		err := errors.Join(failed, hosts.Settle())
 		r.Fleet = slices.Clone(hosts.Turns)
+		settleElectors := electors.Recover // after the last fault it does not matter which nodes the clients use
+		if err == nil && len(r.Fleet) < len(r.schedule.Entries) {
+			err, settleElectors = hosts.Spread(), electors.Settle
+		}
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
 		return settleElectors(ctx)
 	}
 	return func(ctx context.Context) error {
-		err := work(ctx)
+		err := electors.Run(ctx)
 		return errors.Join(err, conn.Close())
 	}, nil
 }

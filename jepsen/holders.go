@@ -96,7 +96,7 @@ func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error, e
 		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.APIServer == "", Imbalance: r.spec.Holders.Hosts / 30})
 	hooks.Settle, hooks.Flood, hooks.SilenceDNS = holders.Settle, r.flood, bed.SilenceNameServer
 	if r.spec.Holders.Hosts > 0 {
-		return r.withFleet(hooks, holders.Run)
+		return r.withFleet(hooks, holders)
 	}
 	return holders.Run, nil
 }

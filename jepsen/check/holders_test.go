@@ -67,6 +67,11 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 		"a loss beside a flood":  {func(r *holding) { r.depose("default", 9); r.Windows[0].Nodes = nil }, check.Broken, ""},
 		"a loss while two nodes are faulty": {func(r *holding) { r.depose("default", 9); r.Windows[0].Nodes = []string{"n1", "n2"} },
 			check.Pass, ""},
+		"a loss in the recovery from an outage": {func(r *holding) {
+			r.depose("default", 35)
+			r.Windows[0].Kind, r.options.Kinds = "all-killed", []string{"all-killed"}
+		},
+			check.Pass, ""},
 		"a loss while the harness is starved": {func(r *holding) {
 			r.depose("default", 9)
 			r.options.Stalls = []check.Stall{{End: sec(15), Length: sec(3)}}

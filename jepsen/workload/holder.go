@@ -79,10 +79,10 @@ func (h *holder) move(to *connection) bool {
 	return true
 }
 
-// settledSince reports whether the holder has renewed its Lease since a time: behind a balancer, at its home.
-func (h *holder) settledSince(t time.Time) bool {
+// settledSince reports whether the holder has renewed its Lease since a time, and whether at its home if that is asked.
+func (h *holder) settledSince(t time.Time, atHome bool) bool {
 	r := h.renewed.Load()
-	return r != nil && r.begun.After(t) && (!h.options.Balanced || r.node == h.home)
+	return r != nil && r.begun.After(t) && (!atHome || r.node == h.home)
 }
 
 // call makes and records one call of client-go, which may repeat its request. The call's node is the one that answered last.

@@ -79,14 +79,19 @@ func (h *Holders) Run(ctx context.Context) error {
 }
 
 // Settle spreads the holders of each kind evenly over the nodes, and returns once each has renewed its Lease there.
-func (h *Holders) Settle(ctx context.Context) error {
+func (h *Holders) Settle(ctx context.Context) error { return h.settle(ctx, h.options.Balanced) }
+
+// Recover returns once each holder has renewed its Lease, at any node.
+func (h *Holders) Recover(ctx context.Context) error { return h.settle(ctx, false) }
+
+func (h *Holders) settle(ctx context.Context, atHome bool) error {
 	patient, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
 	began := time.Now()
 	for {
 		var unsettled []string
 		for _, one := range h.all {
-			if !one.settledSince(began) {
+			if !one.settledSince(began, atHome) {
 				unsettled = append(unsettled, one.name)
 			}
 		}
@@ -97,7 +102,7 @@ func (h *Holders) Settle(ctx context.Context) error {
 			return fmt.Errorf("within %s these electors did not renew their Leases, or the proxy did not connect them to their nodes: %s",
 				settleWithin, strings.Join(unsettled, ", "))
 		}
-		if h.options.Balanced {
+		if atHome {
 			h.spread(patient)
 		}
 		wait.For(patient, 100*time.Millisecond)

@@ -45,20 +45,23 @@ func (c *Client) Strike(fault string, nodes []string, outage bool) error {
 	return err
 }
 
-// Settle waits until the fleet has recovered, and ends the current turn. It then spreads the hosts evenly for the next one.
+// Settle waits until the fleet has recovered, and ends the current turn.
 func (c *Client) Settle() error {
 	r, err := c.ask(askSettle)
 	if c.turn != nil {
 		c.turn.Counts = r.Counts
 		c.Turns, c.turn = append(c.Turns, *c.turn), nil
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+// Spread spreads the hosts evenly over the nodes, for the next turn.
+func (c *Client) Spread() error {
 	if _, err := c.ask(askSpread); err != nil {
 		return err
 	}
-	if r, err = c.ask(askSettle); err == nil && r.Counts.Expired > 0 {
+	r, err := c.ask(askSettle)
+	if err == nil && r.Counts.Expired > 0 {
 		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
 	}
 	return err
