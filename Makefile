@@ -14,6 +14,7 @@ SEED    ?= 1
 FAULTS  ?= one-node,dns,flood
 HOSTS   ?= 5000
 LIMIT   ?= 1s
+SETUPS  ?= .*
 PARTS   ?= .*
 ENGINE  ?= podman
 IMAGE   ?= leasehold
@@ -25,6 +26,8 @@ MOVES   ?= 25
 OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
 # The oldest Kubernetes that is tested. A rule below installs it.
 OLDEST  := bin/kubernetes-1.29.4/bin
+# The lowest supported release of etcd 3.5. A rule below builds it.
+OLDETCD := bin/etcd-3.5.7/etcd
 E2E     := cmd/leasehold/e2e
 KUBE    := cmd/leasehold/kubetest
 RELEASE := cmd/leasehold/release
@@ -147,16 +150,20 @@ kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, e
 	cd $(KUBE) && $(GOTEST) -short -parallel 8 ./storage
 	cd $(KUBE) && $(GOTEST) -parallel 8 ./relay
 
-kubernetes: $(OTHER:%=%/kube-apiserver) ## Run all storage tests, then build a kube-apiserver and test Leasehold behind it (KUBEFLAGS=-short: no idle test; OTHER=DIR: a second version)
+bin/etcd-%/etcd:
+	$(KUBE)/build-etcd.sh $* $@
+
+kubernetes: $(OTHER:%=%/kube-apiserver) $(OLDETCD) ## Run all storage tests, then build a kube-apiserver and test Leasehold behind it (KUBEFLAGS=-short: no idle test; OTHER=DIR: a second version)
 	cd $(KUBE) && $(GOTEST) -count=1 -parallel 8 ./storage
 	cd $(KUBE) && $(GOTEST) -count=1 -parallel 8 ./relay
-	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) $(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
+	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) LEASEHOLD_KUBETEST_OLD_ETCD=$(abspath $(OLDETCD)) \
+		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
-kubeadm: ## Run docs/kubernetes.md on a kubeadm cluster in namespaces, as root (PARTS, such as Prepare|There; KEEP=DIR; KUBE_BIN=DIR)
+kubeadm: ## Run docs/kubeadm.md and docs/kubernetes.md on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package; PARTS; KEEP=DIR; KUBE_BIN=DIR)
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
-		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) -run 'TestKubeadm/^($(PARTS))$$' ./kubeadm
+		$(GOTEST) -count=1 -v -timeout 3h $(KUBEFLAGS) -run '^Test($(SETUPS))$$/^($(PARTS))$$' ./kubeadm
 
 sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on; LEDGER=FILE records them)
 	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)

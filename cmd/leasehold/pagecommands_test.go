@@ -4,14 +4,17 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 )
 
-// TestPagesShowValidCommandLines parses each call of leasehold in the shell examples of docs/operations and docs/kubernetes.md.
+// TestPagesShowValidCommandLines parses each call of leasehold in the shell examples of docs/operations and the Kubernetes guides.
 // Package e2e also runs those that install a cluster and change its authorities.
 func TestPagesShowValidCommandLines(t *testing.T) {
 	shellBlock := regexp.MustCompile("(?ms)^ *```sh\n(.*?)^ *```$")
@@ -20,7 +23,7 @@ func TestPagesShowValidCommandLines(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(repository, "docs", "operations", "*.md"))
 	require.NoError(t, err)
 	seen := 0
-	for _, page := range append(pages, filepath.Join(repository, "docs", "kubernetes.md"), filepath.Join(repository, "docs", "move-by-backup.md"), filepath.Join(repository, "docs", "aggregated-api.md")) {
+	for _, page := range append(pages, filepath.Join(repository, "docs", "kubeadm.md"), filepath.Join(repository, "docs", "kubernetes.md"), filepath.Join(repository, "docs", "move-by-backup.md"), filepath.Join(repository, "docs", "aggregated-api.md")) {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		for _, block := range shellBlock.FindAllStringSubmatch(string(text), -1) {
@@ -34,6 +37,12 @@ func TestPagesShowValidCommandLines(t *testing.T) {
 	for _, wrong := range []string{"stats", "status --wach", "cluster remov n1", "cluster remove"} {
 		assert.Error(t, parseCommandLine(wrong), wrong)
 	}
+}
+
+func TestPagesNameTheImageThatTheManifestUses(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(repository, "docs", "kubeadm.md"))
+	require.NoError(t, err)
+	assert.Equal(t, []string{staticpod.Default().Image}, slices.Compact(regexp.MustCompile(`localhost/leasehold:v\S+`).FindAllString(string(text), -1)))
 }
 
 func parseCommandLine(line string) error {

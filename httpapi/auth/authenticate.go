@@ -24,6 +24,8 @@ type Authenticator struct {
 	// change, since users are cached by the pool. If it is nil or returns nil, no certificate is accepted. Set it before the first
 	// request.
 	Authorities func() *x509.CertPool
+	// CertificateGroups are added to the user of each client certificate. Set it before the first request.
+	CertificateGroups []string
 
 	proxy            FrontProxy
 	proxyAuthorities func() *x509.CertPool

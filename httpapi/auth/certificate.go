@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -54,7 +55,11 @@ func (a *Authenticator) userOfCertificate(r *http.Request) (*User, error) {
 	if authorities == nil { // crypto/x509 would use the authorities of the system
 		return nil, nil
 	}
-	return connectionOf(r).asUser.verify(r, authorities)
+	user, err := connectionOf(r).asUser.verify(r, authorities)
+	if user != nil && len(a.CertificateGroups) > 0 {
+		user = NewUser(user.Name, user.UID, slices.Concat(a.CertificateGroups, user.Groups), user.Extra)
+	}
+	return user, err
 }
 
 // authoritiesFor returns the present authorities, or nil if there are none or the request has no certificate.

@@ -23,7 +23,7 @@ const holdLimit = 5 * time.Second
 var (
 	errNotStarted = status.Error(codes.FailedPrecondition,
 		"the Leases are in the main etcd, and Leasehold does not relay: run `leasehold move start` before kube-apiserver gets its override. "+
-			"If they have always been in Leasehold, remove --move-etcd-endpoints until a kube-apiserver has made its identity Lease")
+			"If Leasehold has lost its data, restore a backup, or see \"After a restore\" in docs/move.md")
 	errNoMain = status.Error(codes.FailedPrecondition, "the Leases are in the main etcd, and this node lacks --move-etcd-endpoints")
 )
 

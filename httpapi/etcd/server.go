@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -28,6 +29,8 @@ const (
 	minPingInterval = 5 * time.Second
 	// window is the fixed size of HTTP/2's flow-control windows. gRPC would otherwise estimate it, by a ping for most requests.
 	window = 4 << 20
+	// connectTimeout bounds the handshakes of a connection.
+	connectTimeout = 10 * time.Second
 	// callWorkers goroutines serve calls and keep their grown stacks. Further calls get a new goroutine each.
 	callWorkers = 128
 )
@@ -38,6 +41,9 @@ type Config struct {
 	TLS *tls.Config
 	// HandshakeFailed is told of each TLS handshake that fails, from many goroutines. It may be nil.
 	HandshakeFailed func(from net.Addr, err error)
+	// Connecting is called when a client in ClientNames has completed its TLS handshake, and before it can use the connection. An error
+	// closes the connection. It may be nil.
+	Connecting func(context.Context) error
 	// ClientNames are the common names of the certificates that may call. Each may read and write all objects.
 	ClientNames []string
 	// Prefix is kube-apiserver's --etcd-prefix. Default DefaultPrefix.
@@ -101,7 +107,7 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 		grpc.StreamInterceptor(s.interceptStream),
 		grpc.MaxRecvMsgSize(maxRequest),
 		grpc.ForceServerCodecV2(newCodec()),
-		grpc.ConnectionTimeout(10 * time.Second),
+		grpc.ConnectionTimeout(connectTimeout),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute}), // finds clients that are gone
 		grpc.StaticStreamWindowSize(window),
@@ -109,7 +115,7 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 		grpc.NumStreamWorkers(callWorkers),
 	}
 	if config.TLS != nil {
-		options = append(options, grpc.Creds(observedTLS{credentials.NewTLS(config.TLS), config.HandshakeFailed}))
+		options = append(options, grpc.Creds(observedTLS{credentials.NewTLS(config.TLS), config.HandshakeFailed, s.connecting}))
 	}
 	keys := NewKeyspace(config.Prefix)
 	if config.Opaque {
@@ -159,7 +165,8 @@ func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *gr
 // observedTLS reports the handshakes that fail, of which gRPC tells nobody.
 type observedTLS struct {
 	credentials.TransportCredentials
-	failed func(from net.Addr, err error) // may be nil
+	failed    func(from net.Addr, err error) // may be nil
+	completed func(credentials.AuthInfo) error
 }
 
 func (o observedTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -167,7 +174,25 @@ func (o observedTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 	if err != nil && o.failed != nil {
 		o.failed(raw.RemoteAddr(), err)
 	}
-	return conn, info, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := o.completed(info); err != nil {
+		return nil, nil, errors.Join(err, conn.Close())
+	}
+	return conn, info, nil
+}
+
+func (s *Server) connecting(info credentials.AuthInfo) error {
+	if s.config.Connecting == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.stopping, connectTimeout/2)
+	defer cancel()
+	if s.admit(peer.NewContext(ctx, &peer.Peer{AuthInfo: info})) != nil {
+		return nil // each call gets that error
+	}
+	return s.config.Connecting(ctx)
 }
 
 // admit returns an error if the client may not call.

@@ -182,7 +182,7 @@ func (c *etcdConn) Invoke(ctx context.Context, method string, request, reply any
 	var err error
 	switch request := proto.Clone(request.(proto.Message)).(type) {
 	case *pb.RangeRequest:
-		if !request.CountOnly || string(request.Key) != namespacePrefix { // by which start recognizes a cluster's etcd
+		if !request.CountOnly || !strings.HasPrefix(string(request.Key), namespacePrefix) { // by which start recognizes a cluster's etcd
 			c.permit(request.Key, request.RangeEnd)
 		}
 		response, err = c.Range(request)

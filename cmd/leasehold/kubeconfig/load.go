@@ -1,14 +1,19 @@
 package kubeconfig
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/cert"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 )
 
 // DevFile is the file that leasehold dev writes, relative to the working directory.
@@ -52,6 +57,28 @@ func Load(path string) (*Config, error) {
 		}
 	}
 	return &Config{merged: *merged, source: strings.Join(files, ", "), rules: rules}, nil
+}
+
+// New returns a Config that was not read from a kubeconfig file. source must be the LocationOfOrigin of its contexts.
+func New(config api.Config, source string) *Config {
+	return &Config{merged: config, source: source, rules: &clientcmd.ClientConfigLoadingRules{}}
+}
+
+// Trusts reports whether the current context verifies its server with a CA in that file. It runs no credential plugin.
+func (c *Config) Trusts(caFile string) bool {
+	context := c.merged.Contexts[c.merged.CurrentContext]
+	if context == nil || c.merged.Clusters[context.Cluster] == nil {
+		return false
+	}
+	cluster := c.merged.Clusters[context.Cluster]
+	data := cluster.CertificateAuthorityData
+	if len(data) == 0 {
+		data, _ = smallfile.Read(cluster.CertificateAuthority) // a file that cannot be read has no CA
+	}
+	trusted, _ := cert.ParseCertsPEM(data)
+	data, _ = smallfile.Read(caFile)
+	wanted, _ := cert.ParseCertsPEM(data)
+	return slices.ContainsFunc(wanted, func(ca *x509.Certificate) bool { return slices.ContainsFunc(trusted, ca.Equal) })
 }
 
 // Source names the files that were read.

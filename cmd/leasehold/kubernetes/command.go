@@ -12,7 +12,7 @@ func Command() *cobra.Command {
 		Use:   "kubernetes",
 		Short: "Connect Leasehold to a Kubernetes cluster",
 	}
-	command.AddCommand(manifestsCommand(), patchCommand())
+	command.AddCommand(staticPodCommand(), manifestsCommand(), patchCommand())
 	return command
 }
 
@@ -25,7 +25,8 @@ func manifestsCommand() *cobra.Command {
 
 The nodes need the --requestheader-* flags, and server certificates with the name SERVICE.NAMESPACE.svc.
 Give kube-apiserver --runtime-config=coordination.k8s.io/v1=false, or it serves Leases from its etcd for a moment at each start.
-The objects move no Lease: see snapshot from-etcd and snapshot to-etcd. docs/aggregated-api.md has the steps.`,
+The objects move no Lease: see snapshot from-etcd and snapshot to-etcd. docs/aggregated-api.md has the steps.
+For the static Pod of a kubeadm cluster, see leasehold kubernetes manifest.`,
 		Example: `  leasehold kubernetes manifests --address leases.example.com:7443 --ca-file pki/ca.crt | kubectl apply -f -
   leasehold kubernetes manifests --undo | kubectl apply -f -`,
 		Args: cobra.NoArgs,

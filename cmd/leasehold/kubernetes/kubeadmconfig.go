@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
@@ -15,8 +16,8 @@ import (
 var errNoKubeadmConfig = errors.New("the input has no ClusterConfiguration; pipe in the output of: kubectl -n kube-system get configmap kubeadm-config -o yaml")
 
 // editKubeadmConfig returns the ConfigMap kubeadm-config with these flags of kube-apiserver. The resourceVersion stays, so kubectl replace
-// fails if somebody else has changed the ConfigMap since.
-func editKubeadmConfig(input io.Reader, flags []listFlag) (string, error) {
+// fails if somebody else has changed the ConfigMap since. notes holds its annotations while the flags are edited.
+func editKubeadmConfig(input io.Reader, flags []listFlag, notes map[string]string) (string, error) {
 	text, err := smallfile.Receive("standard input", input, smallfile.Limit)
 	if err != nil {
 		return "", err
@@ -32,8 +33,13 @@ func editKubeadmConfig(input io.Reader, flags []listFlag) (string, error) {
 	if config["kind"] != "ClusterConfiguration" {
 		return "", errNoKubeadmConfig
 	}
+	object := unstructured.Unstructured{Object: configMap}
+	maps.Copy(notes, object.GetAnnotations())
 	if err := setFlags(config, flags); err != nil {
 		return "", fmt.Errorf("ClusterConfiguration: %w", err)
+	}
+	if object.SetAnnotations(nil); len(notes) > 0 {
+		object.SetAnnotations(notes)
 	}
 	if text, err = yaml.Marshal(config); err != nil {
 		return "", err
@@ -46,7 +52,7 @@ func editKubeadmConfig(input io.Reader, flags []listFlag) (string, error) {
 }
 
 // setFlags edits apiServer.extraArgs, which is a map in v1beta3 and a list since v1beta4.
-func setFlags(config map[string]any, flags []listFlag) error {
+func setFlags(config map[string]any, flags []listFlag) (err error) {
 	if config["apiServer"] == nil {
 		config["apiServer"] = map[string]any{}
 	}
@@ -59,30 +65,34 @@ func setFlags(config map[string]any, flags []listFlag) error {
 	asList, isList := args.([]any)
 	switch old := config["apiVersion"] == "kubeadm.k8s.io/v1beta3"; {
 	case old && (isMap || args == nil):
-		apiServer["extraArgs"] = setInMap(asMap, flags)
+		apiServer["extraArgs"], err = setInMap(asMap, flags)
 	case !old && (isList || args == nil):
-		apiServer["extraArgs"] = setInList(asList, flags)
+		apiServer["extraArgs"], err = setInList(asList, flags)
 	default:
 		return fmt.Errorf("apiServer.extraArgs does not have the form of %v", config["apiVersion"])
 	}
-	return nil
+	return err
 }
 
-func setInMap(args map[string]any, flags []listFlag) map[string]any {
+func setInMap(args map[string]any, flags []listFlag) (map[string]any, error) {
 	if args == nil {
 		args = map[string]any{}
 	}
 	for _, flag := range flags {
 		current, _ := args[flag.name].(string)
-		if args[flag.name] = flag.merge([]string{current}); args[flag.name] == "" {
+		value, err := flag.merge(current)
+		if err != nil {
+			return nil, err
+		}
+		if args[flag.name] = value; value == "" {
 			delete(args, flag.name)
 		}
 	}
-	return args
+	return args, nil
 }
 
 // setInList joins the values of a flag that is repeated, as kube-apiserver does.
-func setInList(args []any, flags []listFlag) []any {
+func setInList(args []any, flags []listFlag) ([]any, error) {
 	for _, flag := range flags {
 		next, current := []any{}, []string{}
 		for _, arg := range args {
@@ -93,10 +103,14 @@ func setInList(args []any, flags []listFlag) []any {
 				next = append(next, arg)
 			}
 		}
-		if value := flag.merge(current); value != "" {
+		value, err := flag.merge(current...)
+		if err != nil {
+			return nil, err
+		}
+		if value != "" {
 			next = append(next, map[string]any{"name": flag.name, "value": value})
 		}
 		args = next
 	}
-	return args
+	return args, nil
 }

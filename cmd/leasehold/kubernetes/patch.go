@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
 
-// balancer is where the package's leasehold-etcd-proxy.service listens.
+// balancer is where the package's leasehold-etcd-proxy.service listens, and the static Pod's etcd port.
 const balancer = "https://127.0.0.1:7642"
 
 // probesPatch is a strategic merge patch. It names no flag, since such a patch would replace the container's whole command.
@@ -39,13 +39,13 @@ type override struct {
 	candidates bool
 	watchCache bool
 	undo       bool
+	replace    bool
 }
 
-// listFlag is a flag of kube-apiserver that takes a list, with Leasehold's entries.
+// listFlag is a flag of kube-apiserver that takes a list.
 type listFlag struct {
-	name    string
-	entries []string
-	owns    func(entry string) bool
+	name string
+	edit func(current []string) ([]string, error)
 }
 
 func patchCommand() *cobra.Command {
@@ -60,6 +60,7 @@ func patchCommand() *cobra.Command {
   flags    prints the flags, one a line, for a kube-apiserver that kubeadm does not manage
 
 config keeps other overrides, behind Leasehold's. It replaces what an earlier call has added, so give all options each time.
+An override that stores Leases in another etcd is replaced only with --replace-override, and --undo restores it.
 The changes move no Lease: see the command move.`,
 		Example: `  kubectl -n kube-system get configmap kubeadm-config -o yaml | leasehold kubernetes patch config | kubectl replace -f -
   leasehold kubernetes patch probes > /etc/kubernetes/patches/kube-apiserver-leasehold.yaml
@@ -81,20 +82,22 @@ The changes move no Lease: see the command move.`,
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches the etcd ports (default the balancer, "+balancer+")")
+	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches the etcd ports (default the static Pod or the local load balancer, "+balancer+")")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "keep LeaseCandidates in Leasehold too")
 	flags.BoolVar(&o.watchCache, "watch-cache", true, "let kube-apiserver cache Leases; move back needs false")
-	flags.BoolVar(&o.undo, "undo", false, "with config, remove the flags")
+	flags.BoolVar(&o.undo, "undo", false, "with config, remove the flags and restore a replaced override")
+	flags.BoolVar(&o.replace, "replace-override", false, "with config, replace an override that stores Leases in a separate etcd; run move start first")
 	return command
 }
 
 func (o override) render(what string, input io.Reader) (string, error) {
-	flags, err := o.flags()
+	notes := make(map[string]string)
+	flags, err := o.flags(notes)
 	switch {
 	case err != nil:
 		return "", err
 	case what == "config":
-		return editKubeadmConfig(input, flags)
+		return editKubeadmConfig(input, flags, notes)
 	case o.undo:
 		return "", errors.New("--undo works only with config; the probes can stay, and the flags are removed by hand")
 	case what == "probes":
@@ -102,34 +105,45 @@ func (o override) render(what string, input io.Reader) (string, error) {
 	}
 	var text strings.Builder
 	for _, flag := range flags {
-		if len(flag.entries) > 0 {
-			fmt.Fprintf(&text, "--%s=%s\n", flag.name, strings.Join(flag.entries, ","))
+		value, err := flag.merge()
+		if err != nil {
+			return "", err
+		}
+		if value != "" {
+			fmt.Fprintf(&text, "--%s=%s\n", flag.name, value)
 		}
 	}
 	return text.String(), nil
 }
 
-// flags returns both flags, also one that gets no entry.
-func (o override) flags() ([]listFlag, error) {
+// flags returns both flags. Their edits use and update notes, the annotations of kubeadm-config.
+func (o override) flags(notes map[string]string) ([]listFlag, error) {
 	servers, err := o.servers()
-	if err != nil {
-		return nil, err
+	return []listFlag{
+		{"etcd-servers-overrides", func(current []string) ([]string, error) { return o.editOverrides(current, servers, notes) }},
+		{"watch-cache-sizes", func(current []string) ([]string, error) { return o.editCaches(current), nil }},
+	}, err
+}
+
+// entry returns Leasehold's entry of --etcd-servers-overrides.
+func (o override) entry(servers string) string {
+	if o.candidates {
+		return wholeGroup + "#" + servers
 	}
-	overrides := listFlag{name: "etcd-servers-overrides", owns: func(entry string) bool { return strings.HasPrefix(entry, "coordination.k8s.io/") }}
-	caches := listFlag{name: "watch-cache-sizes", owns: func(entry string) bool { return strings.Contains(entry, ".coordination.k8s.io#") }}
-	if o.undo {
-		return []listFlag{overrides, caches}, nil
+	return leases + "#" + servers
+}
+
+// editCaches returns the entries of --watch-cache-sizes: Leasehold's first, then those about other resources.
+func (o override) editCaches(current []string) []string {
+	others := slices.DeleteFunc(current, func(entry string) bool { return strings.Contains(entry, ".coordination.k8s.io#") })
+	if o.undo || o.watchCache {
+		return others
 	}
-	overrides.entries = []string{"coordination.k8s.io/leases#" + servers}
 	uncached := []string{"leases.coordination.k8s.io#0"}
 	if o.candidates {
-		overrides.entries = []string{"coordination.k8s.io/*#" + servers}
 		uncached = append(uncached, "leasecandidates.coordination.k8s.io#0")
 	}
-	if !o.watchCache {
-		caches.entries = uncached
-	}
-	return []listFlag{overrides, caches}, nil
+	return append(uncached, others...)
 }
 
 func (o override) servers() (string, error) {
@@ -146,8 +160,8 @@ func (o override) servers() (string, error) {
 	return strings.Join(o.addresses, ";"), nil
 }
 
-// merge returns the flag's value: Leasehold's entries first, then those of current that are about other resources.
-func (f listFlag) merge(current []string) string {
-	others := slices.DeleteFunc(strings.Split(strings.Join(current, ","), ","), func(entry string) bool { return entry == "" || f.owns(entry) })
-	return strings.Join(slices.Concat(f.entries, others), ",")
+// merge returns the flag's value, given its present ones.
+func (f listFlag) merge(current ...string) (string, error) {
+	next, err := f.edit(entriesOf(current...))
+	return strings.Join(next, ","), err
 }

@@ -68,7 +68,7 @@ func TestPatchedConfigKeepsWhatIsNotAboutLeases(t *testing.T) {
 			"apiServer: {certSANs: [a], extraArgs: [{name: etcd-servers-overrides, value: '/events#e'}, {name: v, value: '2'}, {name: etcd-servers-overrides, value: '/pods#p'}]}", "",
 			"apiServer: {certSANs: [a], extraArgs: [{name: v, value: '2'}, {name: etcd-servers-overrides, value: '" + ours + ",/events#e,/pods#p'}]}"},
 		"an earlier call is replaced": {"v1beta4",
-			"apiServer: {extraArgs: [{name: etcd-servers-overrides, value: 'coordination.k8s.io/*#old'}, {name: watch-cache-sizes, value: 'leases.coordination.k8s.io#0'}]}", "",
+			"apiServer: {extraArgs: [{name: etcd-servers-overrides, value: 'coordination.k8s.io/*#https://a:7643;https://b:7643'}, {name: watch-cache-sizes, value: 'leases.coordination.k8s.io#0'}]}", "",
 			"apiServer: {extraArgs: [{name: etcd-servers-overrides, value: '" + ours + "'}]}"},
 		"undo": {"v1beta4",
 			"apiServer: {extraArgs: [{name: etcd-servers-overrides, value: '" + ours + "'}, {name: watch-cache-sizes, value: 'leases.coordination.k8s.io#0,pods#0'}]}", "--undo",

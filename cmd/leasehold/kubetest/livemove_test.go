@@ -17,36 +17,45 @@ import (
 const liveElections, liveWorkers = 2, 10
 
 func TestALiveMoveThereAndBackFailsNoRequest(t *testing.T) {
-	inBothReleases(t, func(t *testing.T, r release) {
-		c := startBusyCluster(t, r, number(t, "LEASEHOLD_KUBETEST_LEASES", 1000))
-		c.step(t, "before the move")
-
-		c.leasehold.move(t, "start", fmt.Sprint("--lease-candidates=", c.candidates))
-		c.step(t, "start")
-		c.roll(t, toLeasehold)
-		assert.Contains(t, c.leasehold.move(t, "cut"), "the pause was")
-		c.awaitInformers(t)
-		c.requireSameLeases(t, c.leasehold.client(t, 1))
-		c.step(t, "cut")
-		c.seal(t)
-		c.step(t, "seal")
-
-		c.roll(t, withoutCache)
-		assert.Contains(t, c.leasehold.move(t, "back", "--settle", c.listTime.String()), "the pause was")
-		c.awaitInformers(t)
-		c.step(t, "back")
-		c.roll(t, toEtcd)
-		c.leasehold.move(t, "finish")
-		c.leasehold.stop()
-
-		c.awaitInformers(t)
-		c.workers.check(t)
-		c.requireSameLeases(t, c.client)
-		c.step(t, "finish")
-		elected, deposed := c.electors.results()
-		assert.Len(t, elected, liveElections)
-		assert.Empty(t, deposed)
+	inBothReleases(t, func(t *testing.T, r release) { moveThereAndBack(t, r, "etcd") })
+	t.Run("OldEtcd", func(t *testing.T) {
+		if programs["old-etcd"] == "" {
+			t.Skip("LEASEHOLD_KUBETEST_OLD_ETCD names no etcd 3.5")
+		}
+		t.Log(run(t, "old-etcd", "--version"))
+		moveThereAndBack(t, built, "old-etcd")
 	})
+}
+
+func moveThereAndBack(t *testing.T, r release, etcd string) {
+	c := startBusyCluster(t, r, etcd, number(t, "LEASEHOLD_KUBETEST_LEASES", 1000))
+	c.step(t, "before the move")
+
+	c.leasehold.move(t, "start", fmt.Sprint("--lease-candidates=", c.candidates))
+	c.step(t, "start")
+	c.roll(t, toLeasehold)
+	assert.Contains(t, c.leasehold.move(t, "cut"), "the pause was")
+	c.awaitInformers(t)
+	c.requireSameLeases(t, c.leasehold.client(t, 1))
+	c.step(t, "cut")
+	c.seal(t)
+	c.step(t, "seal")
+
+	c.roll(t, withoutCache)
+	assert.Contains(t, c.leasehold.move(t, "back", "--settle", c.listTime.String()), "the pause was")
+	c.awaitInformers(t)
+	c.step(t, "back")
+	c.roll(t, toEtcd)
+	c.leasehold.move(t, "finish")
+	c.leasehold.stop()
+
+	c.awaitInformers(t)
+	c.workers.check(t)
+	c.requireSameLeases(t, c.client)
+	c.step(t, "finish")
+	elected, deposed := c.electors.results()
+	assert.Len(t, elected, liveElections)
+	assert.Empty(t, deposed)
 }
 
 // busyCluster is a control plane with two kube-apiservers behind a balancer, and clients that never pause for the move.
@@ -63,8 +72,8 @@ type busyCluster struct {
 	workers    *workers
 }
 
-func startBusyCluster(t *testing.T, r release, idle int) *busyCluster {
-	c := &busyCluster{controlPlane: startControlPlane(t, r.apiserver, 2, "--unsafe-no-fsync"), balancer: startBalancer(t), idle: idle}
+func startBusyCluster(t *testing.T, r release, etcd string, idle int) *busyCluster {
+	c := &busyCluster{controlPlane: startControlPlaneOn(t, etcd, r.apiserver, 2, "--unsafe-no-fsync"), balancer: startBalancer(t), idle: idle}
 	c.listTime = 5*time.Second + time.Duration(idle/3000)*time.Second
 	c.etcd.fill(t, idle)
 	for _, server := range c.servers {

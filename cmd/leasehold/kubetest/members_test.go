@@ -23,6 +23,7 @@ import (
 // etcdMembers is a main etcd of three members that serve TLS and require kube-apiserver's certificate.
 type etcdMembers struct {
 	*clientv3.Client
+	program string
 	members []*process
 	port    int
 	// The files are those of leasehold dev, and exist once it has started.
@@ -34,8 +35,8 @@ const memberPeerOffset, memberMetricsOffset = 10, 20
 
 func newEtcdMembers(t *testing.T, l *leasehold) *etcdMembers {
 	return &etcdMembers{
-		port: devtest.Ports(t),
-		ca:   l.path("ca.crt"), clientCA: l.path("kube-apiserver", "etcd-client-ca.crt"),
+		program: "etcd", port: devtest.Ports(t),
+		ca: l.path("ca.crt"), clientCA: l.path("kube-apiserver", "etcd-client-ca.crt"),
 		server: l.path("kube-apiserver", "apiserver"), client: l.path("kube-apiserver", "etcd-client"),
 	}
 }
@@ -46,7 +47,7 @@ func (e *etcdMembers) start(t *testing.T, flags ...string) {
 		peers = e.urls("https", memberPeerOffset)
 	}
 	for i := range clients {
-		e.members = append(e.members, start(t, "etcd", append(flags, "--name", fmt.Sprint("m", i), "--data-dir", t.TempDir(),
+		e.members = append(e.members, start(t, e.program, append(flags, "--name", fmt.Sprint("m", i), "--data-dir", t.TempDir(),
 			"--listen-client-urls", clients[i], "--advertise-client-urls", clients[i], "--listen-metrics-urls", metrics[i],
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i],
 			"--initial-cluster", "m0="+peers[0]+",m1="+peers[1]+",m2="+peers[2],

@@ -26,8 +26,13 @@ type controlPlane struct {
 
 // startControlPlane starts all but the kube-apiservers, for which it runs the given program.
 func startControlPlane(t *testing.T, program string, servers int, etcdFlags ...string) *controlPlane {
+	return startControlPlaneOn(t, "etcd", program, servers, etcdFlags...)
+}
+
+func startControlPlaneOn(t *testing.T, etcd, program string, servers int, etcdFlags ...string) *controlPlane {
 	p := &controlPlane{leasehold: newLeasehold(t)}
 	p.etcd = newEtcdMembers(t, p.leasehold)
+	p.etcd.program = etcd
 	p.leasehold.serveFlags = p.etcd.clientFlags("--move-etcd-")
 	p.leasehold.start(t)
 	p.etcd.start(t, etcdFlags...)

@@ -58,6 +58,9 @@ func findOptionalPrograms(given string) (err error) {
 			programs["other-kube-controller-manager"], programs["kube-controller-manager"] = file, file
 		}
 	}
+	if file := os.Getenv("LEASEHOLD_KUBETEST_OLD_ETCD"); file != "" {
+		programs["old-etcd"] = file
+	}
 	// Without a directory, this searches the PATH.
 	if file, err := exec.LookPath(filepath.Join(given, "kube-controller-manager")); err == nil {
 		programs["kube-controller-manager"] = file

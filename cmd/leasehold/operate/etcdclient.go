@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
@@ -45,6 +46,7 @@ func openEtcd(f *etcdFlags) (*etcdClient, error) {
 	if err := f.readEnvironment(); err != nil {
 		return nil, err
 	}
+	f.usePod(staticpod.Find())
 	if err := f.validate(); err != nil {
 		return nil, err
 	}

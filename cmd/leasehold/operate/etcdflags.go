@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -21,11 +23,11 @@ type etcdFlags struct {
 	cacert, cert, key string
 	timeout           time.Duration
 	prefix            string
-	etcdctl           *pflag.FlagSet // the flags that etcdctl has too
+	all, etcdctl      *pflag.FlagSet // the command's flags, and those that etcdctl has too
 }
 
 func (f *etcdFlags) register(flags *pflag.FlagSet) {
-	f.etcdctl = pflag.NewFlagSet("etcdctl", pflag.ContinueOnError)
+	f.all, f.etcdctl = flags, pflag.NewFlagSet("etcdctl", pflag.ContinueOnError)
 	f.etcdctl.StringSliceVar(&f.endpoints, "endpoints", []string{"127.0.0.1:2379"}, "members of the etcd, as URLs or host:port")
 	f.etcdctl.StringVar(&f.cacert, "cacert", "", "authority of etcd's server certificates, PEM")
 	f.etcdctl.StringVar(&f.cert, "cert", "", "client certificate, PEM")
@@ -47,6 +49,22 @@ func (f *etcdFlags) readEnvironment() error {
 		}
 	})
 	return errors.Join(faults...)
+}
+
+// usePod fills what neither a flag nor a variable has set from the static Pod's settings. pod may be nil.
+func (f *etcdFlags) usePod(pod *staticpod.Local) {
+	if pod == nil {
+		return
+	}
+	if endpoints := f.etcdctl.Lookup("endpoints"); !endpoints.Changed && os.Getenv(etcdctlVariable(endpoints)) == "" && len(pod.EtcdEndpoints) > 0 {
+		f.endpoints = pod.EtcdEndpoints
+	}
+	if f.cacert+f.cert+f.key == "" {
+		f.cacert, f.cert, f.key = pod.CA, pod.Cert, pod.Key
+	}
+	if !f.all.Changed("etcd-prefix") {
+		f.prefix = cmp.Or(pod.EtcdPrefix, f.prefix)
+	}
 }
 
 func (f *etcdFlags) validate() error {

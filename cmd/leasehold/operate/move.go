@@ -29,6 +29,7 @@ const (
 const backWarning = `warning: the Leases' resourceVersions will go down, so fencing tokens that are made from them stop rising.
 warning: every informer lists the Leases anew, and kube-controller-manager sees no heartbeats meanwhile. With many thousands of nodes,
          raise its --node-monitor-grace-period first.
+warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node that has just failed stays Ready.
 `
 
 // MoveCommand groups the steps of a live move.
@@ -161,6 +162,7 @@ func moveStartCommand() *cobra.Command {
 		}
 		return tellDone(cmd, status)
 	})
+	command.Flags().BoolVar(&step.request.Force, "force", false, "start although no Lease is renewed in that etcd, as when no kube-apiserver is running")
 	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "move LeaseCandidates too, for the override coordination.k8s.io/*")
 	return command
 }

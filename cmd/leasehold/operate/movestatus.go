@@ -93,11 +93,14 @@ func seconds(s float64) time.Duration {
 	return time.Duration(s * float64(time.Second)).Round(time.Millisecond)
 }
 
-// moveCautions returns the alarms of a move, which the leader reports.
+// moveCautions returns the alarms of a move and the silent kube-apiservers, which the leader reports.
 func moveCautions(nodes []admin.Node) (all []caution) {
 	for _, n := range nodes {
 		for _, alarm := range n.MoveAlarms {
 			all = append(all, caution{"an alarm of the move is on", alarm})
+		}
+		for _, warning := range n.SilentAPIServers {
+			all = append(all, caution{"a kube-apiserver is not renewing its Lease", warning})
 		}
 	}
 	return all

@@ -36,6 +36,7 @@ func moveSealCommand() *cobra.Command {
 		Use:   "seal FILE --endpoints URL,...",
 		Short: "Save the old Leases in the main etcd to FILE, then make them unreadable",
 		Long: `Save the old Leases in the main etcd to FILE, then overwrite them with a value that kube-apiserver cannot decode.
+Its error for such a Lease names Leasehold and the fix. Run the command again to give an older seal that message.
 
 A kube-apiserver that loses its override then fails, where it would otherwise elect a second leader. Leases that are created after the
 cut are not protected. The kube-apiservers' identity Leases stay readable, so that such a server raises the alarm. move unseal undoes this.`,
@@ -85,7 +86,7 @@ func (s *sealing) run(cmd *cobra.Command) error {
 	if s.dryRun {
 		return nil
 	}
-	if len(readable) > 0 || !found.Sealed {
+	if len(readable) > 0 || !found.Sealed || len(client.main.OutdatedSeals(sealed)) > 0 {
 		if err := s.seal(cmd, client, status); err != nil {
 			return err
 		}
@@ -130,7 +131,8 @@ func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveS
 		}
 	}
 	shown := &progress{to: cmd.ErrOrStderr()}
-	if err := client.main.Seal(ctx, claim, readable, shown.count(len(readable), "sealed")); err != nil {
+	objects := append(client.main.OutdatedSeals(sealed), readable...)
+	if err := client.main.Seal(ctx, claim, objects, shown.count(len(objects), "sealed")); err != nil {
 		return fmt.Errorf("%w; some objects may be sealed: run the command again with the same file", client.explain(err))
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, also without Leasehold\n", len(readable), s.target.file)

@@ -33,6 +33,11 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 			flags = append(flags, "--"+file.Flag)
 			details = append(details, fmt.Sprintf("%s goes on with what --%s held before: %s", n.ID, file.Flag, file.Reason))
 		}
+		if len(n.ReplacedFiles) > 0 {
+			all = append(all, caution{n.ID + " needs a restart to see replaced files",
+				fmt.Sprintf("%s still sees the former %s, because its container mounts single files, and these were replaced on the host: restart the container",
+					n.ID, strings.Join(n.ReplacedFiles, ", "))})
+		}
 		if len(flags) > 0 {
 			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s)", n.ID, strings.Join(flags, ", ")), strings.Join(details, "\n\n")})
 		}

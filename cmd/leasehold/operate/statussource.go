@@ -35,6 +35,9 @@ func (f statusFlags) source() (statusSource, error) {
 		}
 		return f.local()
 	}
+	if pod := admin.StaticPod(f.kubeconfig); pod != nil {
+		return askPod(pod.DataDir), nil
+	}
 	contexts, err := admin.Contexts(f.kubeconfig)
 	if errors.Is(err, kubeconfig.ErrNone) {
 		if local, failed := f.local(); failed == nil {
@@ -46,6 +49,20 @@ func (f statusFlags) source() (statusSource, error) {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)
 	}
 	return func(ctx context.Context) ([]admin.Node, error) { return admin.AskNodes(ctx, contexts), nil }, nil
+}
+
+// askPod asks the static Pod's node, which knows all members. While that is down, it asks the hosts that its manifest names.
+func askPod(dataDir string) statusSource {
+	return func(ctx context.Context) ([]admin.Node, error) {
+		if nodes, err := admin.AskLocally(ctx, dataDir); err == nil {
+			return nodes, nil
+		}
+		contexts, err := admin.Contexts("")
+		if err != nil {
+			return nil, err
+		}
+		return admin.AskNodes(ctx, contexts), nil
+	}
 }
 
 // usualConfig is the YAML file of a systemd service in docs/operations/install.md.

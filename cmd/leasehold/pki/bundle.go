@@ -25,6 +25,7 @@ type bundle struct {
 	node    siteNode
 	join    []siteNode // the members that the node joins; none for a new cluster
 	kubeadm bool
+	renewed bool // it has only certificates and keys
 	entries []outputFile
 }
 
@@ -33,6 +34,9 @@ func (b *bundle) fileName() string {
 	name := strings.ReplaceAll(b.node.API.host, ":", "_")
 	if b.node.API.port != apiPort {
 		name += "_" + strconv.Itoa(b.node.API.port)
+	}
+	if b.renewed {
+		name += "-renewed"
 	}
 	return name + ".tar"
 }
@@ -132,12 +136,23 @@ func (b *bundle) serveYAML() []byte {
 		set("etcd-key-file", b.at("etcd/server.key"))
 		set("etcd-client-ca-file", b.at("etcd/ca.crt"))
 		set("etcd-client-names", EtcdClientName)
-		set("move-etcd-endpoints", b.site.list(func(n siteNode) string { return address{n.API.host, 2379}.url() }))
+		set("move-etcd-endpoints", b.etcdEndpoints())
 		set("move-etcd-cacert", b.at("etcd/ca.crt"))
 		set("move-etcd-cert", b.at("etcd/apiserver-etcd-client.crt"))
 		set("move-etcd-key", b.at("etcd/apiserver-etcd-client.key"))
 	}
 	return text
+}
+
+// etcdEndpoints begins with the host's own member. kubeadm's certificate for etcd always names loopback, but not every name of its host.
+func (b *bundle) etcdEndpoints() string {
+	endpoints := []string{address{"127.0.0.1", 2379}.url()}
+	for _, node := range b.site.Nodes {
+		if node != b.node {
+			endpoints = append(endpoints, address{node.API.host, 2379}.url())
+		}
+	}
+	return strings.Join(endpoints, ",")
 }
 
 // archive returns the tar file. Keys belong to the user leasehold, by name: where there is no such user, tar leaves them to root.

@@ -24,7 +24,7 @@ func Command() *cobra.Command {
 		Short: "Make the authorities of a cluster and the certificates of its nodes and users",
 		Args:  cobra.NoArgs,
 	}
-	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiUserCommand(), pkiSecretsCommand())
+	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiUserCommand(), pkiSecretsCommand())
 	return command
 }
 

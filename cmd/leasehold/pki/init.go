@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -112,6 +113,7 @@ func (i *installation) plan(hosts []string) (err error) {
 		return fmt.Errorf("--join: takes --name and --no-package from %s", filepath.Join(i.place.dir, siteFile))
 	case i.join:
 		i.members = slices.Clone(i.site.Nodes)
+		i.recallKubeadm()
 	case i.site != nil || hasNodes(i.place.dir):
 		return fmt.Errorf("%s belongs to a cluster already, and nothing was changed: init --join adds a node, pki node --force renews one, "+
 			"and a second cluster needs a directory of its own", i.place.dir)
@@ -120,6 +122,11 @@ func (i *installation) plan(hosts []string) (err error) {
 	}
 	if i.kubeadm != "" && i.site.NoPackage {
 		return errors.New("--kubeadm: needs the package's services, so it cannot go with --no-package")
+	}
+	if i.kubeadm != "" {
+		if i.site.Kubeadm, err = filepath.Abs(i.kubeadm); err != nil {
+			return fmt.Errorf("--kubeadm: %w", err)
+		}
 	}
 	for _, text := range i.balancers {
 		at, err := parseAddress(text, proxyPort)
@@ -139,6 +146,19 @@ func (i *installation) plan(hosts []string) (err error) {
 		i.site.add(at, i.place.dir)
 	}
 	return i.site.validate()
+}
+
+// recallKubeadm sets kubeadm as for the first nodes, unless the flag is given. Versions up to v0.3.1 did not note it in the site.
+func (i *installation) recallKubeadm() {
+	i.kubeadm = cmp.Or(i.kubeadm, i.site.Kubeadm)
+	if i.kubeadm == "" && slices.ContainsFunc(i.site.Nodes, func(node siteNode) bool { return exists(i.etcdDir(node)) }) {
+		i.kubeadm = kubeadmPKI
+	}
+}
+
+// etcdDir returns the directory of the certificate of a node's etcd port.
+func (i *installation) etcdDir(node siteNode) string {
+	return filepath.Join(i.place.dir, "etcd-"+node.ID)
 }
 
 // hasNodes reports whether dir has the certificates of a node. A second cluster of its peer authority could pose as the first.
@@ -203,9 +223,14 @@ func (i *installation) addBundle(node siteNode) (*bundle, error) {
 	}
 	b.addFiles("", own.files)
 	b.addConfiguration(clients.pem)
-	data, err := b.archive(now)
-	i.out.files = append(append(i.out.files, own.files...), outputFile{b.fileName(), data, 0o600})
-	return b, err
+	i.out.files = append(i.out.files, own.files...)
+	return b, i.addArchive(b)
+}
+
+func (i *installation) addArchive(b *bundle) error {
+	data, err := b.archive(time.Now())
+	i.out.files = append(i.out.files, outputFile{b.fileName(), data, 0o600})
+	return err
 }
 
 // addEtcdPort adds the certificate of the etcd port. kube-apiserver has one authority for all its etcds, so etcd's signs if it can.
@@ -230,7 +255,7 @@ func (i *installation) addEtcdPort(b *bundle, server x509.Certificate) error {
 	}
 	by.leaveOutLoopback(&server, []string{"127.0.0.1"}, time.Now()) // kube-apiserver calls the balancer there
 	var own output
-	dir := filepath.Join(i.place.dir, "etcd-"+b.node.ID)
+	dir := i.etcdDir(b.node)
 	if err := i.place.addPair(&own, filepath.Join(dir, "server"), server, by); err != nil {
 		return err
 	}

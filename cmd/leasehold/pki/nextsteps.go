@@ -7,6 +7,11 @@ import (
 	"strings"
 )
 
+const (
+	kubeadmPatches = "/etc/kubernetes/patches"
+	copyEtcdClient = "sudo install -o leasehold -m 600 " + kubeadmPKI + "/apiserver-etcd-client.crt " + kubeadmPKI + "/apiserver-etcd-client.key /etc/leasehold/etcd/"
+)
+
 // tellSteps prints what to do with the bundles, as a shell script. Its comments have no quotes or brackets: an interactive zsh does
 // not take them for comments.
 func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
@@ -20,13 +25,7 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 		i.tellStepsWithPackage(line, bundles)
 	}
 	line("# Delete your copies of the bundles afterwards. The other files hold keys too: keep them secret and out of git.")
-	dir := ""
-	if i.place.dir != "pki" {
-		dir = " --dir " + shellWord(i.place.dir)
-	}
-	if i.place.ca.Cert != "" {
-		dir += " --ca-cert " + shellWord(i.place.ca.Cert) + " --ca-key " + shellWord(i.place.ca.Key)
-	}
+	dir := i.placeFlags()
 	switch {
 	case i.join:
 		line("# Add the new nodes to the --backends of each balancer, and to the kubeconfigs:")
@@ -38,6 +37,39 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 		line("until leasehold status --kubeconfig %s; do sleep 2; done", adminFile)
 		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
 	}
+}
+
+// placeFlags returns the flags by which leasehold kubeconfig finds the CA, each after a space.
+func (i *installation) placeFlags() (flags string) {
+	if i.place.dir != "pki" {
+		flags = " --dir " + shellWord(i.place.dir)
+	}
+	if i.place.ca.Cert != "" {
+		flags += " --ca-cert " + shellWord(i.place.ca.Cert) + " --ca-key " + shellWord(i.place.ca.Key)
+	}
+	return flags
+}
+
+// tellRenewalSteps prints what to do with renewed bundles, like tellSteps.
+func (i *installation) tellRenewalSteps(out io.Writer, bundles []*bundle) {
+	line := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	line("# Unpack each bundle on its host. The nodes need no restart.")
+	for _, b := range bundles {
+		unpack := fmt.Sprintf("sudo tar -C /etc -xf %s && rm %[1]s", b.fileName())
+		if i.site.NoPackage {
+			unpack = "tar -xf " + b.fileName()
+		} else if exists(i.etcdDir(b.node)) {
+			unpack += " && " + copyEtcdClient
+		}
+		if i.site.NoPackage && b.node.API.loopback() {
+			line("%s", unpack)
+			continue
+		}
+		line("scp %s %s", b.fileName(), scpTarget(b.node.API.host))
+		line("ssh -t %s '%s'", b.node.API.host, unpack)
+	}
+	line("# Delete your copies of the bundles afterwards. Renew this kubeconfig, and those of the other users:")
+	line("leasehold kubeconfig%s --user admin --force", i.placeFlags())
 }
 
 // tellFirstNodeStep prints the command that gives join to a cluster's only node. The command is safe to repeat.
@@ -62,12 +94,12 @@ func (i *installation) tellFirstNodeStep(line func(string, ...any)) {
 
 func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles []*bundle) {
 	start := "sudo systemctl enable --now leasehold"
-	if i.kubeadm != "" {
-		start = "sudo install -o leasehold -m 600 " + kubeadmPKI + "/apiserver-etcd-client.crt " + kubeadmPKI + "/apiserver-etcd-client.key /etc/leasehold/etcd/" +
+	switch {
+	case i.kubeadm != "" && i.join: // kube-apiserver needs the proxy to start, and the node needs a certificate that kubeadm join creates
+		start = "sudo mkdir -p " + kubeadmPatches + " && leasehold kubernetes patch probes | sudo tee " + kubeadmPatches + "/kube-apiserver-leasehold.yaml" +
 			" && sudo systemctl enable --now leasehold-etcd-proxy"
-		if i.join {
-			start += " leasehold"
-		}
+	case i.kubeadm != "":
+		start = copyEtcdClient + " && sudo systemctl enable --now leasehold-etcd-proxy"
 	}
 	if i.site.proxiesBalance() {
 		start += " leasehold-proxy"
@@ -78,6 +110,13 @@ func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles [
 	}
 	for _, b := range bundles {
 		line("ssh -t %s 'sudo tar -C /etc -xf %s && rm %[2]s && %s'", b.node.API.host, b.fileName(), start)
+	}
+	if i.kubeadm != "" && i.join {
+		line("# Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)
+		for _, b := range bundles {
+			line("ssh -t %s '%s && sudo systemctl enable --now leasehold'", b.node.API.host, copyEtcdClient)
+		}
+		line("# Add the new hosts to move-etcd-endpoints in the serve.yaml of the other nodes.")
 	}
 	if i.site.proxiesBalance() {
 		line("# Each host runs a balancer at port %d. Let %s lead to these hosts.", i.site.Balancers[0].port, i.site.Balancers[0].host)

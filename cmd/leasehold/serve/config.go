@@ -70,6 +70,12 @@ type Config struct {
 	Join []string
 	// JoinAsNonvoter keeps a joining node a non-voter until an operator promotes it.
 	JoinAsNonvoter bool
+	// PromoteAt makes the leader promote the non-voters once that many members respond. 0: never.
+	PromoteAt int
+	// BootstrapMarker is a file. While it is missing, the node bootstraps InitialCluster instead of using Join; then it creates the file.
+	BootstrapMarker string
+	// SharedCA says that PeerCAFile is also the CA of the clients, on purpose, and makes each holder of its certificates an administrator.
+	SharedCA bool
 	// file is the value of --config.
 	file string
 	// PeerCertFile, PeerKeyFile and PeerCAFile are for mutual TLS between nodes, under an authority of its own.
@@ -179,6 +185,9 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	setting.Pairs(flags, &c.InitialCluster, "initial-cluster", "initial members: id=host:port of the peer port, ...")
 	setting.List(flags, &c.Join, "join", "host:port of the peer ports of some members: a node with an empty data directory joins the cluster through them")
 	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, "with --join, stay a non-voter until leasehold cluster promote")
+	flags.IntVar(&c.PromoteAt, "promote-at", 0, "promote all non-voters once this many members respond; with --join-as-nonvoter, 3 avoids a cluster of two voters (default never)")
+	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "", "with --join, bootstrap --initial-cluster once: the node does so only while this file is missing, and then creates it; keep it outside the data volume")
+	flags.BoolVar(&c.SharedCA, "shared-ca", false, "--peer-ca-file is also --client-ca-file on purpose, as with kubeadm's etcd CA: every client certificate of that CA is an administrator")
 	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "certificate that this node presents to its peers, PEM")
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "key of the peer certificate, PEM")
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "authority of the peer certificates, PEM")

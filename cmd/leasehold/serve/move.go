@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -125,10 +124,16 @@ func markUnsent(ctx context.Context, method string, request, response any, conn 
 	var member peer.Peer // gRPC sets it once the call has a stream
 	err := invoke(ctx, method, request, response, conn, append(options, grpc.Peer(&member))...)
 	if status.Code(err) == codes.Unavailable && member.Addr == nil {
-		return fmt.Errorf("%w: %s", cluster.ErrUnavailable, status.Convert(err).Message())
+		return unsent(status.Convert(err).Message())
 	}
 	return err
 }
+
+// unsent is cluster.ErrUnavailable without its text, which blames Leasehold's quorum.
+type unsent string
+
+func (u unsent) Error() string { return string(u) }
+func (u unsent) Unwrap() error { return cluster.ErrUnavailable }
 
 // reloadedTLS makes each handshake with the certificates that are in use at that time.
 type reloadedTLS struct {
@@ -142,13 +147,7 @@ func (r reloadedTLS) ClientHandshake(ctx context.Context, authority string, conn
 
 func (r reloadedTLS) Clone() credentials.TransportCredentials { return r }
 
-// newMover returns the node's part in a move, and the metrics of the etcd port. port is nil if there is none.
-func newMover(node etcd.MoveNode, main *etcd.Main, port *etcd.Server, config *Config, logger hclog.Logger) (*etcd.Mover, []prometheus.Collector) {
-	settings := etcd.MoveConfig{Node: node, Etcd: main, Keys: etcd.NewKeyspace(config.Etcd.Prefix), Quota: config.QuotaBytes, Logger: logger.Named("move")}
-	if port == nil {
-		return etcd.NewMover(settings), nil
-	}
-	settings.WatchCaches = port.WatchCaches
-	mover := etcd.NewMover(settings)
-	return mover, []prometheus.Collector{port, mover}
+// newMover returns the node's part in a move.
+func newMover(node etcd.MoveNode, main *etcd.Main, config *Config, logger hclog.Logger) *etcd.Mover {
+	return etcd.NewMover(etcd.MoveConfig{Node: node, Etcd: main, Keys: etcd.NewKeyspace(config.Etcd.Prefix), Quota: config.QuotaBytes, Logger: logger.Named("move")})
 }

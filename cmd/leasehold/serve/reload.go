@@ -52,5 +52,6 @@ func openTrust(config Config, logger hclog.Logger) (*trust.Keeper, error) {
 		MainEtcdCA:      trust.File{Flag: "move-etcd-cacert", Path: config.Move.CACert},
 		FrontProxyCA:    trust.File{Flag: "requestheader-client-ca-file", Path: config.RequestHeader.ClientCAFile},
 		FrontProxyNamed: len(config.RequestHeader.Names) > 0,
+		SharedCA:        config.SharedCA,
 	})
 }

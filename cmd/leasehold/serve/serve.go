@@ -29,6 +29,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/audit"
+	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/bulk"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
@@ -115,6 +116,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	}
 	parts.addWithin(process.ReadGrace, "reload of certificates", process.Background(ctx, keeper.Run))
 	who.authenticator.Authorities = keeper.ClientAuthorities
+	if config.SharedCA {
+		who.authenticator.CertificateGroups = []string{auth.Masters} // each holder could join as a member anyway
+	}
 	who.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, keeper.FrontProxyAuthorities)
 	parts.addWithin(process.ReadGrace, "reload of tokens and rights", who.start())
 	events, reopenAudit, stopAudit, err := startAudit(ctx, config.Audit, config.ShutdownGrace, logger)
@@ -170,6 +174,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.addWithin(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, self.members, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, &config, logger)
 	parts.add("backups", stopBackups)
+	if config.mayBootstrap() {
+		parts.addWithin(process.ReadGrace, "bootstrap marker", process.Background(ctx, func(ctx context.Context) { markBootstrap(ctx, &config, node, logger) }))
+	}
 	disks := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
 
@@ -185,11 +192,19 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, store.leaving, keeper, handshakes, tracer, config, failed, logger)
+	mover := newMover(node, mainEtcd, &config, logger)
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, mover, store.leaving, keeper, handshakes, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
-	mover, etcdMetrics := newMover(node, mainEtcd, etcdPort, &config, logger)
+	var etcdMetrics []prometheus.Collector
+	if etcdPort != nil {
+		etcdMetrics = []prometheus.Collector{etcdPort, mover}
+	}
 	self.mover.Store(mover)
 	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
+	if config.PromoteAt > 0 {
+		promotion := promoteAt(config.PromoteAt, node, logger)
+		parts.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
+	}
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients})
 	elections := &election{node: node, timing: cluster.TimingOf(config.ElectionTimeout), newTerm: ports.turns.remeasure}
 	parts.add("election observer", process.Background(ctx, elections.run))
@@ -297,6 +312,9 @@ func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, logg
 	advertise := config.PeerAdvertise
 	if advertise == noAddress {
 		advertise = ""
+	}
+	if config.mayBootstrap() {
+		config.Join = nil
 	}
 	return cluster.Directory{
 		Config: cluster.Config{

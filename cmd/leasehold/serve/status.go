@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -26,7 +27,8 @@ type account struct {
 	url       string
 	quota     int64 // bytes
 	etcdPort  bool
-	alone     func() bool // Config.bootstrapsAlone
+	files     map[string]string // Config.files
+	alone     func() bool       // Config.bootstrapsAlone
 	keeper    *trust.Keeper
 	who       *identities
 	agreement agreement
@@ -36,7 +38,7 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", alone: config.bootstrapsAlone, keeper: keeper, who: who}
+	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", files: config.files(), alone: config.bootstrapsAlone, keeper: keeper, who: who}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -72,11 +74,24 @@ func (a *account) status() (admin.NodeStatus, error) {
 	}
 	status.ReviewFailure = a.who.reviews.failure(time.Now())
 	if mover := a.mover.Load(); mover != nil {
-		status.MoveAlarms = mover.Alarms()
+		status.MoveAlarms, status.SilentAPIServers = mover.Alarms(), mover.SilentServers()
 	}
+	status.ReplacedFiles = replacedFiles(a.files)
 	status.Differs, status.Clocks = a.agreement.found()
 	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took
 	return status, nil
+}
+
+// replacedFiles returns the paths that lead to a deleted file. A file that is mounted on its own stays visible after another has taken
+// its name on the host.
+func replacedFiles(files map[string]string) (paths []string) {
+	for _, path := range slices.Compact(slices.Sorted(maps.Values(files))) {
+		var file syscall.Stat_t
+		if syscall.Stat(path, &file) == nil && file.Nlink == 0 && file.Mode&syscall.S_IFMT == syscall.S_IFREG {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // certificateFlags gives the flag for each trust.Unusable.Certificate.

@@ -47,6 +47,7 @@ func (c *Config) Validate() error {
 	c.validateAPI(&found)
 	c.validateUsers(&found)
 	c.validatePeers(&found)
+	c.validateBootstrapMarker(&found)
 	c.validateNewNames(&found)
 	c.validateStorage(&found)
 	c.validateLimits(&found)
@@ -107,6 +108,9 @@ func (c *Config) validateUsers(found *faults) {
 	if len(c.JWKSFiles) > 0 && c.AuthenticationConfig == "" {
 		found.add("jwks-file", "means nothing without --authentication-config")
 	}
+	if c.SharedCA && c.ClientCAFile != c.PeerCAFile {
+		found.add("shared-ca", "requires the same path in --client-ca-file and --peer-ca-file")
+	}
 	if c.ClientCAFile == "" && c.TokenAuthFile == "" && c.AuthenticationConfig == "" && c.RequestHeader.ClientCAFile == "" {
 		found.add("token-auth-file", "without it and without --client-ca-file nobody can be known")
 	}
@@ -138,6 +142,9 @@ func (c *Config) validatePeers(found *faults) {
 	}
 	if c.JoinAsNonvoter && len(c.Join) == 0 {
 		found.add("join-as-nonvoter", "means nothing without --join")
+	}
+	if c.PromoteAt < 0 {
+		found.add("promote-at", "%d is negative", c.PromoteAt)
 	}
 	if len(c.Join) > 0 {
 		// --initial-cluster is optional and only provides addresses

@@ -30,6 +30,7 @@ type Config struct {
 	MainEtcdCert, MainEtcdKey, MainEtcdCA File // for the client of a move; each is optional, but the key belongs to the certificate
 	FrontProxyCA                          File // authorities of front proxies
 	FrontProxyNamed                       bool // only listed names are front proxies, so users may have the same authority
+	SharedCA                              bool // users and etcd clients may name the file of PeerCA without a warning
 
 	Logger hclog.Logger
 }

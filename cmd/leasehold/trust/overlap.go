@@ -80,6 +80,10 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		{users, proxies, "users and front proxies cannot be told apart", ofProxies, k.config.FrontProxyNamed},
 		{etcd, proxies, "etcd clients and front proxies cannot be told apart", ofProxies, k.config.FrontProxyNamed},
 	} {
+		shared := func(r role) bool { return k.config.SharedCA && r != proxies && r.file.Path == peers.file.Path }
+		if shared(pair.a) && shared(pair.b) {
+			continue
+		}
 		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
 		if cause != "" && !pair.byName {
 			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(

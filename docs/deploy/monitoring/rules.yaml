@@ -150,6 +150,16 @@ groups:
           description: 'The move of cluster {{ $labels.cluster }} has the alarm {{ $labels.cause }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmovealarm
 
+      # Only the leader reports the age, so the last value bridges an election.
+      - alert: LeaseholdKubeAPIServerSilent
+        expr: min by (cluster, namespace, host) (last_over_time(leasehold_kube_apiserver_lease_age_seconds{job="leasehold"}[1m])) > 40
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A kube-apiserver does not renew its identity Lease.
+          description: 'The kube-apiserver on {{ $labels.host }} is down, or cannot reach Leasehold cluster {{ $labels.cluster }}.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdkubeapiserversilent
+
       - alert: LeaseholdWritesSlow
         expr: |
           histogram_quantile(0.99, sum by (cluster, namespace, le) (

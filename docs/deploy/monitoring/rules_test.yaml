@@ -300,6 +300,19 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{cluster="a", cause="gate"}', value: 1}]
 
+  - name: LeaseholdKubeAPIServerSilent fires for a host that stays silent, and not for a restart
+    interval: 30s
+    input_series:
+      - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="h1", lease="l1"}', values: '5+30x12'}
+      - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="h2", lease="l2"}', values: '5 35 65 95 5x8'}
+    promql_expr_test:
+      - expr: &KubeAPIServerSilent sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdKubeAPIServerSilent"})
+        eval_time: 2m
+        exp_samples: []
+      - expr: *KubeAPIServerSilent
+        eval_time: 4m
+        exp_samples: [{labels: '{cluster="a", host="h1"}', value: 1}]
+
   - name: LeaseholdWritesSlow watches both ports and ignores lists
     interval: 1m
     input_series:

@@ -16,6 +16,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -29,11 +30,30 @@ func Contexts(path string) ([]kubeconfig.Context, error) {
 }
 
 func load(path string) (*kubeconfig.Config, error) {
+	if pod := StaticPod(path); pod != nil {
+		return kubeconfig.New(pod.Kubeconfig(), staticpod.ManifestFile), nil
+	}
 	config, err := kubeconfig.Load(path)
 	if errors.Is(err, kubeconfig.ErrNone) {
 		return nil, fmt.Errorf("%w; %s", err, whereKubeconfig)
 	}
 	return config, err
+}
+
+// StaticPod returns the static Pod of this host if commands are to use it: no kubeconfig is named, and the default one is missing or
+// belongs to this host's Kubernetes cluster. Otherwise it returns nil.
+func StaticPod(path string) *staticpod.Local {
+	if path != "" {
+		return nil
+	}
+	pod := staticpod.Find()
+	if pod == nil {
+		return nil
+	}
+	if config, err := kubeconfig.Load(""); errors.Is(err, kubeconfig.ErrNone) || err == nil && config.Trusts(pod.KubernetesCA()) {
+		return pod
+	}
+	return nil
 }
 
 // Client reaches one cluster by any of its nodes.

@@ -49,6 +49,10 @@ type NodeStatus struct {
 	// ReviewFailure is why the cluster of --authorization-kubeconfig last gave no answer, if that was within a minute.
 	ReviewFailure string   `json:"reviewFailure,omitempty"`
 	MoveAlarms    []string `json:"moveAlarms,omitempty"` // of the leader
+	// SilentAPIServers has the leader's warning about each kube-apiserver that has stopped renewing its identity Lease.
+	SilentAPIServers []string `json:"silentAPIServers,omitempty"`
+	// ReplacedFiles were replaced on the host, while the node's container still sees the former ones.
+	ReplacedFiles []string `json:"replacedFiles,omitempty"`
 	// Differs maps a flag to the members whose files for it differ from this node's.
 	Differs map[string][]string `json:"differs,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.

@@ -6,8 +6,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // volume is a PersistentVolume on one host. fsGroup works on local volumes, but not on a hostPath.
@@ -33,8 +31,7 @@ E`
 
 // chart installs the chart by the commands of helm.md, with the image of the Dockerfile, and restarts its pods.
 func chart(t *testing.T, o *operator, _ *witness) {
-	out, err := o.script(t.Context(), "dns").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	o.do(t, "dns")
 	buildImage(t, o.shared("image.tar"), "registry.example.org/leasehold:"+strings.Fields(o.on(t, 1, "leasehold version"))[1])
 	o.on(t, 1, storageClass)
 	for _, host := range hosts {

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
 )
 
 const (
@@ -39,33 +40,46 @@ var hosts = []int{1, 2, 3}
 
 // cluster is a running cluster of cluster.sh.
 type cluster struct {
-	dir string
+	dir      string
+	programs string // the directory of provide.sh
 }
 
 // startCluster returns a cluster that ends with the test, also if the test's process is killed. With LEASEHOLD_KUBEADM_KEEP the cluster
-// stays in that directory, and a later run takes it as it is.
-func startCluster(t *testing.T) *cluster {
+// stays below that directory, and a later run takes it as it is. verb and args are those of cluster.sh, without the programs.
+func startCluster(t *testing.T, verb string, args ...string) *cluster {
 	programs := os.Getenv("LEASEHOLD_KUBEADM_PROGRAMS")
 	if programs == "" {
 		t.Skip("run make kubeadm")
 	}
 	before := machineSettings()
 	t.Cleanup(func() { assert.Equal(t, before, machineSettings(), "the cluster has changed the machine") })
-	c := &cluster{dir: os.Getenv("LEASEHOLD_KUBEADM_KEEP")}
-	if c.dir == "" {
+	klog.SetLogger(klog.Logger{}) // client-go reports each restart that the test causes
+	c := &cluster{programs: programs}
+	if keep := os.Getenv("LEASEHOLD_KUBEADM_KEEP"); keep != "" {
+		require.NoError(t, os.MkdirAll(keep, 0o755))
+		c.dir = filepath.Join(keep, t.Name())
+	} else {
 		c.dir = "/var/tmp/leasehold-kubeadm-" + strconv.Itoa(os.Getpid()) // /tmp may be memory
 		c.guard(t)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			c.saveLogs(t, filepath.Join(programs, "logs"))
+			c.saveLogs(t, filepath.Join(programs, "logs", t.Name()))
 		}
 	})
 	if _, err := os.Stat(filepath.Join(c.dir, "ready")); err != nil {
-		out, err := c.script(t.Context(), "up", programs).CombinedOutput()
-		require.NoError(t, err, "%s", out)
+		c.do(t, append([]string{verb, programs}, args...)...)
 	}
 	return c
+}
+
+// do runs cluster.sh.
+func (c *cluster) do(t *testing.T, args ...string) {
+	t.Helper()
+	began := time.Now()
+	out, err := c.script(t.Context(), args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	t.Logf("cluster.sh %s took %v", strings.Join(args, " "), time.Since(began).Round(time.Second))
 }
 
 // machineSettings returns what a kubelet or kube-proxy would set for the whole machine.
@@ -93,7 +107,7 @@ func (c *cluster) guard(t *testing.T) {
 }
 
 func (c *cluster) saveLogs(t *testing.T, dir string) {
-	out, err := exec.Command("sh", "-ec", `rm -rf "$1"; mkdir "$1"; cd "$2"; cp -r --parents host?/var/log "$1"`, "sh", dir, c.dir).CombinedOutput()
+	out, err := exec.Command("sh", "-ec", `rm -rf "$1"; mkdir -p "$1"; cd "$2"; cp -r --parents host?/var/log "$1"`, "sh", dir, c.dir).CombinedOutput()
 	if assert.NoError(t, err, "%s", out) {
 		t.Logf("the hosts' logs are in %s", dir)
 	}
@@ -147,12 +161,17 @@ func await(t *testing.T, check func() error) {
 }
 
 // client returns the configuration of an administrator who reaches the API through its balancer, on connections of its own.
-func (c *cluster) client(t *testing.T) *rest.Config {
+func (c *cluster) client(t *testing.T) *rest.Config { return c.clientOf(t, balancerHost) }
+
+// clientOf is client for one host's kube-apiserver.
+func (c *cluster) clientOf(t *testing.T, host int) *rest.Config {
 	config, err := clientcmd.BuildConfigFromFlags("", c.shared("admin.conf"))
 	require.NoError(t, err)
 	network := "/proc/" + c.processOn(t, balancerHost) + "/ns/net"
 	config.QPS, config.Proxy = -1, http.ProxyURL(nil)
-	config.Dial = func(context.Context, string, string) (net.Conn, error) { return dialWithin(network, "127.0.0.1:6443") }
+	config.Dial = func(context.Context, string, string) (net.Conn, error) {
+		return dialWithin(network, fmt.Sprintf("10.99.0.1%d:6443", host))
+	}
 	return config
 }
 

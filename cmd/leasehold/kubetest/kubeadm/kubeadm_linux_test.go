@@ -10,15 +10,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"k8s.io/klog/v2"
 )
+
+const installDeb = "dpkg --force-depends -i leasehold.deb"
 
 type steps func(*testing.T, *operator, *witness)
 
-// TestKubeadm has parts that build on each other, so the first that fails ends it. Chart needs none of the others.
-func TestKubeadm(t *testing.T) {
-	klog.SetLogger(klog.Logger{}) // client-go reports each restart that the test causes
-	o := &operator{cluster: startCluster(t), manual: readPage(t, "kubernetes.md")}
+// TestPackage has parts that build on each other, so the first that fails ends it. Chart needs none of the others.
+func TestPackage(t *testing.T) {
+	o := &operator{cluster: startCluster(t, "up"), manual: readPage(t, "kubernetes.md")}
 	o.installPackage(t)
 	w := startWitness(t, o.cluster)
 	for _, part := range []struct {
@@ -31,6 +31,8 @@ func TestKubeadm(t *testing.T) {
 		{"Faults", faults},
 		{"Outage", outage},
 		{"LostFlag", lostFlag},
+		{"RenewCertificates", renewCertificates},
+		{"AddHost", addHost},
 		{"Back", back},
 		{"HostsUseTheBalancer", letHostsUseTheBalancer},
 		{"ThereAgain", there},
@@ -63,7 +65,7 @@ func (o *operator) installPackage(t *testing.T) {
 	require.Len(t, packages, 1, "run make release")
 	local(t, "cp", packages[0], o.shared("leasehold.deb"))
 	for _, host := range hosts {
-		o.on(t, host, "dpkg --force-depends -i leasehold.deb")
+		o.on(t, host, installDeb)
 	}
 }
 

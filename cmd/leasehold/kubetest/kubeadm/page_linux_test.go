@@ -16,7 +16,7 @@ var (
 	action  = regexp.MustCompile("(?ms)^( *)```sh\n(.*?)^ *```$|\\[Roll\\]\\([a-z.]*#roll\\)")
 	exports = regexp.MustCompile(`(?m)^ *export ETCDCTL_.*\n`)
 	// places maps the comment with which a block begins to its hosts.
-	places = map[string][]int{"# on host1": {1}, "# on each host": hosts, "# on the API's balancer": {balancerHost}}
+	places = map[string][]int{"# on host1": {1}, "# on host4": {4}, "# on host2 and host3": {2, 3}, "# on each host": hosts, "# on the API's balancer": {balancerHost}}
 )
 
 // page is a page below docs.
@@ -55,7 +55,7 @@ func (p page) block(t *testing.T, words string) string {
 	return found[0]
 }
 
-// operator follows docs/kubernetes.md.
+// operator follows a page of the documentation.
 type operator struct {
 	*cluster
 	manual page

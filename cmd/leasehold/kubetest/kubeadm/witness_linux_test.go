@@ -131,6 +131,18 @@ func (w *witness) settle(t *testing.T) (leaders, notReady []loss) {
 // except while the only kube-apiserver that it calls is restarted.
 func (w *witness) observe(t *testing.T, o *operator, steps func()) *load {
 	t.Helper()
+	l, losses := w.endure(t, o, steps)
+	for _, lost := range losses {
+		if assert.True(t, o.restartedUnder(t, lost), "%v", lost) {
+			t.Logf("%v, while the only kube-apiserver that it calls was restarted", lost)
+		}
+	}
+	return l
+}
+
+// endure is observe for steps that may depose leaders or make nodes NotReady. It returns those losses.
+func (w *witness) endure(t *testing.T, o *operator, steps func()) (*load, []loss) {
+	t.Helper()
 	w.settle(t)
 	l := startLoad(t, o.cluster)
 	steps()
@@ -138,12 +150,7 @@ func (w *witness) observe(t *testing.T, o *operator, steps func()) *load {
 	leaders, notReady := w.settle(t)
 	t.Logf("%v; %d changes of leader, %d nodes NotReady", l, len(leaders), len(notReady))
 	assert.Empty(t, l.wrong)
-	for _, lost := range slices.Concat(leaders, notReady) {
-		if assert.True(t, o.restartedUnder(t, lost), "%v", lost) {
-			t.Logf("%v, while the only kube-apiserver that it calls was restarted", lost)
-		}
-	}
-	return l
+	return l, slices.Concat(leaders, notReady)
 }
 
 func (o *operator) restartedUnder(t *testing.T, lost loss) bool {

@@ -48,3 +48,17 @@ func TestSealSavesFirstAndIsUndoneWithoutLeasehold(t *testing.T) {
 	assert.Equal(t, before, w.stored(leases))
 	assert.Contains(t, w.must("unseal", file), "unsealed 0 objects")
 }
+
+func TestASealOfAnEarlierVersionIsUndoneOrGetsTheMessage(t *testing.T) {
+	const released = "moved to Leasehold; to undo the seal, run leasehold move unseal"
+	w := owning(t, options{})
+	file, before := filepath.Join(t.TempDir(), "sealed"), w.stored(leases)["default/idle"]
+	w.must("seal", file)
+	w.put(leases+"default/idle", released)
+	w.must("seal", file)
+	assert.Contains(t, w.stored(leases)["default/idle"], "etcdctl del --prefix /registry/leases/")
+
+	w.put(leases+"default/idle", released)
+	assert.Contains(t, w.must("unseal", file), "unsealed 1 objects")
+	assert.Equal(t, before, w.stored(leases)["default/idle"])
+}

@@ -150,6 +150,26 @@ func (c *Client) Turn(ctx context.Context, from, to Gate) error {
 	return err
 }
 
+// CloseSealed is Turn for an etcd without Leases, which it also marks as sealed. It returns the revision.
+func (c *Client) CloseSealed(ctx context.Context, from, to Gate) (int64, error) {
+	return c.write(ctx, c.is(from), Put(c.GateKey(), []byte(to)), Put(c.sealedKey(), nil))
+}
+
+// IsEmpty reports whether etcd has no keys but Leasehold's own, under any prefix.
+func (c *Client) IsEmpty(ctx context.Context) (bool, error) {
+	const all, ownKeys = "\x00", 3
+	read, err := c.Range(ctx, &pb.RangeRequest{Key: []byte(all), RangeEnd: []byte(all), Limit: ownKeys + 1, KeysOnly: true})
+	if err != nil {
+		return false, err
+	}
+	for _, kv := range read.Kvs {
+		if !strings.HasPrefix(string(kv.Key), c.Own()) {
+			return false, nil
+		}
+	}
+	return !read.More, nil
+}
+
 // Remove deletes Leasehold's keys if the gate has a value. Errors: GateError, etcd's.
 func (c *Client) Remove(ctx context.Context, gate Gate) error {
 	_, err := c.write(ctx, c.is(gate), Delete(c.GateKey()), Delete(c.StampKey()), Delete(c.sealedKey()))

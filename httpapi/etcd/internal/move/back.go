@@ -47,7 +47,7 @@ func (r *round) back(ctx context.Context) error {
 		if err := r.checkPrefix(ctx); err != nil {
 			return err
 		}
-		if err := r.enlist(ctx); err != nil {
+		if err := r.enlist(ctx, r.place); err != nil {
 			return err
 		}
 		if err := r.Etcd.Turn(ctx, "", r.closed()); err != nil {
@@ -76,9 +76,9 @@ func (r *round) mayGoBack() error {
 		return refuse("Leasehold serves %d watch caches, whose informers would hear nothing after the way back: "+
 			"restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
-	if ours, theirs := int64(r.state.Revision()), r.gate.Now; max(ours-theirs, theirs-ours) < minDistance {
+	if r.revisionsAreNear() {
 		return refuse("Leasehold is at revision %d and the main etcd at %d, so a version could have two meanings: "+
-			"go back with the kube-apiservers stopped, by `leasehold snapshot to-etcd`", ours, theirs)
+			"go back with the kube-apiservers stopped, by `leasehold snapshot to-etcd`", r.state.Revision(), r.gate.Now)
 	}
 	seen := r.leader
 	switch {
@@ -96,6 +96,11 @@ func (r *round) mayGoBack() error {
 		return r.awaitLeader(fmt.Sprintf("no direct write to the main etcd for %d of %.0f s", seen.Watched/time.Second, r.Quiet.Seconds()))
 	}
 	return nil
+}
+
+func (s *survey) revisionsAreNear() bool {
+	ours, theirs := int64(s.state.Revision()), s.gate.Now
+	return max(ours-theirs, theirs-ours) < minDistance
 }
 
 // finish ends the relay, waits until the leader has deleted the copy, and deletes the gate.

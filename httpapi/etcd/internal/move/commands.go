@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -20,7 +19,7 @@ type Request struct {
 	Command    string   `json:"command"`                   // status, start, cut, back or finish; stay withdraws a back
 	Candidates bool     `json:"leaseCandidates,omitempty"` // start, back: LeaseCandidates move too
 	Gone       []string `json:"gone,omitempty"`            // cut: hosts or identity Leases of kube-apiservers that will not return
-	Force      bool     `json:"force,omitempty"`           // cut, back: pass over members that cannot relay
+	Force      bool     `json:"force,omitempty"`           // cut, back: pass over members that cannot relay; start: wait for no renewal
 	// WaitedSeconds is the time since the command's first round. The command does not wait for an obstacle that has recurred since.
 	WaitedSeconds float64 `json:"waitedSeconds,omitempty"`
 }
@@ -35,6 +34,12 @@ type Refusal string
 func (r Refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return Refusal(fmt.Sprintf(format, args...)) }
+
+// etcdUnavailable is cluster.ErrUnavailable without its text, which blames Leasehold's quorum.
+type etcdUnavailable string
+
+func (e etcdUnavailable) Error() string { return string(e) }
+func (e etcdUnavailable) Unwrap() error { return cluster.ErrUnavailable }
 
 // waiting ends a round that may be repeated.
 type waiting string
@@ -71,7 +76,7 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 	case v.Etcd == nil:
 		return Status{}, Refusal(s.blind.Error())
 	case s.blind != nil:
-		return Status{}, fmt.Errorf("%w: %w", cluster.ErrUnavailable, s.blind)
+		return Status{}, etcdUnavailable(s.blind.Error())
 	}
 	described := v.describe(s)
 	r := &round{Mover: v, survey: s, Request: request}
@@ -90,40 +95,30 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 		described.Waiting, err = string(w), nil
 	}
 	if _, fromEtcd := status.FromError(err); fromEtcd && err != nil {
-		err = fmt.Errorf("%w: the main etcd: %s", cluster.ErrUnavailable, status.Convert(err).Message())
+		err = etcdUnavailable("the main etcd: " + status.Convert(err).Message())
 	}
 	return described, err
 }
 
 // enlist raises the feature level, and gives the cluster the ID for its gate.
-func (r *round) enlist(ctx context.Context) error {
+func (v *Mover) enlist(ctx context.Context, p *place) error {
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	if err := r.Node.RaiseLevel(ctx, fsm.LevelMove); err != nil || r.cluster != "" {
+	if err := v.Node.RaiseLevel(ctx, fsm.LevelMove); err != nil || p.cluster != "" {
 		return err
 	}
-	id, err := r.Node.ClusterID(ctx)
+	id, err := v.Node.ClusterID(ctx)
 	if err != nil {
 		return err
 	}
 	// The ID took one revision. If anything else was written since the checks, the first commit fails.
-	r.cluster, r.expect = id.Name, r.expect+1
+	p.cluster, p.expect = id.Name, p.expect+1
 	return nil
 }
 
 func (r *round) foreignGate(command string) error {
 	return refuse("the gate in the main etcd is %q, which this cluster (%s) has not written. If the Leasehold that wrote it is gone for good, %s",
 		r.gate.Gate, cmp.Or(r.cluster, "without an ID yet"), r.replaceGate(r.gate.Gate, command))
-}
-
-// checkPrefix refuses an etcd that is not the main one of a Kubernetes cluster with this prefix. It reads no value.
-func (r *round) checkPrefix(ctx context.Context) error {
-	prefix := r.Etcd.Prefix("namespaces")
-	read, err := r.Etcd.Range(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(mainetcd.End(prefix)), CountOnly: true})
-	if err == nil && read.Count == 0 {
-		return refuse("that etcd has no key below %s, so it is not the cluster's main etcd: check --move-etcd-endpoints and --etcd-prefix", prefix)
-	}
-	return err
 }
 
 // awaitLeader waits with the leader's progress, or else with what.

@@ -10,12 +10,15 @@ var (
 	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "1 for the phase of the move that this node is in: Own, Relay, Leaving or Away.", []string{"phase"}, nil)
 	alarmMetric = prometheus.NewDesc("leasehold_move_alarm",
 		"1 on the leader while an alarm of the move is on, by cause: direct-write, gate or skipped-value.", []string{"cause"}, nil)
+	renewalMetric = prometheus.NewDesc("leasehold_kube_apiserver_lease_age_seconds",
+		"Time since a kube-apiserver last renewed its identity Lease. Only the leader reports it.", []string{"host", "lease"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (v *Mover) Describe(to chan<- *prometheus.Desc) {
 	to <- phaseMetric
 	to <- alarmMetric
+	to <- renewalMetric
 	v.seen.direct.Describe(to)
 }
 
@@ -35,6 +38,12 @@ func (v *Mover) Collect(to chan<- prometheus.Metric) {
 	seen := v.seen.observations()
 	for _, cause := range []string{directAlarm, gateAlarm, skipAlarm} {
 		gauge(alarmMetric, cause, seen != nil && seen.Alarms[cause] != "")
+	}
+	for _, last := range v.lastRenewals() {
+		// This fails only for labels that are not UTF-8, which no kube-apiserver writes.
+		if metric, err := prometheus.NewConstMetric(renewalMetric, prometheus.GaugeValue, last.age.Seconds(), last.Host, last.Name); err == nil {
+			to <- metric
+		}
 	}
 	v.seen.direct.Collect(to)
 }

@@ -76,6 +76,7 @@ type Mover struct {
 	seen     *observer
 	wished   chan struct{} // wakes the leader for the way back
 	silences atomic.Int32  // watches in a row that fell silent
+	adopting sync.Mutex    // admits one Adopt at a time
 }
 
 // New returns a Mover. The caller runs it while its node leads, and passes other members' questions to Answer.
@@ -121,12 +122,15 @@ func Unstarted(state *fsm.State) bool {
 		return false
 	}
 	for o := range identities(state) {
-		if labelsOf(o.Data)["apiserver.kubernetes.io/identity"] == "kube-apiserver" {
+		if labelsOf(o.Data)[identityLabel] == "kube-apiserver" {
 			return false
 		}
 	}
 	return true
 }
+
+// Labels of a kube-apiserver's identity Lease.
+const identityLabel, hostLabel = "apiserver.kubernetes.io/identity", "kubernetes.io/hostname"
 
 // identities yields the Leases for which mainetcd.IsIdentity holds.
 func identities(state *fsm.State) iter.Seq[*fsm.Object] {

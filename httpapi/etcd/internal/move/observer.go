@@ -158,7 +158,7 @@ func hostIn(value []byte) string {
 	return hostOf(envelope.Raw)
 }
 
-func hostOf(data []byte) string { return labelsOf(data)["kubernetes.io/hostname"] }
+func hostOf(data []byte) string { return labelsOf(data)[hostLabel] }
 
 // labelsOf returns the labels of a Lease, none if it cannot be decoded.
 func labelsOf(data []byte) map[string]string {

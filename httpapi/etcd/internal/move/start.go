@@ -58,7 +58,7 @@ func (r *round) mayStart(ctx context.Context) error {
 	if gate := r.gate.Gate; gate != "" && !r.isOurs(gate) {
 		return r.foreignGate("start")
 	}
-	if err := r.checkPrefix(ctx); err != nil {
+	if err := r.checkSource(ctx); err != nil {
 		return err
 	}
 	err := r.Etcd.List(ctx, mainetcd.Resources(r.Request.Candidates), r.gate.Now, func(page *pb.RangeResponse) error {
@@ -72,7 +72,7 @@ func (r *round) mayStart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.enlist(ctx)
+	return r.enlist(ctx, r.place)
 }
 
 func (r *round) awaitCopy() error {

@@ -197,6 +197,8 @@ func (s *survey) next(status *Status) string {
 		return s.nextInRelay(status)
 	case !inUse:
 		return "run `leasehold move start`"
+	case s.Base == 0 && s.revisionsAreNear():
+		return "nothing. To go back, stop the kube-apiservers and use `leasehold snapshot to-etcd`"
 	case s.watchCaches() == 0 && (status.Sealed || s.Base == 0):
 		return "nothing. To go back, run `leasehold move back`"
 	case status.Sealed || s.Base == 0:

@@ -64,7 +64,7 @@ func (v *Mover) report(ctx context.Context) (own report, gate mainetcd.Found) {
 		defer cancel()
 		var err error
 		if gate, err = v.Etcd.Look(ctx); err != nil {
-			own.Problem = "it cannot read the main etcd: " + status.Convert(err).Message()
+			own.Problem = "it cannot read the main etcd at --move-etcd-endpoints: " + status.Convert(err).Message()
 		} else {
 			own.Problem, own.Gate = "", fmt.Sprintf("%s in the etcd cluster %x", v.Etcd.GateKey(), gate.Etcd)
 			own.Found = gate.Gate != ""

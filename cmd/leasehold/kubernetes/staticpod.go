@@ -1,0 +1,43 @@
+package kubernetes
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
+	"github.com/leasehold/leasehold/cmd/leasehold/setting"
+)
+
+func staticPodCommand() *cobra.Command {
+	pod := staticpod.Default()
+	command := &cobra.Command{
+		Use:   "manifest --address HOST --hosts HOST,... [--init]",
+		Short: "Print the static Pod that runs Leasehold on a kubeadm control plane host",
+		Long: `Print the static Pod that runs Leasehold on one kubeadm control plane host, beside its stacked etcd.
+
+Save it as ` + staticpod.ManifestFile + `. Give --init on the first host only; the others join it.
+The Pod uses kubeadm's etcd peer certificate. The command reads and changes nothing, so it can run anywhere, also from the image.
+docs/kubeadm.md has the steps. For the objects of an aggregated API, see leasehold kubernetes manifests.`,
+		Example: `  leasehold kubernetes manifest --address 10.0.0.1 --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --init
+  leasehold kubernetes manifest --address 10.0.0.2 --hosts 10.0.0.1,10.0.0.2,10.0.0.3`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			text, err := pod.Manifest()
+			if err != nil {
+				return err
+			}
+			_, err = cmd.OutOrStdout().Write(text)
+			return err
+		},
+	}
+	flags := command.Flags()
+	flags.StringVar(&pod.Address, "address", "", "name or IP address by which the other control plane hosts reach this one")
+	setting.List(flags, &pod.Hosts, "hosts", "names or IP addresses of the control plane hosts, through which the node joins")
+	flags.BoolVar(&pod.Init, "init", false, "bootstrap the Leasehold cluster on this host, once")
+	flags.StringVar(&pod.Image, "image", pod.Image, "container image")
+	flags.StringVar(&pod.CertDir, "cert-dir", pod.CertDir, "kubeadm's certificatesDir")
+	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
+	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
+	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default "+staticpod.StackedEtcd+")")
+	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "kube-apiserver's --etcd-prefix")
+	return command
+}

@@ -1,0 +1,64 @@
+package kubeadm
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// sshStep matches a step that leasehold prints for another host.
+var sshStep = regexp.MustCompile(`^ssh -t host(\d) '(.*)'$`)
+
+// runPrinted runs the steps that a command on host1 has printed. The hosts share their working directory, so nothing is copied.
+func (o *operator) runPrinted(t *testing.T, steps string) {
+	for line := range strings.SplitSeq(steps, "\n") {
+		if remote := sshStep.FindStringSubmatch(line); remote != nil {
+			o.run(t, strings.ReplaceAll(remote[2], "sudo ", ""), int(remote[1][0]-'0'))
+		} else if strings.Contains(line, "Now run kubeadm join") {
+			o.do(t, "join", "4", "--patches", "/etc/kubernetes/patches")
+		} else if strings.HasPrefix(line, "leasehold ") {
+			o.run(t, line, 1)
+		}
+	}
+}
+
+func renewCertificates(t *testing.T, o *operator, w *witness) {
+	const serials = "for file in /etc/leasehold/{server,peer,etcd/server,etcd/apiserver-etcd-client}.crt; do openssl x509 -noout -serial -in $file; done"
+	before := strings.Fields(o.on(t, 2, serials))
+	l := w.observe(t, o, func() {
+		section := o.manual.section(t, "Renew certificates")
+		o.run(t, section.block(t, "kubeadm certs renew"), hosts...)
+		o.runPrinted(t, o.on(t, 1, section.block(t, "pki renew")))
+		for _, serial := range before {
+			assert.NotContains(t, o.on(t, 2, serials), serial)
+		}
+		for _, host := range hosts { // the proxy and kube-apiserver must accept the new certificates
+			o.await(t, host, `test "$( (openssl s_client -alpn h2 -connect 127.0.0.1:7643 < /dev/null 2> /dev/null || :) | openssl x509 -noout -serial)" = \
+				$(openssl x509 -noout -serial -in /etc/leasehold/etcd/server.crt)`)
+			o.on(t, host, o.variables()+"ETCDCTL_ENDPOINTS=https://127.0.0.1:7642 etcdctl endpoint health")
+		}
+	})
+	assert.Empty(t, l.failed)
+	assert.Contains(t, o.on(t, 1, "leasehold status --kubeconfig admin.kubeconfig"), "well: all 3 nodes")
+}
+
+// addHost follows the steps that init --join prints, and retires the host again.
+func addHost(t *testing.T, o *operator, w *witness) {
+	o.do(t, "add", "4")
+	o.on(t, 4, installDeb)
+	w.endure(t, o, func() {
+		steps := o.on(t, 1, o.manual.section(t, "Add a control plane host").block(t, "init --join"))
+		require.Contains(t, steps, "Now run kubeadm join")
+		o.runPrinted(t, steps)
+		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = "well: all 4 nodes"* ]]`)
+		o.on(t, 4, apiServerReady)
+
+		o.on(t, 1, "leasehold cluster remove n4 --kubeconfig admin.kubeconfig")
+		o.on(t, 4, "kubeadm reset --force; systemctl disable --now leasehold leasehold-etcd-proxy")
+		o.on(t, 1, `kubectl delete node host4; kubectl -n kube-system delete lease -l kubernetes.io/hostname=host4
+			sed -i '/api: host4/,+1d' pki/cluster.yaml; leasehold kubeconfig --user admin --force`)
+	})
+}
