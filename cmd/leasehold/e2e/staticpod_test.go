@@ -71,7 +71,7 @@ func (h *podHosts) run(k int, flags ...string) *devtest.Process {
 	name := fmt.Sprint("host", k)
 	h.issue(name, devtest.Loopback(h.port+k))
 	local := []string{"$(NODE_NAME)", name, "0.0.0.0:7443", devtest.Loopback(h.port + k), "0.0.0.0:7543", devtest.Loopback(h.port + 100 + k),
-		"127.0.0.1:7642", devtest.Loopback(h.port + 200 + k), "127.0.0.1:2379", devtest.Loopback(h.port)}
+		"127.0.0.1:7642", devtest.Loopback(h.port + 200 + k), "127.0.0.1:2379,https://[::1]:2379", devtest.Loopback(h.port)}
 	for other := 1; other <= 3; other++ {
 		local = append(local, fmt.Sprintf("host%d:7543", other), devtest.Loopback(h.port+100+other))
 	}

@@ -100,6 +100,8 @@ func (o override) render(what string, input io.Reader) (string, error) {
 		return editKubeadmConfig(input, flags, notes)
 	case o.undo:
 		return "", errors.New("--undo works only with config; the probes can stay, and the flags are removed by hand")
+	case o.replace:
+		return "", errors.New("--replace-override works only with config")
 	case what == "probes":
 		return probesPatch, nil
 	}

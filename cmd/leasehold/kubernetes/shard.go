@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,15 +41,21 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 		}
 	}
 	shard := strings.Join(shards, ",")
-	replaced := entriesOf(notes[replacedNote], shard)
+	replaced := append(slices.DeleteFunc(entriesOf(notes[replacedNote]), func(noted string) bool {
+		resource, _, _ := strings.Cut(noted, "#")
+		return strings.Contains(shard, resource+"#")
+	}), shards...)
 	delete(notes, addressNote)
 	delete(notes, replacedNote)
 	switch {
 	case shard != "" && o.undo:
-		return nil, fmt.Errorf("the override %.300q does not have Leasehold's address, so it was not removed; if it is Leasehold's, give that address with --address", shard)
+		return nil, fmt.Errorf("the override %.300q does not have Leasehold's address, so it was not removed. "+
+			"If it names an etcd, nothing is left to undo. Only if it names Leasehold, give that address with --address", shard)
 	case shard != "" && !o.replace:
-		return nil, fmt.Errorf("kube-apiserver already stores Leases in a separate etcd, by the override %.300q. "+
-			"Run `leasehold move start` with that etcd as the nodes' --move-etcd-endpoints, then repeat this command with --replace-override", shard)
+		return nil, fmt.Errorf("kube-apiserver already has the override %.300q. If it names a separate etcd for Leases, run `leasehold move start` with that "+
+			"etcd as the nodes' --move-etcd-endpoints, then repeat this command with --replace-override. If it names Leasehold, give that address with --address", shard)
+	case o.replace && !o.undo && len(replaced) == 0:
+		return nil, errors.New("--replace-override: there is no override for Leases. If it is only in kube-apiserver's manifests, add it here first, so that --undo can restore it")
 	case o.undo:
 		return slices.Concat(replaced, kept), nil
 	}

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -49,4 +50,20 @@ func TestUndoRemovesAnOverrideOfAnEarlierVersionWithItsAddress(t *testing.T) {
 	out, err := patch(t, withOverrides(t, "coordination.k8s.io/leases#https://lb:443"), "config --undo --address https://lb:443")
 	require.NoError(t, err)
 	assert.NotContains(t, out, "coordination.k8s.io")
+}
+
+func TestAShardThatKubeadmDoesNotKnowCannotBeReplaced(t *testing.T) {
+	_, err := patch(t, withOverrides(t, "/events#https://e:2379"), "config --replace-override")
+	assert.ErrorContains(t, err, "so that --undo can restore it")
+}
+
+func TestAShardThatIsReplacedTwiceComesBackOnce(t *testing.T) {
+	const shard = "coordination.k8s.io/leases#https://s:2379"
+	out, err := patch(t, withOverrides(t, shard), "config --replace-override")
+	require.NoError(t, err)
+	out, err = patch(t, strings.Replace(out, balancer, "https://s:2379", 1), "config --replace-override")
+	require.NoError(t, err)
+	out, err = patch(t, out, "config --undo")
+	require.NoError(t, err)
+	assert.Contains(t, out, "value: "+shard+"\n")
 }

@@ -28,6 +28,7 @@ func moveStatusCommand() *cobra.Command {
 			if output != "table" && output != "json" {
 				return fmt.Errorf("--output: %q is neither table nor json", output)
 			}
+			warnOfLostProbes(cmd.ErrOrStderr(), kubernetesDir)
 			var status etcd.MoveStatus
 			if err := askMove(cmd.Context(), &client, http.MethodGet, nil, &status); err != nil {
 				return fmt.Errorf("%w\nnext: make Leasehold answer; `leasehold status` shows its nodes", err)

@@ -31,6 +31,7 @@ other members. That needs no kubeconfig, and works for the user that runs the se
 			if err != nil {
 				return err
 			}
+			warnOfLostProbes(cmd.ErrOrStderr(), kubernetesDir)
 			if watch {
 				ctx, restore := process.UntilQuitKey(cmd.Context(), cmd.OutOrStdout())
 				defer restore()

@@ -148,7 +148,7 @@ func (b *bundle) serveYAML() []byte {
 func (b *bundle) etcdEndpoints() string {
 	endpoints := []string{address{"127.0.0.1", 2379}.url()}
 	for _, node := range b.site.Nodes {
-		if node != b.node {
+		if node.API.host != "127.0.0.1" {
 			endpoints = append(endpoints, address{node.API.host, 2379}.url())
 		}
 	}

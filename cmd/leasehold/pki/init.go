@@ -123,7 +123,7 @@ func (i *installation) plan(hosts []string) (err error) {
 	if i.kubeadm != "" && i.site.NoPackage {
 		return errors.New("--kubeadm: needs the package's services, so it cannot go with --no-package")
 	}
-	if i.kubeadm != "" {
+	if i.site.Kubeadm = ""; i.kubeadm != "" && i.kubeadm != kubeadmPKI {
 		if i.site.Kubeadm, err = filepath.Abs(i.kubeadm); err != nil {
 			return fmt.Errorf("--kubeadm: %w", err)
 		}
@@ -148,7 +148,7 @@ func (i *installation) plan(hosts []string) (err error) {
 	return i.site.validate()
 }
 
-// recallKubeadm sets kubeadm as for the first nodes, unless the flag is given. Versions up to v0.3.1 did not note it in the site.
+// recallKubeadm sets kubeadm as for the first nodes, unless the flag is given. The site does not note the default, so that v0.3.1 can read it.
 func (i *installation) recallKubeadm() {
 	i.kubeadm = cmp.Or(i.kubeadm, i.site.Kubeadm)
 	if i.kubeadm == "" && slices.ContainsFunc(i.site.Nodes, func(node siteNode) bool { return exists(i.etcdDir(node)) }) {

@@ -240,7 +240,7 @@ func TestKubeadmBundleOpensAnEtcdPortThatEtcdsAuthoritySigns(t *testing.T) {
 		handshake(t, KeyPairAt("pki/etcd-n2/server"), signer, KeyPairAt("k/etcd/users/apiserver"), "pki/etcd-n2/ca.crt", "127.0.0.1")
 		files, _ := unpack(t, "b.tar")
 		assert.Equal(t, string(fileData(t, "pki/etcd-n2/server.key")), files["leasehold/etcd/server.key"])
-		assert.Equal(t, "https://127.0.0.1:2379,https://a:2379,https://c:2379", settingsOf(t, files["leasehold/serve.yaml"])["move-etcd-endpoints"])
+		assert.Equal(t, "https://127.0.0.1:2379,https://a:2379,https://b:2379,https://c:2379", settingsOf(t, files["leasehold/serve.yaml"])["move-etcd-endpoints"])
 		assert.NotContains(t, string(fileData(t, "b.tar")), string(etcdKey))
 	}
 }

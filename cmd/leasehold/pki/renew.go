@@ -75,9 +75,13 @@ func (i *installation) renewBundle(b *bundle, clients, peers *Authority) error {
 	if exists(etcdDir) {
 		signer := clients // init uses it if it lacks the key of etcd's CA
 		if !i.signed(filepath.Join(etcdDir, "server"), clients) {
+			files := KeyPairAt(filepath.Join(i.kubeadm, "etcd", "ca"))
+			if !exists(files.Key) {
+				return fmt.Errorf("the etcd ports need etcd's CA, and there is no %s: run this as root on a control plane host, or give --kubeadm DIR", files.Key)
+			}
 			var err error
-			if signer, err = OpenAuthority(KeyPairAt(filepath.Join(i.kubeadm, "etcd", "ca"))); err != nil {
-				return fmt.Errorf("etcd's CA signs for the etcd ports: %w; run this as root on a control plane host, or give --kubeadm DIR", err)
+			if signer, err = OpenAuthority(files); err != nil {
+				return err
 			}
 		}
 		if err := i.renewPair(b, "etcd", filepath.Join(etcdDir, "server"), serverTemplate(b.node.ID), signer); err != nil {
@@ -91,7 +95,8 @@ func (i *installation) renewBundle(b *bundle, clients, peers *Authority) error {
 // reject the new certificate.
 func (i *installation) renewPair(b *bundle, dir, base string, template x509.Certificate, by *Authority) error {
 	if !i.signed(base, by) {
-		return fmt.Errorf("%s is missing or was not signed by %s: use leasehold pki node for this node", KeyPairAt(base).Cert, by.files.Cert)
+		return fmt.Errorf("%s is missing or was not signed by %s: use leasehold pki node for this node or, if it was removed, delete its entry in %s",
+			KeyPairAt(base).Cert, by.files.Cert, siteFile)
 	}
 	former := i.place.replaced(KeyPairAt(base).Cert, io.Discard)
 	template.DNSNames, template.IPAddresses = former.DNSNames, former.IPAddresses

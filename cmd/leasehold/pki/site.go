@@ -28,7 +28,7 @@ type site struct {
 	Nodes     []siteNode `json:"nodes"`
 	Balancers []address  `json:"balancers,omitempty"` // clients use the first
 	NoPackage bool       `json:"noPackage,omitempty"`
-	Kubeadm   string     `json:"kubeadm,omitempty"` // kubeadm's directory of certificates
+	Kubeadm   string     `json:"kubeadm,omitempty"` // kubeadm's directory of certificates, unless it is the default
 }
 
 type siteNode struct {

@@ -150,9 +150,15 @@ groups:
           description: 'The move of cluster {{ $labels.cluster }} has the alarm {{ $labels.cause }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmovealarm
 
-      # Only the leader reports the age, so the last value bridges an election.
+      # Only the leader reports the age, so the last value bridges an election. The second part keeps the alert on after Kubernetes has
+      # deleted the expired Lease.
       - alert: LeaseholdKubeAPIServerSilent
-        expr: min by (cluster, namespace, host) (last_over_time(leasehold_kube_apiserver_lease_age_seconds{job="leasehold"}[1m])) > 40
+        expr: |
+          min by (cluster, namespace, host) (last_over_time(leasehold_kube_apiserver_lease_age_seconds{job="leasehold"}[1m])) > 40
+          or (
+            max by (cluster, namespace, host) (last_over_time(leasehold_kube_apiserver_lease_age_seconds{job="leasehold"}[3d])) > 3500
+            unless on (cluster, namespace, host) last_over_time(leasehold_kube_apiserver_lease_age_seconds{job="leasehold"}[1m])
+          )
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -305,13 +305,17 @@ tests:
     input_series:
       - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="h1", lease="l1"}', values: '5+30x12'}
       - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="h2", lease="l2"}', values: '5 35 65 95 5x8'}
+      - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="collected", lease="l3"}', values: '3600 stale'}
+      - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="fixed", lease="l4"}', values: '3600 stale'}
+      - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a2", host="fixed", lease="l4"}', values: '_ 5x11'}
+      - {series: 'leasehold_kube_apiserver_lease_age_seconds{job="leasehold", cluster="a", instance="a1", host="retired", lease="l5"}', values: '300 stale'}
     promql_expr_test:
       - expr: &KubeAPIServerSilent sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdKubeAPIServerSilent"})
-        eval_time: 2m
+        eval_time: 1m
         exp_samples: []
       - expr: *KubeAPIServerSilent
         eval_time: 4m
-        exp_samples: [{labels: '{cluster="a", host="h1"}', value: 1}]
+        exp_samples: [{labels: '{cluster="a", host="h1"}', value: 1}, {labels: '{cluster="a", host="collected"}', value: 1}]
 
   - name: LeaseholdWritesSlow watches both ports and ignores lists
     interval: 1m

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -50,7 +51,9 @@ func StaticPod(path string) *staticpod.Local {
 	if pod == nil {
 		return nil
 	}
-	if config, err := kubeconfig.Load(""); errors.Is(err, kubeconfig.ErrNone) || err == nil && config.Trusts(pod.KubernetesCA()) {
+	config, err := kubeconfig.Load("")
+	unnamed := errors.Is(err, kubeconfig.ErrNone) && os.Getenv("KUBECONFIG") == "" // a mistyped one may mean another cluster
+	if unnamed || err == nil && config.Trusts(pod.KubernetesCA()) {
 		return pod
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/cert"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
@@ -46,8 +47,14 @@ func TestTheStaticPodReplacesOnlyAMissingKubeconfigOrThatOfItsKubernetesCluster(
 		return urls
 	}
 	pod := []string{"https://127.0.0.1:7443", "https://host2:7443"}
-	assert.Equal(t, pod, servers("", filepath.Join(dir, "missing")))
+	home := clientcmd.RecommendedHomeFile
+	t.Cleanup(func() { clientcmd.RecommendedHomeFile = home })
+	clientcmd.RecommendedHomeFile = filepath.Join(dir, "missing")
+	assert.Equal(t, pod, servers("", ""))
 	assert.Equal(t, pod, servers("", kubernetes))
 	assert.Equal(t, []string{"https://other"}, servers("", other))
 	assert.Equal(t, []string{"https://ca"}, servers(kubernetes, other))
+	t.Setenv("KUBECONFIG", filepath.Join(dir, "mistyped"))
+	_, err = Contexts("")
+	assert.ErrorIs(t, err, kubeconfig.ErrNone)
 }

@@ -24,14 +24,14 @@ import (
 )
 
 const (
-	apiPort, peerPort = "7443", "7543"
-	maxHosts          = 50
+	apiPort, peerPort, etcdPort = "7443", "7543", "7642"
+	maxHosts                    = 50
 	// imageName has a registry, so that a missing image is not pulled from Docker Hub.
 	imageName = "localhost/leasehold"
 )
 
-// StackedEtcd is the etcd member on the same host.
-const StackedEtcd = "https://127.0.0.1:2379"
+// StackedEtcd is the etcd member on the same host. kubeadm makes it listen on the loopback address of the cluster's IP family.
+const StackedEtcd = "https://127.0.0.1:2379,https://[::1]:2379"
 
 //go:embed pod.yaml.tmpl
 var podTemplate string
@@ -149,6 +149,11 @@ func (p Pod) validate() error {
 			fail("--%s: %.200q must be an absolute path of letters, digits and _./@+-", dir[0], dir[1])
 			continue
 		}
+		for _, taken := range []string{"/etc/kubernetes/manifests", "/var/lib/etcd"} {
+			if dir[0] != "cert-dir" && (contains(dir[1], taken) || contains(taken, dir[1])) {
+				fail("--%s must be separate from %s", dir[0], taken)
+			}
+		}
 		for _, other := range dirs[:i] {
 			if path.IsAbs(other[1]) && (contains(dir[1], other[1]) || contains(other[1], dir[1])) {
 				fail("--%s and --%s must be separate directories", other[0], dir[0])
@@ -158,6 +163,8 @@ func (p Pod) validate() error {
 	for _, endpoint := range p.EtcdEndpoints {
 		if u, err := url.Parse(endpoint); err != nil || u.Hostname() == "" || u.Port() == "" || strings.TrimSuffix(endpoint, "/") != "https://"+u.Host || !plain.MatchString(endpoint) {
 			fail("--move-etcd-endpoints: %.200q is not https://HOST:PORT", endpoint)
+		} else if u.Port() == etcdPort {
+			fail("--move-etcd-endpoints: %.200q is Leasehold's own port: name etcd's members", endpoint)
 		}
 	}
 	return errors.Join(found...)
@@ -171,7 +178,7 @@ func contains(dir, inner string) bool {
 func checkHost(host string) error {
 	ip, err := netip.ParseAddr(host)
 	switch name := strings.TrimSuffix(strings.ToLower(host), "."); {
-	case err != nil && len(validation.IsDNS1123Subdomain(name)) > 0:
+	case err != nil && (len(validation.IsDNS1123Subdomain(name)) > 0 || strings.Trim(name, "0123456789.") == ""):
 		return fmt.Errorf("%.200q is neither a DNS name nor an IP address; give no scheme or port", host)
 	case name == "localhost", err == nil && (!ip.Unmap().IsGlobalUnicast() || ip.Zone() != ""):
 		return fmt.Errorf("other hosts cannot reach %.200q", host)

@@ -87,6 +87,9 @@ func TestBadSettingsAreNamed(t *testing.T) {
 		`--backup-dir: "/$(HOME)" must be`:          func(p *Pod) { p.BackupDir = "/$(HOME)" },
 		"--data-dir and --backup-dir must be separ": func(p *Pod) { p.BackupDir = p.DataDir + "/backups" },
 		"--cert-dir and --backup-dir must be separ": func(p *Pod) { p.BackupDir = "/etc" }, // the Pod would see the CA's key
+		`"10.0.0.256" is neither`:                   func(p *Pod) { p.Address = "10.0.0.256" },
+		"separate from /var/lib/etcd":               func(p *Pod) { p.DataDir = "/var/lib/etcd/" },
+		"is Leasehold's own port":                   func(p *Pod) { p.EtcdEndpoints = []string{"https://127.0.0.1:7642"} },
 		"is not https://HOST:PORT":                  func(p *Pod) { p.EtcdEndpoints = []string{"shard:2379"} },
 	} {
 		pod := podOn("b", "a")

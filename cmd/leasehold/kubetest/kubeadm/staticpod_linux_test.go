@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 )
 
 const (
@@ -34,8 +35,9 @@ type podPart struct {
 
 func startPodTest(t *testing.T, verb string, args ...string) *podTest {
 	p := &podTest{operator: &operator{cluster: startCluster(t, verb, args...), manual: readPage(t, "kubeadm.md")}}
-	require.NoError(t, os.RemoveAll(p.shared("leasehold.tar")))
-	buildImage(t, p.shared("leasehold.tar"), staticpod.Default().Image)
+	archive := p.shared("leasehold-" + version.Number + ".tar")
+	require.NoError(t, os.RemoveAll(archive))
+	buildImage(t, archive, staticpod.Default().Image)
 	p.run(t, p.manual.block(t, "images import"), hosts...)
 	return p
 }
@@ -254,9 +256,13 @@ func (p *podTest) upgradeKubernetes(t *testing.T) {
 	p.witness.endure(t, p.operator, func() {
 		for _, host := range hosts {
 			p.do(t, "upgrade", fmt.Sprint(host), p.programs)
+			// The new kubelet restarts all static Pods.
+			p.await(t, 1, fmt.Sprintf(`[[ $(kubectl get node host%[1]d -o jsonpath={..kubeletVersion}) != v1.33.* ]]
+				kubectl -n kube-system wait --for=condition=Ready pod/{etcd,leasehold,kube-apiserver}-host%[1]d`, host))
+			p.await(t, host, apiServerReady)
 		}
 	})
-	p.await(t, 1, "said=$("+versions+"); [[ $said != *v1.33.* ]]")
+	assert.NotContains(t, p.on(t, 1, versions), "v1.33.")
 	p.assertOverrides(t, podOverride+",/events#https://localhost:2379")
 	p.awaitHealthy(t, 3)
 }

@@ -30,7 +30,10 @@ func TestStartRefusesAMainEtcdWhoseLeasesAreElsewhere(t *testing.T) {
 	w.putLease("kube-system/apiserver-one", "from before the shard")
 	w.refused("names a separate etcd for Leases", "start")
 	assert.Empty(t, w.stored("/registry/leasehold/"))
-	w.must("start", "--force")
+	w.delete("/registry/namespaces/kube-system")
+	w.delete(defaultNamespace)
+	w.delete(leases + "kube-system/apiserver-one")
+	w.must("start", "--force") // as for a restored shard whose sealed Leases were deleted
 }
 
 func TestLeasesMoveFromAShardAndBackToIt(t *testing.T) {

@@ -19,7 +19,7 @@ type Request struct {
 	Command    string   `json:"command"`                   // status, start, cut, back or finish; stay withdraws a back
 	Candidates bool     `json:"leaseCandidates,omitempty"` // start, back: LeaseCandidates move too
 	Gone       []string `json:"gone,omitempty"`            // cut: hosts or identity Leases of kube-apiservers that will not return
-	Force      bool     `json:"force,omitempty"`           // cut, back: pass over members that cannot relay; start: wait for no renewal
+	Force      bool     `json:"force,omitempty"`           // cut, back: pass over members that cannot relay; start: do not check the source
 	// WaitedSeconds is the time since the command's first round. The command does not wait for an obstacle that has recurred since.
 	WaitedSeconds float64 `json:"waitedSeconds,omitempty"`
 }

@@ -13,6 +13,9 @@ import (
 // checkSource returns nil if the Kubernetes cluster stores its Leases in the etcd that the nodes use. That may be an etcd for Leases
 // alone. The main etcd of such a cluster may have old Leases, so only a renewal is proof.
 func (r *round) checkSource(ctx context.Context) error {
+	if r.Force {
+		return nil
+	}
 	used, err := r.count(ctx, r.Etcd.Prefix("namespaces")+"kube-system", "") // every kube-apiserver creates it
 	if err != nil {
 		return err
@@ -23,7 +26,7 @@ func (r *round) checkSource(ctx context.Context) error {
 		return err
 	case namespaces+leases == 0:
 		return r.wrongEtcd()
-	case r.Force, used == 0 && namespaces > 0:
+	case used == 0 && namespaces > 0: // no kube-apiserver has started yet, here or with a shard
 		return nil
 	}
 	window := min(r.Quiet, renewal+2*time.Second)
