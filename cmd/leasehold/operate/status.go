@@ -21,7 +21,8 @@ func StatusCommand(node NodeFlags) *cobra.Command {
 		Long: `Show whether the cluster serves and what is wrong, and role, term, revision, lag and readiness of each node.
 
 With a kubeconfig it asks every node that the file names. On a node's own machine, --data-dir or --config asks that node, which asks the
-other members. That needs no kubeconfig, and works for the user that runs the server and for root.`,
+other members. That needs no kubeconfig, and works for the user that runs the server and for root.
+On a control plane host with the static Pod, this command, cluster, move and snapshot need no flags.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if output != "table" && output != "json" {

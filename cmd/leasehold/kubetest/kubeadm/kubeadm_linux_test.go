@@ -31,6 +31,7 @@ func TestPackage(t *testing.T) {
 		{"Faults", faults},
 		{"Outage", outage},
 		{"LostFlag", lostFlag},
+		{"ProxyDown", proxyDown},
 		{"RenewCertificates", renewCertificates},
 		{"AddHost", addHost},
 		{"Back", back},

@@ -38,8 +38,12 @@ func (m member) dropPackets(verb string) string {
 // memberFaults kills, freezes and unplugs each member, and logs what clients notice. Only clients of the member's own host may lose
 // their Leases. The members on host1 and host3 fail as the leader, that on host2 as a follower.
 func (p *podTest) memberFaults(t *testing.T, m member) {
+	for _, host := range hosts {
+		p.on(t, host, "systemctl restart kubelet") // it forgets earlier crashes
+	}
 	for _, fault := range []struct{ name, begin, end string }{
-		{"Killed", "kill -KILL $(" + m.process + ")", ":"}, // the kubelet restarts it
+		{"Killed", "kill -KILL $(" + m.process + ")", ":"},      // the kubelet restarts it at once
+		{"KilledAgain", "kill -KILL $(" + m.process + ")", ":"}, // and now after a back-off of 10 s
 		{"Frozen", "kill -STOP $(" + m.process + ")", "kill -CONT $(" + m.process + ")"},
 		{"Unplugged", m.dropPackets("-I"), m.dropPackets("-D")},
 	} {

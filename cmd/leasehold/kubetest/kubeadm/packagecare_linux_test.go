@@ -62,3 +62,16 @@ func addHost(t *testing.T, o *operator, w *witness) {
 			sed -i '/api: host4/,+1d' pki/cluster.yaml; leasehold kubeconfig --user admin --force`)
 	})
 }
+
+// proxyDown stops one host's proxy. Its kube-apiserver stays ready, so status must report it.
+func proxyDown(t *testing.T, o *operator, w *witness) {
+	const status = "leasehold status --kubeconfig admin.kubeconfig"
+	o.await(t, 1, `[[ $(`+status+`) = well:* ]]`)
+	o.on(t, 2, "systemctl stop leasehold-etcd-proxy")
+	o.await(t, 1, `[[ $(`+status+`) = *'the kube-apiserver on "host2" has not renewed'* ]]`)
+	o.on(t, 2, "systemctl start leasehold-etcd-proxy")
+	o.await(t, 1, `[[ $(`+status+`) = well:* ]]`)
+	o.await(t, 2, apiServerReady)
+	o.await(t, 1, "kubectl wait --for=condition=Ready node/host2")
+	w.settle(t)
+}

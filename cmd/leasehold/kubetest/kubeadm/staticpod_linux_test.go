@@ -142,6 +142,7 @@ func (p *podTest) commands(t *testing.T) {
 		assert.Contains(t, p.on(t, 1, leasehold+" status"), "well: all 3 nodes are ready")
 		assert.Contains(t, p.on(t, 1, leasehold+" move status"), "the Leases are in Leasehold")
 		assert.Contains(t, p.on(t, 1, leasehold+" cluster members"), "host3:7543")
+		assert.Contains(t, p.on(t, 1, leasehold+" snapshot save - | leasehold snapshot inspect -"), "kube-node-lease")
 	}
 	assert.Equal(t, "etcd/ca.crt\netcd/peer.crt\netcd/peer.key\nleasehold/bootstrapped",
 		p.on(t, 1, "find /proc/$("+process+")/root/etc/kubernetes/pki -type f -printf '%P\\n' | sort"))
