@@ -116,7 +116,13 @@ func newWorld(t *testing.T, o options) *world {
 }
 
 func (w *world) serve(number int) {
-	connect := func() hooked { return hooked{dial(w.t, w.etcd.urls).ActiveConnection(), w, number} }
+	connect := func() hooked {
+		client := dial(w.t, w.etcd.urls)
+		if w.options.loneMember { // or a call may find only that member connected
+			w.Eventually(func() error { _, err := client.Get(clientv3.WithRequireLeader(w.t.Context()), gateKey); return err })
+		}
+		return hooked{client.ActiveConnection(), w, number}
+	}
 	n, calls, bulk := &node{Node: w.Node(number)}, connect(), connect()
 	var main *etcd.Main
 	switch number {
