@@ -46,13 +46,17 @@ func (e *etcdMembers) start(t *testing.T, flags ...string) {
 	if slices.Contains(flags, "--peer-auto-tls") {
 		peers = e.urls("https", memberPeerOffset)
 	}
+	progress := "--watch-progress-notify-interval=5s"
+	if e.program == "old-etcd" {
+		progress = "--experimental-watch-progress-notify-interval=5s"
+	}
 	for i := range clients {
 		e.members = append(e.members, start(t, e.program, append(flags, "--name", fmt.Sprint("m", i), "--data-dir", t.TempDir(),
 			"--listen-client-urls", clients[i], "--advertise-client-urls", clients[i], "--listen-metrics-urls", metrics[i],
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i],
 			"--initial-cluster", "m0="+peers[0]+",m1="+peers[1]+",m2="+peers[2],
 			"--cert-file", e.server+".crt", "--key-file", e.server+".key", "--client-cert-auth", "--trusted-ca-file", e.clientCA,
-			"--watch-progress-notify-interval=5s", // as kubeadm sets it
+			progress, // as kubeadm sets it
 		)...))
 	}
 	for _, member := range e.members {

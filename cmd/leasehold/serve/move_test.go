@@ -48,7 +48,8 @@ func TestOnlyACallThatNeverLeftForTheMainEtcdMayBeRepeated(t *testing.T) {
 	require.NoError(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	main := grpc.NewServer(grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{*pair}, ClientAuth: tls.RequireAnyClientCert})))
+	main := grpc.NewServer(grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{*pair}, ClientAuth: tls.RequireAnyClientCert,
+		MaxVersion: tls.VersionTLS12}))) // as etcd 3.5.7
 	pb.RegisterKVServer(main, lostAnswers{})
 	go func() { _ = main.Serve(listener) }()
 	defer main.Stop()

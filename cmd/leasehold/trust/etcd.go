@@ -17,9 +17,10 @@ func (k *Keeper) Etcd() *tls.Config {
 	}}
 }
 
-// MainEtcd returns the TLS configuration for one connection to a Kubernetes cluster's main etcd.
+// MainEtcd returns the TLS configuration for one connection to a Kubernetes cluster's main etcd. Like kube-apiserver it accepts
+// TLS 1.2, since etcd 3.5.7 offers nothing newer.
 func (k *Keeper) MainEtcd() *tls.Config {
-	config := &tls.Config{MinVersion: k.config.MinVersion, RootCAs: poolOf(k.mainCA)}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: poolOf(k.mainCA)}
 	if pair := k.mainClient.value(); pair != nil {
 		config.Certificates = []tls.Certificate{*pair}
 	}

@@ -81,6 +81,8 @@ func restartWithoutLeasehold(t *testing.T, o *operator, w *witness) {
 	w.settle(t)
 	before := o.on(t, 1, scheduler)
 	o.on(t, hostOf(before), "mkdir -p /etc/kubernetes/patches")
+	// kubeadm restarts only a Pod whose manifest changes.
+	o.on(t, 1, "kubectl -n kube-system get configmap kubeadm-config -o yaml | sed 's/value: 1s/value: 2s/' | kubectl replace -f -")
 	w.observe(t, o, func() { o.restart(t, hostOf(before)) })
 	assert.NotEqual(t, before, o.on(t, 1, scheduler), "the manual says that a restart ends the leaders on that host")
 }
