@@ -256,14 +256,14 @@ func (p *podTest) upgradeKubernetes(t *testing.T) {
 	require.Contains(t, p.on(t, 1, versions), "v1.33.")
 	p.witness.endure(t, p.operator, func() {
 		for _, host := range hosts {
+			before := p.on(t, host, process)
 			p.do(t, "upgrade", fmt.Sprint(host), p.programs)
-			// The new kubelet restarts all static Pods.
-			p.await(t, 1, fmt.Sprintf(`[[ $(kubectl get node host%[1]d -o jsonpath={..kubeletVersion}) != v1.33.* ]]
-				kubectl -n kube-system wait --for=condition=Ready pod/{etcd,leasehold,kube-apiserver}-host%[1]d`, host))
-			p.await(t, host, apiServerReady)
+			// The kubelet of 1.34 replaces all static Pods, while the API still shows the former ones as ready.
+			p.await(t, host, `now=$(`+process+`); test "$now" != `+before+"\n"+nodeReady+"\n"+apiServerReady)
+			p.await(t, 1, fmt.Sprintf("kubectl -n kube-system wait --for=condition=Ready pod/{etcd,leasehold,kube-apiserver}-host%d", host))
 		}
 	})
-	assert.NotContains(t, p.on(t, 1, versions), "v1.33.")
+	p.await(t, 1, "said=$("+versions+"); [[ $said != *v1.33.* ]]")
 	p.assertOverrides(t, podOverride+",/events#https://localhost:2379")
 	p.awaitHealthy(t, 3)
 }
