@@ -113,7 +113,7 @@ func present(paths []string) []string {
 // looked returns a text that says where Load searched for a kubeconfig.
 func looked(rules *clientcmd.ClientConfigLoadingRules) string {
 	if list := os.Getenv(clientcmd.RecommendedConfigPathEnvVar); list != "" {
-		return fmt.Sprintf("KUBECONFIG is %q, and no such file is there", list)
+		return fmt.Sprintf("KUBECONFIG is %q, but no such file exists", list)
 	}
-	return fmt.Sprintf("neither %s nor %s is there", DevFile, filepath.Join(rules.Precedence...))
+	return fmt.Sprintf("neither %s nor %s exists", DevFile, filepath.Join(rules.Precedence...))
 }
