@@ -50,10 +50,10 @@ type Context struct {
 func (c *Config) Context(name string) (Context, error) {
 	name = cmp.Or(name, c.merged.CurrentContext)
 	if name == "" {
-		return Context{}, fmt.Errorf("%s: has no current context", c.source)
+		return Context{}, fmt.Errorf("%s has no current context; select one with --context", c.source)
 	}
 	if c.merged.Contexts[name] == nil {
-		return Context{}, fmt.Errorf("%s: has no context %q", c.source, name)
+		return Context{}, fmt.Errorf("%s has no context %q", c.source, name)
 	}
 	context, err := c.resolve(name)
 	if err != nil {

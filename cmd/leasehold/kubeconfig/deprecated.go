@@ -41,7 +41,7 @@ func Read(path string) (File, error) {
 	for _, named := range raw.Contexts {
 		user := cmp.Or(config.merged.AuthInfos[named.Context.AuthInfo], &api.AuthInfo{})
 		if user.Exec != nil || user.AuthProvider != nil || user.Username != "" {
-			return File{}, fmt.Errorf("%s: context %s: only bearer tokens and client certificates are understood", path, named.Name)
+			return File{}, fmt.Errorf("%s: context %s: only bearer tokens and client certificates are supported", path, named.Name)
 		}
 		context, err := config.Context(named.Name)
 		if err != nil {

@@ -40,7 +40,7 @@ func Parse(path string, data []byte) (*api.Config, error) {
 		marks += bytes.Count(data, []byte(mark))
 	}
 	if marks > mostMarks {
-		return nil, errors.New("has too many values for a kubeconfig")
+		return nil, errors.New("too many values for a kubeconfig")
 	}
 	if err := textfile.CheckAliases(data); err != nil {
 		return nil, err
@@ -86,17 +86,7 @@ func addMissing[V any](to, from map[string]*V) {
 // CheckFiles returns an error if a file that a context names is too large: client-go would read it whole. A pipe can be read only once,
 // so its content replaces its path in config. The name "" means the current context.
 func CheckFiles(config *api.Config, name string) error {
-	context := config.Contexts[cmp.Or(name, config.CurrentContext)]
-	if context == nil {
-		return nil
-	}
-	var paths []string
-	if cluster := config.Clusters[context.Cluster]; cluster != nil {
-		paths = append(paths, cluster.CertificateAuthority)
-	}
-	if user := config.AuthInfos[context.AuthInfo]; user != nil {
-		paths = append(paths, user.ClientCertificate, user.ClientKey, user.TokenFile)
-	}
+	paths := namedFiles(config, name)
 	for i, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil || slices.Contains(paths[:i], path) {
@@ -111,6 +101,21 @@ func CheckFiles(config *api.Config, name string) error {
 		}
 	}
 	return nil
+}
+
+// namedFiles returns the paths in a context's cluster and user, also the empty ones.
+func namedFiles(config *api.Config, name string) (paths []string) {
+	context := config.Contexts[cmp.Or(name, config.CurrentContext)]
+	if context == nil {
+		return nil
+	}
+	if cluster := config.Clusters[context.Cluster]; cluster != nil {
+		paths = append(paths, cluster.CertificateAuthority)
+	}
+	if user := config.AuthInfos[context.AuthInfo]; user != nil {
+		paths = append(paths, user.ClientCertificate, user.ClientKey, user.TokenFile)
+	}
+	return paths
 }
 
 func inline(config *api.Config, path string, data []byte) {

@@ -26,6 +26,7 @@ const DefaultHelp = "(default the files in KUBECONFIG, else " + DevFile + ", els
 type Config struct {
 	merged api.Config
 	source string // the files, for errors
+	files  []string
 	rules  *clientcmd.ClientConfigLoadingRules
 }
 
@@ -56,7 +57,7 @@ func Load(path string) (*Config, error) {
 			return nil, fmt.Errorf("%s: %w", DevFile, err)
 		}
 	}
-	return &Config{merged: *merged, source: strings.Join(files, ", "), rules: rules}, nil
+	return &Config{merged: *merged, source: strings.Join(files, ", "), files: files, rules: rules}, nil
 }
 
 // New returns a Config that was not read from a kubeconfig file. source must be the LocationOfOrigin of its contexts.
@@ -84,12 +85,18 @@ func (c *Config) Trusts(caFile string) bool {
 // Source names the files that were read.
 func (c *Config) Source() string { return c.source }
 
+// Files returns the files on which a context depends: the kubeconfigs, and those that the context names. "" is the current context.
+// Call it before Context, which replaces the path of a pipe by its content.
+func (c *Config) Files(context string) []string {
+	return slices.Concat(c.files, slices.DeleteFunc(namedFiles(&c.merged, context), func(path string) bool { return path == "" }))
+}
+
 // checkImplicit returns an error if DevFile names a program or a token file. The working directory may hold another user's files, and
 // a file that the user did not name must neither run a program nor send a secret to a server.
 func checkImplicit(config *api.Config) error {
 	for name, user := range config.AuthInfos {
 		if user.Exec != nil || user.AuthProvider != nil || user.TokenFile != "" {
-			return fmt.Errorf("user %q names a program or a token file, which is used only if --kubeconfig or KUBECONFIG names this kubeconfig", name)
+			return fmt.Errorf("user %q has a credential plugin or a token file; to allow that, select this file with --kubeconfig or KUBECONFIG", name)
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func EncodeCertificateIn(namespace string, servers []Server, ca []byte, user str
 
 func encode(namespace string, servers []Server, ca []byte, user string, by clientcmd.AuthInfo) ([]byte, error) {
 	if block, _ := pem.Decode(ca); block == nil {
-		return nil, errors.New("certificate authority is not PEM")
+		return nil, errors.New("the CA certificate is not in PEM format")
 	}
 	raw := clientcmd.Config{
 		APIVersion:     "v1",

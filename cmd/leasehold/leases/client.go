@@ -43,11 +43,11 @@ type server struct {
 }
 
 func newClient(o options) (*client, error) {
-	config, err := kubeconfig.Load(o.kubeconfig)
+	config, err := o.kube.Load()
 	if err != nil {
-		return nil, fmt.Errorf("--kubeconfig: %w", err)
+		return nil, err
 	}
-	contexts, err := contextsOf(config, o.context)
+	contexts, err := contextsOf(config, o.kube.Context)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (c *client) page(ctx context.Context, namespace string, query url.Values, t
 		return p, fmt.Errorf("read the Leases of %s: %w", c.servers[0].URL, cmp.Or(context.Cause(ctx), err))
 	}
 	if p.Kind != "LeaseList" {
-		return p, fmt.Errorf("the answer of %s is not a list of Leases", c.servers[0].URL)
+		return p, fmt.Errorf("the response of %s is not a list of Leases", c.servers[0].URL)
 	}
 	return p, nil
 }
@@ -181,7 +181,7 @@ func (c *client) get(ctx context.Context, namespace string, query url.Values) (i
 		var status refusal
 		_ = json.NewDecoder(io.LimitReader(response.Body, 1<<16)).Decode(&status) // a proxy may answer without a Status
 		status.Code = int32(response.StatusCode)
-		return nil, fmt.Errorf("%s answers %d: %w", at.URL, status.Code, &status)
+		return nil, fmt.Errorf("%s responded with %d: %w", at.URL, status.Code, &status)
 	}
 	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
 		c.ahead.Store(int64(clockAhead(date, sent, time.Now())))

@@ -6,38 +6,51 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/leasename"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
 type options struct {
 	filter
-	kubeconfig, context, output string
-	watch                       bool
+	kube                 *kubeflags.Flags
+	output               string
+	watch, allNamespaces bool
 }
 
 // Command returns the command leases.
 func Command() *cobra.Command {
-	var o options
+	o := options{kube: &kubeflags.Flags{}}
 	command := &cobra.Command{
-		Use:   "leases [[NAMESPACE/]NAME] [-n NAMESPACE] [-l SELECTOR] [--holder TEXT] [--expired] [--watch] [-o json]",
-		Short: "Show who holds which Lease, since when, and who is about to lose it",
-		Long: `Show who holds which Lease, since when, and who is about to lose it.
+		Use:   "leases [[NAMESPACE/]NAME]",
+		Short: "Show who holds each Lease, and the result of a job's last run",
+		Long: `Show who holds each Lease, since when, and which ones are about to expire.
 
-It works with Leasehold and with any Kubernetes cluster, and needs only the rights to list and watch Leases. The exit status is 0 if the
-Leases could be read, whatever their state.`,
+With the NAME of a Lease that "leasehold lock" uses, it also shows the last run: its host, its time and its exit status.
+
+It works with Leasehold and with any Kubernetes cluster, and needs only permission to list and watch Leases. It lists all namespaces by
+default. The exit status is 0 if the Leases could be read, whatever their state.`,
+		Example: `  # List the Leases of all namespaces, those at risk first
+  leasehold leases
+
+  # Did last night's job run, where, and did it succeed?
+  leasehold leases backup
+
+  # Watch the leader elections in one namespace
+  leasehold leases -n kube-system --watch`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if o.allNamespaces { // it overrides --namespace, as in kubectl
+				o.namespace = ""
+			}
 			if len(args) == 1 {
-				if err := o.setName(args[0]); err != nil {
+				if o.namespace, o.name, err = leasename.Parse(args[0], o.namespace); err != nil {
 					return err
 				}
 			}
@@ -53,44 +66,26 @@ Leases could be read, whatever their state.`,
 			return o.explain(o.run(cmd.Context(), c, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 		},
 	}
+	o.kube.Add(command)
 	flags := command.Flags()
-	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "file that names the server and the user "+kubeconfig.DefaultHelp)
-	flags.StringVar(&o.context, "context", "", "context of the kubeconfig (default the current one)")
-	flags.StringVarP(&o.namespace, "namespace", "n", "", "only this namespace (default all)")
-	flags.StringVarP(&o.selector, "selector", "l", "", "only Leases with these labels, as in kubectl")
-	flags.StringVar(&o.holder, "holder", "", "only Leases whose holder contains this text")
-	flags.BoolVar(&o.expired, "expired", false, "only expired Leases")
-	flags.StringVarP(&o.output, "output", "o", "table", "table or json")
-	flags.BoolVarP(&o.watch, "watch", "w", false, "keep the table live until q or an interrupt; into a pipe or as JSON, print a line for each change")
+	flags.StringVarP(&o.namespace, "namespace", "n", "", "list only this namespace (default all)")
+	flags.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "list all namespaces, even if --namespace is set")
+	flags.StringVarP(&o.selector, "selector", "l", "", "label selector, as in kubectl")
+	flags.StringVar(&o.holder, "holder", "", "list only Leases whose holder contains this text")
+	flags.BoolVar(&o.expired, "expired", false, "list only expired Leases")
+	flags.StringVarP(&o.output, "output", "o", "table", "output format: table or json")
+	flags.BoolVarP(&o.watch, "watch", "w", false, "keep the table current until q or Ctrl-C; in a pipe or with -o json, print a line for each change")
 	return command
-}
-
-// setName takes a name as the table prints it, with or without its namespace.
-func (o *options) setName(text string) error {
-	o.name = text
-	if namespace, name, found := strings.Cut(text, "/"); found {
-		if o.namespace != "" && o.namespace != namespace {
-			return fmt.Errorf("--namespace: %q is not the namespace of %q", o.namespace, text)
-		}
-		o.namespace, o.name = namespace, name
-	}
-	if problems := validation.IsDNS1123Subdomain(o.name); len(problems) > 0 {
-		return fmt.Errorf("%q is no name of a Lease: %s", o.name, problems[0])
-	}
-	return nil
 }
 
 func (o options) validate() error {
 	if o.output != "table" && o.output != "json" {
-		return fmt.Errorf("--output: %q is neither table nor json", o.output)
-	}
-	if problems := validation.IsDNS1123Label(o.namespace); o.namespace != "" && len(problems) > 0 {
-		return fmt.Errorf("--namespace: %q is invalid: %s", o.namespace, problems[0])
+		return fmt.Errorf("--output: must be table or json, not %q", o.output)
 	}
 	if _, err := labels.Parse(o.selector); err != nil {
 		return fmt.Errorf("--selector: %w", err)
 	}
-	return nil
+	return leasename.CheckNamespace(o.namespace)
 }
 
 func (o options) run(ctx context.Context, c *client, out, messages io.Writer) error {
@@ -100,7 +95,7 @@ func (o options) run(ctx context.Context, c *client, out, messages io.Writer) er
 	}
 	if err != nil {
 		if o.output == "table" && codeOf(err) == 0 {
-			fmt.Fprintln(out, "NO ANSWER: the leases could not be read")
+			fmt.Fprintln(out, "NO RESPONSE: the Leases could not be read")
 		}
 		return err
 	}
@@ -129,7 +124,7 @@ func (o options) explain(err error) error {
 	}
 	text := printable.Line(err.Error())
 	if codeOf(err) == http.StatusForbidden && o.namespace == "" {
-		text += "\nname a namespace that you may read: -n NS"
+		text += "\nuse -n to select a namespace that you have permission to read"
 	}
 	return errors.New(text)
 }

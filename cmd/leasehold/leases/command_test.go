@@ -112,7 +112,7 @@ func TestWatchNoticesAHangAndResumesWithoutLosingAChange(t *testing.T) {
 	await("NOT LIVE since .* no answer within")
 	server.Depose("a", "x")() // a new list would miss this holder
 	undo()
-	await("(?s)a/x +leaseholdtest.*given back")
+	await("(?s)a/x +leaseholdtest.*released")
 	await("live again")
 }
 
@@ -158,7 +158,7 @@ func TestFiltersAddUpAcrossPages(t *testing.T) {
 	}))
 	for flags, want := range map[string]string{
 		"":                       `RENEWAL\nb/x .*expired.*\na/x .*\n\nand 1 heartbeat`,
-		"-n a":                   `^well: 2 leases, all renewed on time\n\n.*\nx .*\ny .*\n$`,
+		"-n a":                   `^healthy: 2 leases, all renewed on time\n\n.*\nx .*\ny .*\n$`,
 		"-n a -l app=x":          `RENEWAL\nx .*\n$`,
 		"x":                      `RENEWAL\nb/x .*\na/x .*\n$`,
 		"a/y":                    `RENEWAL\ny .*\n$`,
@@ -189,7 +189,7 @@ func TestAnotherNodeAnswersUnlessAContextIsNamed(t *testing.T) {
 	file := flagFor(t, broken, serve(t, proxyTo(t, leaseholdtest.Start(t)).ServeHTTP))
 	assert.Equal(t, "no leases yet\n", program.MustRun(t, "leases", file))
 	out, err := program.Run(t, "leases", file, "--context=node-1")
-	assert.Contains(t, out, "NO ANSWER")
+	assert.Contains(t, out, "NO RESPONSE")
 	assert.ErrorContains(t, err, broken.Host)
 }
 
@@ -219,16 +219,16 @@ func TestFailuresNameTheirCause(t *testing.T) {
 	}))
 	other := flagFor(t, serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
 	for want, args := range map[string][]string{
-		"at the cluster scope\nname a namespace that you may read: -n NS": {guest},
+		"at the cluster scope\nuse -n to select a namespace": {guest},
 
-		`answers 403: no watch\x1b`:     {listOnly, "-w"},
-		"is not a list of Leases":       {other},
-		`--output: "yaml"`:              {guest, "-oyaml"},
-		`--namespace: "a/b" is invalid`: {guest, "-na/b"},
-		`"x,y" is no name`:              {guest, "x,y"},
-		`"a" is not the namespace`:      {guest, "-na", "b/x"},
-		"--selector: ":                  {guest, "-la in"},
-		`has no context "x"`:            {guest, "--context=x"},
+		`responded with 403: no watch\x1b`: {listOnly, "-w"},
+		"is not a list of Leases":          {other},
+		`table or json, not "yaml"`:        {guest, "-oyaml"},
+		`invalid namespace "a/b"`:          {guest, "-na/b"},
+		`invalid Lease name "x,y"`:         {guest, "x,y"},
+		`does not match --namespace "a"`:   {guest, "-na", "b/x"},
+		"--selector: ":                     {guest, "-la in"},
+		`has no context "x"`:               {guest, "--context=x"},
 	} {
 		_, err := program.Run(t, append([]string{"leases"}, args...)...)
 		assert.ErrorContains(t, err, want)

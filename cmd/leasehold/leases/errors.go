@@ -11,14 +11,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-var errWentBack = errors.New("the server's resourceVersion went back")
+var errWentBack = errors.New("the server's resourceVersion decreased, as after a restore")
 
 // refusal is a server's error, sent as an answer or as an event of a watch.
 type refusal metav1.Status
 
 func (r *refusal) Error() string { return cmp.Or(r.Message, http.StatusText(int(r.Code))) }
 
-func silence(timeout time.Duration) error { return fmt.Errorf("no answer within %v", timeout) }
+func silence(timeout time.Duration) error { return fmt.Errorf("no response within %v", timeout) }
 
 // codeOf returns the HTTP status of a refusal, and 0 for other errors.
 func codeOf(err error) int32 {

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
@@ -18,6 +20,8 @@ type record struct {
 	Expires     metav1.MicroTime `json:"expires"`
 	Transitions int32            `json:"transitions"`
 	State       string           `json:"state"`
+	Once        string           `json:"once,omitempty"`
+	LastRun     lastrun.Run      `json:"lastRun,omitzero"`
 	Deleted     bool             `json:"deleted,omitempty"`
 }
 
@@ -25,7 +29,7 @@ func (r row) record() record {
 	return record{
 		Namespace: r.namespace, Name: r.name, Holder: r.holder,
 		Since: metav1.NewMicroTime(r.since), Renewed: metav1.NewMicroTime(r.renewed), Expires: metav1.NewMicroTime(r.expires()),
-		Transitions: r.transitions, State: r.rank.state(),
+		Transitions: r.transitions, State: r.rank.state(), Once: r.once, LastRun: ptr.Deref(r.lastRun, lastrun.Run{}),
 	}
 }
 

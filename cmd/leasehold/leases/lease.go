@@ -4,14 +4,22 @@ import (
 	"cmp"
 	"regexp"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 )
 
 const day = 24 * time.Hour
 
 // object is the part of a Lease's JSON that the command reads.
 type object struct {
-	Metadata struct{ Namespace, Name, ResourceVersion string }
-	Spec     struct {
+	Metadata struct {
+		Namespace, Name, ResourceVersion string
+		Annotations                      struct { // those of package lastrun; others would only take memory
+			LastRun string `json:"leasehold/last-run"`
+			Once    string `json:"leasehold/once"`
+		}
+	}
+	Spec struct {
 		HolderIdentity                         string
 		AcquireTime, RenewTime                 time.Time
 		LeaseDurationSeconds, LeaseTransitions int32
@@ -25,6 +33,8 @@ type lease struct {
 	since, renewed       time.Time // by the holder's clock; zero if unset
 	duration             time.Duration
 	transitions          int32
+	once                 string       // the last key of leasehold lock --once
+	lastRun              *lastrun.Run // nil without a valid record
 
 	ahead time.Duration // how far the holder's clock is ahead of the server's
 	late  time.Time     // of the last renewal that came when the Lease was at risk
@@ -40,6 +50,7 @@ func (o object) lease() *lease {
 		holder: s.HolderIdentity, shortHolder: cmp.Or(uuidSuffix.ReplaceAllString(s.HolderIdentity, ""), s.HolderIdentity),
 		since: s.AcquireTime, renewed: s.RenewTime,
 		duration: time.Duration(s.LeaseDurationSeconds) * time.Second, transitions: s.LeaseTransitions,
+		once: m.Annotations.Once, lastRun: lastrun.Decode(m.Annotations.LastRun),
 	}
 }
 
@@ -133,11 +144,11 @@ func (r row) runsOut() bool { return r.left < r.duration/3 }
 func (r row) renewal(now time.Time) string {
 	switch {
 	case r.holder == "" && r.renewed.IsZero() && r.transitions > 0:
-		return "given back"
+		return "released"
 	case r.holder == "" && r.renewed.IsZero():
 		return "never held"
 	case r.holder == "":
-		return "given back " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
+		return "released " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.touched().IsZero():
 		return "never renewed"
 	case r.duration <= 0:

@@ -42,6 +42,9 @@ func frame(b *board, t terminal) string {
 func sections(b *board) (head string, rows []row, foot string) {
 	rows = b.rows()
 	head = verdict(b, rows) + "\n"
+	if b.filter.name != "" {
+		return head, rows, runs(rows)
+	}
 	all := len(rows)
 	if b.filter == (filter{}) {
 		rows = slices.DeleteFunc(rows, func(r row) bool { return r.rank == heartbeat })

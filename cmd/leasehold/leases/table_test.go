@@ -9,6 +9,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
@@ -56,11 +59,11 @@ node/w-2        w-2                    -      `+red+`expired 9m ago`+plain+`
 data/repair     cassandra-rep…-fr9gj   6h     `+red+`expired 12m ago`+plain+`
 a/scheduler     cp-1                   6h     on time
 a/unlimited     cp-2                   6h     no time limit
-a/released      -                      -      given back 2h ago
+a/released      -                      -      released 2h ago
 a/old           report-01              6h     expired 19d ago
 
 and 1 heartbeat on time, listed with -n, -l or --holder
-`, table(fleet(filter{}), terminal{width: 63, colour: true}))
+`, table(fleet(filter{}), terminal{width: 61, colour: true}))
 	assert.Contains(t, table(fleet(filter{}), terminal{}), "data/repair     cassandra-repair-mc7xkmbts-fr9gj   6h     expired 12m ago\n")
 }
 
@@ -78,13 +81,13 @@ a/old                                             6h
 
 func TestVerdictSpeaksOfWhatTheFiltersLeave(t *testing.T) {
 	for want, b := range map[string]*board{
-		"no leases yet":                                      boardOf(filter{}),
-		"no lease has these labels":                          boardOf(filter{selector: "a"}),
-		"none of 8 leases matches":                           fleet(filter{holder: "cp-", expired: true}),
-		"well: 2 leases, 1 renewed on time and none at risk": fleet(filter{holder: "cp-"}),
-		"well: 1 lease expired more than a day ago":          fleet(filter{holder: "report", expired: true}),
-		"EXPIRED: 1, the last 12m ago":                       fleet(filter{holder: "rep"}),
-		"AT RISK: a/y has 2s left, and 1 more":               boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
+		"no leases yet":             boardOf(filter{}),
+		"no lease has these labels": boardOf(filter{selector: "a"}),
+		"none of 8 leases matches":  fleet(filter{holder: "cp-", expired: true}),
+		"healthy: 2 leases, 1 renewed on time and none at risk": fleet(filter{holder: "cp-"}),
+		"healthy: 1 lease expired more than a day ago":          fleet(filter{holder: "report", expired: true}),
+		"EXPIRED: 1, the last 12m ago":                          fleet(filter{holder: "rep"}),
+		"AT RISK: a/y has 2s left, and 1 more":                  boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
 	} {
 		assert.Equal(t, want, verdict(b, b.rows()))
 	}
@@ -152,6 +155,25 @@ func TestACleanHandOverRaisesNoAlarm(t *testing.T) {
 	released.duration = time.Second // as client-go writes it
 	for i, l := range []*lease{released, sample("a/x", "two", 2)} {
 		b.apply(update{kind: written, at: at(1 + i), leases: []*lease{l}})
-		assert.Regexp(t, "^well: [^\x1b]*$", table(b, terminal{width: 80, colour: true}))
+		assert.Regexp(t, "^healthy: [^\x1b]*$", table(b, terminal{width: 80, colour: true}))
+	}
+}
+
+func TestAnOldResultNeverPassesForTheLatestRun(t *testing.T) {
+	record := lastrun.Run{Host: "host\u009b1", Started: metav1.NewMicroTime(at(-7200)), Finished: metav1.NewMicroTime(at(-3600))}.Encode()
+	for _, c := range []struct {
+		record, holder string
+		acquired       int
+		want           string
+	}{
+		{record, "", -7200, `^healthy: the last run, 60m ago on host\\u009b1, succeeded\n(?s).*Last run: +succeeded\n  Host: +host\\u009b1\n`},
+		{record, "", -600, `^healthy: 1 lease(?s).*Last run: +started 2026-01-02 11:50:00 UTC, and recorded no result\nEarlier run: +succeeded`},
+		{record, "host2", -600, `^EXPIRED(?s).*Last run: +started .* on host2, and stopped renewing without a result\nEarlier run: +succeeded`},
+		{strings.Replace(record, "exitStatus", "other", 1), "", -7200, `recorded no result\n$`},
+	} {
+		var o object
+		o.Metadata.Name, o.Metadata.Annotations.LastRun, o.Metadata.Annotations.Once = "job", c.record, "key"
+		o.Spec.HolderIdentity, o.Spec.AcquireTime, o.Spec.RenewTime, o.Spec.LeaseDurationSeconds = c.holder, at(c.acquired), at(-300), 15
+		assert.Regexp(t, c.want, table(boardOf(filter{name: "job"}, o.lease()), terminal{}))
 	}
 }

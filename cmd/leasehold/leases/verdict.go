@@ -24,6 +24,8 @@ func verdict(b *board, rows []row) string {
 		return notLive(b)
 	case len(rows) == 0:
 		return nothing(b)
+	case b.filter.name != "" && len(rows) == 1 && rows[0].rank == free && rows[0].lastRunIsLatest():
+		return runVerdict(b, *rows[0].lastRun)
 	case count[atRisk] > 0:
 		return risk(b, rows[:count[atRisk]], count[expired])
 	case count[expired] > 0:
@@ -32,13 +34,13 @@ func verdict(b *board, rows []row) string {
 		}
 		return fmt.Sprintf("EXPIRED: %d, the last %s ago", count[expired], span(-rows[0].left))
 	case b.filter.expired:
-		return fmt.Sprintf("well: %s expired more than a day ago", plural(len(rows), "lease"))
+		return fmt.Sprintf("healthy: %s expired more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):
-		return fmt.Sprintf("well: %s, %d renewed on time and none at risk", plural(len(rows), "lease"), onTime)
+		return fmt.Sprintf("healthy: %s, %d renewed on time and none at risk", plural(len(rows), "lease"), onTime)
 	case onTime == 1:
-		return "well: 1 lease, renewed on time"
+		return "healthy: 1 lease, renewed on time"
 	}
-	return fmt.Sprintf("well: %d leases, all renewed on time", onTime)
+	return fmt.Sprintf("healthy: %d leases, all renewed on time", onTime)
 }
 
 func notLive(b *board) string {

@@ -71,13 +71,14 @@ type contender struct {
 }
 
 // start starts a contender. The kernel kills its wrapper when the calling thread ends.
-func (s *seat) start(binary, name string) (*contender, error) {
+func (s *seat) start(binary, name string, flags []string) (*contender, error) {
 	output, input, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer output.Close()
-	cmd := exec.Command(binary, "lock", s.lock.name, "-q", "--kubeconfig", s.kubeconfig, "--", "/bin/sh", "-c", work, "work", name, s.lock.out.Name())
+	cmd := exec.Command(binary, slices.Concat([]string{"lock", s.lock.name, "-q", "--kubeconfig", s.kubeconfig}, flags,
+		[]string{"--", "/bin/sh", "-c", work, "work", name, s.lock.out.Name()})...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(setting string) bool { return strings.HasPrefix(setting, "LEASEHOLD_") })
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, s.lock.log, s.lock.log, childAttributes()
 	if err := cmd.Start(); err != nil {

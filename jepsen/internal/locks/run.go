@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,7 @@ type run struct {
 	seats      []*seat
 	free       []*seat // the one that has been empty for longest comes first
 	started    int
+	flags      []string // further flags of each contender
 	nextStart  time.Time
 	err        error
 }
@@ -67,12 +69,16 @@ func Run(ctx context.Context, healed <-chan struct{}, o Options) error {
 
 // runLocks runs one lock for each of the first faults.
 func runLocks(ctx context.Context, healed <-chan struct{}, o Options, first []fault) error {
-	if err := exec.CommandContext(ctx, o.Binary, "lock", "--help").Run(); err != nil {
+	help, err := exec.CommandContext(ctx, o.Binary, "lock", "--help").Output()
+	if err != nil {
 		return fmt.Errorf("%s has no command lock: %w", o.Binary, err)
 	}
 	runtime.LockOSThread() // the wrappers die with this thread
 	defer runtime.UnlockOSThread()
 	r := &run{Options: o, random: rand.New(rand.NewPCG(o.Seed, 0)), lastFaults: time.Now().Add(o.Faults)}
+	if bytes.Contains(help, []byte("--grace-period")) { // older releases have none; the default would cost many hand-overs
+		r.flags = []string{"--grace-period=2s"}
+	}
 	defer r.close()
 	if err := r.open(first); err != nil {
 		return err
@@ -127,7 +133,7 @@ func (r *run) startOne() {
 	}
 	s := r.free[0]
 	r.free, r.started, r.nextStart = r.free[1:], r.started+1, time.Now().Add(startEvery)
-	c, err := s.start(r.Binary, fmt.Sprint("c", r.started))
+	c, err := s.start(r.Binary, fmt.Sprint("c", r.started), r.flags)
 	if r.fail(err); err == nil {
 		s.lock.seated = append(s.lock.seated, c)
 		s.lock.dwell()

@@ -62,6 +62,8 @@ func TestLock(t *testing.T) {
 	}
 	maps.Copy(scenes, manners)
 	maps.Copy(scenes, examples)
+	maps.Copy(scenes, unattended)
+	maps.Copy(scenes, renewals)
 	s.together(t, scenes)
 	s.together(t, map[string]func(*scene){"FiveContendersCountWhileTheRaftLeaderIsKilled": (*scene).count})
 }
@@ -105,7 +107,7 @@ func (s *scene) cutOff(cut func(*devtest.Relay)) {
 	s.handOver("A", "B")
 	s.logTimes(at)
 	assert.Equal(s.t, statusLost, a.status())
-	assert.Contains(s.t, a.Output(), "lost, and the command was ended: https://"+l.Address())
+	assert.Contains(s.t, a.Output(), "lost the Lease, and terminated the command: https://"+l.Address())
 }
 
 func (s *scene) shortOutage() {

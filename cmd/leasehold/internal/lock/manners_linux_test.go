@@ -41,6 +41,8 @@ func (s *scene) statuses() {
 	s.expect(`umask 027; LEASE_TOKEN=old $L -- sh -c 'umask; env | grep LEASE_TOKEN; echo "$@"' sh --help -- 'a b'`, 0, `^0027\nLEASE_TOKEN=\d+\n--help -- a b\n$`)
 	s.expect(`exec 3<<<three; $L -- sh -c 'cat <&3' && test "$(ls /proc/self/fd)" = "$($L -- ls /proc/self/fd)"`, 0, `^three\n$`)
 	s.expect(`nohup $L -- sh -c 'kill -HUP $$; echo survived'`, 0, `^survived\n$`)
+	s.expect(`env -u PATH "$(command -v leasehold)" lock $LEASE -- echo found`, 0, `^found\n$`)
+	s.expect(`LISTEN_PID=$$ WATCHDOG_PID=1 exec $L -- sh -c 'echo $((LISTEN_PID - $$)) $WATCHDOG_PID'`, 0, `^0 1\n$`)
 	s.expect(`$L -- ./plain`, 0, `^no interpreter named\n$`)
 	s.expect(`$L --once 0 -- ./orphan || { echo $?; $L --once 0 -- echo ran; }`, 0, `cannot run "./orphan": its interpreter.*\n127\nran\n$`)
 	s.expect(`leasehold -n default lock $LEASE -- sh -c 'exit 3'`, 3, `^$`)
@@ -54,7 +56,10 @@ func (s *scene) badInput() {
 	s.expect(`$L --wiat 0 -- true`, 125, `unknown flag`)
 	s.expect(`$L --once "" -- true`, 125, `--once: the key is empty`)
 	s.expect(`$L --duration 14s -- true`, 125, `--duration`)
-	s.expect(`leasehold lock My/Job -- true`, 125, `"My/Job" is invalid`)
+	s.expect(`leasehold lock Nightly_Backup -- true`, 125, `try "nightly-backup"`)
+	s.expect(`leasehold lock -n a b/job -- true`, 125, `does not match --namespace`)
+	s.expect(`$L --grace-period -1s -- true`, 125, `--grace-period`)
+	s.expect(`$L --signal-mode all -- true`, 125, `must be group or command`)
 	s.expect(`KUBECONFIG=missing KUBERNETES_SERVICE_HOST=127.0.0.1 $L -- true`, 125, `KUBECONFIG is "missing"`)
 	s.expect(`sed -E '/^    (token|client-)/d; s/^  user:$/  user: {token: wrong}/' kubeconfig > wrong; $L --kubeconfig wrong -- true`, 125, `Unauthorized|credentials`)
 	_, err := s.leases().Get(s.t.Context(), s.lease, metav1.GetOptions{})
@@ -62,9 +67,9 @@ func (s *scene) badInput() {
 }
 
 func (s *scene) signals() {
-	a := s.lock(`bash -c 'trap : TERM INT HUP QUIT USR1 USR2; listen; :'`)
+	a := s.lock(`bash -c 'trap : TERM INT HUP QUIT USR1 USR2 ABRT ALRM; listen; :'`)
 	a.awaitOutput("ready")
-	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
+	for _, signal := range append([]syscall.Signal{syscall.SIGTERM}, forwarded...) {
 		got := "got " + unix.SignalName(signal)
 		before := strings.Count(a.Output(), got)
 		s.signal(signal, a.pid())
@@ -84,10 +89,16 @@ func (s *scene) signalledWaiter() {
 	c := s.waiter("C")
 	s.signal(syscall.SIGKILL, s.child(c.pid()))
 	assert.Equal(s.t, 125, c.status())
+
+	d := s.waiter("D")
+	s.signal(syscall.SIGWINCH, d.pid())
+	s.signal(syscall.SIGABRT, d.pid())
+	assert.Equal(s.t, 128+6, d.status())
+	assert.NotContains(s.t, d.Output(), "goroutine")
 }
 
 func (s *scene) leftovers() {
-	a := s.holder(`sh -c 'setsid work A deaf & until [ -e end ]; do sleep 0.2; done; exit 3'`)
+	a := s.holder(`sh -c 'setsid work A deaf & until [ -e end ]; do sleep 0.2; done; exit 3'`, "--grace-period=1s")
 	s.waiter("B")
 	s.write("end", "")
 	assert.Equal(s.t, 3, a.status())
@@ -169,6 +180,9 @@ func (s *scene) terminal() {
 	press("\x1a", "^Z")
 	s.write("go", "")
 	bash.awaitOutput("through")
+
+	press("leasehold lock $LEASE --grace-period 1h -- sh -c 'sleep 600 &'\n", "waiting up to")
+	press("\x03", "terminated sleep")
 
 	press("$L ./ask &\n", "ready")
 	press("fg\n", "./ask")

@@ -40,10 +40,16 @@ func TestMain(m *testing.M) {
 	}
 }
 
+var forwarded = []syscall.Signal{
+	syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGABRT, syscall.SIGALRM,
+}
+
 // listen prints each signal that it gets. A trap in bash would not do: it misses a signal that arrives while the same trap is finishing.
 func listen() {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2)
+	for _, s := range forwarded {
+		signal.Notify(signals, s)
+	}
 	time.AfterFunc(5*time.Minute, func() { os.Exit(1) }) // if the test itself is killed
 	fmt.Println("ready")
 	for s := range signals {

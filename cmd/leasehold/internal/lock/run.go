@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/contend"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
@@ -60,34 +63,40 @@ type wrapper struct {
 	messages  io.Writer
 	signals   chan os.Signal
 	guard     *guard.Guard
-	contexts  []kubeconfig.Context
+	host      string
+	contexts  []kubeconfig.Context // those of the start
+	server    *contend.Cluster
 	contender *contend.Contender
-	told      bool // tell has been called
+	waited    bool // the contender has reported something
 	// A SIGINT has reached this process, or from the terminal the command alone.
 	interrupted, ctrlC bool
 }
 
-func (o options) run(contexts []kubeconfig.Context, messages io.Writer) error {
+func (o options) run(credentials *credentials, messages io.Writer) (err error) {
 	klog.SetLogger(logr.Discard()) // standard error is the command's
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	host, err := os.Hostname()
-	if err != nil {
+	w := &wrapper{options: o, messages: messages, contexts: credentials.contexts, signals: make(chan os.Signal, 16)}
+	if w.host, err = os.Hostname(); err != nil {
 		return err
 	}
-	server, err := contend.Connect(contexts, o.namespace, o.name)
-	if err != nil {
+	if w.server, err = contend.Connect(w.contexts, o.namespace, o.name); err != nil {
 		return err
 	}
-	defer server.Close()
-	w := &wrapper{options: o, messages: messages, contexts: contexts, signals: make(chan os.Signal, 16)}
+	defer w.server.Close()
 	w.contender = &contend.Contender{
-		Server: server, Identity: host + "_" + uuid.NewString(), Duration: o.duration, Once: o.once, Now: guard.Now, Tell: w.tell,
+		Server: w.server, Identity: w.host + "_" + uuid.NewString(), Duration: o.duration, Once: o.once, Now: guard.Now,
+		Tell: func(format string, args ...any) { w.waited = true; w.tell(format, args...) },
+		Warn: func(format string, args ...any) { w.waited = true; w.warn(format, args...) },
 	}
+	w.warnOfExpiry(credentials)
 	guard.Notify(w.signals)
 	if w.guard, err = guard.Start(o.command); err != nil { // before the wait, so that it does not delay the hand-over
 		return err
 	}
+	watching, stop := context.WithCancel(context.Background())
+	go w.watchCredentials(watching, credentials)
 	err = w.run()
+	stop()
 	w.guard.Close()
 	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) {
 		guard.EndByInterrupt(!w.interrupted)
@@ -103,31 +112,29 @@ func (w *wrapper) run() error {
 	case said:
 		return err
 	case errors.Is(err, contend.ErrDone):
-		w.tell("skipped, %v", err)
+		w.tell("skipped: %v", err)
 		return nil
+	case errors.Is(err, contend.ErrLaterKey):
+		w.warn("skipped: %v", err)
+		return nil
+	case errors.Is(err, contend.ErrBusy) && w.wait == 0 && w.once == "": // with a key, an earlier run has blocked this one
+		w.tell("not started: %v", err)
+		return exit(statusBusy)
 	case errors.Is(err, contend.ErrBusy):
-		w.tell("gave up, %v", err)
+		w.warn("not started, gave up after --wait %v: %v", w.wait, err)
 		return exit(statusBusy)
 	}
 	w.warn("%v", err)
 	return exit(guard.StatusFailed)
 }
 
-// acquire waits for the Lease. A signal ends the wait, and so does the end of the guard.
+// acquire waits for the Lease. A signal may end the wait, and so does the end of the guard.
 func (w *wrapper) acquire() (contend.Hold, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	interrupted := make(chan error, 1)
 	go func() {
 		defer cancel()
-		select {
-		case s := <-w.signals:
-			w.interrupted = s == syscall.SIGINT
-			interrupted <- exit(128 + s.(syscall.Signal))
-		case <-w.guard.Done():
-			interrupted <- errors.New("the guard or its child ended before the command started")
-		case <-ctx.Done():
-			interrupted <- nil
-		}
+		interrupted <- w.awaitInterruption(ctx)
 	}()
 	dial.ResolveAll(ctx, w.contexts)
 	hold, err := w.contender.Acquire(ctx, w.wait)
@@ -141,12 +148,31 @@ func (w *wrapper) acquire() (contend.Hold, error) {
 	return hold, err
 }
 
-// hold runs the command, and renews the Lease until its last descendant has ended. It prints nothing meanwhile: a full pipe would block it.
+// awaitInterruption returns nil when ctx ends.
+func (w *wrapper) awaitInterruption(ctx context.Context) error {
+	for {
+		select {
+		case s := <-w.signals:
+			if guard.Stops(s) || guard.Reloads(s) && w.signalMode == signalGroup {
+				w.interrupted = s == syscall.SIGINT
+				return exit(128 + s.(syscall.Signal))
+			}
+		case <-w.guard.Done():
+			return errors.New("the command was not started, because a helper process of leasehold lock exited or was killed")
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// hold runs the command, and renews the Lease until its last descendant has ended. Meanwhile only goroutines that nothing waits for may
+// print: a full pipe would block them.
 func (w *wrapper) hold(hold contend.Hold) error {
-	if w.told {
+	if w.waited {
 		w.tell("acquired")
 	}
-	w.guard.Run(deadlines(hold.Sent, w.duration), "LEASE_TOKEN="+hold.Token)
+	policy := guard.Policy{GracePeriod: w.gracePeriod, CommandOnly: w.signalMode == signalCommand}
+	w.guard.Run(deadlines(hold.Sent, w.duration), policy, "LEASE_TOKEN="+hold.Token)
 	running, stop := context.WithCancel(context.Background())
 	go func() {
 		defer stop()
@@ -155,6 +181,8 @@ func (w *wrapper) hold(hold contend.Hold) error {
 			case s := <-w.signals:
 				w.interrupted = w.interrupted || s == syscall.SIGINT
 				w.guard.Signal(s.(syscall.Signal))
+			case left := <-w.guard.Lingering():
+				go w.tell("the command has exited; waiting up to %v (--grace-period) for %s", w.gracePeriod, list(left))
 			case <-w.guard.Done():
 				return
 			}
@@ -165,39 +193,57 @@ func (w *wrapper) hold(hold contend.Hold) error {
 		w.guard.Kill()
 	}
 	<-running.Done()
+	return w.finish(w.guard.Outcome(), failure)
+}
 
-	outcome := w.guard.Outcome()
+// finish releases the Lease, and only then prints what went wrong. failure is the error of the last renewal.
+func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 	w.ctrlC = outcome.CtrlC
+	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: len(outcome.Terminated) > 0}
+	if result.LeaseLost {
+		result.ExitStatus = statusLost
+	}
 	if len(outcome.Survivors) == 0 {
-		defer w.release(!outcome.NeverRan)
+		w.contender.Result = &result
+		w.release(!outcome.NeverRan)
 	} else {
-		w.warn("cannot kill the processes %v; they run on without the lease", outcome.Survivors)
+		w.warn("cannot kill the processes %v; they keep running without the Lease", outcome.Survivors)
 	}
-	switch {
-	case !outcome.Ended:
-		return exit(outcome.Status)
-	case failure != nil:
-		w.warn("lost, and the command was ended: %v", failure)
-	default:
-		w.warn("lost, and the command was ended: this process or its guard was stopped or killed")
+	if result.Terminated {
+		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period", list(outcome.Terminated))
 	}
-	return exit(statusLost)
+	if result.LeaseLost {
+		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its guard process was stopped or killed")))
+	}
+	return exit(result.ExitStatus)
 }
 
 func (w *wrapper) release(started bool) {
 	if err := w.contender.Release(started); err != nil {
-		w.warn("not released, so it will expire: %v", err)
+		w.warn("failed to release the Lease, so others must wait until it expires: %v", err)
 	}
 	time.Sleep(exitPause)
 }
 
-// tell prints what is no failure.
+func list(processes []guard.Process) string {
+	names := make([]string, len(processes))
+	for i, p := range processes {
+		names[i] = p.String()
+	}
+	if len(names) == guard.MaxListed {
+		names = append(names, "...")
+	}
+	return strings.Join(names, ", ")
+}
+
+// tell prints a routine message.
 func (w *wrapper) tell(format string, args ...any) {
-	if w.told = true; !w.quiet {
+	if !w.quiet {
 		w.warn(format, args...)
 	}
 }
 
+// warn may be called from any goroutine.
 func (w *wrapper) warn(format string, args ...any) {
-	fmt.Fprintf(w.messages, "leasehold: lease %s/%s: %s\n", w.namespace, w.name, printable.Line(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(w.messages, "leasehold: lease %s/%s: %s\n", printable.Line(w.namespace), w.name, printable.Line(fmt.Sprintf(format, args...)))
 }

@@ -2,7 +2,6 @@ package contend
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
@@ -27,13 +26,13 @@ type Hold struct {
 // Acquire waits until it holds the Lease. After an error the contender holds nothing, as far as the server could be told.
 //
 // After wait it gives up with ErrBusy, but only once it has seen a renewal: otherwise one crashed holder would keep out every contender
-// that does not wait. It also gives up if the server keeps failing beyond wait, or if every address refuses the user.
+// that does not wait. It also gives up if the server keeps failing beyond wait, or keeps rejecting the user.
 func (c *Contender) Acquire(ctx context.Context, wait time.Duration) (Hold, error) {
 	w := waiter{Contender: c, began: c.Now(), wait: wait}
 	if err := w.run(ctx); err != nil {
 		if w.wrote {
 			if err := c.Release(false); err != nil {
-				c.Tell("a write may have acquired it, and it will expire: %v", err)
+				c.Warn("the Lease may have been acquired and could not be released, so others must wait until it expires: %v", err)
 			}
 		}
 		return Hold{}, err
@@ -52,8 +51,11 @@ type waiter struct {
 	renewed bool          // another holder has shown that it lives
 	wrote   bool          // a write may have taken effect
 
+	standby bool   // an attempt has found the Lease held
+	silent  string // the holder whose silence has been reported
+
 	failures, refusals int           // in a row
-	failing            time.Duration // since when
+	failing, rejected  time.Duration // since when; rejected starts again after any other failure
 	complained         bool
 }
 
@@ -67,7 +69,7 @@ func (w *waiter) run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case held, errors.Is(err, ErrDone), errors.Is(err, ErrBusy):
+		case held, errors.Is(err, ErrDone), errors.Is(err, ErrLaterKey), errors.Is(err, ErrBusy):
 			return err
 		case errors.Is(err, errChanged):
 			poll.Reset(retryPause)
@@ -77,7 +79,8 @@ func (w *waiter) run(ctx context.Context) error {
 			}
 			poll.Reset(min(period, time.Duration(w.failures)*retryPause))
 		default:
-			w.failures, w.refusals = 0, 0
+			w.failures, w.refusals, w.standby = 0, 0, true
+			w.reportSilence()
 			poll.Reset(w.pause())
 		}
 		select {
@@ -99,12 +102,15 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	}
 	ours := holder(current) == w.Identity // an earlier write took effect, and its answer was lost
 	if key := current.Annotations[onceKey]; !ours && w.Once != "" && key >= w.Once {
-		return false, fmt.Errorf("%w: the last key is %q", ErrDone, key)
+		if key == w.Once {
+			return false, fmt.Errorf("%w with --once %q", ErrDone, key)
+		}
+		return false, fmt.Errorf("%w: %q sorts after %q; if the stored key is wrong, remove the annotation %s", ErrLaterKey, key, w.Once, onceKey)
 	}
 	w.observe(current)
 	if w.Now() < w.seen+w.grace {
 		if w.renewed && w.Now()-w.began >= w.wait && holder(current) != "" {
-			return false, fmt.Errorf("%w, %q", ErrBusy, holder(current))
+			return false, fmt.Errorf("%w by %q%s", ErrBusy, holder(current), since(current))
 		}
 		return false, nil
 	}
@@ -116,6 +122,7 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 		next.Spec.LeaseTransitions = new(max(0, ptr.Deref(next.Spec.LeaseTransitions, -1)+1))
 		w.formerKey = max(w.formerKey, next.Annotations[onceKey]) // an old event has an old key
 	}
+	w.acquired = ptr.Deref(next.Spec.AcquireTime, *next.Spec.RenewTime)
 	if w.Once != "" {
 		next.Annotations[onceKey] = w.Once
 	}
@@ -154,6 +161,21 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 }
 
+// reportSilence says once how long the Lease of a holder that has stopped renewing still lasts.
+func (w *waiter) reportSilence() {
+	silence, by := w.Now()-w.seen, holder(w.last)
+	if silence < patience || by == "" || by == w.silent {
+		return
+	}
+	w.silent = by
+	left := (w.grace - silence).Round(time.Second)
+	if w.Now()-w.began+left > w.wait {
+		w.Warn("the holder %q has not renewed for %v; waiting up to %v more for the Lease to expire, beyond --wait", by, silence.Round(time.Second), left)
+	} else {
+		w.Tell("the holder %q has not renewed for %v; waiting up to %v more for the Lease to expire", by, silence.Round(time.Second), left)
+	}
+}
+
 // pause returns the time until the next read: at most a period, and less if the Lease expires or the wait ends before that.
 func (w *waiter) pause() time.Duration {
 	pause := min(period, w.seen+w.grace-w.Now())
@@ -166,21 +188,35 @@ func (w *waiter) pause() time.Duration {
 // givesUp counts the failure of an attempt that began at tried, and reports whether another attempt is of no use.
 func (w *waiter) givesUp(err error, tried time.Duration) bool {
 	if w.failures++; w.failures == 1 {
-		w.failing, w.complained = tried, false
+		w.failing, w.rejected, w.complained = tried, tried, false
 	}
-	// A server that has responded before may have moved. Its old address can belong to another host until the next lookup has ended.
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	if moved := untrusted && w.last != nil && w.Now()-w.failing < patience; refused(err) && !moved {
+	if refused(err) {
 		w.refusals++
+	} else {
+		w.rejected = w.Now()
 	}
-	if w.refusals >= w.Server.Addresses() || w.Now()-w.failing >= patience && w.Now()-w.began >= w.wait {
+	// The first rejection may make a credential plugin fetch a new token. A standby's server may also have moved: its old address can
+	// belong to another host until the next lookup has ended.
+	rejected := w.refusals > w.Server.Addresses()
+	if w.standby {
+		rejected = w.Now()-w.rejected >= rejectionTime
+	}
+	if rejected || w.Now()-w.failing >= patience && w.Now()-w.began >= w.wait {
 		return true
 	}
-	if !w.complained && w.Now()-w.failing >= period {
+	if !w.complained && w.Now()-w.failing >= patience {
 		w.complained = true
-		w.Tell("%v; trying again", err)
+		w.Warn("%v; trying again", err)
 	}
 	return false
+}
+
+// since returns a clause with the time at which a Lease was acquired, by its holder's clock, or "".
+func since(lease *coordinationv1.Lease) string {
+	if lease.Spec.AcquireTime == nil {
+		return ""
+	}
+	return " since " + lease.Spec.AcquireTime.UTC().Format(time.RFC3339)
 }
 
 func storedDuration(lease *coordinationv1.Lease) time.Duration {

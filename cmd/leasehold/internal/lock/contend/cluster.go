@@ -3,11 +3,14 @@ package contend
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -20,6 +23,7 @@ import (
 	"k8s.io/client-go/util/connrotation"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -31,18 +35,20 @@ const (
 )
 
 // Cluster is a Server behind the addresses of one cluster. After a failure it goes to another address. It closes its connections then,
-// so that a balancer chooses a node again. Only one goroutine may call its methods.
+// so that a balancer chooses a node again. Only one goroutine may call its methods, except Replace.
 type Cluster struct {
 	namespace, name string
 	addresses       []address // the first is in use
 	changes         chan *coordinationv1.Lease
 	endWatch        context.CancelFunc // nil while no watch runs
+	replacement     atomic.Pointer[Cluster]
 }
 
 type address struct {
 	url         string
 	client      rest.Interface
 	connections *connrotation.Dialer
+	certificate *x509.Certificate // the user's; may be nil
 }
 
 type answer struct {
@@ -81,13 +87,43 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", at.URL, err)
 		}
-		c.addresses = append(c.addresses, address{at.URL, client, connections})
+		c.addresses = append(c.addresses, address{at.URL, client, connections, at.Certificate()})
 	}
 	return c, nil
 }
 
+// Replace makes later requests use other addresses or credentials of the same cluster. It changes nothing unless they can read the Lease.
+func (c *Cluster) Replace(ctx context.Context, contexts []kubeconfig.Context) error {
+	next, err := Connect(contexts, c.namespace, c.name)
+	if err != nil {
+		return err
+	}
+	dial.ResolveAll(ctx, contexts)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if _, err := next.Read(ctx); err != nil {
+		next.Close()
+		return err
+	}
+	next.stopWatch()
+	if unused := c.replacement.Swap(next); unused != nil {
+		unused.Close()
+	}
+	return nil
+}
+
+// adoptReplacement runs between two requests, so that none is interrupted.
+func (c *Cluster) adoptReplacement() {
+	if next := c.replacement.Swap(nil); next != nil {
+		c.Close()
+		c.addresses = next.addresses
+		c.startWatch()
+	}
+}
+
 // Read asks the address in use. If that fails or is slow, it asks all others too, and goes on with the first that answers.
 func (c *Cluster) Read(ctx context.Context) (*coordinationv1.Lease, error) {
+	c.adoptReplacement()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, len(c.addresses))
@@ -127,7 +163,9 @@ func (c *Cluster) Read(ctx context.Context) (*coordinationv1.Lease, error) {
 	}
 }
 
+// Write drops the record of the last run if the store is too full for it: the lock matters more.
 func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
+	c.adoptReplacement()
 	at := c.addresses[0]
 	request, exists := c.request(at, http.MethodPost), next.ResourceVersion != ""
 	if exists { // the UID in next keeps an update from creating a Lease that was deleted
@@ -136,6 +174,11 @@ func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coord
 	lease, err := c.send(ctx, at, request.Body(next))
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || exists && isMissing(err) {
 		return nil, errChanged
+	}
+	if _, recorded := next.Annotations[lastrun.Annotation]; recorded && isFull(err) {
+		next = next.DeepCopy()
+		delete(next.Annotations, lastrun.Annotation)
+		return c.Write(ctx, next)
 	}
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		c.Close()
@@ -195,13 +238,29 @@ func (c *Cluster) send(ctx context.Context, at address, request *rest.Request) (
 		lease.ManagedFields = nil // the server keeps them
 		return &lease, nil
 	case err == nil:
-		err = errors.New("the answer is not the Lease")
+		err = errors.New("the response is not the requested Lease")
 	case ctx.Err() != nil:
-		err = fmt.Errorf("no answer within %v", requestTimeout)
+		err = fmt.Errorf("no response within %v", requestTimeout)
 	case sending:
 		err = failed.Err // without the path
 	}
-	return nil, fmt.Errorf("%s: %w", at.url, err)
+	return nil, fmt.Errorf("%s: %w%s", at.url, err, at.credentialHint(err))
+}
+
+// credentialHint returns a clause with the likely cause of err, or "". A server reports an expired certificate as a bare 401, as a 403
+// for the anonymous user, or by closing the connection.
+func (at address) credentialHint(err error) string {
+	switch now, cert := time.Now(), at.certificate; {
+	case cert != nil && now.After(cert.NotAfter):
+		return fmt.Sprintf(" (the client certificate of user %q expired at %s; renew it)", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.RFC3339))
+	case cert != nil && now.Before(cert.NotBefore):
+		return fmt.Sprintf(" (the client certificate is not valid before %s; check this host's clock)", cert.NotBefore.UTC().Format(time.RFC3339))
+	case !apierrors.IsUnauthorized(err):
+		return ""
+	case cert != nil:
+		return " (the server rejected the client certificate; check that it trusts the certificate's CA, and that its clock is correct)"
+	}
+	return " (the server rejected the credentials; the token may have expired or been revoked)"
 }
 
 func (c *Cluster) startWatch() {
@@ -275,6 +334,12 @@ func commonest(failures []error) error {
 // isMissing does not count the 404 of a gateway that has lost its route.
 func isMissing(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err)
+}
+
+// isFull recognizes Leasehold's quota on the API port, and through kube-apiserver on the etcd port.
+func isFull(err error) bool {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	return ok && (strings.Contains(status.Error(), "exceeded quota") || strings.Contains(status.Error(), "database space exceeded"))
 }
 
 // refused reports whether a request had no effect, and whether the same request would get the same answer.

@@ -141,5 +141,5 @@ func TestClusterDoesNotWaitForAPluginThatHangs(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	_, err := c.Read(ctx)
-	assert.ErrorContains(t, err, "no answer")
+	assert.ErrorContains(t, err, "no response")
 }

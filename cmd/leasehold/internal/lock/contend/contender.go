@@ -12,11 +12,12 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 )
 
 const (
-	// onceKey is the annotation with the last key that was started.
-	onceKey = "leasehold/once"
+	onceKey = lastrun.OnceAnnotation
 	// markKey is the annotation that names a holder whose work stops before its duration ends. Its release removes it.
 	markKey = "leasehold/stops-in-time"
 
@@ -27,15 +28,18 @@ const (
 	retryPause     = 100 * time.Millisecond
 	// patience is the time for which a failing server is tried at least. It covers a change of the Raft leader.
 	patience = 5 * time.Second
+	// rejectionTime is how long a standby bears rejections, as while credentials are replaced or a server loads its RBAC rules.
+	rejectionTime = time.Minute
 )
 
 var (
-	ErrBusy  = errors.New("the lease has a living holder")
-	ErrDone  = errors.New("the key has been started")
-	ErrTaken = errors.New("the lease was taken or deleted")
+	ErrBusy     = errors.New("the Lease is still held")
+	ErrDone     = errors.New("already started")
+	ErrLaterKey = errors.New("a later --once key is stored")
+	ErrTaken    = errors.New("the Lease was taken or deleted")
 
 	// errChanged means that a write named a version that is not the current one.
-	errChanged = errors.New("the lease has changed")
+	errChanged = errors.New("the Lease has changed")
 )
 
 // Server stores the Lease. A Lease without a resourceVersion stands for one that does not exist.
@@ -57,11 +61,14 @@ type Contender struct {
 	Once     string        // if not empty, Acquire stores it, and fails if the stored key does not sort before it
 	// Now reads a clock that never goes back and also counts while the machine sleeps.
 	Now func() time.Duration
-	// Tell gets a line for each event of the wait that a person would want to know.
-	Tell func(format string, args ...any)
+	// Tell gets a line for each routine event of the wait, and Warn one for each problem.
+	Tell, Warn func(format string, args ...any)
+	// Result is recorded by Release, which adds the times. It may be nil.
+	Result *lastrun.Run
 
 	lease     *coordinationv1.Lease // the version that the next write replaces
 	sent      time.Duration         // when the last acknowledged write was sent
+	acquired  metav1.MicroTime      // the acquireTime that Acquire stored
 	formerKey string                // the key that Acquire replaced
 }
 
@@ -103,6 +110,7 @@ func (c *Contender) Keep(ctx context.Context, renewed func(sent time.Duration)) 
 // Release frees the Lease if it is still this contender's. The caller's work must have ended. If the work never started, Release also
 // puts back the key that Acquire replaced. If somebody else has cleared the holder, it tells the waiters that the work has ended.
 func (c *Contender) Release(started bool) error {
+	finished := metav1.NowMicro()
 	free := func(next *coordinationv1.Lease) bool {
 		ours := holder(next) == c.Identity || holder(next) == "" && next.Annotations[markKey] == c.Identity
 		next.Spec.HolderIdentity = new("")
@@ -113,6 +121,10 @@ func (c *Contender) Release(started bool) error {
 			if c.formerKey != "" {
 				metav1.SetMetaDataAnnotation(&next.ObjectMeta, onceKey, c.formerKey)
 			}
+		}
+		if c.Result != nil {
+			c.Result.Started, c.Result.Finished = c.acquired, finished
+			metav1.SetMetaDataAnnotation(&next.ObjectMeta, lastrun.Annotation, c.Result.Encode())
 		}
 		return ours
 	}

@@ -196,7 +196,7 @@ func TestAWaitEndsWithTheErrorOfAServerThatKeepsFailing(t *testing.T) {
 }
 
 func TestAWaiterOutlastsAnotherHostAtItsServersOldAddress(t *testing.T) {
-	for lasts, acquires := range map[time.Duration]bool{4 * second: true, time.Minute: false} {
+	for lasts, acquires := range map[time.Duration]bool{4 * second: true, 2 * time.Minute: false} {
 		simulate(t, func(t *testing.T, s *store) {
 			a, _ := s.contender("a", sound)
 			_, err := a.Acquire(t.Context(), Forever)
@@ -212,6 +212,41 @@ func TestAWaiterOutlastsAnotherHostAtItsServersOldAddress(t *testing.T) {
 	}
 }
 
+func TestAStandbyOutlastsBriefRejections(t *testing.T) {
+	rejected := way{refusal: apierrors.NewUnauthorized("Unauthorized"), blind: true}
+	for name, c := range map[string]struct {
+		outage, rejection time.Duration
+		acquires          bool
+	}{"brief": {0, 50 * second, true}, "brief, after a long outage": {time.Hour, 50 * second, true}, "lasting": {0, 70 * second, false}} {
+		simulate(t, func(t *testing.T, s *store) {
+			a, _ := s.contender("a", sound)
+			_, err := a.Acquire(t.Context(), Forever)
+			require.NoError(t, err)
+			b, l := s.contender("b", sound)
+			time.AfterFunc(second, func() { l.set(closed) })
+			time.AfterFunc(2*second+c.outage, func() { l.set(rejected) })
+			defer time.AfterFunc(2*second+c.outage+c.rejection, func() { l.set(sound) }).Stop()
+			_, err = b.Acquire(t.Context(), Forever)
+			assert.Equal(t, c.acquires, err == nil, "%s: %v", name, err)
+		})
+	}
+}
+
+func TestAWaitBeyondItsLimitSaysHowLongItLasts(t *testing.T) {
+	simulate(t, func(t *testing.T, s *store) {
+		a, _ := s.contender("a", sound)
+		a.Duration = time.Hour
+		_, err := a.Acquire(t.Context(), Forever)
+		require.NoError(t, err)
+		b, _ := s.contender("b", sound)
+		var warnings []string
+		b.Warn = func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+		_, err = b.Acquire(t.Context(), 2*second)
+		require.NoError(t, err)
+		assert.Equal(t, []string{`the holder "a" has not renewed for 6s; waiting up to 59m54s more for the Lease to expire, beyond --wait`}, warnings)
+	})
+}
+
 func TestAKeyStartsOnceAndKeepsEarlierKeysOut(t *testing.T) {
 	simulate(t, func(t *testing.T, s *store) {
 		for i, step := range []struct {
@@ -224,7 +259,7 @@ func TestAKeyStartsOnceAndKeepsEarlierKeysOut(t *testing.T) {
 				require.NoError(t, err, i)
 				require.NoError(t, c.Release(step.started))
 			} else {
-				require.ErrorIs(t, err, ErrDone, i)
+				require.ErrorIs(t, err, map[bool]error{true: ErrLaterKey, false: ErrDone}[step.key == "01"], i)
 			}
 		}
 	})
@@ -311,7 +346,7 @@ func disturb(ctx context.Context, l *link, random *rand.Rand) {
 func takeTurns(ctx context.Context, l *link, who int, random *rand.Rand) (turns []turn) {
 	for run := 0; ctx.Err() == nil; run++ {
 		time.Sleep(time.Duration(random.Int64N(int64(3 * second))))
-		c := &Contender{Server: l, Identity: fmt.Sprint(who, "-", run), Now: l.now, Tell: func(string, ...any) {}}
+		c := &Contender{Server: l, Identity: fmt.Sprint(who, "-", run), Now: l.now, Tell: ignore, Warn: ignore}
 		if c.Duration = time.Duration(15+15*random.IntN(2)) * second; random.IntN(3) == 0 {
 			c.Once = fmt.Sprintf("%03d", l.now()/time.Minute)
 		}

@@ -150,5 +150,7 @@ func (l *link) call(ctx context.Context, serve func() (*coordinationv1.Lease, er
 
 func (s *store) contender(identity string, w way) (*Contender, *link) {
 	l := s.link(w)
-	return &Contender{Server: l, Identity: identity, Duration: 15 * time.Second, Now: s.now, Tell: func(string, ...any) {}}, l
+	return &Contender{Server: l, Identity: identity, Duration: 15 * time.Second, Now: s.now, Tell: ignore, Warn: ignore}, l
 }
+
+func ignore(string, ...any) {}

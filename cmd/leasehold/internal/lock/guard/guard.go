@@ -30,12 +30,20 @@ type Deadlines struct {
 	Kernel time.Duration // the kernel kills the guard, and with it the group
 }
 
+// Policy says how a command is treated while its Lease is held. It does not affect Deadlines.
+type Policy struct {
+	GracePeriod time.Duration // how long descendants may run on after the command has exited by itself
+	CommandOnly bool          // Signal reaches the command, and not its process group
+}
+
 // Outcome is the end of a command.
 type Outcome struct {
 	Status   int  // its exit status, or 128 + the signal that ended it
 	Ended    bool // by the guard or by Kill, so Status means nothing
 	NeverRan bool
 	CtrlC    bool // it had the terminal, and SIGINT ended it
+	// Terminated are descendants that outlived the command and were signalled for that reason.
+	Terminated []Process `json:",omitempty"`
 	// Survivors are descendants that could not be killed, such as those of another user.
 	Survivors []int `json:"-"`
 }
@@ -44,13 +52,15 @@ type Outcome struct {
 type order struct {
 	Deadlines *Deadlines     `json:",omitempty"`
 	Env       []string       `json:",omitempty"` // start the command, with these variables added
+	Policy    Policy         `json:",omitzero"`  // with Env
 	Signal    syscall.Signal `json:",omitempty"`
 }
 
 // report goes from the guard to the wrapper: first the group, and the outcome when no descendant is left.
 type report struct {
-	Group   int      `json:",omitempty"`
-	Outcome *Outcome `json:",omitempty"`
+	Group     int       `json:",omitempty"`
+	Lingering []Process `json:",omitempty"` // at most once, during the grace period
+	Outcome   *Outcome  `json:",omitempty"`
 }
 
 // sweepTime bounds the wrapper's attempts to kill what a dead guard left.
@@ -64,6 +74,8 @@ type Guard struct {
 	done    chan struct{} // closed after outcome is set
 	outcome Outcome
 	reaped  chan struct{}
+
+	lingering chan []Process
 }
 
 // Start starts the guard for a command, which does not run before Run. The caller must call Close.
@@ -76,9 +88,9 @@ func Start(command []string) (*Guard, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Guard{process: process, link: link, done: make(chan struct{}), reaped: make(chan struct{})}
+	g := &Guard{process: process, link: link, done: make(chan struct{}), reaped: make(chan struct{}), lingering: make(chan []Process, 1)}
 	g.overdue = time.AfterFunc(math.MaxInt64, g.Kill)
-	go g.await(strangers)
+	go g.await(reapAdopted(process.Pid, strangers))
 	return g, nil
 }
 
@@ -89,13 +101,13 @@ func (g *Guard) Extend(until Deadlines) {
 }
 
 // Run starts the command with more variables, NAME=VALUE, unless the first deadline has passed.
-func (g *Guard) Run(until Deadlines, env ...string) {
-	g.send(order{Deadlines: &until, Env: env})
+func (g *Guard) Run(until Deadlines, policy Policy, env ...string) {
+	g.send(order{Deadlines: &until, Env: env, Policy: policy})
 	g.overdue.Reset(until.Kernel - Now())
 	go keepRunning(g.reaped)
 }
 
-// Signal sends a signal to the running command's process group.
+// Signal sends a signal to the running command's process group, or to the command alone if the Policy says so.
 func (g *Guard) Signal(s syscall.Signal) { g.send(order{Signal: s}) }
 
 // Kill ends the command and its descendants at once, also if the guard is stopped.
@@ -103,6 +115,9 @@ func (g *Guard) Kill() { _ = g.process.Kill() } // fails if it has ended
 
 // Done is closed when the command and its descendants have ended, and if the guard dies before Run.
 func (g *Guard) Done() <-chan struct{} { return g.done }
+
+// Lingering delivers the descendants that still run a moment after the command has exited, at most once.
+func (g *Guard) Lingering() <-chan []Process { return g.lingering }
 
 // Outcome waits for Done.
 func (g *Guard) Outcome() Outcome {
@@ -120,18 +135,24 @@ func (g *Guard) Close() {
 // send fails only if the guard has ended, which await reports.
 func (g *Guard) send(o order) { _ = json.NewEncoder(g.link).Encode(o) }
 
-func (g *Guard) await(strangers []int) {
+func (g *Guard) await(stopReaping func() (strangers []int)) {
 	defer close(g.reaped)
 	var told report
 	reports := json.NewDecoder(g.link)
 	for told.Outcome == nil && reports.Decode(&told) == nil {
+		if told.Lingering != nil {
+			g.lingering <- told.Lingering
+			told.Lingering = nil
+		}
 	}
 	if told.Outcome != nil {
 		g.outcome = *told.Outcome
 		close(g.done)
+		stopReaping()
 		_, _ = g.process.Wait()
 		return
 	}
+	strangers := stopReaping()
 	_, _ = g.process.Wait() // its children are now ours
 	g.outcome = Outcome{Ended: true, Survivors: sweep(told.Group, strangers)}
 	if tty := openTerminal(); told.Group != 0 && tty.foreground() == told.Group {
@@ -198,12 +219,4 @@ func spawn(role string, command []string) (*os.Process, *os.File, error) {
 		return nil, nil, fmt.Errorf("start %s: %w", role, err)
 	}
 	return process, link, nil
-}
-
-// Notify relays to c the signals that end or address a program. SIGHUP stays ignored under nohup(1), also for the command.
-func Notify(c chan<- os.Signal) {
-	signal.Notify(c, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2)
-	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(c, syscall.SIGHUP)
-	}
 }

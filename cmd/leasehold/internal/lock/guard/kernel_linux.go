@@ -27,7 +27,7 @@ func executable() (string, error) { return "/proc/self/exe", nil }
 // adoptOrphans makes this process the parent of each descendant whose own parent ends, also after setsid(2).
 func adoptOrphans() error {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) { // children would return the ids of other processes
-		return errors.New("cannot guard a command, because /proc is missing or belongs to another PID namespace")
+		return errors.New("cannot track the command's processes, because /proc is missing or belongs to another PID namespace")
 	}
 	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 }
@@ -86,11 +86,11 @@ func dropProgramPages() {
 	}
 }
 
-// children returns the children of this process, zombies included.
-func children() []int {
-	lists, _ := filepath.Glob("/proc/self/task/*/children")
+// childrenOf returns the children of a process, zombies included.
+func childrenOf(parent int) []int {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", parent))
 	if len(lists) == 0 {
-		return childrenByScan()
+		return childrenByScan(parent)
 	}
 	var found []int
 	for _, list := range lists {
@@ -105,17 +105,35 @@ func children() []int {
 }
 
 // childrenByScan is for kernels without CONFIG_PROC_CHILDREN. It is slow on a busy machine.
-func childrenByScan() (found []int) {
-	files, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, file := range files {
-		stat, _ := os.ReadFile(file) // "PID (NAME) STATE PARENT ..."; fails if the process has ended
-		var pid, parent int
-		var state string
-		_, _ = fmt.Sscan(string(stat), &pid)
-		_, _ = fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent)
-		if parent == os.Getpid() {
+func childrenByScan(parent int) (found []int) {
+	dirs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range dirs {
+		pid, _ := strconv.Atoi(filepath.Base(dir))
+		if s, ok := statusOf(pid); ok && s.parent == parent {
 			found = append(found, pid)
 		}
 	}
 	return found
+}
+
+// statusOf returns false if the process no longer exists.
+func statusOf(pid int) (s status, ok bool) {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // "PID (NAME) STATE PARENT GROUP ..."
+	from, to := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
+	if from < 0 || to < from {
+		return status{}, false
+	}
+	var state string
+	_, err := fmt.Sscan(string(stat[to+1:]), &state, &s.parent, &s.group)
+	s.name, s.zombie = string(stat[from+1:to]), state == "Z"
+	return s, err == nil
+}
+
+// systemSignals returns SIGPWR and the real-time signals that C libraries leave to programs. systemd stops on SIGRTMIN+3, for example.
+func systemSignals() []os.Signal {
+	signals := []os.Signal{unix.SIGPWR}
+	for s := unix.Signal(35); s <= 64; s++ {
+		signals = append(signals, s)
+	}
+	return signals
 }

@@ -24,5 +24,5 @@ func TestAScanOfProcFindsTheSameChildrenAsTheKernelsList(t *testing.T) {
 		pids = append(pids, child.Process.Pid)
 	}
 	assert.ElementsMatch(t, pids, children())
-	assert.ElementsMatch(t, pids, childrenByScan())
+	assert.ElementsMatch(t, pids, childrenByScan(os.Getpid()))
 }

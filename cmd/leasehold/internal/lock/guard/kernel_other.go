@@ -30,4 +30,8 @@ func killOnExit(int) error { return nil }
 
 func dropProgramPages() {}
 
-func children() []int { return nil }
+func childrenOf(int) []int { return nil }
+
+func statusOf(int) (status, bool) { return status{}, false }
+
+func systemSignals() []os.Signal { return nil }

@@ -13,6 +13,7 @@ import (
 
 // launch waits for the guard's order, and replaces this process with the command.
 func launch(link *os.File, command []string) error {
+	notifyHangup(make(chan os.Signal, 1)) // systemctl kill signals every process of a unit; the wrapper decides what it means
 	dropProgramPages()
 	var start order
 	if json.NewDecoder(link).Decode(&start) != nil {
@@ -38,8 +39,18 @@ func launch(link *os.File, command []string) error {
 	return runError{command[0], err}
 }
 
+// defaultPath is searched if PATH is not set, as by execvp(3).
+var defaultPath = []string{"/bin/", "/usr/bin/"}
+
 // Find returns the file of a program, as a shell would.
 func Find(program string) (string, error) {
+	if _, set := os.LookupEnv("PATH"); !set && !strings.Contains(program, "/") {
+		for _, dir := range defaultPath {
+			if path, err := exec.LookPath(dir + program); err == nil {
+				return path, nil
+			}
+		}
+	}
 	path, err := exec.LookPath(program)
 	if err == nil || errors.Is(err, exec.ErrDot) {
 		return path, nil

@@ -1,12 +1,38 @@
 package guard
 
 import (
+	"os"
+	"os/signal"
 	"slices"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// Notify relays to c the signals that are meant for the command.
+func Notify(c chan<- os.Signal) {
+	signal.Notify(c, append(systemSignals(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGUSR1, syscall.SIGUSR2,
+		syscall.SIGWINCH, syscall.SIGALRM)...)
+	notifyHangup(c)
+}
+
+// notifyHangup leaves SIGHUP ignored under nohup(1), also for the command.
+func notifyHangup(c chan<- os.Signal) {
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(c, syscall.SIGHUP)
+	}
+}
+
+// Stops reports whether s asks a program to exit.
+func Stops(s os.Signal) bool {
+	return s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGQUIT || s == syscall.SIGABRT
+}
+
+// Reloads reports whether servers commonly reload their configuration or reopen their logs on s.
+func Reloads(s os.Signal) bool {
+	return s == syscall.SIGHUP || s == syscall.SIGUSR1 || s == syscall.SIGUSR2
+}
 
 // sweep kills and reaps a dead guard's descendants, which this process has adopted. It returns those that outlive sweepTime.
 func sweep(group int, strangers []int) []int {

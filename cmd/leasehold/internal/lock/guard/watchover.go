@@ -5,6 +5,9 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
+	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -14,6 +17,8 @@ import (
 const (
 	// leftoverTime is what a command's descendants get between SIGTERM and SIGKILL when it has ended.
 	leftoverTime = 3 * time.Second
+	// lingerTime is how long after the command's exit its remaining descendants are reported.
+	lingerTime = time.Second
 	// longestSleep bounds the delay after the machine has slept, during which Go's timers stand still.
 	longestSleep = 500 * time.Millisecond
 	// execTime bounds the wait for the command's start.
@@ -25,13 +30,18 @@ type watcher struct {
 	group    int      // of the command, which leads it
 	launcher *os.File // to the process that becomes the command
 	dieAt    func(time.Duration) error
+	reports  *json.Encoder
 
 	until        Deadlines
+	policy       Policy
 	started      bool
+	asked        bool // the command has been asked to stop, so there is no grace period
+	groupAsked   bool // so has its group, whose members need no report unless they are killed
 	termed       bool // the group has had a SIGTERM; for many programs a second one means "hurry"
 	straysTermed bool
 	exited       bool          // the command itself has ended
-	killAt       time.Duration // of its leftovers
+	lingerAt     time.Duration // when to report its leftovers; 0 afterwards
+	stopAt       time.Duration // when they get SIGTERM
 	killed       time.Duration // when the first SIGKILL was sent
 	outcome      Outcome
 
@@ -50,8 +60,8 @@ func watchOver(link *os.File, command []string) error {
 	if err != nil {
 		return err
 	}
-	reports := json.NewEncoder(link)
-	_ = reports.Encode(report{Group: w.group}) // fails if the wrapper has gone, which readOrders notices
+	w.reports = json.NewEncoder(link)
+	_ = w.reports.Encode(report{Group: w.group}) // fails if the wrapper has gone, which readOrders notices
 	orders := make(chan order)
 	go readOrders(link, orders)
 
@@ -72,7 +82,7 @@ func watchOver(link *os.File, command []string) error {
 	if w.hasTTY && !groupExists(w.tty.foreground()) {
 		w.tty.give(w.wrapper)
 	}
-	_ = reports.Encode(report{Outcome: &w.outcome})
+	_ = w.reports.Encode(report{Outcome: &w.outcome})
 	for range orders { // the end of a process takes processor time, which the hand-over needs now
 	}
 	return nil
@@ -118,7 +128,7 @@ func (w *watcher) obey(o order) error {
 		return w.start(o)
 	}
 	if o.Signal != 0 {
-		w.signal(o.Signal)
+		w.forward(o.Signal)
 	}
 	return nil
 }
@@ -128,7 +138,13 @@ func (w *watcher) start(o order) error {
 		return os.ErrDeadlineExceeded
 	}
 	w.started, w.wantsTTY = true, terminal(0).foreground() > 0 && terminal(1).foreground() > 0
+	w.policy = o.Policy
 	w.offerTerminal()
+	for _, name := range []string{"LISTEN_PID", "WATCHDOG_PID"} { // sd_listen_fds(3) and sd_watchdog_enabled(3) compare them with getpid
+		if os.Getenv(name) == strconv.Itoa(os.Getppid()) {
+			o.Env = append(o.Env, name+"="+strconv.Itoa(w.group))
+		}
+	}
 	if err := json.NewEncoder(w.launcher).Encode(o); err != nil {
 		return err
 	}
@@ -139,18 +155,35 @@ func (w *watcher) start(o order) error {
 	return nil
 }
 
-// signal also continues the group after a signal that asks it to end, as a shell does.
-func (w *watcher) signal(s syscall.Signal) {
-	signalGroup(w.group, s)
-	if s != syscall.SIGUSR1 && s != syscall.SIGUSR2 {
-		signalGroup(w.group, syscall.SIGCONT)
+// forward passes on a signal from the wrapper. One that asks to stop also cuts the grace period short.
+func (w *watcher) forward(s syscall.Signal) {
+	switch {
+	case w.exited && Stops(s) && w.working(Now()):
+		w.stopAt = Now()
+	case !w.policy.CommandOnly:
+		w.groupAsked = w.groupAsked || Stops(s)
+		w.signal(-w.group, s)
+	case !w.exited: // or its ID may have been reused
+		w.signal(w.group, s)
 	}
-	w.termed = w.termed || s == syscall.SIGTERM
+	w.asked = w.asked || Stops(s)
 }
+
+// signal takes the pid of kill(2). It also continues the target after a signal that asks it to end, as a shell does.
+func (w *watcher) signal(pid int, s syscall.Signal) {
+	_ = unix.Kill(pid, s) // fails if the group is empty
+	if Stops(s) || s == syscall.SIGHUP {
+		_ = unix.Kill(pid, syscall.SIGCONT)
+	}
+	w.termed = w.termed || s == syscall.SIGTERM && pid < 0
+}
+
+// working reports whether the command runs, or its descendants are within the grace period.
+func (w *watcher) working(now time.Duration) bool { return !w.exited || now < w.stopAt }
 
 // abort makes enforce kill everything.
 func (w *watcher) abort() {
-	w.outcome.Ended = w.outcome.Ended || !w.exited
+	w.outcome.Ended = w.outcome.Ended || w.working(Now())
 	if w.killed == 0 {
 		w.killed = Now()
 	}
@@ -170,11 +203,21 @@ func (w *watcher) reap() bool {
 		case status.Stopped():
 			w.stopped(status.StopSignal())
 		case pid == w.group:
-			w.exited, w.killAt, w.outcome.Status = true, Now()+leftoverTime, status.ExitStatus()
-			if status.Signaled() {
-				w.outcome.Status, w.outcome.CtrlC = 128+int(status.Signal()), w.hasTTY && status.Signal() == syscall.SIGINT
-			}
+			w.commandExited(status)
 		}
+	}
+}
+
+func (w *watcher) commandExited(status unix.WaitStatus) {
+	w.exited, w.stopAt, w.outcome.Status = true, Now(), status.ExitStatus()
+	if s := status.Signal(); status.Signaled() {
+		w.outcome.Status, w.outcome.CtrlC = 128+int(s), w.hasTTY && s == syscall.SIGINT
+		if w.hasTTY && (s == syscall.SIGINT || s == syscall.SIGQUIT) { // the terminal has signalled the group
+			w.asked, w.groupAsked = true, true
+		}
+	}
+	if !w.asked && !w.outcome.Ended {
+		w.lingerAt, w.stopAt = w.stopAt+lingerTime, w.stopAt+w.policy.GracePeriod
 	}
 }
 
@@ -199,8 +242,9 @@ func (w *watcher) offerTerminal() {
 // enforce sends the signals that are due, and returns the time until it must look again.
 func (w *watcher) enforce() time.Duration {
 	now := Now()
-	if w.started && now >= w.until.Kill || w.exited && now >= w.killAt {
+	if w.killed == 0 && (w.started && now >= w.until.Kill || w.exited && now >= w.stopAt+leftoverTime) {
 		w.abort()
+		w.noteTerminated(0)
 	}
 	switch {
 	case w.killed != 0:
@@ -211,14 +255,56 @@ func (w *watcher) enforce() time.Duration {
 	case !w.exited && now < w.until.Term:
 		w.offerTerminal()
 		return min(longestSleep, w.until.Term-now)
+	case now < w.stopAt && now < w.until.Term:
+		w.linger(now)
+		return min(longestSleep/10, w.until.Term-now)
 	}
-	w.outcome.Ended = w.outcome.Ended || !w.exited
-	if !w.termed {
-		w.signal(syscall.SIGTERM)
-	}
+	w.outcome.Ended = w.outcome.Ended || w.working(now)
 	if !w.straysTermed {
 		w.straysTermed = true
+		if w.groupAsked {
+			w.noteTerminated(w.group)
+		} else {
+			w.noteTerminated(0)
+		}
+		if !w.termed {
+			w.signal(-w.group, syscall.SIGTERM)
+		}
 		termStrays(w.group)
 	}
 	return min(longestSleep/10, w.until.Kill-now) // on macOS no signal tells when a grandchild ends
+}
+
+// linger tells the wrapper what it waits for, and gives it the terminal: a shell's background processes ignore Ctrl-C.
+func (w *watcher) linger(now time.Duration) {
+	if w.lingerAt == 0 || now < w.lingerAt {
+		w.offerTerminal()
+		return
+	}
+	if w.hasTTY {
+		w.hasTTY = false
+		w.tty.give(w.wrapper)
+	}
+	w.lingerAt = 0
+	_ = w.reports.Encode(report{Lingering: w.leftovers(0)}) // fails if the wrapper has gone
+}
+
+// noteTerminated adds the running descendants to the outcome, except the members of one process group. After a lost Lease it does
+// nothing, so that no signal is delayed.
+func (w *watcher) noteTerminated(exceptGroup int) {
+	if w.outcome.Ended {
+		return
+	}
+	for _, p := range w.leftovers(exceptGroup) {
+		if len(w.outcome.Terminated) < MaxListed && !slices.Contains(w.outcome.Terminated, p) {
+			w.outcome.Terminated = append(w.outcome.Terminated, p)
+		}
+	}
+}
+
+func (w *watcher) leftovers(exceptGroup int) []Process {
+	if runtime.GOOS != "linux" && exceptGroup != w.group {
+		return []Process{{PID: -w.group}}
+	}
+	return descendants(exceptGroup)
 }

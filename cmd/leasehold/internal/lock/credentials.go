@@ -1,0 +1,173 @@
+package lock
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+)
+
+const (
+	// reloadPeriod leaves a holder whose credentials were revoked time to find the new ones before its first deadline.
+	reloadPeriod = 2 * time.Second
+	// From warnAhead before the client certificate expires, a warning is printed every warnEvery.
+	warnAhead = 30 * day
+	warnEvery = day
+	day       = 24 * time.Hour
+
+	// podCA is the file from which client-go reads a pod's CA. It reloads the token by itself.
+	podCA = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
+)
+
+// credentials are the contexts in use, and the way to read them again.
+type credentials struct {
+	contexts []kubeconfig.Context
+	read     func() (contexts []kubeconfig.Context, files []string, err error)
+	files    []string // nil if one of them is a pipe, which can be read only once
+	digest   string   // of files, taken before they were read
+}
+
+// loadCredentials falls back on a pod's service account, as kubectl does, but not if the user named a kubeconfig: that is another
+// cluster's lock.
+func loadCredentials(flags *kubeflags.Flags) (*credentials, error) {
+	c := &credentials{}
+	config, err := flags.Load()
+	switch unnamed := os.Getenv("KUBECONFIG") == ""; {
+	case errors.Is(err, kubeconfig.ErrNone) && flags.Context == "" && unnamed && os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+		c.files, c.read = []string{podCA}, readServiceAccount
+	case err != nil:
+		return nil, err
+	default:
+		path := flags.Path
+		if path == "" && unnamed && config.Source() != kubeconfig.DevFile { // a development cluster that starts later must not take its place
+			path = config.Source()
+		}
+		c.files, c.read = config.Files(flags.Context), kubeconfigReader(path, flags.Context)
+	}
+	if c.digest, err = digestOf(c.files); errors.Is(err, errPipe) && config != nil {
+		c.files = nil
+		c.contexts, err = config.SameCluster(flags.Context)
+		return c, err
+	}
+	c.contexts, c.files, err = c.read()
+	return c, err
+}
+
+func readServiceAccount() ([]kubeconfig.Context, []string, error) {
+	pod, err := kubeconfig.InCluster()
+	if err != nil {
+		return nil, nil, fmt.Errorf("no kubeconfig found, and the pod's service account cannot be used: %w", err)
+	}
+	return []kubeconfig.Context{pod}, []string{podCA}, nil
+}
+
+// kubeconfigReader keeps to the context that it read first, also after kubectl config use-context.
+func kubeconfigReader(path, name string) func() ([]kubeconfig.Context, []string, error) {
+	return func() ([]kubeconfig.Context, []string, error) {
+		config, err := kubeconfig.Load(path)
+		if err != nil {
+			return nil, nil, err
+		}
+		files := config.Files(name)
+		contexts, err := config.SameCluster(name)
+		if err == nil {
+			name = contexts[0].Name
+		}
+		return contexts, files, err
+	}
+}
+
+var errPipe = errors.New("not a regular file")
+
+// digestOf identifies the contents of files. A file that is missing or unreadable counts as empty.
+func digestOf(files []string) (string, error) {
+	hash := sha256.New()
+	for _, file := range files {
+		descriptor := file == "/dev/stdin" || strings.HasPrefix(file, "/dev/fd/") // on macOS, all opens of one share its offset
+		if info, err := os.Stat(file); descriptor || err == nil && !info.Mode().IsRegular() {
+			return "", fmt.Errorf("%s: %w", file, errPipe)
+		}
+		data, _ := smallfile.ReadUpTo(file, smallfile.BundleLimit) // the error recurs when the file is loaded
+		fmt.Fprintf(hash, "%q %x\n", file, sha256.Sum256(data))
+	}
+	return string(hash.Sum(nil)), nil
+}
+
+// reload passes the contexts to use if the files have changed. After an error the former ones stay in use, and the next call tries again.
+func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool, err error) {
+	digest, err := digestOf(c.files)
+	if err != nil || c.files == nil || digest == c.digest {
+		return false, err
+	}
+	contexts, files, err := c.read()
+	if err != nil {
+		return false, err
+	}
+	// A lock that is taken in two clusters is no lock.
+	if !slices.ContainsFunc(contexts, func(next kubeconfig.Context) bool {
+		return slices.ContainsFunc(c.contexts, func(current kubeconfig.Context) bool { return current.URL == next.URL })
+	}) {
+		return false, errors.New("it names none of the former servers, so it may be another cluster; restart leasehold lock to use it")
+	}
+	if err := use(contexts); err != nil {
+		return false, err
+	}
+	c.contexts, c.files, c.digest = contexts, files, digest
+	return true, nil
+}
+
+// expiry returns a warning if the client certificate expires soon, or "". One that lasts a day at most is renewed by a machine, and an
+// expired one is named by the request that fails.
+func (c *credentials) expiry(now time.Time) string {
+	cert := c.contexts[0].Certificate()
+	if cert == nil || cert.NotAfter.Sub(cert.NotBefore) <= day || now.After(cert.NotAfter) || cert.NotAfter.Sub(now) >= warnAhead {
+		return ""
+	}
+	return fmt.Sprintf("warning: the client certificate of user %q expires in %s, at %s; renew it (see leasehold kubeconfig --help)",
+		cert.Subject.CommonName, duration.HumanDuration(cert.NotAfter.Sub(now)), cert.NotAfter.UTC().Format(time.RFC3339))
+}
+
+// watchCredentials reloads the credentials and repeats the warning about their expiry until ctx ends. It may block on a file, a
+// credential plugin or standard error, so nothing waits for it.
+func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
+	ticker := time.NewTicker(reloadPeriod)
+	defer ticker.Stop()
+	failures := 0 // in a row; the first may have found a file half written
+	for checked := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		changed, err := c.reload(func(contexts []kubeconfig.Context) error { return w.server.Replace(ctx, contexts) })
+		if failures++; err == nil {
+			failures = 0
+		}
+		if failures%int(warnEvery/reloadPeriod) == 2 && ctx.Err() == nil {
+			w.warn("warning: the kubeconfig has changed but cannot be used, so the previous one stays in use: %v", err)
+		}
+		if changed {
+			w.tell("reloaded the kubeconfig")
+		}
+		if changed || time.Since(checked) >= warnEvery {
+			checked = time.Now()
+			w.warnOfExpiry(c)
+		}
+	}
+}
+
+func (w *wrapper) warnOfExpiry(c *credentials) {
+	if warning := c.expiry(time.Now()); warning != "" {
+		w.warn("%s", warning)
+	}
+}
