@@ -47,7 +47,7 @@ func flagReference(t *testing.T) string {
 // describeCommands writes a section for each command below parent.
 func describeCommands(page *strings.Builder, parent *cobra.Command) {
 	for _, command := range parent.Commands() {
-		if command.Hidden {
+		if command.Hidden || command.Name() == "help" || command.Name() == "completion" { // cobra's own
 			continue
 		}
 		fmt.Fprintf(page, "\n## %s\n\n%s.\n", command.CommandPath(), command.Short)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
@@ -36,7 +37,7 @@ func main() {
 	root := rootCommand()
 	// The program that lock runs gets the user's umask and signals, and gives the exit status.
 	if command, _, err := root.Find(os.Args[1:]); err == nil && command.Parent() == root && command.Name() == lock.Name {
-		os.Exit(lock.ExitStatus(root.Execute()))
+		os.Exit(lock.ExitStatus(help.Explain(command, root.Execute(), synonyms)))
 	}
 	process.PrivateFiles()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -45,7 +46,7 @@ func main() {
 	defer tellPanic(os.Args[1:])
 	if command, err := root.ExecuteContextC(ctx); err != nil {
 		if !errors.Is(err, serve.ErrWouldFail) { // the check has reported it
-			tellFailure(command, os.Args[1:], err)
+			tellFailure(command, os.Args[1:], help.Explain(command, err, synonyms))
 		}
 		os.Exit(1)
 	}
@@ -54,7 +55,9 @@ func main() {
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "leasehold",
-		Short:         "A replicated server of the Kubernetes coordination API",
+		Short:         "A highly available server for the Kubernetes Lease API",
+		Long:          rootLong,
+		Example:       rootExample,
 		Version:       version.Number,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -83,6 +86,7 @@ func rootCommand() *cobra.Command {
 			refuseUnknown(command)
 		}
 	}
+	installHelp(root)
 	return root
 }
 

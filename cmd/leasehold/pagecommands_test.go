@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -46,12 +47,18 @@ func TestPagesNameTheImageThatTheManifestUses(t *testing.T) {
 }
 
 func parseCommandLine(line string) error {
-	command, rest, err := rootCommand().Find(strings.Fields(line))
+	_, err := parseArguments(strings.Fields(line))
+	return err
+}
+
+func parseArguments(arguments []string) (*cobra.Command, error) {
+	command, rest, err := rootCommand().Find(arguments)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := command.ParseFlags(rest); err != nil {
-		return err
+	command.InitDefaultHelpFlag()
+	if err := command.ParseFlags(rest); err != nil || command.Flags().Changed("help") {
+		return command, err
 	}
-	return command.ValidateArgs(command.Flags().Args())
+	return command, command.ValidateArgs(command.Flags().Args())
 }

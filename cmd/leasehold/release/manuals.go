@@ -22,7 +22,7 @@ func (r release) addCompletions(binary string) error {
 // addManPages adds the pages of a command and of all commands below it. They are made from --help, so that the server need not
 // carry a generator.
 func (r release) addManPages(binary string, command []string, summary string) error {
-	help, err := output("", nil, binary, slices.Concat(command, []string{"--help"})...)
+	help, err := output("", []string{"COLUMNS=100000"}, binary, slices.Concat(command, []string{"--help"})...) // man wraps the lines
 	if err != nil {
 		return err
 	}
@@ -45,8 +45,9 @@ var (
 	}
 	sectionOrder = []string{"SYNOPSIS", "DESCRIPTION", "ALIASES", "COMMANDS", "OPTIONS", "INHERITED OPTIONS", "EXAMPLES"}
 
-	flagLine = regexp.MustCompile(`^ +(-.*?)  +(.*)$`)
-	roff     = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`)
+	groupLine = regexp.MustCompile(`^([A-Z][\w ()]*) (Commands|Flags):$`)
+	flagLine  = regexp.MustCompile(`^ {2,6}(-.*?)(?:  +(.*))?$`) // the meaning of a long flag is on the next line
+	roff      = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`)
 )
 
 // manPage turns a command's help into roff. It also returns the summaries of the commands below, by name.
@@ -54,10 +55,13 @@ func (r release) manPage(name, summary, help string) (page string, below map[str
 	below = make(map[string]string)
 	bodies, section := make(map[string]string), "DESCRIPTION"
 	for line := range strings.SplitSeq(help, "\n") {
-		text, flag := strings.TrimSpace(line), flagLine.FindStringSubmatch(line)
+		text, flag, group := strings.TrimSpace(line), flagLine.FindStringSubmatch(line), groupLine.FindStringSubmatch(line)
 		switch {
 		case sections[line] != "":
 			section = sections[line]
+		case group != nil:
+			section = map[string]string{"Commands": "COMMANDS", "Flags": "OPTIONS"}[group[2]]
+			bodies[section] += ".SS " + group[1] + "\n"
 		case strings.HasPrefix(line, `Use "leasehold`): // the hint at --help
 		case text == "":
 			bodies[section] += ".PP\n"
@@ -68,6 +72,8 @@ func (r release) manPage(name, summary, help string) (page string, below map[str
 			}
 		case strings.HasSuffix(section, "OPTIONS") && flag != nil:
 			bodies[section] += entry(flag[1], flag[2])
+		case strings.HasSuffix(section, "OPTIONS"):
+			bodies[section] = strings.TrimSuffix(bodies[section], textLine("")) + textLine(text)
 		case text != line: // an indented line is not joined with others
 			bodies[section] += ".br\n" + textLine(text) + ".br\n"
 		default:
