@@ -173,7 +173,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.TLSCertFile, "tls-cert-file", "", "serving certificate of the API, PEM")
 	flags.StringVar(&c.TLSKeyFile, "tls-private-key-file", "", "key of the serving certificate, PEM")
 	flags.StringVar(&c.ClientCAFile, "client-ca-file", "", "authorities of client certificates, PEM")
-	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS13", "oldest TLS that clients may speak: VersionTLS12 or VersionTLS13")
+	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12", "oldest TLS that clients may speak: VersionTLS12 or VersionTLS13")
 	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true, "use HTTP/2 with clients that also speak HTTP/1.1; false takes less CPU for each request, but a connection for each watch and no pings")
 	flags.StringVar(&c.TokenAuthFile, "token-auth-file", "", `bearer tokens, CSV: token,user,uid,"group,group"`)
 	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "", "AuthenticationConfiguration of Kubernetes: trusted issuers of JSON Web Tokens")

@@ -46,8 +46,24 @@ func (h *handshakes) failed(port, from, reason string) {
 	h.WithLabelValues(port).Inc()
 	if due, leftOut := h.due(port); due {
 		// Some reasons repeat what the client has sent.
-		h.logger.Warn("TLS handshake failed", "port", port, "from", from, "error", hclog.Quote(reason[:min(len(reason), 400)]), "left-out", leftOut)
+		fields := []any{"port", port, "from", from, "error", hclog.Quote(reason[:min(len(reason), 400)]), "left-out", leftOut}
+		if hint := versionHint(reason); hint != "" {
+			fields = append(fields, "hint", hint)
+		}
+		h.logger.Warn("TLS handshake failed", fields...)
 	}
+}
+
+// versionHint returns the remedy if a handshake failed because the client's TLS version is too old, and otherwise "".
+func versionHint(reason string) string {
+	_, offered, found := strings.Cut(reason, "client offered only unsupported versions: ")
+	switch {
+	case !found:
+		return ""
+	case slices.Contains(strings.Fields(strings.Trim(offered, "[]")), "303"): // TLS 1.2, in hex
+		return "the client does not support TLS 1.3: upgrade it, or set --tls-min-version=VersionTLS12"
+	}
+	return "the client supports neither TLS 1.2 nor TLS 1.3: upgrade it"
 }
 
 // due reports whether a failure gets a line, and how many before it got none.

@@ -50,6 +50,17 @@ func TestHellosAreAnsweredOneByOne(t *testing.T) {
 	assert.EqualValues(t, 1, most.Load())
 }
 
+// In TLS 1.2 the server reads and writes once more than in TLS 1.3 before the handshake is complete.
+func TestOpenConnectionsOfEitherTLSVersionHoldNoTurn(t *testing.T) {
+	address := greeting(t, func() {})
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13, tls.VersionTLS12} {
+		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, MaxVersion: version})
+		require.NoError(t, err)
+		defer conn.Close()
+	}
+	assert.NoError(t, greet(address))
+}
+
 func TestWhoSaysHalfAHelloHoldsNobodyUp(t *testing.T) {
 	address := greeting(t, func() {})
 	for _, words := range []string{"\x16\x03\x01\x02\x00\x01", "GET / HTTP/1.1\r\n\r\n", "\x00\x00\x00\x00\x00\x00"} {
