@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -39,7 +40,7 @@ func TestNoCommandReadsADeviceWithoutEnd(t *testing.T) {
 func TestAliasesInTheConfigurationAreBounded(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "serve.yaml")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: &s %s\njoin: [%s]", strings.Repeat("x", 500_000), strings.Repeat("*s,", 10)), 0o600))
-	assert.Contains(t, failing(t, nil, "serve", "--config", file), "once its aliases are replaced")
+	assert.Contains(t, failing(t, nil, "serve", "--config", file), "after expanding YAML aliases")
 }
 
 func TestAFailureDoesNotWaitForANamedPipeAgain(t *testing.T) {
@@ -88,6 +89,22 @@ func TestWhatServersAndFilesSayIsEscaped(t *testing.T) {
 		}
 	}
 	assert.Contains(t, failing(t, nil, "cluster", "remove", "n1"), `x\x1b[2J\r\u009b\u202e`)
+}
+
+func TestServeEscapesTextFromItsConfiguration(t *testing.T) {
+	const bad = "x\x1b[2J\x7f\u009b\u202e\x9b"
+	s := newStartable(t)
+	s.settle()
+	report, _ := s.check("--token-auth-file", bad)
+	outputs := []string{report}
+	for _, format := range []string{"text", "json"} {
+		outputs = append(outputs, failing(t, []string{"LEASEHOLD_" + bad + "=1"},
+			"serve", "--config", s.path("serve.yaml"), "--token-auth-file", bad, "--log-format", format))
+	}
+	for _, out := range outputs {
+		assert.Contains(t, out, `\u009b\u202e`)
+		assert.True(t, utf8.ValidString(out) && !strings.ContainsAny(out, "\x1b\x7f\u009b\u202e"), "%q", out)
+	}
 }
 
 func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {

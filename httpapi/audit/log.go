@@ -4,9 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,6 +61,7 @@ func (l *Log) Record(e *Event) {
 		l.dropped.Inc()
 		return
 	}
+	line = escape(line)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || len(l.pending)+len(line)+1 > l.limit {
@@ -67,6 +73,25 @@ func (l *Log) Record(e *Event) {
 	case l.wake <- struct{}{}:
 	default:
 	}
+}
+
+// escape replaces the unprintable characters that encoding/json leaves in strings, such as U+009B, which terminals obey, and those that
+// reverse the direction of text. The JSON value stays the same.
+func escape(line []byte) []byte {
+	if !slices.ContainsFunc(line, func(b byte) bool { return b > '~' }) {
+		return line
+	}
+	safe := make([]byte, 0, len(line))
+	for _, r := range string(line) {
+		if unicode.IsPrint(r) {
+			safe = utf8.AppendRune(safe, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			safe = fmt.Appendf(safe, `\u%04x`, unit)
+		}
+	}
+	return safe
 }
 
 // Run writes events until ctx ends. Then it writes the pending ones and closes the file. Call it once.
@@ -87,16 +112,16 @@ func (l *Log) Run(ctx context.Context) {
 		switch {
 		case err != nil && time.Since(complained) >= time.Minute:
 			complained = time.Now()
-			l.logger.Error("audit events are lost: make room or mend the disk", "error", err)
+			l.logger.Error("failed to write the audit log; events are dropped until you free space or fix the disk", "error", err)
 		case err == nil && len(lines) > 0 && failing:
-			l.logger.Info("audit events are written again")
+			l.logger.Info("resumed writing the audit log")
 		}
 		if len(lines) > 0 {
 			failing = err != nil
 		}
 	}
 	if err := l.out.Close(); err != nil {
-		l.logger.Error("closing the audit log failed", "error", err)
+		l.logger.Error("failed to close the audit log", "error", err)
 	}
 }
 

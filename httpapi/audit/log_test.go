@@ -167,7 +167,7 @@ func TestAFileThatCannotBeWrittenIsToldOnce(t *testing.T) {
 		require.Eventually(t, func() bool { return count(t, log, "leasehold_audit_dropped_total") == float64(i+1) }, 30*time.Second, time.Millisecond)
 	}
 	stop()
-	assert.Equal(t, 1, strings.Count(told.String(), "audit events are lost"), told.String())
+	assert.Equal(t, 1, strings.Count(told.String(), "failed to write the audit log"), told.String())
 	assert.Contains(t, told.String(), "no space left on device")
 }
 
@@ -185,7 +185,7 @@ func TestThatEventsAreWrittenAgainIsTold(t *testing.T) {
 		log.Record(event("kept"))
 	}
 	stop()
-	assert.Equal(t, 1, strings.Count(told.String(), "written again"), told.String())
+	assert.Equal(t, 1, strings.Count(told.String(), "resumed writing"), told.String())
 }
 
 func TestEventsThatFindTooManyBeforeThemAreDropped(t *testing.T) {
@@ -251,4 +251,21 @@ func (b *lockedBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
+}
+
+func TestUnprintableCharactersAreEscapedAndKeepTheirValue(t *testing.T) {
+	for name, want := range map[string]string{
+		"\x1b": `\u001b`, "\x7f": `\u007f`, "ü\u009b2J": `ü\u009b2J`, "\u0085\u202e\u2066": `\u0085\u202e\u2066`,
+		"\\\u009b": `\\\u009b`, "\U000e0001": `\udb40\udc01`, "\x9b": `\ufffd`,
+	} {
+		out := &disk{room: 1 << 20}
+		log := NewLog(out, hclog.NewNullLogger())
+		log.Record(event(name))
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		log.Run(ctx)
+		assert.Contains(t, out.text.String(), `"name":"`+want+`"`)
+		read, _ := names(t, out.text.String())
+		assert.Equal(t, []string{strings.ToValidUTF8(name, "\ufffd")}, read)
+	}
 }

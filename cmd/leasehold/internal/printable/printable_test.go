@@ -29,3 +29,9 @@ func TestJSONKeepsItsValue(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &read))
 	assert.Equal(t, text, read)
 }
+
+// A terminal with an 8-bit character set obeys the byte 0x9b.
+func TestInvalidUTF8IsReplaced(t *testing.T) {
+	assert.Equal(t, "a\ufffd", Line("a\x9b"))
+	assert.Equal(t, "\"a\ufffd\"", JSON([]byte("\"a\x9b\"")))
+}

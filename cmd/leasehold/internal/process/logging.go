@@ -1,23 +1,27 @@
 package process
 
 import (
-	"bytes"
 	"io"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // NewLogger returns the root logger, of which each package gets a named child. It makes the process ignore SIGPIPE, so that it
-// survives when the reader of its standard error exits.
+// survives when the reader of its standard error exits. Control and invisible characters are escaped in both formats.
 func NewLogger(out io.Writer, level, format string) hclog.Logger {
 	signal.Ignore(syscall.SIGPIPE)
-	writer := &logWriter{out: out}
+	writer := &logWriter{out: out, escape: escapeText}
+	if format == "json" {
+		writer.escape = printable.JSON
+	}
 	logger := hclog.New(&hclog.LoggerOptions{
 		Output:     writer,
 		Level:      hclog.LevelFromString(level),
@@ -26,9 +30,22 @@ func NewLogger(out io.Writer, level, format string) hclog.Logger {
 		TimeFn:     wallclock.Now,
 	})
 	writer.tell = func(lost int) {
-		logger.Warn("lines of this log were dropped here: standard error was not read for a while", "lines", lost)
+		logger.Warn("dropped log lines because standard error was blocked", "lines", lost)
 	}
 	return logger
+}
+
+// escapeText escapes an entry of a text log. hclog leaves messages, keys and invalid UTF-8 as they are, and libraries put text from
+// clients there. Every line but the first is indented, as hclog does for values, so that none can pose as another entry.
+func escapeText(entry []byte) string {
+	var safe strings.Builder
+	for line := range strings.Lines(printable.Lines(string(entry))) {
+		if safe.Len() > 0 && !strings.HasPrefix(line, "  ") {
+			safe.WriteString("  | ")
+		}
+		safe.WriteString(line)
+	}
+	return safe.String()
 }
 
 const (
@@ -42,8 +59,9 @@ const (
 // driver whose disk hangs, and Raft logs on the goroutine that takes writes. A leader that blocked there would go on sending
 // heartbeats, and so lead, but take no write.
 type logWriter struct {
-	out  io.Writer
-	tell func(lost int) // called once out takes lines again
+	out    io.Writer
+	escape func(entry []byte) string // each Write is one entry
+	tell   func(lost int)            // called once out takes lines again
 
 	mu      sync.Mutex // guards what follows; never held across a write
 	waiting []logLine
@@ -58,7 +76,7 @@ type logLine struct {
 }
 
 func (w *logWriter) Write(text []byte) (int, error) {
-	line := logLine{bytes.Clone(text), make(chan struct{})}
+	line := logLine{[]byte(w.escape(text)), make(chan struct{})}
 	w.mu.Lock()
 	if len(w.waiting) >= maxLogWaiting {
 		w.lost++

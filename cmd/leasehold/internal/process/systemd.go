@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // checkEvery is the longest pause between two checks. It keeps the line in systemctl status current.
@@ -75,7 +77,7 @@ func (n *notifier) run(ctx context.Context, check Check) {
 			n.send(alive + statusLine(status))
 		} else {
 			if !wasStuck {
-				n.logger.Warn("no progress; if this lasts, systemd's watchdog restarts the process", "error", stuck)
+				n.logger.Warn("no progress; if this continues, the systemd watchdog will restart the process", "error", stuck)
 			}
 			n.send(statusLine("stuck: " + stuck.Error()))
 		}
@@ -96,7 +98,7 @@ func (n *notifier) watchdogLimit() time.Duration {
 	}
 	limit, err := time.ParseDuration(text + "us")
 	if err != nil || limit <= 0 {
-		n.logger.Warn("WATCHDOG_USEC is no positive number of microseconds and is ignored", "value", text)
+		n.logger.Warn("ignoring WATCHDOG_USEC: it must be a positive number of microseconds", "value", text)
 		return 0
 	}
 	return limit
@@ -116,5 +118,7 @@ func (n *notifier) send(message string) {
 	n.failing = err != nil
 }
 
-// statusLine keeps text on one line, since each line of a message is an assignment.
-func statusLine(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", "; ") }
+// statusLine keeps text on one line, since each line of a message is an assignment. systemctl prints it to a terminal.
+func statusLine(text string) string {
+	return "STATUS=" + printable.Line(strings.ReplaceAll(text, "\n", "; "))
+}

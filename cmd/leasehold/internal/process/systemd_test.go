@@ -71,3 +71,7 @@ func TestSystemdSocketThatIsMissingIsLoggedOnce(t *testing.T) {
 	NotifySystemd(t.Context(), func() (string, error) { return "well", nil }, hclog.New(&hclog.LoggerOptions{Output: &log}))()
 	assert.Equal(t, 1, strings.Count(log.String(), "cannot notify systemd"), log.String())
 }
+
+func TestSystemdStatusIsEscaped(t *testing.T) {
+	assert.Equal(t, `STATUS=a\x1b\x00\u009b\u202e�; READY=1`, statusLine("a\x1b\x00\u009b\u202e\xff\nREADY=1"))
+}
