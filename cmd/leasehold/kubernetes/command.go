@@ -10,7 +10,20 @@ import (
 func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "kubernetes",
-		Short: "Connect Leasehold to a Kubernetes cluster",
+		Short: "Print manifests and patches for a Kubernetes cluster",
+		Long: `Print the manifests and patches that connect Leasehold to a Kubernetes cluster. These commands do not contact or change a cluster.
+
+The usual setup stores kube-apiserver's Leases in Leasehold through --etcd-servers-overrides. "manifest" prints the static Pod that runs
+Leasehold on a kubeadm control plane host, and "patch" prints the changes to kube-apiserver. To migrate the Leases of a running cluster,
+follow "leasehold move --help".
+
+Alternatively, "manifests" prints the objects that register Leasehold as an aggregated API.`,
+		Example: `  # Print the static Pod for the first control plane host
+  leasehold kubernetes manifest --address 10.0.0.1 --init \
+    --hosts 10.0.0.1,10.0.0.2,10.0.0.3
+
+  # Print the flags for kube-apiserver
+  leasehold kubernetes patch flags`,
 	}
 	command.AddCommand(staticPodCommand(), manifestsCommand(), patchCommand())
 	return command
@@ -20,14 +33,20 @@ func manifestsCommand() *cobra.Command {
 	api, undo := DefaultAPI(), false
 	command := &cobra.Command{
 		Use:   "manifests {--address HOST:PORT... --ca-file FILE | --undo}",
-		Short: "Print the objects that make kube-apiserver forward requests about Leases to Leasehold",
-		Long: `Print the objects that make Leasehold the aggregated API for coordination.k8s.io, for kubectl apply -f -.
+		Short: "Print the objects that register Leasehold as an aggregated API",
+		Long: `Print the objects that register Leasehold as the aggregated API for coordination.k8s.io, so that kube-apiserver forwards Lease
+requests to it. For the static Pod of a kubeadm cluster, use "leasehold kubernetes manifest" instead.
 
-The nodes need the --requestheader-* flags, and server certificates with the name SERVICE.NAMESPACE.svc.
-Give kube-apiserver --runtime-config=coordination.k8s.io/v1=false, or it serves Leases from its etcd for a moment at each start.
-The objects move no Lease: see snapshot from-etcd and snapshot to-etcd. docs/aggregated-api.md has the steps.
-For the static Pod of a kubeadm cluster, see leasehold kubernetes manifest.`,
-		Example: `  leasehold kubernetes manifests --address leases.example.com:7443 --ca-file pki/ca.crt | kubectl apply -f -
+The nodes need the --requestheader-* flags, and serving certificates with the name SERVICE.NAMESPACE.svc. Give kube-apiserver
+--runtime-config=coordination.k8s.io/v1=false, or it briefly serves Leases from etcd each time it starts.
+
+The objects do not migrate existing Leases: use "leasehold snapshot from-etcd" and "leasehold snapshot to-etcd". See
+docs/aggregated-api.md for the steps.`,
+		Example: `  # Register Leasehold as the aggregated API
+  leasehold kubernetes manifests --address leases.example.com:7443 \
+    --ca-file pki/ca.crt | kubectl apply -f -
+
+  # Let kube-apiserver serve Leases itself again
   leasehold kubernetes manifests --undo | kubectl apply -f -`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -45,11 +64,12 @@ For the static Pod of a kubeadm cluster, see leasehold kubernetes manifest.`,
 	}
 	flags := command.Flags()
 	setting.List(flags, &api.Addresses, "address", "host:port at which kube-apiserver reaches Leasehold's API: one name, or one or more IP addresses")
-	flags.StringVar(&api.CAFile, "ca-file", "", "authority of the nodes' server certificates, PEM")
+	flags.StringVar(&api.CAFile, "ca-file", "", "CA file that verifies the nodes' serving certificates")
 	flags.StringVar(&api.Service, "service", api.Service, "name of the Service")
-	flags.StringVar(&api.Namespace, "namespace", api.Namespace, "namespace of the Service, which must exist")
+	flags.StringVarP(&api.Namespace, "namespace", "n", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
-	flags.StringVar(&api.AuthorizationUser, "authorization-user", "", "user of the nodes' --authorization-kubeconfig, who gets the right to create SubjectAccessReviews, and priority for them")
-	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve the group itself again")
+	flags.StringVar(&api.AuthorizationUser, "authorization-user", "",
+		"user in the nodes' --authorization-kubeconfig; gets permission and priority to create SubjectAccessReviews")
+	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve Leases itself again")
 	return command
 }

@@ -58,7 +58,7 @@ func setFlags(config map[string]any, flags []listFlag) (err error) {
 	}
 	apiServer, ok := config["apiServer"].(map[string]any)
 	if !ok {
-		return errors.New("apiServer is no object")
+		return errors.New("apiServer must be an object")
 	}
 	args := apiServer["extraArgs"]
 	asMap, isMap := args.(map[string]any)
@@ -69,7 +69,7 @@ func setFlags(config map[string]any, flags []listFlag) (err error) {
 	case !old && (isList || args == nil):
 		apiServer["extraArgs"], err = setInList(asList, flags)
 	default:
-		return fmt.Errorf("apiServer.extraArgs does not have the form of %v", config["apiVersion"])
+		return fmt.Errorf("apiServer.extraArgs has the wrong format for %v", config["apiVersion"])
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
@@ -52,11 +53,8 @@ func (a API) ServerName() string { return a.Service + "." + a.Namespace + ".svc"
 
 // Manifests returns the objects that point the group to Leasehold, in YAML. The APIServices come after all that they need.
 func (a API) Manifests() ([]byte, error) {
-	if problems := validation.IsDNS1035Label(a.Service); len(problems) > 0 {
-		return nil, fmt.Errorf("--service: %q: %s", a.Service, problems[0])
-	}
-	if problems := validation.IsDNS1123Label(a.Namespace); len(problems) > 0 {
-		return nil, fmt.Errorf("--namespace: %q: %s", a.Namespace, problems[0])
+	if err := a.checkNames(); err != nil {
+		return nil, err
 	}
 	addresses, err := parseAddresses(a.Addresses)
 	if err != nil {
@@ -77,9 +75,25 @@ func (a API) Manifests() ([]byte, error) {
 	return encode("The server certificate of each Leasehold node must have the name "+a.ServerName()+".", objects)
 }
 
+func (a API) checkNames() error {
+	if problems := validation.IsDNS1035Label(a.Service); len(problems) > 0 {
+		return fmt.Errorf("--service: %q: %s", a.Service, problems[0])
+	}
+	if problems := validation.IsDNS1123Label(a.Namespace); len(problems) > 0 {
+		return fmt.Errorf("--namespace: %q: %s", a.Namespace, problems[0])
+	}
+	if printable.Line(a.AuthorizationUser) != a.AuthorizationUser {
+		return fmt.Errorf("--authorization-user: %q contains a control or invisible character", a.AuthorizationUser)
+	}
+	return nil
+}
+
 // undoManifests returns the APIServices as kube-apiserver makes them. Deleting them would leave the group unserved until
 // a kube-apiserver starts.
 func (a API) undoManifests() ([]byte, error) {
+	if err := a.checkNames(); err != nil {
+		return nil, err
+	}
 	versions := a.versions()
 	objects := []fields{versions[0].apiService("onstart", nil, nil)}
 	for _, v := range versions[1:] {
@@ -149,7 +163,7 @@ func (a API) schemaName() string  { return a.Service + "-reviews" }
 // readBundle refuses a file that holds more than certificates, so that a key is never published.
 func readBundle(path string) ([]byte, error) {
 	if path == "" {
-		return nil, errors.New("is required: kube-apiserver verifies the nodes with it")
+		return nil, errors.New("is required: kube-apiserver uses this CA to verify the nodes")
 	}
 	data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
 	if err != nil {

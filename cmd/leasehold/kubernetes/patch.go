@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
 
@@ -52,23 +53,34 @@ func patchCommand() *cobra.Command {
 	var o override
 	command := &cobra.Command{
 		Use:   "patch {config | probes | flags}",
-		Short: "Print the changes that make kube-apiserver keep its Leases in Leasehold's etcd port",
-		Long: `Print the changes that make kube-apiserver keep its Leases in Leasehold's etcd port.
+		Short: "Print the kube-apiserver changes that store Leases in Leasehold",
+		Long: `Print the changes that make kube-apiserver store its Leases in Leasehold, through Leasehold's etcd port.
 
-  config   reads the ConfigMap kubeadm-config, and prints it with the flags in its ClusterConfiguration
-  probes   prints a patch for kubeadm's --patches, by which kube-apiserver's probes ignore Leasehold
-  flags    prints the flags, one a line, for a kube-apiserver that kubeadm does not manage
+  config   read the ConfigMap kubeadm-config from standard input, and
+           print it with the flags added to its ClusterConfiguration
+  probes   print a patch for kubeadm's --patches that makes
+           kube-apiserver's probes ignore Leasehold
+  flags    print the flags, one per line, for a kube-apiserver that
+           kubeadm does not manage
 
-config keeps other overrides, behind Leasehold's. It replaces what an earlier call has added, so give all options each time.
-An override that stores Leases in another etcd is replaced only with --replace-override, and --undo restores it.
-The changes move no Lease: see the command move.`,
-		Example: `  kubectl -n kube-system get configmap kubeadm-config -o yaml | leasehold kubernetes patch config | kubectl replace -f -
-  leasehold kubernetes patch probes > /etc/kubernetes/patches/kube-apiserver-leasehold.yaml
+"config" keeps other overrides, after Leasehold's. It replaces what an earlier run added, so repeat all flags each time. An override that
+stores Leases in another etcd is replaced only with --replace-override, and --undo restores it.
+
+The changes do not migrate existing Leases. On a running cluster, apply them only as a step of "leasehold move".`,
+		Example: `  # Add the override to kubeadm's configuration
+  kubectl -n kube-system get configmap kubeadm-config -o yaml |
+    leasehold kubernetes patch config | kubectl replace -f -
+
+  # Make kube-apiserver's probes ignore Leasehold
+  leasehold kubernetes patch probes \
+    > /etc/kubernetes/patches/kube-apiserver-leasehold.yaml
+
+  # Print the flags for the first step of a rollback
   leasehold kubernetes patch flags --watch-cache=false`,
 		ValidArgs: []string{"config", "probes", "flags"},
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
-				return errors.New("name what to print: config, probes or flags")
+				return errors.New("specify what to print: config, probes or flags")
 			}
 			return nil
 		},
@@ -83,8 +95,8 @@ The changes move no Lease: see the command move.`,
 	}
 	flags := command.Flags()
 	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches the etcd ports (default the static Pod or the local load balancer, "+balancer+")")
-	flags.BoolVar(&o.candidates, "lease-candidates", false, "keep LeaseCandidates in Leasehold too")
-	flags.BoolVar(&o.watchCache, "watch-cache", true, "let kube-apiserver cache Leases; move back needs false")
+	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
+	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback")
 	flags.BoolVar(&o.undo, "undo", false, "with config, remove the flags and restore a replaced override")
 	flags.BoolVar(&o.replace, "replace-override", false, "with config, replace an override that stores Leases in a separate etcd; run move start first")
 	return command
@@ -99,7 +111,7 @@ func (o override) render(what string, input io.Reader) (string, error) {
 	case what == "config":
 		return editKubeadmConfig(input, flags, notes)
 	case o.undo:
-		return "", errors.New("--undo works only with config; the probes can stay, and the flags are removed by hand")
+		return "", errors.New("--undo works only with config; without kubeadm, remove the flags manually (the probes patch can stay)")
 	case o.replace:
 		return "", errors.New("--replace-override works only with config")
 	case what == "probes":
@@ -154,9 +166,9 @@ func (o override) servers() (string, error) {
 	}
 	for _, address := range o.addresses {
 		u, err := url.Parse(address)
-		if err != nil || u.Hostname() == "" || u.Port() == "" || strings.ContainsAny(address, ";,") ||
+		if err != nil || u.Hostname() == "" || u.Port() == "" || strings.ContainsAny(address, ";,") || printable.Line(address) != address ||
 			(address != "https://"+u.Host && address != "http://"+u.Host) {
-			return "", fmt.Errorf("--address %q: want https://HOST:PORT", address)
+			return "", fmt.Errorf("--address %q: must be https://HOST:PORT", address)
 		}
 	}
 	return strings.Join(o.addresses, ";"), nil

@@ -97,14 +97,16 @@ func TestPatchRefusesBadInputAndPrintsNothing(t *testing.T) {
 		{"", "", "config, probes or flags"},
 		{"", "probe", "config, probes or flags"},
 		{"", "flags --undo", "only with config"},
-		{"", "flags --address host1:7643", "want https://HOST:PORT"},
-		{"", "flags --address https://host1", "want https://HOST:PORT"},
-		{"", "flags --address https://a:1#b", "want https://HOST:PORT"},
-		{"", "flags --address https://a:1;https://b:1", "want https://HOST:PORT"},
+		{"", "flags --address host1:7643", "must be https://HOST:PORT"},
+		{"", "flags --address https://host1", "must be https://HOST:PORT"},
+		{"", "flags --address https://a:1#b", "must be https://HOST:PORT"},
+		{"", "flags --address https://a:1;https://b:1", "must be https://HOST:PORT"},
+		{"", "flags --address https://a\u009b:1", `"https://a\u009b:1": must be`},
+		{kubeadmConfig(t, "v1beta4", `clusterName: "a\u009b"`), "config", "control characters"},
 		{"", "config", "kubectl -n kube-system get configmap"},
 		{"NAME DATA\nkubeadm-config 1", "config", "kubectl -n kube-system get configmap"},
-		{kubeadmConfig(t, "v1beta4", "apiServer: 1"), "config", "apiServer is no object"},
-		{kubeadmConfig(t, "v1beta4", "apiServer: {extraArgs: {v: '2'}}"), "config", "the form of kubeadm.k8s.io/v1beta4"},
+		{kubeadmConfig(t, "v1beta4", "apiServer: 1"), "config", "apiServer must be an object"},
+		{kubeadmConfig(t, "v1beta4", "apiServer: {extraArgs: {v: '2'}}"), "config", "wrong format for kubeadm.k8s.io/v1beta4"},
 	} {
 		out, err := patch(t, c.input, c.args)
 		assert.ErrorContains(t, err, c.want, c.args)

@@ -57,7 +57,8 @@ func parseAddresses(texts []string) ([]address, error) {
 		all = append(all, next)
 		switch {
 		case next.family == "" && len(texts) > 1:
-			return nil, fmt.Errorf("a Service takes a name or a loopback address such as %s only alone: give one balancer, or the nodes' IP addresses", next.host)
+			return nil, fmt.Errorf("%s is a name or a loopback address, so it must be the only address: "+
+				"specify one load balancer, or the nodes' IP addresses", next.host)
 		case next.family != all[0].family || next.port != all[0].port:
 			return nil, fmt.Errorf("%s and %s must have the same port and IP family", texts[0], text)
 		}
@@ -88,7 +89,7 @@ func parseAddress(text string) (address, error) {
 	case ip.IsLoopback():
 		return address{host: ip.String(), port: port}, nil
 	case !ip.IsGlobalUnicast() || ip.Zone() != "":
-		return address{}, fmt.Errorf("a Service cannot point to %s: give an address at which other hosts reach the node", host)
+		return address{}, fmt.Errorf("a Service cannot point to %s: specify an address at which other hosts reach the node", host)
 	case ip.Is4():
 		return address{ip.String(), port, "IPv4"}, nil
 	}

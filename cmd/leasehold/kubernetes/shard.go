@@ -50,10 +50,11 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 	switch {
 	case shard != "" && o.undo:
 		return nil, fmt.Errorf("the override %.300q does not have Leasehold's address, so it was not removed. "+
-			"If it names an etcd, nothing is left to undo. Only if it names Leasehold, give that address with --address", shard)
+			"If it names an etcd, nothing is left to undo. If it names Leasehold, specify that address with --address", shard)
 	case shard != "" && !o.replace:
 		return nil, fmt.Errorf("kube-apiserver already has the override %.300q. If it names a separate etcd for Leases, run `leasehold move start` with that "+
-			"etcd as the nodes' --move-etcd-endpoints, then repeat this command with --replace-override. If it names Leasehold, give that address with --address", shard)
+			"etcd as the nodes' --move-etcd-endpoints, then repeat this command with --replace-override. "+
+			"If it names Leasehold, specify that address with --address", shard)
 	case o.replace && !o.undo && len(replaced) == 0:
 		return nil, errors.New("--replace-override: there is no override for Leases. If it is only in kube-apiserver's manifests, add it here first, so that --undo can restore it")
 	case o.undo:
@@ -61,7 +62,7 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 	}
 	for _, entry := range replaced {
 		if !o.candidates && !strings.HasPrefix(entry, leases+"#") {
-			return nil, fmt.Errorf("the override %.300q includes LeaseCandidates: give --lease-candidates to this command and to `leasehold move start`", entry)
+			return nil, fmt.Errorf("the override %.300q includes LeaseCandidates: add --lease-candidates to this command and to `leasehold move start`", entry)
 		}
 	}
 	if len(replaced) > 0 {

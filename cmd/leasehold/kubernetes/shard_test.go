@@ -39,7 +39,7 @@ func TestAShardIsReplacedOnlyOnRequestAndComesBack(t *testing.T) {
 
 func TestLeaseCandidatesDoNotLeaveAShardUnasked(t *testing.T) {
 	_, err := patch(t, withOverrides(t, "coordination.k8s.io/*#https://s:2379"), "config --replace-override")
-	assert.ErrorContains(t, err, "give --lease-candidates")
+	assert.ErrorContains(t, err, "add --lease-candidates")
 
 	out, err := patch(t, withOverrides(t, "coordination.k8s.io/leasecandidates#https://s:2379"), "config")
 	require.NoError(t, err)

@@ -10,15 +10,23 @@ import (
 func staticPodCommand() *cobra.Command {
 	pod := staticpod.Default()
 	command := &cobra.Command{
-		Use:   "manifest --address HOST --hosts HOST,... [--init]",
-		Short: "Print the static Pod that runs Leasehold on a kubeadm control plane host",
-		Long: `Print the static Pod that runs Leasehold on one kubeadm control plane host, beside its stacked etcd.
+		Use:   "manifest --address HOST [--hosts HOST,...] [--init]",
+		Short: "Print the static Pod for a kubeadm control plane host",
+		Long: `Print the static Pod that runs Leasehold on one kubeadm control plane host, next to its stacked etcd. The Pod uses kubeadm's etcd
+peer certificate, so "leasehold init" is not needed.
 
-Save it as ` + staticpod.ManifestFile + `. Give --init on the first host only; the others join it.
-The Pod uses kubeadm's etcd peer certificate. The command reads and changes nothing, so it can run anywhere, also from the image.
-docs/kubeadm.md has the steps. For the objects of an aggregated API, see leasehold kubernetes manifests.`,
-		Example: `  leasehold kubernetes manifest --address 10.0.0.1 --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --init
-  leasehold kubernetes manifest --address 10.0.0.2 --hosts 10.0.0.1,10.0.0.2,10.0.0.3`,
+Save the output as ` + staticpod.ManifestFile + `. Use --init on the first host only; the others join through --hosts. The
+command reads and changes nothing, so it can run anywhere, including in the container image.
+
+For a running cluster, continue with "leasehold move --help". See docs/kubeadm.md for all steps. For an aggregated API, use
+"leasehold kubernetes manifests" instead.`,
+		Example: `  # Print the Pod for the first host
+  leasehold kubernetes manifest --address 10.0.0.1 --init \
+    --hosts 10.0.0.1,10.0.0.2,10.0.0.3
+
+  # Print the Pod for the second host
+  leasehold kubernetes manifest --address 10.0.0.2 \
+    --hosts 10.0.0.1,10.0.0.2,10.0.0.3`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			text, err := pod.Manifest()
@@ -30,7 +38,7 @@ docs/kubeadm.md has the steps. For the objects of an aggregated API, see leaseho
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&pod.Address, "address", "", "name or IP address by which the other control plane hosts reach this one")
+	flags.StringVar(&pod.Address, "address", "", "name or IP address at which the other control plane hosts reach this one")
 	setting.List(flags, &pod.Hosts, "hosts", "names or IP addresses of the control plane hosts, through which the node joins")
 	flags.BoolVar(&pod.Init, "init", false, "bootstrap the Leasehold cluster on this host, once")
 	flags.StringVar(&pod.Image, "image", pod.Image, "container image")

@@ -123,12 +123,12 @@ func (p Pod) validate() error {
 	var found []error
 	fail := func(format string, args ...any) { found = append(found, fmt.Errorf(format, args...)) }
 	if p.Address == "" {
-		fail("--address is required: give the name or IP address by which the other control plane hosts reach this one")
+		fail("--address is required: specify the name or IP address at which the other control plane hosts reach this one")
 	} else if err := checkHost(p.Address); err != nil {
 		fail("--address: %w", err)
 	}
 	if len(p.Hosts) > maxHosts {
-		return fmt.Errorf("--hosts: %d hosts are more than the limit of %d", len(p.Hosts), maxHosts)
+		return fmt.Errorf("--hosts: %d hosts exceed the limit of %d", len(p.Hosts), maxHosts)
 	}
 	for _, host := range p.Hosts {
 		if err := checkHost(host); err != nil {
@@ -164,7 +164,7 @@ func (p Pod) validate() error {
 		if u, err := url.Parse(endpoint); err != nil || u.Hostname() == "" || u.Port() == "" || strings.TrimSuffix(endpoint, "/") != "https://"+u.Host || !plain.MatchString(endpoint) {
 			fail("--move-etcd-endpoints: %.200q is not https://HOST:PORT", endpoint)
 		} else if u.Port() == etcdPort {
-			fail("--move-etcd-endpoints: %.200q is Leasehold's own port: name etcd's members", endpoint)
+			fail("--move-etcd-endpoints: %.200q is Leasehold's own port: specify etcd's endpoints", endpoint)
 		}
 	}
 	return errors.Join(found...)
@@ -179,7 +179,7 @@ func checkHost(host string) error {
 	ip, err := netip.ParseAddr(host)
 	switch name := strings.TrimSuffix(strings.ToLower(host), "."); {
 	case err != nil && (len(validation.IsDNS1123Subdomain(name)) > 0 || strings.Trim(name, "0123456789.") == ""):
-		return fmt.Errorf("%.200q is neither a DNS name nor an IP address; give no scheme or port", host)
+		return fmt.Errorf("%.200q is neither a DNS name nor an IP address; omit any scheme or port", host)
 	case name == "localhost", err == nil && (!ip.Unmap().IsGlobalUnicast() || ip.Zone() != ""):
 		return fmt.Errorf("other hosts cannot reach %.200q", host)
 	}

@@ -77,11 +77,11 @@ func TestCommandsReadTheManifestBack(t *testing.T) {
 func TestBadSettingsAreNamed(t *testing.T) {
 	for want, change := range map[string]func(*Pod){
 		"--address is required":                     func(p *Pod) { p.Address = "" },
-		"give no scheme or port":                    func(p *Pod) { p.Address = "b:7443" },
+		"omit any scheme or port":                   func(p *Pod) { p.Address = "b:7443" },
 		`other hosts cannot reach "127.0.1.1"`:      func(p *Pod) { p.Address = "127.0.1.1" },
 		`--hosts: other hosts cannot reach "0.0.0.`: func(p *Pod) { p.Hosts = []string{"0.0.0.0"} },
 		"or --init if this is the first":            func(p *Pod) { p.Hosts = []string{"b"} },
-		"more than the limit":                       func(p *Pod) { p.Hosts = slices.Repeat([]string{"a"}, 51) },
+		"exceed the limit":                          func(p *Pod) { p.Hosts = slices.Repeat([]string{"a"}, 51) },
 		`--image: "a\nb: c"`:                        func(p *Pod) { p.Image = "a\nb: c" },
 		`--data-dir: "data" must be an absolute`:    func(p *Pod) { p.DataDir = "data" },
 		`--backup-dir: "/$(HOME)" must be`:          func(p *Pod) { p.BackupDir = "/$(HOME)" },
