@@ -154,7 +154,7 @@ func TestACheckAndAStartAgree(t *testing.T) {
 
 		"an unknown key":  {func(s *startable) { s.lines["histroy-age"] = "5m" }, `unknown key "histroy-age"`},
 		"no duration":     {func(s *startable) { s.lines["history-age"] = "300" }, `--history-age (`},
-		"too short":       {func(s *startable) { s.lines["history-age"] = "3s" }, `3s is less than 75s`},
+		"too short":       {func(s *startable) { s.lines["history-age"] = "3s" }, `must be at least 75s, got 3s`},
 		"nobody is known": {func(s *startable) { delete(s.lines, "token-auth-file"); delete(s.lines, "client-ca-file") }, "--token-auth-file"},
 		"no certificate":  {func(s *startable) { s.lines["tls-cert-file"] = s.path("none") }, "no such file"},
 		"another's key":   {func(s *startable) { s.lines["tls-private-key-file"] = s.path("pki/n2/server.key") }, "do not belong together"},
@@ -216,7 +216,7 @@ func TestACheckBesideARunningNodeAndOfItsData(t *testing.T) {
 	require.NotNil(t, stop, lastWords)
 	report, good := s.checkRunning()
 	assert.True(t, good, report)
-	assert.Contains(t, report, "note: --data-dir: a node runs on "+s.path("data"))
+	assert.Contains(t, report, "note: --data-dir: "+s.path("data")+" is in use by a running node")
 	assert.Contains(t, report, "note: --listen: ")
 	stop()
 	report, good = s.check()
@@ -232,7 +232,7 @@ func TestACheckBesideARunningNodeAndOfItsData(t *testing.T) {
 	s.write("data/raft.db", string(log))
 	report, good = s.check("--log-format", "json")
 	assert.False(t, good)
-	assert.Contains(t, report, "fault: --data-dir: "+s.path("data/raft.db"), "the format of logs does not matter")
+	assert.Contains(t, report, "error: --data-dir: "+s.path("data/raft.db"), "the format of logs does not matter")
 }
 
 // checkRunning works like check, for a node that runs and changes its files.
@@ -256,11 +256,11 @@ func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
 	assert.False(t, good)
 	for _, says := range []string{
 		"--max-in-flight (" + s.path("serve.yaml") + ":", `"soon" is not a duration`, s.path("none"), s.path("tokens.csv") + ": line 1", s.path("ca") + " (--client-ca-file): line ",
-		"do not belong together", "--listen: ", "faults: 7, ",
+		"do not belong together", "--listen: ", "errors: 7, ",
 	} {
 		assert.Contains(t, report, says)
 	}
-	assert.Equal(t, 7, strings.Count(report, "fault: "), report)
+	assert.Equal(t, 7, strings.Count("\n"+report, "\nerror: "), report)
 	assert.Equal(t, strings.Count(report, "warning: environment variable"), strings.Count(report, "warning: "), "only the caller's variables may cause warnings")
 }
 
@@ -272,7 +272,7 @@ func TestACheckWarnsOfWhatAStartTakes(t *testing.T) {
 	s.settle()
 	report, good := s.check()
 	assert.True(t, good, report)
-	for _, says := range []string{"warning: certificate expires soon", "does not name example.org", "warning: --backup-dir: "} {
+	for _, says := range []string{"warning: certificate expires soon", "is not valid for example.org", "warning: --backup-dir: "} {
 		assert.Contains(t, report, says)
 	}
 }
@@ -288,7 +288,7 @@ func TestACheckByRootTellsWhatTheNodesUserCannotRead(t *testing.T) {
 	require.NoError(t, os.Chmod(s.path("tokens.csv"), 0o644))
 	report, good := s.check()
 	assert.True(t, good, report)
-	assert.Contains(t, report, "warning: --tls-private-key-file: "+s.path("pki/n1/server.key")+", with mode -rw-------, cannot be read by ")
+	assert.Contains(t, report, "warning: --tls-private-key-file: "+s.path("pki/n1/server.key")+" has mode -rw------- and cannot be read by ")
 	assert.NotContains(t, report, "tokens.csv")
 }
 

@@ -26,7 +26,8 @@ func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack f
 	if data == nil {
 		return func() {}
 	}
-	logger.Warn("the node runs as root in another user's data directory, and gives its files to that user", "directory", config.DataDir, "owner", data.Owner())
+	logger.Warn("running as root in another user's data directory; new files will be owned by that user",
+		"directory", config.DataDir, "owner", data.Owner())
 	saved, audit := data.Beside(config.BackupDir, backups.Prefix(config.ID)), (*process.Borrowed)(nil)
 	if config.Audit.Path != "-" {
 		audit = data.Beside(config.Audit.Path, "")
@@ -34,7 +35,9 @@ func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack f
 	var once sync.Once
 	giveBack = func() {
 		if err := errors.Join(data.GiveBack(), audit.GiveBack(), saved.GiveBack()); err != nil {
-			once.Do(func() { logger.Warn("files stay root's", "error", err) })
+			once.Do(func() {
+				logger.Warn("failed to change the owner of new files; they remain owned by root", "error", err)
+			})
 		}
 	}
 	stopLoop := process.Background(context.Background(), func(ctx context.Context) {
@@ -43,7 +46,7 @@ func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack f
 			giveBack()
 		}
 	})
-	parts.addWithin(process.ReadGrace, "owner of the files", func() {
+	parts.addWithin(process.ReadGrace, "file ownership", func() {
 		stopLoop()
 		giveBack()
 	})
@@ -61,5 +64,6 @@ func explainOwner(err error, dir string) error {
 	if failed != nil || process.OwnerName(info) == self {
 		return err
 	}
-	return fmt.Errorf("%w; it belongs to %s: if %s is to run the node, run `chown -R %d %s` as root", err, process.OwnerName(info), self, os.Geteuid(), dir)
+	return fmt.Errorf("%w; it is owned by %s: to run the node as %s, run `chown -R %d %s` as root",
+		err, process.OwnerName(info), self, os.Geteuid(), dir)
 }

@@ -25,7 +25,7 @@ func checkAuditContent(path string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is %s, not an audit log: name another file, or move it away", path, kind)
+	return fmt.Errorf("%s is %s, not an audit log: specify another path, or move the file", path, kind)
 }
 
 func hasEvent(part []byte) bool {

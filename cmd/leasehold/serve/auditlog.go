@@ -29,21 +29,21 @@ type AuditConfig struct {
 }
 
 func (c *AuditConfig) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.Path, "audit-log-path", "", "file of the audit log, - for standard output (default none)")
+	flags.StringVar(&c.Path, "audit-log-path", "", "audit log file, or - for standard output (default no audit log)")
 	flags.IntVar(&c.MaxSize, "audit-log-maxsize", 100, "size in MiB at which the audit log is rotated")
-	flags.IntVar(&c.MaxBackup, "audit-log-maxbackup", 10, "rotated files of the audit log to keep, 0 for all")
-	flags.IntVar(&c.MaxAge, "audit-log-maxage", 0, "days to keep rotated files of the audit log, 0 for ever")
+	flags.IntVar(&c.MaxBackup, "audit-log-maxbackup", 10, "number of rotated audit log files to keep, or 0 to keep all")
+	flags.IntVar(&c.MaxAge, "audit-log-maxage", 0, "number of days to keep rotated audit log files (default no limit)")
 }
 
 func (c *AuditConfig) validate(fault func(flag, format string, args ...any)) {
 	if c.MaxSize < 1 {
-		fault("audit-log-maxsize", "%d is not positive", c.MaxSize)
+		fault("audit-log-maxsize", "must be at least 1, got %d", c.MaxSize)
 	}
 	if c.MaxBackup < 0 {
-		fault("audit-log-maxbackup", "%d is negative", c.MaxBackup)
+		fault("audit-log-maxbackup", "must not be negative, got %d", c.MaxBackup)
 	}
 	if c.MaxAge < 0 {
-		fault("audit-log-maxage", "%d is negative", c.MaxAge)
+		fault("audit-log-maxage", "must not be negative, got %d", c.MaxAge)
 	}
 }
 
@@ -57,7 +57,7 @@ func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, lo
 	if config.Path != "-" {
 		err := prepareAudit(config.Path)
 		if diskFull(err) {
-			logger.Error("audit events will be lost: make room on the disk of the audit log", "path", config.Path, "error", err)
+			logger.Error("the disk of the audit log is full; audit events are dropped until you free space", "path", config.Path, "error", err)
 		} else if err != nil {
 			return nil, nil, nil, fmt.Errorf("--audit-log-path: %w", err)
 		}
@@ -88,7 +88,7 @@ func prepareAudit(path string) (err error) {
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is no regular file", path)
+		return fmt.Errorf("%s is not a regular file", path)
 	}
 	last := []byte{'\n'}
 	if info.Size() > 0 {

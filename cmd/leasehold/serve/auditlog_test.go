@@ -154,7 +154,7 @@ func TestAnAuditLogThatCannotBeWrittenComesBack(t *testing.T) {
 	record("lost", 0)
 	_, dropped := counts()
 	assert.EqualValues(t, 1, dropped)
-	require.Eventually(t, func() bool { return strings.Contains(told.String(), "audit events are lost") }, auditPatience, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(told.String(), "failed to write the audit log") }, auditPatience, time.Millisecond)
 	assert.Contains(t, told.String(), path)
 
 	require.NoError(t, os.Remove(dir))
@@ -163,7 +163,7 @@ func TestAnAuditLogThatCannotBeWrittenComesBack(t *testing.T) {
 	_, dropped = counts()
 	assert.EqualValues(t, 1, dropped)
 	assert.Equal(t, []string{"kept"}, audited(t, path))
-	assert.Contains(t, told.String(), "written again")
+	assert.Contains(t, told.String(), "resumed writing")
 }
 
 func TestTheDirectoryOfAnAuditLogIsMade(t *testing.T) {
@@ -183,7 +183,7 @@ func TestAnAuditLogThatCannotBeIsRefusedAtTheStart(t *testing.T) {
 	for path, says := range map[string]string{
 		t.TempDir():                "is a directory",
 		filepath.Join(file, "log"): "not a directory",
-		"/dev/null":                "is no regular file",
+		"/dev/null":                "is not a regular file",
 	} {
 		_, _, _, err := startAudit(t.Context(), AuditConfig{Path: path, MaxSize: 1}, auditPatience, hclog.NewNullLogger())
 		require.ErrorContains(t, err, "--audit-log-path: ", path)

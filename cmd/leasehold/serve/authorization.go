@@ -26,17 +26,20 @@ type AuthorizationConfig struct {
 }
 
 func (c *AuthorizationConfig) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.Kubeconfig, "authorization-kubeconfig", "", "kubeconfig of a Kubernetes cluster that is asked by SubjectAccessReview if the node's own rules do not allow a request")
-	flags.DurationVar(&c.AllowedTTL, "authorization-webhook-cache-authorized-ttl", 10*time.Second, "how long to cache that the cluster of --authorization-kubeconfig allows a request")
-	flags.DurationVar(&c.DeniedTTL, "authorization-webhook-cache-unauthorized-ttl", 10*time.Second, "how long to cache that the cluster of --authorization-kubeconfig denies a request")
+	flags.StringVar(&c.Kubeconfig, "authorization-kubeconfig", "",
+		"kubeconfig of a Kubernetes cluster that authorizes, by SubjectAccessReview, requests that the local RBAC rules do not allow")
+	flags.DurationVar(&c.AllowedTTL, "authorization-webhook-cache-authorized-ttl", 10*time.Second,
+		"how long to cache authorized responses from the cluster in --authorization-kubeconfig")
+	flags.DurationVar(&c.DeniedTTL, "authorization-webhook-cache-unauthorized-ttl", 10*time.Second,
+		"how long to cache unauthorized responses from the cluster in --authorization-kubeconfig")
 }
 
 func (c *AuthorizationConfig) validate(found *faults) {
 	if c.AllowedTTL < 0 {
-		found.add("authorization-webhook-cache-authorized-ttl", "%s is negative", c.AllowedTTL)
+		found.add("authorization-webhook-cache-authorized-ttl", "must not be negative, got %s", c.AllowedTTL)
 	}
 	if c.DeniedTTL < 0 {
-		found.add("authorization-webhook-cache-unauthorized-ttl", "%s is negative", c.DeniedTTL)
+		found.add("authorization-webhook-cache-unauthorized-ttl", "must not be negative, got %s", c.DeniedTTL)
 	}
 }
 
@@ -52,7 +55,7 @@ func (who *identities) addCluster(config Config) error {
 		Failed: func(err error) {
 			who.reviews.fail(err)
 			seldom.Do(func() {
-				who.logger.Error("cannot ask the cluster of --authorization-kubeconfig; requests that need its answer get 503", "error", err)
+				who.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; requests that depend on it get 503", "error", err)
 			})
 		},
 	}
@@ -80,7 +83,7 @@ func parseKubeconfig(file reload.File) (*rest.Config, error) {
 	}
 	cluster, err := clientcmd.NewNonInteractiveClientConfig(*config, "", &clientcmd.ConfigOverrides{}, nil).ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
-		return nil, errors.New("the file has no current-context that names a cluster")
+		return nil, errors.New("current-context is not set or does not refer to a cluster")
 	}
 	return cluster, err
 }

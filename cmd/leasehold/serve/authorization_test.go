@@ -58,7 +58,7 @@ func TestClusterDecidesWhatOwnRulesDoNotAllow(t *testing.T) {
 	assert.Equal(t, 403, code("bob"), "cached")
 	assert.Equal(t, 503, code("carol"))
 	assert.Equal(t, 200, code("carol", auth.Masters))
-	assert.Contains(t, j.log.String(), "cannot ask the cluster")
+	assert.Contains(t, j.log.String(), "SubjectAccessReview to the cluster")
 
 	operator := j.client("ca", "admin", auth.Masters)
 	_, status := j.get(operator, admin.StatusPath, "")
@@ -104,5 +104,5 @@ func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {
 
 func TestKubeconfigWithoutAClusterIsRefused(t *testing.T) {
 	_, err := parseKubeconfig(reload.File{Path: "kubeconfig", Data: []byte("apiVersion: v1\nkind: Config\n")})
-	assert.ErrorContains(t, err, "no current-context")
+	assert.ErrorContains(t, err, "current-context is not set")
 }

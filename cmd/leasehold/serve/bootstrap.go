@@ -46,7 +46,7 @@ func (c *Config) validateBootstrapMarker(found *faults) {
 	}
 	const flag = "bootstrap-marker-file"
 	if _, named := c.InitialCluster[c.ID]; !named || len(c.Join) == 0 {
-		found.add(flag, "requires --join, and this node in --initial-cluster")
+		found.add(flag, "requires --join and an --initial-cluster that includes this node")
 	}
 	marker, _ := filepath.Abs(c.BootstrapMarker) // it fails only without a working directory, and so does the next check
 	if data, _ := filepath.Abs(c.DataDir); c.DataDir != "" && strings.HasPrefix(marker, data+string(filepath.Separator)) {

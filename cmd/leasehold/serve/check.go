@@ -22,7 +22,7 @@ import (
 )
 
 // ErrWouldFail ends a check that found a fault. The report has already described the fault.
-var ErrWouldFail = errors.New("a start would fail")
+var ErrWouldFail = errors.New("the node would fail to start")
 
 // checkStart reads everything that a start reads, by the same code, and reports all faults at once. It changes nothing, keeps no
 // port and sends nothing over the network. The error is ErrWouldFail if a start would fail.
@@ -35,7 +35,7 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 	}
 	r.fault(filled)
 	if unread["config"] {
-		r.note("the rest can be checked once the file of --config can be read")
+		r.note("the remaining checks were skipped because the --config file could not be read")
 		return r.verdict()
 	}
 	for _, fault := range faultsOf(locate(flags, config.Validate())) {
@@ -83,7 +83,7 @@ type report struct {
 // fault reports an error that would keep a node from starting, and joined errors one by one.
 func (r *report) fault(err error) {
 	for _, one := range faultsOf(err) {
-		r.faults += r.tell("fault", one.Error())
+		r.faults += r.tell("error", one.Error())
 	}
 }
 
@@ -104,10 +104,10 @@ func (r *report) tell(kind, text string) (count int) {
 
 func (r *report) verdict() error {
 	if r.faults > 0 {
-		fmt.Fprintf(r.out, "faults: %d, warnings: %d; %v\n", r.faults, r.warnings, ErrWouldFail)
+		fmt.Fprintf(r.out, "errors: %d, warnings: %d; %v\n", r.faults, r.warnings, ErrWouldFail)
 		return ErrWouldFail
 	}
-	fmt.Fprintf(r.out, "the configuration is good; warnings: %d\n", r.warnings)
+	fmt.Fprintf(r.out, "the configuration is valid; warnings: %d\n", r.warnings)
 	return nil
 }
 
@@ -140,7 +140,7 @@ func (r *report) hostNames(config *Config, keeper *trust.Keeper) {
 	if err != nil || u.Hostname() == "" || isWildcard(u.Hostname()) || keeper.Names(u.Hostname()) {
 		return
 	}
-	r.warn("--tls-cert-file: %s does not name %s, where --advertise-url sends clients", config.TLSCertFile, u.Hostname())
+	r.warn("--tls-cert-file: %s is not valid for %s, the host in --advertise-url, so clients will reject it", config.TLSCertFile, u.Hostname())
 }
 
 // dataDirectory checks the data directory. It returns true if a node uses it, or if this user cannot find out.
@@ -155,16 +155,16 @@ func (r *report) dataDirectory(config *Config) (inUse bool) {
 		r.fault(&setting.Fault{Flag: "data-dir", Err: err})
 		return true
 	case missing:
-		r.note("--data-dir: %s will be made", dir)
+		r.note("--data-dir: %s will be created", dir)
 		return false
 	}
 	if nodemetrics.IsFull(dir) {
-		r.warn("--data-dir: the disk of %s is full: the node would wait until there is room", dir)
+		r.warn("--data-dir: the disk that holds %s is full: the node would wait for free space", dir)
 	}
 	if inUse, err = cluster.Inspect(dir, config.ID); err != nil {
 		r.fault(&setting.Fault{Flag: "data-dir", Err: err})
 	} else if inUse {
-		r.note("--data-dir: a node runs on %s now, so its log was not read", dir)
+		r.note("--data-dir: %s is in use by a running node, so its Raft log was not checked", dir)
 	}
 	return inUse
 }

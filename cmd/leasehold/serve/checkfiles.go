@@ -25,10 +25,11 @@ func checkDirectory(dir string) (missing bool, err error) {
 	case err != nil:
 		return false, err
 	case !info.IsDir():
-		return false, fmt.Errorf("%s is no directory", dir)
+		return false, fmt.Errorf("%s is not a directory", dir)
 	}
 	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
-		return false, fmt.Errorf("%s belongs to %s, with mode %v, and %s cannot use it: %w", dir, process.OwnerName(info), info.Mode().Perm(), process.UserName(os.Geteuid()), err)
+		return false, fmt.Errorf("%s is owned by %s with mode %v, so %s cannot use it: %w",
+			dir, process.OwnerName(info), info.Mode().Perm(), process.UserName(os.Geteuid()), err)
 	}
 	return false, nil
 }
@@ -43,10 +44,10 @@ func checkParent(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is no directory", above)
+		return fmt.Errorf("%s is not a directory", above)
 	}
 	if err := unix.Access(above, unix.W_OK|unix.X_OK); err != nil {
-		return fmt.Errorf("%s cannot be made: %s belongs to %s, with mode %v: %w", path, above, process.OwnerName(info), info.Mode().Perm(), err)
+		return fmt.Errorf("cannot create %s: %s is owned by %s with mode %v: %w", path, above, process.OwnerName(info), info.Mode().Perm(), err)
 	}
 	return nil
 }
@@ -60,7 +61,7 @@ func checkLogFile(path string) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is no regular file", path)
+		return fmt.Errorf("%s is not a regular file", path)
 	}
 	if err := unix.Access(path, unix.R_OK|unix.W_OK); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -79,7 +80,7 @@ func (r *report) readers(config *Config) {
 		return
 	}
 	owner := process.OwnerName(info)
-	r.warn("--data-dir: %s belongs to %s: start the node as %s, not as root, and check as %s too", config.DataDir, owner, owner, owner)
+	r.warn("--data-dir: %s is owned by %s: run the node and this check as %s, not as root", config.DataDir, owner, owner)
 	groups := []string{strconv.Itoa(int(stat.Gid))}
 	if known, err := user.LookupId(strconv.Itoa(int(stat.Uid))); err == nil {
 		if all, err := known.GroupIds(); err == nil {
@@ -88,7 +89,7 @@ func (r *report) readers(config *Config) {
 	}
 	for flag, path := range config.files() {
 		if info, err := os.Stat(path); err == nil && !mayRead(info, stat.Uid, groups) {
-			r.warn("--%s: %s, with mode %v, cannot be read by %s", flag, path, info.Mode().Perm(), owner)
+			r.warn("--%s: %s has mode %v and cannot be read by %s", flag, path, info.Mode().Perm(), owner)
 		}
 	}
 }

@@ -24,13 +24,13 @@ func (r *report) ports(config *Config, inUse bool) {
 		}
 		for _, other := range all[:i] {
 			if samePort(other.address, each.address) {
-				r.fault(&setting.Fault{Flag: each.flag, Err: errors.New("has the port of --" + other.flag)})
+				r.fault(&setting.Fault{Flag: each.flag, Err: errors.New("must not use the same port as --" + other.flag)})
 			}
 		}
 		err := tryPort(each.address)
 		switch {
 		case errors.Is(err, syscall.EADDRINUSE) && inUse:
-			r.note("--%s: %s is in use, as it is while the node runs", each.flag, each.address)
+			r.note("--%s: %s is in use, which is expected while the node is running", each.flag, each.address)
 		case err != nil:
 			r.fault(&setting.Fault{Flag: each.flag, Err: err})
 		}
@@ -39,7 +39,7 @@ func (r *report) ports(config *Config, inUse bool) {
 	for _, id := range slices.Sorted(maps.Keys(config.InitialCluster)) {
 		address := config.InitialCluster[id]
 		if other, twice := at[address]; twice {
-			r.warn("--initial-cluster: %s and %s have one address, %s: a new cluster would wait for one of them for ever", other, id, address)
+			r.warn("--initial-cluster: %s and %s have the same address, %s: a new cluster would wait indefinitely for one of them", other, id, address)
 		}
 		at[address] = id
 	}

@@ -26,6 +26,6 @@ func TestTwoMembersAtOneAddressAreWarnedOf(t *testing.T) {
 	var out bytes.Buffer
 	r := &report{out: &out, told: make(map[string]bool)}
 	r.ports(&Config{InitialCluster: map[string]string{"n1": "h:1", "n2": "h:2", "n3": "h:1"}}, false)
-	assert.Equal(t, 1, strings.Count(out.String(), "one address"))
-	assert.Contains(t, out.String(), "n1 and n3 have one address, h:1")
+	assert.Equal(t, 1, strings.Count(out.String(), "the same address"))
+	assert.Contains(t, out.String(), "n1 and n3 have the same address, h:1")
 }

@@ -32,7 +32,7 @@ type Config struct {
 	TLSKeyFile  string
 	// ClientCAFile holds the authorities whose client certificates name a user (CN) and its groups (O). Optional.
 	ClientCAFile string
-	// TLSMinVersion is the oldest TLS that clients may speak: VersionTLS12 or VersionTLS13.
+	// TLSMinVersion is the minimum on the API and etcd ports: VersionTLS12 or VersionTLS13. The peer port always requires TLS 1.3.
 	TLSMinVersion string
 	// PreferHTTP2 makes clients that speak both versions use HTTP/2, not HTTP/1.1.
 	PreferHTTP2 bool
@@ -166,60 +166,92 @@ func NodeFlags() *pflag.FlagSet {
 // register binds every field to a flag and sets the defaults.
 func (c *Config) register(flags *pflag.FlagSet) {
 	c.flags = flags
-	flags.StringVar(&c.ID, "id", "", "name of this node, one of --initial-cluster")
-	flags.StringVar(&c.DataDir, "data-dir", "", "directory for log and snapshots")
-	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port of the API")
-	flags.StringVar(&c.AdvertiseURL, "advertise-url", "", "URL at which clients reach this node (default https:// and --listen)")
-	flags.StringVar(&c.TLSCertFile, "tls-cert-file", "", "serving certificate of the API, PEM")
-	flags.StringVar(&c.TLSKeyFile, "tls-private-key-file", "", "key of the serving certificate, PEM")
-	flags.StringVar(&c.ClientCAFile, "client-ca-file", "", "authorities of client certificates, PEM")
-	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12", "oldest TLS that clients may speak: VersionTLS12 or VersionTLS13")
-	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true, "use HTTP/2 with clients that also speak HTTP/1.1; false takes less CPU for each request, but a connection for each watch and no pings")
-	flags.StringVar(&c.TokenAuthFile, "token-auth-file", "", `bearer tokens, CSV: token,user,uid,"group,group"`)
-	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "", "AuthenticationConfiguration of Kubernetes: trusted issuers of JSON Web Tokens")
-	setting.Pairs(flags, &c.JWKSFiles, "jwks-file", "read the keys of issuers in --authentication-config from files instead of fetching them: issuer URL=file of a JSON Web Key Set, ...")
-	flags.StringVar(&c.RBACPath, "rbac-path", "", "file or directory of manifests of Roles, ClusterRoles, RoleBindings and ClusterRoleBindings")
-	flags.BoolVar(&c.AnonymousAuth, "anonymous-auth", false, "treat requests without credentials as coming from the user system:anonymous")
-	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port for the other nodes")
-	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "", "host:port at which the other nodes reach this one, or none if each uses a different address (default as in --initial-cluster, else --peer-listen)")
-	setting.Pairs(flags, &c.InitialCluster, "initial-cluster", "initial members: id=host:port of the peer port, ...")
-	setting.List(flags, &c.Join, "join", "host:port of the peer ports of some members: a node with an empty data directory joins the cluster through them")
-	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, "with --join, stay a non-voter until leasehold cluster promote")
-	flags.IntVar(&c.PromoteAt, "promote-at", 0, "promote all non-voters once this many members respond; with --join-as-nonvoter, 3 avoids a cluster of two voters (default never)")
-	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "", "with --join, bootstrap --initial-cluster once: the node does so only while this file is missing, and then creates it; keep it outside the data volume")
-	flags.BoolVar(&c.SharedCA, "shared-ca", false, "--peer-ca-file is also --client-ca-file on purpose, as with kubeadm's etcd CA: every client certificate of that CA is an administrator")
-	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "certificate that this node presents to its peers, PEM")
-	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "key of the peer certificate, PEM")
-	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "authority of the peer certificates, PEM")
-	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0, "size of the stored objects above which creates and growth are refused, in bytes (default 2 GiB, less if memory is below 8.25 GiB or the data volume below 10 GiB)")
-	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long past changes stay available to watches")
-	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "memory that past changes may take, in bytes")
-	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "log between two snapshots, in bytes")
-	flags.Int64Var(&c.TrailingBytes, "trailing-bytes", 64<<20, "log kept after a snapshot for followers that lag, in bytes")
-	flags.DurationVar(&c.ElectionTimeout, "election-timeout", 500*time.Millisecond, "time without contact to the leader after which a follower starts an election; sets Raft's heartbeat, election and lease timeouts")
-	flags.StringVar(&c.BackupDir, "backup-dir", "", "directory for scheduled backups (default none)")
-	flags.DurationVar(&c.BackupInterval, "backup-interval", time.Hour, "time between two backups")
-	flags.IntVar(&c.BackupRetain, "backup-retain", 24, "how many backups of this node are kept")
-	flags.IntVar(&c.MaxInFlight, "max-in-flight", 2000, "maximum of concurrent requests, not counting watches")
-	flags.IntVar(&c.MaxWatches, "max-watches", 0, "maximum of open watches on the API port; 0 is one for each 128 KiB of memory, at most 20000")
-	flags.DurationVar(&c.ShutdownDelay, "shutdown-delay", 0, "how long a stopping node keeps serving while /readyz fails")
-	flags.DurationVar(&c.ShutdownGrace, "shutdown-grace", 20*time.Second, "how long to wait for requests in progress when stopping")
+	flags.StringVar(&c.ID, "id", "", "ID of this node, as in --initial-cluster and its peer certificate (required)")
+	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
+	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
+	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
+		"URL at which clients reach this node (default https:// and the address of --listen)")
+	flags.StringVar(&c.TLSCertFile, "tls-cert-file", "", "PEM file with the serving certificate of the API (required)")
+	flags.StringVar(&c.TLSKeyFile, "tls-private-key-file", "", "PEM file with the private key for --tls-cert-file (required)")
+	flags.StringVar(&c.ClientCAFile, "client-ca-file", "",
+		"PEM file with the CAs that sign client certificates; the common name is the user, and the organizations are the groups")
+	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12",
+		"minimum TLS version on the API and etcd ports: VersionTLS12 or VersionTLS13; peers always use TLS 1.3")
+	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true,
+		"prefer HTTP/2 over HTTP/1.1; false uses less CPU per request, but needs one connection per watch and has no pings")
+	flags.StringVar(&c.TokenAuthFile, "token-auth-file", "", `CSV file with static bearer tokens: token,user,uid,"group,group"`)
+	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "",
+		"file with a Kubernetes AuthenticationConfiguration that lists the trusted JWT (OIDC) issuers")
+	setting.Pairs(flags, &c.JWKSFiles, "jwks-file",
+		"read the keys of issuers in --authentication-config from JSON Web Key Set files instead of fetching them, as ISSUER_URL=FILE,...")
+	flags.StringVar(&c.RBACPath, "rbac-path", "",
+		"file or directory with RBAC manifests: Roles, ClusterRoles, RoleBindings and ClusterRoleBindings")
+	flags.BoolVar(&c.AnonymousAuth, "anonymous-auth", false,
+		"treat requests without credentials as the user system:anonymous instead of responding with 401")
+	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port to listen on for traffic from the other nodes")
+	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "",
+		`host:port at which the other nodes reach this one, or "none" if each uses a different address `+
+			"(default its address in --initial-cluster, otherwise --peer-listen)")
+	setting.Pairs(flags, &c.InitialCluster, "initial-cluster",
+		"members of a new cluster and their peer addresses, as ID=HOST:PORT,...; must be the same on all nodes "+
+			"(required unless --join is set)")
+	setting.List(flags, &c.Join, "join",
+		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
+	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `with --join, remain a non-voter until "leasehold cluster promote" is run`)
+	flags.IntVar(&c.PromoteAt, "promote-at", 0,
+		"promote all non-voters once this many members respond; with --join-as-nonvoter, 3 avoids a cluster of two voters (default never)")
+	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
+		"with --join, bootstrap --initial-cluster only if this file does not exist, and then create the file; keep it outside the data volume")
+	flags.BoolVar(&c.SharedCA, "shared-ca", false,
+		"use the same CA for --peer-ca-file and --client-ca-file, as with kubeadm's etcd CA; "+
+			"every client certificate from that CA is an administrator")
+	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "PEM file with the certificate that this node presents to its peers (required)")
+	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "PEM file with the private key for --peer-cert-file (required)")
+	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "PEM file with the CAs that sign peer certificates (required)")
+	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0,
+		"total size of stored objects above which creates and growing updates are rejected "+
+			"(default 2 GiB, or less with under 8.25 GiB of memory or a data volume under 10 GiB)")
+	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long to keep past changes for watches")
+	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
+	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this many bytes of Raft log")
+	flags.Int64Var(&c.TrailingBytes, "trailing-bytes", 64<<20, "bytes of Raft log to keep after a snapshot, for slow followers")
+	flags.DurationVar(&c.ElectionTimeout, "election-timeout", 500*time.Millisecond,
+		"how long a follower waits without contact from the leader before it starts an election; "+
+			"sets Raft's heartbeat, election and lease timeouts")
+	flags.StringVar(&c.BackupDir, "backup-dir", "", "directory for scheduled backups (default no backups)")
+	flags.DurationVar(&c.BackupInterval, "backup-interval", time.Hour, "interval between scheduled backups")
+	flags.IntVar(&c.BackupRetain, "backup-retain", 24, "number of this node's scheduled backups to keep")
+	flags.IntVar(&c.MaxInFlight, "max-in-flight", 2000, "maximum number of concurrent requests, excluding watches")
+	flags.IntVar(&c.MaxWatches, "max-watches", 0,
+		"maximum number of open watches on the API port (default one per 128 KiB of memory, at most 20000)")
+	flags.DurationVar(&c.ShutdownDelay, "shutdown-delay", 0,
+		"how long to keep serving during shutdown while /readyz fails, so that load balancers can remove the node")
+	flags.DurationVar(&c.ShutdownGrace, "shutdown-grace", 20*time.Second, "how long to wait for in-flight requests during shutdown")
 	flags.Var(&c.FeatureGates, "feature-gates", "feature gates, as in kube-apiserver: "+strings.Join(knownGates, ", "))
-	flags.BoolVar(&c.LenientMicroTime, "lenient-microtime", false, "accept times with 0 to 9 fractional digits, as JavaScript, Rust and Python write them, instead of exactly 6")
-	setting.Pairs(flags, &c.CollectExpired, "collect-expired", "delete Leases that expired more than AGE ago: NAMESPACE=AGE, ... (off by default)")
+	flags.BoolVar(&c.LenientMicroTime, "lenient-microtime", false,
+		"accept timestamps with 0 to 9 fractional digits, as JavaScript, Rust and Python write them, instead of exactly 6")
+	setting.Pairs(flags, &c.CollectExpired, "collect-expired",
+		"delete Leases that expired more than AGE ago, as NAMESPACE=AGE,... (default none)")
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
-	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true, "elect the holders of Leases from LeaseCandidates, as kube-apiserver does with its gate CoordinatedLeaderElection; unless it is set, off while a member has --etcd-listen")
-	flags.BoolVar(&c.PublishIdentity, "publish-identity", true, "keep a Lease in kube-system that identifies this process, as kube-apiserver does; unless it is set, off while a member has --etcd-listen")
-	flags.StringVar(&c.Identity, "identity", "", "text from which --publish-identity derives the name of its Lease; each process of a host needs its own (default the host name)")
+	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true,
+		"elect Lease holders from LeaseCandidates, like kube-apiserver's CoordinatedLeaderElection feature gate; "+
+			"unless set explicitly, disabled while any member has --etcd-listen")
+	flags.BoolVar(&c.PublishIdentity, "publish-identity", true,
+		"maintain an identity Lease for this process in kube-system, like kube-apiserver; "+
+			"unless set explicitly, disabled while any member has --etcd-listen")
+	flags.StringVar(&c.Identity, "identity", "",
+		"identity from which the name of the --publish-identity Lease is derived; must differ between nodes on one host "+
+			"(default the host name)")
 	c.RequestHeader.register(flags)
 	c.Authorization.register(flags)
 	c.Etcd.register(flags)
 	c.Move.register(flags)
 	c.Audit.register(flags)
-	flags.StringVar(&c.LogLevel, "log-level", "info", "trace, debug, info, warn or error")
-	flags.StringVar(&c.LogFormat, "log-format", "text", "text or json")
+	flags.StringVar(&c.LogLevel, "log-level", "info", "log level: trace, debug, info, warn or error")
+	flags.StringVar(&c.LogFormat, "log-format", "text", "log format: text or json")
 	c.Tracing.register(flags)
-	flags.StringVar(&c.DebugListen, "debug-listen", "", "loopback host:port for Go's profiles, without authentication")
+	flags.StringVar(&c.DebugListen, "debug-listen", "",
+		"loopback host:port on which to serve pprof profiles, without authentication (default disabled)")
 }
 
 // files returns the files that the node reads, by flag. Some may be "".

@@ -83,12 +83,13 @@ func TestBadSourcesSayWhereTheyAre(t *testing.T) {
 
 func TestValidateNamesEveryFault(t *testing.T) {
 	config, err := parse(t, []string{"--id", "n9", "--initial-cluster", "n1=127.0.0.1:1", "--history-age", "1s", "--election-timeout", "99ms",
-		"--log-level", "loud", "--debug-listen", "0.0.0.0:6060", "--listen", "8443"}, nil, "")
+		"--log-level", "loud", "--debug-listen", "0.0.0.0:6060", "--listen", "8443", "--shutdown-delay", "-1s"}, nil, "")
 	require.NoError(t, err)
 	fault := config.Validate()
 	for _, part := range []string{
-		"--data-dir: is required", "--initial-cluster: does not name this node, n9", "--tls-cert-file: is required",
-		"--peer-ca-file: is required", "--token-auth-file: without it", "--history-age: 1s is less", "--election-timeout: 99ms is less", "--log-level",
+		"--data-dir: is required", "--initial-cluster: must include this node, n9", "--tls-cert-file: is required",
+		"--peer-ca-file: is required", "--token-auth-file: no authentication is configured", "--history-age: must be at least 75s, got 1s",
+		"--election-timeout: must be at least 100ms, got 99ms", "--log-level", "--shutdown-delay: must not be negative",
 		"--debug-listen", `--listen: "8443" is not host:port`,
 	} {
 		assert.ErrorContains(t, fault, part)
@@ -112,7 +113,7 @@ func TestValidateAcceptsAWholeNodeAndDerivesTheRest(t *testing.T) {
 func TestANodeWithoutAnAddressThatHoldsForAllCannotJoin(t *testing.T) {
 	config, err := parse(t, []string{"--id", "n4", "--peer-advertise", "none", "--join", "127.0.0.1:5"}, nil, "")
 	require.NoError(t, err)
-	assert.ErrorContains(t, config.Validate(), "--peer-advertise: a node that joins needs an address")
+	assert.ErrorContains(t, config.Validate(), "--peer-advertise: must be host:port with --join")
 
 	config, err = parse(t, []string{"--id", "n1", "--peer-advertise", "none", "--initial-cluster", "n1=127.0.0.1:5"}, nil, "")
 	require.NoError(t, err)
@@ -132,16 +133,16 @@ func TestCollectionOfExpiredLeasesIsReadStrictly(t *testing.T) {
 	assert.ErrorContains(t, config.Validate(), `--collect-expired: kube-node-lease: time: invalid duration "soon"`)
 
 	flags := Command().Flags()
-	require.ErrorContains(t, flags.Set("collect-expired", "a=1h,a=24h"), `"a" is given twice`)
+	require.ErrorContains(t, flags.Set("collect-expired", "a=1h,a=24h"), `"a" is specified more than once`)
 	require.NoError(t, flags.Set("collect-expired", "a=1h"))
-	require.ErrorContains(t, flags.Set("collect-expired", "a=24h"), `"a" is given twice`)
+	require.ErrorContains(t, flags.Set("collect-expired", "a=24h"), `"a" is specified more than once`)
 	config, err = parse(t, []string{"--id", "n1", "--collect-expired", "a=1h", "--collect-expired", "b=24h,c=3h"}, nil, "")
 	require.NoError(t, err)
 	assert.Equal(t, map[string]string{"a": "1h", "b": "24h", "c": "3h"}, config.CollectExpired)
 
 	config, err = parse(t, []string{"--id", "n1", "--collect-expired-dry-run"}, nil, "")
 	require.NoError(t, err)
-	assert.ErrorContains(t, config.Validate(), "--collect-expired-dry-run: means nothing without --collect-expired")
+	assert.ErrorContains(t, config.Validate(), "--collect-expired-dry-run: requires --collect-expired")
 }
 
 func TestAddressesArePlainHostAndPort(t *testing.T) {
@@ -166,7 +167,7 @@ func TestFaultsNameTheLineOrVariableThatTheValueComesFrom(t *testing.T) {
 	command.SetArgs([]string{"--config", path, "--backup-retain", "0"})
 	command.SilenceErrors, command.SilenceUsage = true, true
 	err := command.Execute()
-	assert.ErrorContains(t, err, "--history-age ("+path+":3): 1s is less than 75s")
-	assert.ErrorContains(t, err, "--max-in-flight (LEASEHOLD_MAX_IN_FLIGHT): 0 is not positive")
-	assert.ErrorContains(t, err, "--backup-retain: 0 is not positive")
+	assert.ErrorContains(t, err, "--history-age ("+path+":3): must be at least 75s, got 1s")
+	assert.ErrorContains(t, err, "--max-in-flight (LEASEHOLD_MAX_IN_FLIGHT): must be at least 1, got 0")
+	assert.ErrorContains(t, err, "--backup-retain: must be at least 1, got 0")
 }

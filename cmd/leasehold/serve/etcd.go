@@ -29,12 +29,15 @@ type EtcdConfig struct {
 }
 
 func (c *EtcdConfig) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.Listen, "etcd-listen", "", "host:port that serves Leases by etcd's protocol, for kube-apiserver's --etcd-servers-overrides (default closed)")
-	flags.StringVar(&c.CertFile, "etcd-cert-file", "", "serving certificate of the etcd port, signed by an authority in kube-apiserver's --etcd-cafile, PEM")
-	flags.StringVar(&c.KeyFile, "etcd-key-file", "", "key of the etcd port's certificate, PEM")
-	flags.StringVar(&c.ClientCAFile, "etcd-client-ca-file", "", "authorities of the etcd port's clients, PEM")
-	setting.List(flags, &c.ClientNames, "etcd-client-names", "common names of the certificates that may use the etcd port; each may read and write all Leases")
-	flags.StringVar(&c.Prefix, "etcd-prefix", etcd.DefaultPrefix, "prefix of the keys on the etcd port: the same as kube-apiserver's --etcd-prefix")
+	flags.StringVar(&c.Listen, "etcd-listen", "",
+		"host:port on which to serve Leases over the etcd protocol, for kube-apiserver's --etcd-servers-overrides (default disabled)")
+	flags.StringVar(&c.CertFile, "etcd-cert-file", "",
+		"PEM file with the serving certificate of the etcd port, signed by a CA in kube-apiserver's --etcd-cafile")
+	flags.StringVar(&c.KeyFile, "etcd-key-file", "", "PEM file with the private key for --etcd-cert-file")
+	flags.StringVar(&c.ClientCAFile, "etcd-client-ca-file", "", "PEM file with the CAs that sign client certificates for the etcd port")
+	setting.List(flags, &c.ClientNames, "etcd-client-names",
+		"common names of the client certificates allowed on the etcd port; each can read and write all Leases")
+	flags.StringVar(&c.Prefix, "etcd-prefix", etcd.DefaultPrefix, "key prefix on the etcd port; must match kube-apiserver's --etcd-prefix")
 }
 
 func (c *EtcdConfig) validate(found *faults) {
@@ -50,11 +53,11 @@ func (c *EtcdConfig) validate(found *faults) {
 		case open && !given:
 			found.add(flag, "is required with --etcd-listen")
 		case given && !open:
-			found.add(flag, "means nothing without --etcd-listen")
+			found.add(flag, "requires --etcd-listen")
 		}
 	}
 	if slices.Contains(c.ClientNames, "") {
-		found.add("etcd-client-names", "a name is empty")
+		found.add("etcd-client-names", "must not contain an empty name")
 	}
 }
 

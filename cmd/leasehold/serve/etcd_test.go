@@ -65,5 +65,5 @@ func TestEtcdFlagsComeAllOrNone(t *testing.T) {
 		assert.ErrorContains(t, config.Validate(), "--etcd-"+flag+": is required with --etcd-listen")
 	}
 	config.Etcd = EtcdConfig{CertFile: "file"}
-	assert.ErrorContains(t, config.Validate(), "--etcd-cert-file: means nothing without --etcd-listen")
+	assert.ErrorContains(t, config.Validate(), "--etcd-cert-file: requires --etcd-listen")
 }

@@ -45,16 +45,16 @@ func checkAddress(text string) error {
 	host, port, err := net.SplitHostPort(text)
 	switch {
 	case strings.Contains(text, "://"):
-		return fmt.Errorf("%q is a URL: write host:port", text)
+		return fmt.Errorf("%q is a URL: use host:port without a scheme", text)
 	case err != nil:
 		return fmt.Errorf("%q is not host:port: %w", text, err)
 	case port == "":
-		return fmt.Errorf("%q has no port", text)
+		return fmt.Errorf("%q has no port: use host:port", text)
 	case strings.ContainsAny(host, " \t\r\n,=/"):
 		return fmt.Errorf("%q is not host:port", text)
 	}
 	if _, err := net.LookupPort("tcp", port); err != nil {
-		return fmt.Errorf("%q is not host:port: %q is no port", text, port)
+		return fmt.Errorf("%q is not host:port: invalid port %q", text, port)
 	}
 	return nil
 }

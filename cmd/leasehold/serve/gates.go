@@ -42,11 +42,11 @@ func (g *featureGates) Set(text string) error {
 		name, value, found := strings.Cut(pair, "=")
 		name = strings.TrimSpace(name)
 		if !slices.Contains(knownGates, name) {
-			return fmt.Errorf("unrecognized feature gate: %s; there are %s", name, strings.Join(knownGates, ", "))
+			return fmt.Errorf("unrecognized feature gate: %s; known gates are %s", name, strings.Join(knownGates, ", "))
 		}
 		on, err := strconv.ParseBool(strings.TrimSpace(value))
 		if !found || err != nil {
-			return fmt.Errorf("%s: %q is neither true nor false", name, strings.TrimSpace(value))
+			return fmt.Errorf("%s: must be true or false, got %q", name, strings.TrimSpace(value))
 		}
 		next[name] = on
 	}

@@ -52,9 +52,9 @@ func TestLenientTimesAreAFlagLikeOthers(t *testing.T) {
 func TestUnknownGateIsAnError(t *testing.T) {
 	_, err := parse(t, nil, map[string]string{"LEASEHOLD_FEATURE_GATES": "ShardedListAndWatch=true,Shards=true"}, "")
 	require.ErrorContains(t, err, "LEASEHOLD_FEATURE_GATES): ")
-	require.ErrorContains(t, err, "unrecognized feature gate: Shards; there are AllAlpha, CBORServingAndStorage, ShardedListAndWatch")
+	require.ErrorContains(t, err, "unrecognized feature gate: Shards; known gates are AllAlpha, CBORServingAndStorage, ShardedListAndWatch")
 	_, err = parse(t, nil, nil, "feature-gates: ShardedListAndWatch=perhaps\n")
-	require.ErrorContains(t, err, `ShardedListAndWatch: "perhaps" is neither true nor false`)
+	require.ErrorContains(t, err, `ShardedListAndWatch: must be true or false, got "perhaps"`)
 	_, err = parse(t, nil, nil, "feature-gates: ShardedListAndWatch\n")
-	require.ErrorContains(t, err, `ShardedListAndWatch: "" is neither true nor false`)
+	require.ErrorContains(t, err, `ShardedListAndWatch: must be true or false, got ""`)
 }

@@ -36,15 +36,15 @@ func (who *identities) takeIssuers(config Config, file reload.File, keys map[str
 			return fmt.Errorf("%s (--jwks-file): %w", config.JWKSFiles[ofKeys.Issuer], err)
 		}
 		if errors.Is(err, jwt.ErrEmpty) {
-			return fmt.Errorf("%s: %w: to have no tokens of issuers, leave --authentication-config out", file.Path, err)
+			return fmt.Errorf("%s: %w: to disable JWT authentication, omit --authentication-config", file.Path, err)
 		}
 		return fmt.Errorf("%s: %w", file.Path, err)
 	}
 	if parsed.Anonymous != nil && config.AnonymousAuth {
-		return fmt.Errorf("%s: anonymous: %w", file.Path, errors.New("must not be set beside --anonymous-auth"))
+		return fmt.Errorf("%s: anonymous: %w", file.Path, errors.New("must not be set together with --anonymous-auth"))
 	}
 	for _, warning := range parsed.Warnings() {
-		who.logger.Warn("an issuer may give more rights than it should", "file", file.Path, "warning", warning)
+		who.logger.Warn("a JWT issuer may grant more permissions than intended", "file", file.Path, "warning", warning)
 	}
 	if config.offline {
 		return nil

@@ -50,7 +50,7 @@ func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
 // listen returns the listener of the API port, whose connections may use so many file descriptors.
 func (b *budget) listen(port net.Listener, files int) net.Listener {
 	b.clients.SetLimit(b.limit, files)
-	return b.clients.Listener(port, b.limit, func() { b.shed("too many clients do not read", int64(b.limit/1024)) })
+	return b.clients.Listener(port, b.limit, func() { b.shed("too many clients are not reading their responses", int64(b.limit/1024)) })
 }
 
 // admit implements httpapi.Config.Admit.
@@ -58,7 +58,7 @@ func (b *budget) admit(r *http.Request, user string) bool {
 	admitted := b.clients.Admit(r, user)
 	if !admitted {
 		b.logFull.Do(func() {
-			b.logger.Warn("too many connections: further ones serve one request each and no watches; raise the memory limit or the limit on open files",
+			b.logger.Warn("too many connections: new connections are limited to one request and cannot watch; raise the memory limit or the open file limit",
 				"max_connections", b.clients.Max, "memory", int64(b.limit), "user", hclog.Quote(user))
 		})
 	}

@@ -38,28 +38,30 @@ type MoveConfig struct {
 }
 
 func (c *MoveConfig) register(flags *pflag.FlagSet) {
-	setting.List(flags, &c.Endpoints, "move-etcd-endpoints", "URLs of the members of the Kubernetes cluster's main etcd, for leasehold move")
-	flags.StringVar(&c.CACert, "move-etcd-cacert", "", "authorities of the main etcd's certificates, PEM (default the system's)")
-	flags.StringVar(&c.Cert, "move-etcd-cert", "", "client certificate for the main etcd, PEM")
-	flags.StringVar(&c.Key, "move-etcd-key", "", "key of --move-etcd-cert, PEM")
+	setting.List(flags, &c.Endpoints, "move-etcd-endpoints",
+		`client URLs of the Kubernetes cluster's main etcd, for a migration with "leasehold move"`)
+	flags.StringVar(&c.CACert, "move-etcd-cacert", "",
+		"PEM file with the CAs that sign the main etcd's certificates (default the system's CAs)")
+	flags.StringVar(&c.Cert, "move-etcd-cert", "", "PEM file with the client certificate for the main etcd")
+	flags.StringVar(&c.Key, "move-etcd-key", "", "PEM file with the private key for --move-etcd-cert")
 }
 
 func (c *MoveConfig) validate(port *EtcdConfig, found *faults) {
 	if len(c.Endpoints) > 0 && port.Listen == "" {
-		found.add("move-etcd-endpoints", "means nothing without --etcd-listen")
+		found.add("move-etcd-endpoints", "requires --etcd-listen")
 	}
 	for _, endpoint := range c.Endpoints {
 		if _, ok := c.address(endpoint); !ok {
-			found.add("move-etcd-endpoints", "%q is not %shost:port; all members need the same scheme, https:// or http://", endpoint, c.scheme())
+			found.add("move-etcd-endpoints", "%q is not %shost:port; all endpoints must use the same scheme, https:// or http://", endpoint, c.scheme())
 		}
 	}
 	for flag, path := range map[string]string{"move-etcd-cacert": c.CACert, "move-etcd-cert": c.Cert, "move-etcd-key": c.Key} {
 		if path != "" && (len(c.Endpoints) == 0 || c.scheme() == "http://") {
-			found.add(flag, "means nothing without https:// in --move-etcd-endpoints")
+			found.add(flag, "requires https:// in --move-etcd-endpoints")
 		}
 	}
 	if (c.Cert == "") != (c.Key == "") {
-		found.add("move-etcd-cert", "and --move-etcd-key belong together: give both or none")
+		found.add("move-etcd-cert", "must be set together with --move-etcd-key")
 	}
 }
 

@@ -17,7 +17,7 @@ func progressCheck(summary func() cluster.Status) process.Check {
 		previous = current
 		switch {
 		case stuck:
-			return "", fmt.Errorf("the log is committed up to entry %d but stays applied up to %d", current.CommitIndex, current.AppliedIndex)
+			return "", fmt.Errorf("committed entries are not being applied: commit index %d, applied index %d", current.CommitIndex, current.AppliedIndex)
 		case current.Ready:
 			return current.Role + ", ready", nil
 		}

@@ -19,7 +19,7 @@ func readFiles(config Config, logger hclog.Logger) (*trust.Keeper, *identities, 
 // keeper and the identities log the result.
 func reloadNode(keeper *trust.Keeper, who *identities, reopenAudit func(), logger hclog.Logger) func() {
 	return func() {
-		logger.Info("SIGHUP: reading certificates, tokens, rights and issuers anew; changed flags need a restart")
+		logger.Info("SIGHUP: reloading certificates, tokens, RBAC and authentication configuration; flag changes require a restart")
 		keeper.Reload()
 		who.files.Ask()
 		reopenAudit()

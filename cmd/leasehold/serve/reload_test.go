@@ -38,7 +38,7 @@ func TestFilesAreReadAnewAtOnceWhenAsked(t *testing.T) {
 		logged("files are unchanged")
 		require.NoError(t, os.WriteFile(file, []byte("two,bob,2\n"), 0o600))
 		who.files.Ask()
-		logged("changed files are in use from now on")
+		logged("reloaded changed files")
 		require.True(t, known("two"))
 		require.False(t, known("one"))
 		require.NoError(t, os.WriteFile(file, []byte("three\n"), 0o600))

@@ -59,7 +59,7 @@ func (r *removal) leave(ctx context.Context) {
 // removalTimeout is how long a node whose clients have left waits to be removed. A leader takes much less.
 const removalTimeout = time.Minute
 
-var errStillMember = errors.New("this node closed its clients' connections to be removed from the cluster, but is still a member and must restart")
+var errStillMember = errors.New("this node drained its clients for removal from the cluster, but is still a member and must restart")
 
 // awaitRemoval returns nil once the cluster has removed this node or ctx has ended.
 func awaitRemoval(ctx context.Context, node *cluster.Node) error {
@@ -106,7 +106,7 @@ func peerAddress(listen string) (string, error) {
 		return "", err
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return "", fmt.Errorf("is required with --join: --peer-listen %s does not tell where the others reach this node", listen)
+		return "", fmt.Errorf("is required with --join: --peer-listen %s is a wildcard address, which the other nodes cannot connect to", listen)
 	}
 	return listen, nil
 }

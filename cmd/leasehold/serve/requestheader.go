@@ -18,23 +18,28 @@ type RequestHeaderConfig struct {
 }
 
 func (c *RequestHeaderConfig) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.ClientCAFile, "requestheader-client-ca-file", "", "authorities of front proxies, such as kube-apiserver, that may name a request's user in headers, PEM")
-	setting.List(flags, &c.Names, "requestheader-allowed-names", "common names of the front proxies' certificates (default any name)")
-	setting.List(flags, &c.UserHeaders, "requestheader-username-headers", "headers in which a front proxy names the user (default X-Remote-User)")
-	setting.List(flags, &c.UIDHeaders, "requestheader-uid-headers", "headers in which a front proxy gives the user's UID, usually X-Remote-Uid (default none)")
-	setting.List(flags, &c.GroupHeaders, "requestheader-group-headers", "headers in which a front proxy names the user's groups (default X-Remote-Group)")
-	setting.List(flags, &c.ExtraPrefixes, "requestheader-extra-headers-prefix", "prefixes of the headers in which a front proxy gives the user's extra (default X-Remote-Extra-)")
+	flags.StringVar(&c.ClientCAFile, "requestheader-client-ca-file", "",
+		"PEM file with the CAs of front proxies, such as kube-apiserver, that may set the user in request headers")
+	setting.List(flags, &c.Names, "requestheader-allowed-names", "allowed common names of front proxy certificates (default any name)")
+	setting.List(flags, &c.UserHeaders, "requestheader-username-headers",
+		"request headers in which a front proxy sets the user name (default X-Remote-User)")
+	setting.List(flags, &c.UIDHeaders, "requestheader-uid-headers",
+		"request headers in which a front proxy sets the user's UID, usually X-Remote-Uid (default none)")
+	setting.List(flags, &c.GroupHeaders, "requestheader-group-headers",
+		"request headers in which a front proxy sets the user's groups (default X-Remote-Group)")
+	setting.List(flags, &c.ExtraPrefixes, "requestheader-extra-headers-prefix",
+		"prefixes of the request headers in which a front proxy sets extra user attributes (default X-Remote-Extra-)")
 }
 
 func (c *RequestHeaderConfig) validate(found *faults) {
 	needsAuthority := func(flag string, values []string) {
 		if len(values) > 0 && c.ClientCAFile == "" {
-			found.add(flag, "means nothing without --requestheader-client-ca-file")
+			found.add(flag, "requires --requestheader-client-ca-file")
 		}
 	}
 	needsAuthority("requestheader-allowed-names", c.Names)
 	if slices.Contains(c.Names, "") {
-		found.add("requestheader-allowed-names", "a name is empty")
+		found.add("requestheader-allowed-names", "must not contain an empty name")
 	}
 	for flag, headers := range map[string][]string{
 		"requestheader-username-headers": c.UserHeaders, "requestheader-uid-headers": c.UIDHeaders,
@@ -43,7 +48,7 @@ func (c *RequestHeaderConfig) validate(found *faults) {
 		needsAuthority(flag, headers)
 		for _, header := range headers {
 			if !httpguts.ValidHeaderFieldName(header) {
-				found.add(flag, "%q is not the name of a header", header)
+				found.add(flag, "%q is not a valid header name", header)
 			}
 		}
 	}

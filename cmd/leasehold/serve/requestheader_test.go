@@ -64,6 +64,6 @@ func TestAggregatorIsToldOnlyOfTheGroupOfLeases(t *testing.T) {
 func TestBadRequestHeaderFlagsAreNamed(t *testing.T) {
 	config := alone(t)
 	config.RequestHeader.UserHeaders = []string{"X User"}
-	assert.ErrorContains(t, config.Validate(), "means nothing without --requestheader-client-ca-file")
-	assert.ErrorContains(t, config.Validate(), `"X User" is not the name of a header`)
+	assert.ErrorContains(t, config.Validate(), "requires --requestheader-client-ca-file")
+	assert.ErrorContains(t, config.Validate(), `"X User" is not a valid header name`)
 }

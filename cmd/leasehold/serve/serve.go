@@ -43,8 +43,31 @@ func Command() *cobra.Command {
 	)
 	command := &cobra.Command{
 		Use:   "serve",
-		Short: "Run one node, configured by flags, environment (LEASEHOLD_*) or a YAML file",
-		Args:  cobra.NoArgs,
+		Short: "Run a node of a cluster",
+		Long: `Run one node of a Leasehold cluster in the foreground, until it receives SIGINT or SIGTERM.
+
+To try Leasehold on one machine, use "leasehold dev" instead. To set up a real cluster, start with "leasehold init": it generates ` +
+			`the certificates and a serve.yaml for each host, and prints the commands that start the nodes.
+
+Each setting is taken from the first of these sources that has it:
+
+  a flag                     --data-dir /var/lib/leasehold
+  an environment variable    LEASEHOLD_DATA_DIR=/var/lib/leasehold
+  the YAML file in --config  data-dir: /var/lib/leasehold
+
+A node needs the flags marked as required, and a way to authenticate clients, such as --client-ca-file.
+
+Certificates, tokens, RBAC manifests and the authentication configuration are reloaded when their files change, and on SIGHUP. ` +
+			`Other changes require a restart. Validate them first with --check.`,
+		Example: `  # Run a node with the configuration that "leasehold init" generated
+  leasehold serve --config /etc/leasehold/serve.yaml
+
+  # Validate the configuration before a restart
+  leasehold serve --check --config /etc/leasehold/serve.yaml
+
+  # Override one setting of the file
+  leasehold serve --config /etc/leasehold/serve.yaml --log-level debug`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if check {
 				return checkStart(cmd.Flags(), &config, cmd.OutOrStdout())
@@ -54,7 +77,7 @@ func Command() *cobra.Command {
 				return err
 			}
 			if err := config.Validate(); err != nil {
-				return fmt.Errorf("bad configuration:\n%w", locate(cmd.Flags(), err))
+				return fmt.Errorf("invalid configuration:\n%w", locate(cmd.Flags(), err))
 			}
 			config.Complete()
 			ctx := cmd.Context()
@@ -72,8 +95,9 @@ func Command() *cobra.Command {
 		},
 	}
 	config.register(command.Flags())
-	command.Flags().StringVar(&config.file, "config", "", "YAML file with the other flags' names as keys")
-	command.Flags().BoolVar(&check, "check", false, "check the configuration and its files without changing anything, print all errors, and exit with 0 or 1")
+	command.Flags().StringVar(&config.file, "config", "", "YAML file with settings; its keys are the names of the other flags")
+	command.Flags().BoolVar(&check, "check", false,
+		"validate the configuration and its files without starting the node; print all errors and exit with status 1 if there are any")
 	process.AddStdinFlag(command.Flags(), &untilStdinCloses)
 	return command
 }
@@ -83,7 +107,7 @@ func tellUnknownVariables(flags *pflag.FlagSet, logger hclog.Logger) {
 		return // the instrumented binary reads variables that are no flags
 	}
 	for _, name := range setting.Unknown(flags, os.Environ()) {
-		logger.Warn("environment variable matches no flag of serve and is ignored", "variable", name)
+		logger.Warn("ignoring environment variable that matches no flag of serve", "variable", name)
 	}
 }
 
@@ -120,7 +144,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		who.authenticator.CertificateGroups = []string{auth.Masters} // each holder could join as a member anyway
 	}
 	who.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, keeper.FrontProxyAuthorities)
-	parts.addWithin(process.ReadGrace, "reload of tokens and rights", who.start())
+	parts.addWithin(process.ReadGrace, "reload of tokens and RBAC", who.start())
 	events, reopenAudit, stopAudit, err := startAudit(ctx, config.Audit, config.ShutdownGrace, logger)
 	if err != nil {
 		return err
@@ -139,7 +163,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		return err
 	}
 	if seeded.Instrumented {
-		logger.Warn("this binary is for the chaos harness only: it can be told to lose data")
+		logger.Warn("this binary is for fault injection tests only: it can be configured to lose data")
 	}
 	entrance := &doorway{who: who}
 	server := newAPIServer(httpapi.NewHTTPServer(entrance, keeper.API(), logger.Named("http")), ports.api)
@@ -217,7 +241,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
 	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // its writes need a node that serves
 	parts.add("controllers", process.Background(ctx, runControllers))         // their writes need a node that serves
-	parts.add("care of memory", process.Background(ctx, room.run))
+	parts.add("memory management", process.Background(ctx, room.run))
 	depart := func(longest time.Duration) {
 		self.leaving.Store(true)
 		store.leave(min(reconnect.Period(room.clients.Count()), longest), elections.awaitAlone)
@@ -301,7 +325,7 @@ func closeNode(node *cluster.Node, grace time.Duration, logger hclog.Logger) err
 		exitFatally(ctx, errors.New("the node cannot stop: the disk is not responding"), logger)
 	}).Stop()
 	if err := node.Close(ctx); err != nil {
-		return fmt.Errorf("close the node: %w", err)
+		return fmt.Errorf("failed to close the node: %w", err)
 	}
 	logger.Info("stopped")
 	return nil

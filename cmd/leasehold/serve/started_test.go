@@ -61,8 +61,8 @@ func (l *stopLog) logger() hclog.Logger {
 }
 
 var (
-	partsBeforeNode = []string{"API server", "traces", "reload on SIGHUP", "audit log", "reload of tokens and rights", "reload of certificates", "profiles", "peer port", "API port"}
-	partsOfNode     = []string{"watches", "care of memory", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "node", "measurement of the data disk", "backups", "status socket", "comparison with other members"}
+	partsBeforeNode = []string{"API server", "traces", "reload on SIGHUP", "audit log", "reload of tokens and RBAC", "reload of certificates", "profiles", "peer port", "API port"}
+	partsOfNode     = []string{"watches", "memory management", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "node", "measurement of the data disk", "backups", "status socket", "comparison with other members"}
 )
 
 func TestANodeStopsItsPartsInTheReverseOrderOfTheirStart(t *testing.T) {

@@ -22,11 +22,11 @@ import (
 
 func TestFlagsOfTheStaticPodThatCannotWorkAreNamed(t *testing.T) {
 	for want, change := range map[string]func(*Config){
-		"--shared-ca: requires the same path":      func(c *Config) { c.SharedCA = true },
-		"--promote-at: -1 is negative":             func(c *Config) { c.PromoteAt = -1 },
-		"--bootstrap-marker-file: requires --join": func(c *Config) { c.BootstrapMarker = filepath.Join(t.TempDir(), "marker") },
-		"must be outside --data-dir":               func(c *Config) { c.BootstrapMarker = filepath.Join(c.DataDir, "marker") },
-		"create or mount it":                       func(c *Config) { c.BootstrapMarker = filepath.Join(t.TempDir(), "unmounted", "marker") },
+		"--shared-ca: requires the same path":        func(c *Config) { c.SharedCA = true },
+		"--promote-at: must not be negative, got -1": func(c *Config) { c.PromoteAt = -1 },
+		"--bootstrap-marker-file: requires --join":   func(c *Config) { c.BootstrapMarker = filepath.Join(t.TempDir(), "marker") },
+		"must be outside --data-dir":                 func(c *Config) { c.BootstrapMarker = filepath.Join(c.DataDir, "marker") },
+		"create or mount it":                         func(c *Config) { c.BootstrapMarker = filepath.Join(t.TempDir(), "unmounted", "marker") },
 	} {
 		config := alone(t)
 		change(&config)

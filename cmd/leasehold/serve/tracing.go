@@ -33,20 +33,22 @@ type TracingConfig struct {
 }
 
 func (c *TracingConfig) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.Endpoint, "tracing-endpoint", "", "OpenTelemetry collector that gets traces by OTLP/gRPC: host:port, or https://host:port for TLS")
-	flags.IntVar(&c.RatePerMillion, "tracing-sampling-rate-per-million", 1000, "how many of a million requests without a traceparent header are traced")
+	flags.StringVar(&c.Endpoint, "tracing-endpoint", "",
+		"OpenTelemetry collector to send traces to over OTLP/gRPC: host:port, or https://host:port for TLS (default disabled)")
+	flags.IntVar(&c.RatePerMillion, "tracing-sampling-rate-per-million", 1000,
+		"number of requests per million to trace, among those without a traceparent header")
 }
 
 func (c *TracingConfig) validate(found *faults) {
 	if c.RatePerMillion < 0 || c.RatePerMillion > million {
-		found.add("tracing-sampling-rate-per-million", "%d is not from 0 to %d", c.RatePerMillion, million)
+		found.add("tracing-sampling-rate-per-million", "must be between 0 and %d, got %d", million, c.RatePerMillion)
 	}
 	if c.Endpoint == "" {
 		return
 	}
 	u, err := url.Parse(c.url())
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
-		found.add("tracing-endpoint", "%q is not the host:port or https://host:port of a collector of OTLP/gRPC", c.Endpoint)
+		found.add("tracing-endpoint", "must be host:port or https://host:port of an OTLP/gRPC collector, got %q", c.Endpoint)
 	}
 }
 
@@ -68,7 +70,7 @@ func startTracing(ctx context.Context, config TracingConfig, id string, logger h
 		attribute.String("service.version", version.Number),
 	), resource.WithFromEnv())
 	if err != nil {
-		logger.Warn("a part of OTEL_RESOURCE_ATTRIBUTES is ignored", "error", err)
+		logger.Warn("ignoring an invalid part of OTEL_RESOURCE_ATTRIBUTES", "error", err)
 	}
 	exporter, err := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(config.url()))
 	if err != nil {
@@ -80,7 +82,7 @@ func startTracing(ctx context.Context, config TracingConfig, id string, logger h
 		ctx, cancel := context.WithTimeout(context.Background(), lastSpansGrace)
 		defer cancel()
 		if err := provider.Shutdown(ctx); err != nil {
-			logger.Warn("the last spans were not sent", "endpoint", config.Endpoint, "error", err)
+			logger.Warn("failed to export the remaining spans", "endpoint", config.Endpoint, "error", err)
 		}
 	}, nil
 }

@@ -87,7 +87,7 @@ func (c *Config) identityName() (string, error) {
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		return "", fmt.Errorf("the host has no name, so one must be given: %w", err)
+		return "", fmt.Errorf("is required because the host name is unknown: %w", err)
 	}
 	return host, nil
 }
@@ -106,13 +106,13 @@ func (c *Config) validateAPI(found *faults) {
 
 func (c *Config) validateUsers(found *faults) {
 	if len(c.JWKSFiles) > 0 && c.AuthenticationConfig == "" {
-		found.add("jwks-file", "means nothing without --authentication-config")
+		found.add("jwks-file", "requires --authentication-config")
 	}
 	if c.SharedCA && c.ClientCAFile != c.PeerCAFile {
 		found.add("shared-ca", "requires the same path in --client-ca-file and --peer-ca-file")
 	}
 	if c.ClientCAFile == "" && c.TokenAuthFile == "" && c.AuthenticationConfig == "" && c.RequestHeader.ClientCAFile == "" {
-		found.add("token-auth-file", "without it and without --client-ca-file nobody can be known")
+		found.add("token-auth-file", "no authentication is configured: set this flag, --client-ca-file or --authentication-config")
 	}
 }
 
@@ -141,21 +141,21 @@ func (c *Config) validatePeers(found *faults) {
 		found.address("join", at)
 	}
 	if c.JoinAsNonvoter && len(c.Join) == 0 {
-		found.add("join-as-nonvoter", "means nothing without --join")
+		found.add("join-as-nonvoter", "requires --join")
 	}
 	if c.PromoteAt < 0 {
-		found.add("promote-at", "%d is negative", c.PromoteAt)
+		found.add("promote-at", "must not be negative, got %d", c.PromoteAt)
 	}
 	if len(c.Join) > 0 {
 		// --initial-cluster is optional and only provides addresses
 	} else if len(c.InitialCluster) == 0 {
-		found.add("initial-cluster", "is required, or --join")
+		found.add("initial-cluster", "is required unless --join is set")
 	} else if _, ok := c.InitialCluster[c.ID]; !ok && c.ID != "" {
-		found.add("initial-cluster", "does not name this node, %s", c.ID)
+		found.add("initial-cluster", "must include this node, %s (--id)", c.ID)
 	}
 	for id, at := range c.InitialCluster {
 		if id == "" {
-			found.add("initial-cluster", "a member has no name")
+			found.add("initial-cluster", "a member has an empty ID")
 		}
 		found.address("initial-cluster", at)
 	}
@@ -166,7 +166,7 @@ func (c *Config) validatePeers(found *faults) {
 		}
 	case noAddress:
 		if len(c.Join) > 0 {
-			found.add("peer-advertise", "a node that joins needs an address")
+			found.add("peer-advertise", "must be host:port with --join, not none")
 		}
 	default:
 		found.address("peer-advertise", c.PeerAdvertise)
@@ -175,40 +175,44 @@ func (c *Config) validatePeers(found *faults) {
 
 func (c *Config) validateStorage(found *faults) {
 	if c.QuotaBytes < 0 {
-		found.add("quota-bytes", "%d is negative", c.QuotaBytes)
+		found.add("quota-bytes", "must not be negative, got %d", c.QuotaBytes)
 	}
 	if c.HistoryAge < 75*time.Second {
-		found.add("history-age", "%s is less than 75s, what a client may need to come back", c.HistoryAge)
+		found.add("history-age", "must be at least 75s, got %s: a client may need that long to resume a watch", c.HistoryAge)
 	}
 	if c.HistoryBytes < 1<<20 {
-		found.add("history-bytes", "%d is less than 1 MiB", c.HistoryBytes)
+		found.add("history-bytes", "must be at least 1048576 (1 MiB), got %d", c.HistoryBytes)
 	}
 	if c.SnapshotBytes < 64<<10 {
-		found.add("snapshot-bytes", "%d is less than 64 KiB", c.SnapshotBytes)
+		found.add("snapshot-bytes", "must be at least 65536 (64 KiB), got %d", c.SnapshotBytes)
 	}
 	if c.TrailingBytes < 1 {
-		found.add("trailing-bytes", "%d is not positive", c.TrailingBytes)
+		found.add("trailing-bytes", "must be at least 1, got %d", c.TrailingBytes)
 	}
 	if c.BackupInterval < time.Second {
-		found.add("backup-interval", "%s is less than 1s", c.BackupInterval)
+		found.add("backup-interval", "must be at least 1s, got %s", c.BackupInterval)
 	}
 	if c.BackupRetain < 1 {
-		found.add("backup-retain", "%d is not positive", c.BackupRetain)
+		found.add("backup-retain", "must be at least 1, got %d", c.BackupRetain)
 	}
 }
 
 func (c *Config) validateLimits(found *faults) {
 	if c.ElectionTimeout < minElectionTimeout {
-		found.add("election-timeout", "%s is less than %s: a slow disk or a busy processor would cost leaders their leadership", c.ElectionTimeout, minElectionTimeout)
+		found.add("election-timeout", "must be at least %s, got %s: a slow disk or a busy CPU would cause leader elections",
+			minElectionTimeout, c.ElectionTimeout)
 	}
 	if c.MaxInFlight < 1 {
-		found.add("max-in-flight", "%d is not positive", c.MaxInFlight)
+		found.add("max-in-flight", "must be at least 1, got %d", c.MaxInFlight)
 	}
 	if c.MaxWatches < 0 {
-		found.add("max-watches", "%d is negative", c.MaxWatches)
+		found.add("max-watches", "must not be negative, got %d", c.MaxWatches)
 	}
-	if c.ShutdownDelay < 0 || c.ShutdownGrace < 0 {
-		found.add("shutdown-grace", "durations cannot be negative")
+	if c.ShutdownDelay < 0 {
+		found.add("shutdown-delay", "must not be negative, got %s", c.ShutdownDelay)
+	}
+	if c.ShutdownGrace < 0 {
+		found.add("shutdown-grace", "must not be negative, got %s", c.ShutdownGrace)
 	}
 }
 
@@ -217,7 +221,7 @@ func (c *Config) validateControllers(found *faults) {
 		found.add("collect-expired", "%w", err)
 	}
 	if c.CollectExpiredDryRun && len(c.CollectExpired) == 0 {
-		found.add("collect-expired-dry-run", "means nothing without --collect-expired")
+		found.add("collect-expired-dry-run", "requires --collect-expired")
 	}
 	if !c.PublishIdentity {
 		return
@@ -233,10 +237,10 @@ func (c *Config) validateControllers(found *faults) {
 
 func (c *Config) validateLog(found *faults) {
 	if hclog.LevelFromString(c.LogLevel) == hclog.NoLevel {
-		found.add("log-level", "%q is none of trace, debug, info, warn, error", c.LogLevel)
+		found.add("log-level", "must be trace, debug, info, warn or error, got %q", c.LogLevel)
 	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
-		found.add("log-format", "%q is neither text nor json", c.LogFormat)
+		found.add("log-format", "must be text or json, got %q", c.LogFormat)
 	}
 	if c.DebugListen != "" && !isLoopback(c.DebugListen) {
 		found.add("debug-listen", "%q is not a loopback address: profiles are served without authentication", c.DebugListen)

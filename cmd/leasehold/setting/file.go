@@ -38,7 +38,7 @@ func fromFile(flags *pflag.FlagSet, path string) error {
 		key, value := root.Content[i], root.Content[i+1]
 		source := fmt.Sprintf("%s:%d", path, key.Line)
 		if first := seen[key.Value]; first > 0 {
-			faults = append(faults, &Fault{key.Value, source, fmt.Errorf("stands in line %d too", first)})
+			faults = append(faults, &Fault{key.Value, source, fmt.Errorf("duplicate key, first set on line %d", first)})
 			continue
 		}
 		seen[key.Value] = key.Line
@@ -74,9 +74,10 @@ func onlyDocument(path string, data []byte) (root *yaml.Node, err error) {
 		next := document.Content[0]
 		switch {
 		case next.Kind != yaml.MappingNode:
-			return nil, fmt.Errorf("%s:%d: want KEY: VALUE", path, next.Line)
+			return nil, fmt.Errorf("%s:%d: expected KEY: VALUE", path, next.Line)
 		case root != nil:
-			return nil, fmt.Errorf("%s:%d: a second document, after the one of line %d: a node has one configuration", path, next.Line, root.Line)
+			return nil, fmt.Errorf("%s:%d: found a second YAML document (the first starts on line %d): the file must contain only one",
+				path, next.Line, root.Line)
 		}
 		root = next
 	}
@@ -86,7 +87,7 @@ func fromKey(flags *pflag.FlagSet, key string, value *yaml.Node, source string) 
 	flag := flags.Lookup(key)
 	if flag == nil || key == "config" || slices.Contains(commandLineOnly, key) {
 		if meant := alike(flags, key); meant != "" {
-			return &Fault{meant, source, fmt.Errorf("unknown key %q: write %s", key, meant)}
+			return &Fault{meant, source, fmt.Errorf("unknown key %q: did you mean %s?", key, meant)}
 		}
 		return fmt.Errorf("%s: unknown key %q", source, key)
 	}
@@ -122,11 +123,11 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 	case value.Kind == yaml.ScalarNode:
 		return scalar(kind, value), nil
 	case value.Kind == yaml.MappingNode && len(value.Content) > 0 && value.Content[0].Kind == yaml.MappingNode: // {{ x }}
-		return "", errors.New("has a placeholder of a template that was not filled in")
+		return "", errors.New("contains a template placeholder that was not replaced")
 	case one:
-		return "", errors.New("has several values; want one")
+		return "", errors.New("must be a single value, not a list or map")
 	case value.Kind == yaml.MappingNode && kind == "strings":
-		return "", errors.New("has names; want a list of values")
+		return "", errors.New("must be a list, not a map")
 	}
 	var all []string
 	step, size := 1, 0
@@ -135,7 +136,7 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 	}
 	for i := 0; i < len(value.Content); i += step {
 		if size > smallfile.Limit {
-			return "", fmt.Errorf("is larger than %d bytes once its aliases are replaced", smallfile.Limit)
+			return "", fmt.Errorf("is larger than %d bytes after expanding YAML aliases", smallfile.Limit)
 		}
 		item := target(value.Content[i+step-1])
 		if kind == pairsType && step == 1 && item.Kind == yaml.MappingNode { // a list of NAME: VALUE
@@ -147,7 +148,7 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 			continue
 		}
 		if item.Kind != yaml.ScalarNode {
-			return "", fmt.Errorf("line %d: has several values; want one", item.Line)
+			return "", fmt.Errorf("line %d: must be a single value, not a list or map", item.Line)
 		}
 		text := scalar(kind, item)
 		switch {

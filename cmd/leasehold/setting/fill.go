@@ -81,10 +81,10 @@ func unquoted(value string) string {
 // filledIn returns an error for a placeholder or a ~ that was not replaced: it would become part of a file's or a node's name.
 func filledIn(value string) error {
 	if found := textfile.Placeholder(value); found != "" {
-		return fmt.Errorf("%q has a placeholder that was not filled in, %s", value, found)
+		return fmt.Errorf("%q contains a placeholder that was not replaced: %s", value, found)
 	}
 	if value == "~" || strings.HasPrefix(value, "~/") {
-		return fmt.Errorf("%q begins with ~, which only a shell replaces: write the whole path", value)
+		return fmt.Errorf("%q starts with ~, which only a shell expands: use the full path", value)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func set(flags *pflag.FlagSet, flag *pflag.Flag, value, source string) error {
 	if invalid := new(pflag.InvalidValueError); errors.As(err, &invalid) {
 		cause = invalid.Unwrap()
 	}
-	wants, known := map[string]string{"bool": "true or false", "duration": "a duration such as 5m or 90s", "int": "a whole number", "int64": "a whole number"}[flag.Value.Type()]
+	wants, known := map[string]string{"bool": "true or false", "duration": "a duration such as 5m or 90s", "int": "an integer", "int64": "an integer"}[flag.Value.Type()]
 	switch {
 	case errors.Is(cause, strconv.ErrRange):
 		return fmt.Errorf("%s is out of range", value)

@@ -23,7 +23,7 @@ func TestPairsMayBeAListOfNamesWithValues(t *testing.T) {
 
 func TestATemplateIsToldAsOne(t *testing.T) {
 	for file, want := range map[string]string{
-		"text: {{ .Values.text }}\n":                       ":1): has a placeholder of a template that was not filled in",
+		"text: {{ .Values.text }}\n":                       ":1): contains a template placeholder that was not replaced",
 		"other-text: a\n{{- if .Values.text }}\ntext: a\n": "line 2: this is a template",
 		"other-text: a\nlist:\n\t- b\n":                    "line 3: the line begins with a tab",
 	} {

@@ -90,7 +90,7 @@ func (p *pairs) Set(text string) error {
 			return fmt.Errorf("%q has no value", name)
 		}
 		if _, twice := next[name]; twice {
-			return fmt.Errorf("%q is given twice", name)
+			return fmt.Errorf("%q is specified more than once", name)
 		}
 		next[name] = value
 	}

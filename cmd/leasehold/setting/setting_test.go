@@ -114,31 +114,31 @@ func TestValuesMeanWhatTheyMeanAfterAFlag(t *testing.T) {
 
 func TestWhatCannotBeMeantIsRefusedWithItsLine(t *testing.T) {
 	for file, says := range map[string]string{
-		"text: a\n\nnumber: many\n":          `:3): "many" is not a whole number`,
-		"number: 1.5":                        `:1): "1.5" is not a whole number`,
-		"number: 256Mi":                      `:1): "256Mi" is not a whole number`,
+		"text: a\n\nnumber: many\n":          `:3): "many" is not an integer`,
+		"number: 1.5":                        `:1): "1.5" is not an integer`,
+		"number: 256Mi":                      `:1): "256Mi" is not an integer`,
 		"number: 99999999999999999999":       `:1): 99999999999999999999 is out of range`,
 		"number: 1e99999999999":              `:1): `,
 		"wait: 300":                          `:1): "300" is not a duration such as 5m or 90s`,
 		"on: maybe":                          `:1): "maybe" is not true or false`,
-		"text: [a, b]":                       `:1): has several values; want one`,
-		"number: {a: 1}":                     `:1): has several values; want one`,
-		"list: {a: 1}":                       `:1): has names; want a list of values`,
-		"list: [[a], b]":                     `:1): line 1: has several values; want one`,
+		"text: [a, b]":                       `:1): must be a single value`,
+		"number: {a: 1}":                     `:1): must be a single value`,
+		"list: {a: 1}":                       `:1): must be a list, not a map`,
+		"list: [[a], b]":                     `:1): line 1: must be a single value`,
 		"pairs: {n1: h:1, n2: }":             `:1): "n2" has no value`,
 		"pairs: [n1=h:1, n2]":                `:1): "n2" is not NAME=VALUE`,
 		"pairs: 'n1=h:1, =h:2'":              `:1): "=h:2" has no name`,
-		"pairs: n1=h:1,n1=h:2":               `:1): "n1" is given twice`,
-		"text: a\ntext: b\n":                 `:2): stands in line 1 too`,
+		"pairs: n1=h:1,n1=h:2":               `:1): "n1" is specified more than once`,
+		"text: a\ntext: b\n":                 `:2): duplicate key, first set on line 1`,
 		"txet: a\n":                          `:1: unknown key "txet"`,
-		"otherText: a\n":                     `:1): unknown key "otherText": write other-text`,
-		"LEASEHOLD_TEXT: a\n":                `:1): unknown key "LEASEHOLD_TEXT": write text`,
-		"text: a\n---\ntext: b\n":            `:3: a second document`,
-		"---\n# nothing\n---\n- text\n":      `:4: want KEY: VALUE`,
-		"text a\n":                           `:1: want KEY: VALUE`,
+		"otherText: a\n":                     `:1): unknown key "otherText": did you mean other-text?`,
+		"LEASEHOLD_TEXT: a\n":                `:1): unknown key "LEASEHOLD_TEXT": did you mean text?`,
+		"text: a\n---\ntext: b\n":            `:3: found a second YAML document`,
+		"---\n# nothing\n---\n- text\n":      `:4: expected KEY: VALUE`,
+		"text a\n":                           `:1: expected KEY: VALUE`,
 		"text: a\n  number: 1\n":             `line 2`,
 		"config: other.yaml\n":               `:1: unknown key "config"`,
-		"pairs: &p {a: b}\nlist: [*p]\n":     `:2): line 1: has several values`,
+		"pairs: &p {a: b}\nlist: [*p]\n":     `:2): line 1: must be a single value`,
 		"pairs: {<<: {a: b}}\ntext: [*no]\n": "unknown anchor",
 	} {
 		_, err := fill(t, nil, file)
@@ -149,7 +149,7 @@ func TestWhatCannotBeMeantIsRefusedWithItsLine(t *testing.T) {
 
 func TestAllFaultsAreToldAtOnce(t *testing.T) {
 	_, err := fill(t, map[string]string{"LEASEHOLD_NUMBER": "x", "LEASEHOLD_ON": "perhaps"}, "wait: soon\ntxet: a\n")
-	for _, says := range []string{`--number (LEASEHOLD_NUMBER): "x" is not a whole number`, `--on (LEASEHOLD_ON): "perhaps"`, `:1): "soon"`, `:2: unknown key "txet"`} {
+	for _, says := range []string{`--number (LEASEHOLD_NUMBER): "x" is not an integer`, `--on (LEASEHOLD_ON): "perhaps"`, `:1): "soon"`, `:2: unknown key "txet"`} {
 		assert.ErrorContains(t, err, says)
 	}
 }
@@ -171,7 +171,7 @@ func TestAFlagThatRefusesAValueKeepsTheOneBefore(t *testing.T) {
 	value := map[string]string{"a": "1"}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	Pairs(flags, &value, "pairs", "")
-	require.ErrorContains(t, flags.Set("pairs", "b=2,a=3"), `"a" is given twice`)
+	require.ErrorContains(t, flags.Set("pairs", "b=2,a=3"), `"a" is specified more than once`)
 	assert.Equal(t, map[string]string{"a": "1"}, value)
 	require.NoError(t, flags.Set("pairs", "b=2"))
 	assert.Equal(t, "a=1,b=2", flags.Lookup("pairs").Value.String())

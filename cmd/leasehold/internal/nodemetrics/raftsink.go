@@ -28,7 +28,7 @@ func CollectRaft() (prometheus.Collector, error) {
 	config := gometrics.DefaultConfig("")
 	config.EnableHostname, config.EnableRuntimeMetrics = false, false
 	if _, err := gometrics.NewGlobal(config, sink); err != nil {
-		return nil, fmt.Errorf("metrics of Raft: %w", err)
+		return nil, fmt.Errorf("failed to set up Raft metrics: %w", err)
 	}
 	return sink, nil
 }

@@ -20,7 +20,7 @@ const (
 func MaxConnections(each int) (int, error) {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
-		return 0, fmt.Errorf("how many files may be open: %w", err)
+		return 0, fmt.Errorf("failed to read the open file limit: %w", err)
 	}
 	most := int(min(files.Cur, math.MaxInt32)) // there may be no limit
 	return max(1, max(most-ownFiles, most/2)/each), nil

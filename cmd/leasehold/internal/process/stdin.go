@@ -27,6 +27,6 @@ const StdinFlag = "until-stdin-closes"
 
 // AddStdinFlag adds a hidden flag, for the processes that leasehold dev starts.
 func AddStdinFlag(flags *pflag.FlagSet, value *bool) {
-	flags.BoolVar(value, StdinFlag, false, "stop when standard input ends, as it does when the parent was killed")
+	flags.BoolVar(value, StdinFlag, false, "stop when standard input is closed, for example because the parent was killed")
 	_ = flags.MarkHidden(StdinFlag) // fails only for a flag that does not exist
 }

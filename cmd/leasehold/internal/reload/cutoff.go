@@ -12,7 +12,8 @@ func WholeOnly(use func([]File) error) func([]File) error {
 	return func(files []File) error {
 		for _, file := range files {
 			if isCutOff(inUse[file.Path], file.Data) {
-				return fmt.Errorf("%s: the file ends within its last line, where it went on before, and looks cut off: write it anew, or end it with a line end if it is whole", file.Path)
+				return fmt.Errorf("%s: the file appears to be truncated in the middle of a line: "+
+					"write it again, or add a final newline if it is complete", file.Path)
 			}
 		}
 		if err := use(files); err != nil {

@@ -86,7 +86,7 @@ func readUpTo(path string, most int64) ([]byte, error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, most+1))
 	if err == nil && int64(len(data)) > most {
-		err = fmt.Errorf("%s: more than %d bytes in all", path, maxBytes)
+		err = fmt.Errorf("%s: the files exceed the total size limit of %d bytes", path, maxBytes)
 	}
 	return data, err
 }

@@ -169,7 +169,7 @@ func (r *Reloader) use(p *part, files []File, err error) error {
 	}
 	if err == nil {
 		r.succeed(p, files)
-		r.logger.Info("changed files are in use from now on", p.LogFields...)
+		r.logger.Info("reloaded changed files", p.LogFields...)
 	}
 	return err
 }
@@ -181,7 +181,8 @@ func (r *Reloader) try(p *part, files []File, err error) {
 	}
 	r.fail(p, err)
 	if p.age%complainEvery == 1 {
-		r.logger.With(p.LogFields...).Error("changed files cannot be used; their previous contents stay in use: repair them before a restart", "error", err)
+		r.logger.With(p.LogFields...).Error(
+			"failed to reload changed files; still using their previous contents: fix them before restarting", "error", err)
 	}
 }
 
