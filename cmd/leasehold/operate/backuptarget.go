@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
@@ -40,12 +41,12 @@ func (t *backupTarget) check() error {
 func (t *backupTarget) checkFile() error {
 	kind := filekind.Of(t.file)
 	if kind == filekind.Directory {
-		return fmt.Errorf("%s is a directory: name a file in it", t.file)
+		return fmt.Errorf("%s is a directory: specify a file name", t.file)
 	}
 	if _, inherited := followLinks(t.file); t.force || inherited || kind == filekind.None || kind == filekind.Special || kind == filekind.Backup {
 		return nil
 	}
-	return fmt.Errorf("%s is %s, and a Leasehold backup would replace it: name another file, or give --force", t.file, kind)
+	return fmt.Errorf("%s is %s, and a Leasehold backup would replace it: choose another file, or add --force", t.file, kind)
 }
 
 // checkUnfinished checks the file that backup.Save removes, because an interrupted save leaves one of that name.
@@ -59,7 +60,7 @@ func (t *backupTarget) checkUnfinished() error {
 	if kind == filekind.None || kind == filekind.Zeros || kind == filekind.Backup {
 		return nil
 	}
-	return fmt.Errorf("%s is %s, and the backup is written there before it gets its name: name another file, or give --force", path, kind)
+	return fmt.Errorf("%s is %s, and the backup's temporary file would replace it: choose another file, or add --force", path, kind)
 }
 
 // save saves what write produces. The returned writer is for the command's report: standard error if the backup went to standard output.
@@ -88,7 +89,7 @@ func (t *backupTarget) name() string {
 	if t.file == standardStream {
 		return "to standard output"
 	}
-	return t.file
+	return printable.Line(t.file)
 }
 
 // maxLinks is how many symbolic links Linux follows.

@@ -14,56 +14,146 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
+
+// staticPodHelp ends the help of a command that connects to Leasehold.
+const staticPodHelp = "\n\nOn a control plane host with the static Pod, no connection flags are needed."
 
 // ClusterCommand groups what an operator does with the members of a cluster.
 func ClusterCommand(node NodeFlags) *cobra.Command {
-	var ask asking
 	command := &cobra.Command{
 		Use:   "cluster",
-		Short: "List and change the members of a cluster",
-		Args:  cobra.NoArgs,
+		Short: "List, add, remove and replace the members of a cluster",
+		Long: `List and change the members of a cluster. These commands need a user with the role leasehold:operator, such as the one in the
+admin.kubeconfig that "leasehold init" writes.
+
+To replace a dead node, while a majority of the nodes is still running:
+
+  1. Find its ID:        leasehold cluster members
+  2. Remove the member:  leasehold cluster remove ID
+  3. In the directory where you ran "leasehold init", run this command
+     and the steps that it prints:
+                         leasehold init --join HOST
+  4. Wait until "leasehold cluster members" shows the new node as a voter
+     that is 0 behind.
+
+To add a node, begin at step 3. For a static Pod, step 3 is "leasehold kubernetes manifest".
+
+If the host still works and only its data is lost or corrupt, use "leasehold repair" instead. If a majority of the nodes is lost, use
+"leasehold recover" or "leasehold snapshot restore".` + staticPodHelp,
+		Example: `  # List the members
+  leasehold cluster members --kubeconfig admin.kubeconfig
+
+  # Replace the dead node n3 with a new node on host4
+  leasehold cluster remove n3 --kubeconfig admin.kubeconfig
+  leasehold init --join host4`,
+		Args: cobra.NoArgs,
 	}
-	add := ask.command("add ID [--peer-address HOST:PORT] [--nonvoter]", "Announce a node that will join: it is then started with --join", 1,
-		func(ctx context.Context, cmd *cobra.Command, args []string) error {
-			address, _ := cmd.Flags().GetString("peer-address")
-			nonvoter, _ := cmd.Flags().GetBool("nonvoter")
-			return ask.members(ctx, cmd, http.MethodPost, admin.MembersPath, admin.NewMember{ID: args[0], PeerAddress: address, Nonvoter: nonvoter})
-		})
-	add.Flags().String("peer-address", "", "host:port of the new node's peer port (default the address that the node advertises)")
-	add.Flags().Bool("nonvoter", false, "keep the node a non-voter until leasehold cluster promote")
-	remove := ask.command("remove ID [--force]", "Remove a member from the cluster; its process then exits", 1,
-		func(ctx context.Context, cmd *cobra.Command, args []string) error {
-			path := admin.MembersPath + "/" + url.PathEscape(args[0])
-			if force, _ := cmd.Flags().GetBool("force"); force {
-				path += "?force=true"
-			}
-			return ask.members(ctx, cmd, http.MethodDelete, path, nil)
-		})
-	remove.Flags().Bool("force", false, "remove the member even if the remaining reachable voters are no quorum; writes may then fail")
-	command.AddCommand(
-		StatusCommand(node),
-		ask.command("members", "List the members, as the leader sees them", 0,
-			func(ctx context.Context, cmd *cobra.Command, _ []string) error {
-				return ask.members(ctx, cmd, http.MethodGet, admin.MembersPath, nil)
-			}),
-		add,
-		ask.command("promote ID", "Let a non-voter vote, at once or as soon as it has caught up", 1,
-			func(ctx context.Context, cmd *cobra.Command, args []string) error {
-				return ask.members(ctx, cmd, http.MethodPost, admin.MembersPath+"/"+url.PathEscape(args[0])+"/promote", nil)
-			}),
-		remove,
-		ask.command("transfer-leader [ID]", "Transfer the leadership to the given voter, or to the most up-to-date one", -1,
-			func(ctx context.Context, cmd *cobra.Command, args []string) error {
-				var leader admin.NewLeader
-				if err := ask.do(ctx, http.MethodPost, admin.TransferPath, admin.TransferTarget{To: strings.Join(args, "")}, &leader); err != nil {
-					return err
-				}
-				return ask.print(cmd.OutOrStdout(), leader, func(out io.Writer) { fmt.Fprintln(out, printable.Line(leader.Leader)) })
-			}),
-	)
+	command.AddCommand(StatusCommand(node), membersCommand(), addCommand(), promoteCommand(), removeCommand(), transferLeaderCommand())
 	return command
+}
+
+func membersCommand() *cobra.Command {
+	var ask asking
+	return ask.command(&cobra.Command{
+		Use:   "members",
+		Short: "List the members of the cluster",
+		Long: `List the members as the leader sees them: ID, peer address, role, whether each responds to the leader, how many log entries it
+is behind, and when a non-voter will be promoted.
+
+This command needs a quorum. To check the cluster's health, or if it has no leader, use "leasehold status".`,
+		Example: `  # List the members
+  leasehold cluster members --kubeconfig admin.kubeconfig
+
+  # List the members of another context's cluster as JSON
+  leasehold cluster members --context staging -o json`,
+		Args: cobra.NoArgs,
+	}, func(cmd *cobra.Command, _ []string) error {
+		return ask.members(cmd, http.MethodGet, admin.MembersPath, nil)
+	})
+}
+
+func addCommand() *cobra.Command {
+	var ask asking
+	var member admin.NewMember
+	command := ask.command(&cobra.Command{
+		Use:   "add ID [--peer-address HOST:PORT] [--nonvoter]",
+		Short: "Register a new member before its node starts",
+		Long: `Register a new member before its node starts, for example to keep it a non-voter. The member is listed as "awaited" until you
+start the node with "leasehold serve --join". ID is the name in the node's peer certificate.
+
+This step is optional, and it creates no certificates. To add a node, use "leasehold init --join HOST": the node registers itself.`,
+		Example: `  # Register n4 as a member that replicates but does not vote
+  leasehold cluster add n4 --nonvoter --kubeconfig admin.kubeconfig`,
+		Args: cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, args []string) error {
+		member.ID = args[0]
+		return ask.members(cmd, http.MethodPost, admin.MembersPath, member)
+	})
+	command.Flags().StringVar(&member.PeerAddress, "peer-address", "",
+		"host:port of the new node's peer port (default the address that the node advertises)")
+	command.Flags().BoolVar(&member.Nonvoter, "nonvoter", false, `keep the node a non-voter until "leasehold cluster promote"`)
+	return command
+}
+
+func promoteCommand() *cobra.Command {
+	var ask asking
+	return ask.command(&cobra.Command{
+		Use:   "promote ID",
+		Short: "Promote a non-voter to a voter",
+		Long: `Promote a non-voter (a learner, in etcd's terms) to a voter. If the node is behind, it is promoted as soon as it has caught up.
+
+A node that joins is normally promoted automatically. Use this command after "cluster add --nonvoter" or "serve --join-as-nonvoter".`,
+		Example: `  # Promote n4
+  leasehold cluster promote n4 --kubeconfig admin.kubeconfig`,
+		Args: cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, args []string) error {
+		return ask.members(cmd, http.MethodPost, admin.MembersPath+"/"+url.PathEscape(args[0])+"/promote", nil)
+	})
+}
+
+func removeCommand() *cobra.Command {
+	var ask asking
+	var force bool
+	command := ask.command(&cobra.Command{
+		Use:   "remove ID [--force]",
+		Short: "Remove a member from the cluster",
+		Long: `Remove a running or dead member from the cluster. If its node is running, it exits. "leasehold cluster members" lists the IDs.
+
+Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
+
+To replace the node, run "leasehold init --join HOST" afterwards. If only its data is lost or corrupt, use "leasehold repair" instead.`,
+		Example: `  # Remove n3
+  leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
+		Args: cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, args []string) error {
+		path := admin.MembersPath + "/" + url.PathEscape(args[0])
+		if force {
+			path += "?force=true"
+		}
+		return ask.members(cmd, http.MethodDelete, path, nil)
+	})
+	command.Flags().BoolVar(&force, "force", false, "remove the member even if the remaining voters have no quorum; writes may then fail")
+	return command
+}
+
+func transferLeaderCommand() *cobra.Command {
+	var ask asking
+	return ask.command(&cobra.Command{
+		Use:   "transfer-leader [ID]",
+		Short: "Transfer leadership to another voter",
+		Long: `Transfer the cluster's leadership to another voter, for example before maintenance of the leader's host, and print the ID of the
+new leader. Without an ID, the most up-to-date voter is chosen.`,
+		Example: `  # Make n2 the leader
+  leasehold cluster transfer-leader n2 --kubeconfig admin.kubeconfig`,
+		Args: cobra.MaximumNArgs(1),
+	}, func(cmd *cobra.Command, args []string) error {
+		var leader admin.NewLeader
+		if err := ask.do(cmd.Context(), http.MethodPost, admin.TransferPath, admin.TransferTarget{To: strings.Join(args, "")}, &leader); err != nil {
+			return err
+		}
+		return ask.print(cmd.OutOrStdout(), leader, func(out io.Writer) { fmt.Fprintln(out, printable.Line(leader.Leader)) })
+	})
 }
 
 // asking holds the flags by which a command reaches the cluster and prints the answer.
@@ -72,30 +162,35 @@ type asking struct {
 	output string
 }
 
-// command makes a subcommand that takes exactly that number of arguments, or at most one if arguments is -1.
-func (a *asking) command(use, short string, arguments int, run func(context.Context, *cobra.Command, []string) error) *cobra.Command {
-	check := cobra.ExactArgs(arguments)
-	if arguments < 0 {
-		check = cobra.MaximumNArgs(1)
+// command completes a command with run and the flags.
+func (a *asking) command(command *cobra.Command, run func(*cobra.Command, []string) error) *cobra.Command {
+	command.Long += staticPodHelp
+	command.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkOutput(a.output); err != nil {
+			return err
+		}
+		return run(cmd, args)
 	}
-	command := &cobra.Command{
-		Use: use, Short: short, Args: check,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if a.output != "table" && a.output != "json" {
-				return fmt.Errorf("--output: %q is neither table nor json", a.output)
-			}
-			return run(cmd.Context(), cmd, args)
-		},
-	}
-	command.Flags().StringVar(&a.client.Kubeconfig, "kubeconfig", "", "file whose contexts node-* are the nodes; one that is ready is asked "+kubeconfig.DefaultHelp)
-	command.Flags().StringVarP(&a.output, "output", "o", "table", "table or json")
+	a.client.Kubeconfig.Add(command)
+	addOutput(command, &a.output)
 	return command
 }
 
+func addOutput(command *cobra.Command, output *string) {
+	command.Flags().StringVarP(output, "output", "o", "table", "output format: table or json")
+}
+
+func checkOutput(output string) error {
+	if output != "table" && output != "json" {
+		return fmt.Errorf("--output: must be table or json, not %q", output)
+	}
+	return nil
+}
+
 // members sends a request whose answer is the list of members, and prints the list.
-func (a *asking) members(ctx context.Context, cmd *cobra.Command, method, path string, body any) error {
+func (a *asking) members(cmd *cobra.Command, method, path string, body any) error {
 	var list admin.MemberList
-	if err := a.do(ctx, method, path, body, &list); err != nil {
+	if err := a.do(cmd.Context(), method, path, body, &list); err != nil {
 		return err
 	}
 	return a.print(cmd.OutOrStdout(), list, func(out io.Writer) { printMembers(out, list.Members) })
@@ -117,7 +212,7 @@ func (a *asking) print(out io.Writer, value any, table func(io.Writer)) error {
 }
 
 func printMembers(out io.Writer, members []cluster.MemberStatus) {
-	fmt.Fprintln(out, "ID\tPEER ADDRESS\tROLE\tANSWERS\tBEHIND\tPROMOTION")
+	fmt.Fprintln(out, "ID\tPEER ADDRESS\tROLE\tRESPONDING\tBEHIND\tPROMOTION")
 	for _, m := range printable.Fields(members) {
 		answers := "no"
 		if m.Responding {

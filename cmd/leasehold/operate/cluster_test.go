@@ -59,9 +59,9 @@ func TestMembersArePrintedForPeople(t *testing.T) {
 	}
 	require.NoError(t, (&asking{output: "table"}).print(&out, nil, func(to io.Writer) { printMembers(to, members) }))
 	assert.Equal(t, strings.Join([]string{
-		"ID   PEER ADDRESS   ROLE      ANSWERS   BEHIND   PROMOTION",
-		"n1   h1:1           leader    yes       0        -",
-		"n4   -              awaited   no        0        by command",
+		"ID   PEER ADDRESS   ROLE      RESPONDING   BEHIND   PROMOTION",
+		"n1   h1:1           leader    yes          0        -",
+		"n4   -              awaited   no           0        by command",
 		"",
 	}, "\n"), out.String())
 }

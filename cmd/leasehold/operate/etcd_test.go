@@ -118,6 +118,16 @@ func TestFromEtcdKeepsVersionsAndRaisesTheRevision(t *testing.T) {
 	assert.Contains(t, program.Messages(t, "snapshot", "from-etcd", "-", "--etcd-prefix", "/other"), "no key below /other/")
 }
 
+func TestPathsAndPrefixesArePrintedEscaped(t *testing.T) {
+	startEtcd(t)
+	file := filepath.Join(t.TempDir(), "a\u009b\n")
+	assert.Contains(t, program.MustRun(t, "snapshot", "from-etcd", file), `a\u009b\n: 0 objects`)
+	assert.Contains(t, program.Messages(t, "snapshot", "from-etcd", file, "--etcd-prefix", "/p\u009b"), `/p\u009b/leases/`)
+	said := program.MustRun(t, "snapshot", "restore", file, "--data-dir", file+"d", "--id", "n1", "--initial-cluster", "n1=h1:7543")
+	assert.Contains(t, said, `a\u009b\nd`)
+	assert.NotContains(t, said, "\u009b")
+}
+
 func TestEtcdPagesShowOneRevision(t *testing.T) {
 	e := startEtcd(t)
 	for i := range firstPage + 1 {
@@ -140,11 +150,11 @@ func TestFromEtcdNamesTheCauseAndSavesNothing(t *testing.T) {
 	for flag, want := range map[string]string{
 		"--etcd-prefix=/registry":                        `"/registry/leases/ns/a": leases must not be encrypted`,
 		"--endpoints=https://" + e.endpoints:             "handshake",
-		"--endpoints=" + e.endpoints + ";" + e.endpoints: "separate several by commas",
-		"--endpoints=":         "--endpoints: is required",
-		"--cert=a.crt":         "--cert and --key belong together",
+		"--endpoints=" + e.endpoints + ";" + e.endpoints: "separate multiple endpoints with commas",
+		"--endpoints=":         "--endpoints is required",
+		"--cert=a.crt":         "--cert and --key must be used together",
 		"--cacert=missing.crt": "--cacert: open missing.crt",
-		"--command-timeout=0":  "not positive",
+		"--command-timeout=0":  "must be positive",
 	} {
 		_, err := program.Run(t, "snapshot", "from-etcd", file, flag)
 		assert.ErrorContains(t, err, want, flag)
@@ -199,7 +209,7 @@ func TestToEtcdRefusesAPrefixThatNobodyUses(t *testing.T) {
 	to.create("/tenant/one/namespaces/default", []byte("namespace"))
 	for _, prefix := range []string{"/registry", "/tenant", "/"} {
 		_, err := program.Run(t, "snapshot", "to-etcd", file, "--etcd-prefix", prefix)
-		assert.ErrorContains(t, err, `such as "/tenant/one/namespaces/default": give kube-apiserver's --etcd-prefix`)
+		assert.ErrorContains(t, err, `such as "/tenant/one/namespaces/default": use kube-apiserver's --etcd-prefix`)
 	}
 	assert.Len(t, to.values(), 1)
 	program.MustRun(t, "snapshot", "to-etcd", file, "--etcd-prefix", "tenant/one/")
@@ -219,7 +229,7 @@ func TestToEtcdLeavesLeaseCandidatesThatDidNotMove(t *testing.T) {
 	e.create(candidates+"new", storedValue(t, "v1beta1", "LeaseCandidate", "new"))
 	live := e.values()
 
-	assert.Contains(t, program.MustRun(t, "snapshot", "to-etcd", file, "--prune"), "left 2 LeaseCandidates")
+	assert.Contains(t, program.MustRun(t, "snapshot", "to-etcd", file, "--prune"), "skipped 2 LeaseCandidates")
 	assert.Equal(t, live, e.values())
 	program.MustRun(t, "snapshot", "to-etcd", file, "--prune", "--lease-candidates")
 	assert.Equal(t, saved, e.values())

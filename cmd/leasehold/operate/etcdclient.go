@@ -137,7 +137,7 @@ func (c *etcdClient) write(ctx context.Context, change etcdChange) error {
 		return c.explain(err)
 	}
 	if !response.Succeeded {
-		return fmt.Errorf("another client changed %s meanwhile: stop the kube-apiservers that keep Leases in this etcd", change.key)
+		return fmt.Errorf("another client changed %s during the copy: stop the kube-apiservers that store Leases in this etcd", change.key)
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (c *etcdClient) explain(err error) error {
 	answer := status.Convert(err)
 	text := "etcd at " + c.endpoints + ": " + answer.Message()
 	if answer.Code() == codes.Unavailable || answer.Code() == codes.DeadlineExceeded {
-		text += " (check that it runs, and --endpoints, --cacert, --cert and --key)"
+		text += " (check that etcd is running, and check --endpoints, --cacert, --cert and --key)"
 	}
 	return errors.New(text)
 }

@@ -17,6 +17,12 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
+// etcdFlagsExample ends an example with the flags for kubeadm's etcd.
+const etcdFlagsExample = `    --endpoints https://127.0.0.1:2379 \
+    --cacert /etc/kubernetes/pki/etcd/ca.crt \
+    --cert /etc/kubernetes/pki/apiserver-etcd-client.crt \
+    --key /etc/kubernetes/pki/apiserver-etcd-client.key`
+
 // etcdFlags say how to reach an etcd, and where kube-apiserver keeps its objects there.
 type etcdFlags struct {
 	endpoints         []string
@@ -28,11 +34,11 @@ type etcdFlags struct {
 
 func (f *etcdFlags) register(flags *pflag.FlagSet) {
 	f.all, f.etcdctl = flags, pflag.NewFlagSet("etcdctl", pflag.ContinueOnError)
-	f.etcdctl.StringSliceVar(&f.endpoints, "endpoints", []string{"127.0.0.1:2379"}, "members of the etcd, as URLs or host:port")
-	f.etcdctl.StringVar(&f.cacert, "cacert", "", "authority of etcd's server certificates, PEM")
-	f.etcdctl.StringVar(&f.cert, "cert", "", "client certificate, PEM")
-	f.etcdctl.StringVar(&f.key, "key", "", "key of --cert, PEM")
-	f.etcdctl.DurationVar(&f.timeout, "command-timeout", 30*time.Second, "time limit of each request")
+	f.etcdctl.StringSliceVar(&f.endpoints, "endpoints", []string{"127.0.0.1:2379"}, "etcd endpoints, as URLs or host:port")
+	f.etcdctl.StringVar(&f.cacert, "cacert", "", "CA file that verifies etcd's serving certificates")
+	f.etcdctl.StringVar(&f.cert, "cert", "", "client certificate file for etcd")
+	f.etcdctl.StringVar(&f.key, "key", "", "private key file for --cert")
+	f.etcdctl.DurationVar(&f.timeout, "command-timeout", 30*time.Second, "timeout for each etcd request")
 	f.etcdctl.VisitAll(func(flag *pflag.Flag) { flag.Usage += "; also $" + etcdctlVariable(flag) })
 	flags.AddFlagSet(f.etcdctl)
 	flags.StringVar(&f.prefix, "etcd-prefix", etcd.DefaultPrefix, "kube-apiserver's --etcd-prefix")
@@ -70,18 +76,18 @@ func (f *etcdFlags) usePod(pod *staticpod.Local) {
 func (f *etcdFlags) validate() error {
 	switch {
 	case len(f.endpoints) == 0:
-		return errors.New("--endpoints: is required")
+		return errors.New("--endpoints is required")
 	case (f.cert == "") != (f.key == ""):
-		return errors.New("--cert and --key belong together: give both or none")
+		return errors.New("--cert and --key must be used together")
 	case f.timeout <= 0:
-		return fmt.Errorf("--command-timeout: %s is not positive", f.timeout)
+		return fmt.Errorf("--command-timeout: must be positive, not %s", f.timeout)
 	}
 	for _, endpoint := range f.endpoints {
 		if strings.HasPrefix(endpoint, "unix:") || strings.HasPrefix(endpoint, "unixs:") {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(strings.TrimPrefix(strings.TrimPrefix(endpoint, "https://"), "http://")); err != nil {
-			return fmt.Errorf("--endpoints: %q is not [https://]host:port; separate several by commas", endpoint)
+			return fmt.Errorf("--endpoints: %q is not [https://]host:port; separate multiple endpoints with commas", endpoint)
 		}
 	}
 	return nil

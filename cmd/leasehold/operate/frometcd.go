@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
@@ -21,13 +22,18 @@ func snapshotFromEtcdCommand() *cobra.Command {
 	var flags etcdFlags
 	var target backupTarget
 	command := &cobra.Command{
-		Use:   "from-etcd FILE --endpoints URL,...",
-		Short: "Save the Leases in a Kubernetes cluster's etcd as a backup (- for standard output)",
-		Long: `Read the Leases and LeaseCandidates of a running etcd at one revision, and save them for snapshot restore.
-FILE is the backup to write. The command reads no etcd snapshot.
+		Use:   "from-etcd FILE [--endpoints URL,...]",
+		Short: "Back up the Leases in a Kubernetes cluster's etcd",
+		Long: `Read the Leases and LeaseCandidates of a running etcd at one revision, and save them as a backup for "leasehold snapshot restore".
+FILE is the backup to write, or "-" for standard output. The command does not read etcd snapshots, and changes nothing in etcd.
 
-Stop all kube-apiservers first, or their later writes are missing. The objects keep their resourceVersions. The backup's revision
-is far above etcd's, so informers list anew after the move. Nothing in the etcd is changed.`,
+Stop all kube-apiservers first, or the backup will miss their later writes. To migrate without downtime, use "leasehold move" instead.
+
+The objects keep their resourceVersions. The backup's revision is far above etcd's, so informers list again after the migration.` +
+			staticPodHelp,
+		Example: `  # Back up the Leases of a kubeadm cluster
+  leasehold snapshot from-etcd leases.backup \
+` + etcdFlagsExample,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target.file = args[0]
@@ -70,7 +76,8 @@ func saveFromEtcd(cmd *cobra.Command, client *etcdClient, target *backupTarget) 
 	}
 	fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from etcd at revision %d\n", target.name(), manifest.Objects, manifest.Revision, revision)
 	if manifest.Objects == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no key below %s: check --endpoints and --etcd-prefix\n", strings.Join(client.keys.Prefixes(), " or "))
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no key below %s: check --endpoints and --etcd-prefix\n",
+			printable.Line(strings.Join(client.keys.Prefixes(), " or ")))
 	}
 	return nil
 }

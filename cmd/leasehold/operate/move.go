@@ -12,7 +12,6 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -26,8 +25,8 @@ const (
 	progressEvery = 3 * time.Second
 )
 
-const backWarning = `warning: the Leases' resourceVersions will go down, so fencing tokens that are made from them stop rising.
-warning: every informer lists the Leases anew, and kube-controller-manager sees no heartbeats meanwhile. With many thousands of nodes,
+const backWarning = `warning: the Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
+warning: every informer lists the Leases again, and kube-controller-manager sees no heartbeats until it has. With many thousands of nodes,
          raise its --node-monitor-grace-period first.
 warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node that has just failed stays Ready.
 `
@@ -36,13 +35,39 @@ warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwar
 func MoveCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "move",
-		Short: "Move a Kubernetes cluster's Leases from its etcd to Leasehold, or back, while the cluster serves",
-		Long: `Move a Kubernetes cluster's Leases from its etcd to Leasehold, or back, while the cluster serves.
+		Short: "Migrate Kubernetes Leases from etcd to Leasehold, or roll back",
+		Long: `Migrate the Leases of a Kubernetes cluster from its etcd to Leasehold, or roll back, while the API stays available.
 
-There: start, restart the kube-apiservers one at a time with the override, cut, seal.
-Back:  restart them without their watch cache for Leases, back, restart them without both flags, finish.
+First install Leasehold on the control plane hosts: as static Pods with "leasehold kubernetes manifest", or as a package with
+"leasehold init --kubeadm". To migrate:
 
-move status names the next step. Each command can be interrupted and repeated.`,
+  1. leasehold move start
+  2. Add --etcd-servers-overrides to kube-apiserver, as printed by
+     "leasehold kubernetes patch". Restart one kube-apiserver at a time.
+  3. leasehold move cut
+  4. leasehold move seal FILE
+
+To roll back:
+
+  1. Disable the watch cache for Leases, with "leasehold kubernetes patch
+     config --watch-cache=false". Restart one kube-apiserver at a time.
+  2. leasehold move back
+  3. Remove both flags, with "leasehold kubernetes patch config --undo".
+     Restart one kube-apiserver at a time.
+  4. leasehold move finish
+
+"leasehold move status" prints the next step. Each command can be interrupted and run again.
+
+If you can stop all kube-apiservers, you can migrate with a backup instead: see "leasehold snapshot from-etcd" and
+"leasehold snapshot to-etcd".` + staticPodHelp,
+		Example: `  # Start a migration, and add the override to kubeadm's configuration
+  leasehold move start
+  kubectl -n kube-system get configmap kubeadm-config -o yaml |
+    leasehold kubernetes patch config | kubectl replace -f -
+
+  # Complete it, after all kube-apiservers have restarted with the override
+  leasehold move cut
+  leasehold move seal leases.sealed`,
 		Args: cobra.NoArgs,
 	}
 	command.AddCommand(moveStartCommand(), moveStatusCommand(), moveCutCommand(), moveSealCommand(), moveUnsealCommand(), moveBackCommand(), moveFinishCommand())
@@ -55,9 +80,11 @@ type moveStep struct {
 	request etcd.MoveRequest
 }
 
-// command returns a command that runs the step, and then done.
-func (s *moveStep) command(use, short string, done func(*cobra.Command, etcd.MoveStatus) error) *cobra.Command {
-	command := &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+// command completes a command so that it runs the step, and then done.
+func (s *moveStep) command(command *cobra.Command, done func(*cobra.Command, etcd.MoveStatus) error) *cobra.Command {
+	command.Long += staticPodHelp
+	command.Args = cobra.NoArgs
+	command.RunE = func(cmd *cobra.Command, _ []string) error {
 		s.request.Command = cmd.Name()
 		status, err := s.run(cmd.Context(), &progress{to: cmd.ErrOrStderr()})
 		if err == nil {
@@ -67,13 +94,9 @@ func (s *moveStep) command(use, short string, done func(*cobra.Command, etcd.Mov
 			return errors.New("interrupted: run the command again, or `leasehold move status`")
 		}
 		return err
-	}}
-	addMoveKubeconfig(command, &s.client.Kubeconfig)
+	}
+	s.client.Kubeconfig.Add(command)
 	return command
-}
-
-func addMoveKubeconfig(command *cobra.Command, file *string) {
-	command.Flags().StringVar(file, "kubeconfig", "", "how to reach Leasehold "+kubeconfig.DefaultHelp)
 }
 
 // run repeats the request until nothing is left to wait for. It returns the last status, with the pause of whichever round saw it.
@@ -90,7 +113,7 @@ func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, e
 		switch {
 		case err == nil:
 		case isAnswer && refused.Code == http.StatusConflict:
-			return status, errors.New("refused: " + refused.Message)
+			return status, errors.New("rejected: " + refused.Message)
 		case ctx.Err() != nil, time.Now().After(giveUp), isAnswer && refused.Code < http.StatusServiceUnavailable, !isAnswer && began.IsZero():
 			return status, err
 		default:
@@ -111,7 +134,7 @@ func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, e
 func askMove(ctx context.Context, client *admin.Client, method string, body any, into *etcd.MoveStatus) error {
 	err := client.Request(ctx, method, admin.MovePath, body, into)
 	if answer, ok := errors.AsType[*admin.AnswerError](err); ok && answer.Code == http.StatusNotFound {
-		return fmt.Errorf("%w: the kubeconfig must be Leasehold's, and all nodes need a version that has `leasehold move`", err)
+		return fmt.Errorf("%w: check that the kubeconfig points to Leasehold, and that all nodes run a version that supports `leasehold move`", err)
 	}
 	return err
 }
@@ -156,34 +179,70 @@ func tellStore(out io.Writer, status etcd.MoveStatus) {
 
 func moveStartCommand() *cobra.Command {
 	var step moveStep
-	command := step.command("start", "Relay the etcd port to the main etcd, and copy the Leases", func(cmd *cobra.Command, status etcd.MoveStatus) error {
+	command := step.command(&cobra.Command{
+		Use:   "start",
+		Short: "Start a migration: relay to etcd and copy the Leases",
+		Long: `Start a migration. Leasehold relays the requests on its etcd port to the main etcd, which still stores the Leases, and keeps a
+copy of them. Leasehold must have no Leases of its own, and its nodes need --move-etcd-endpoints.
+
+Next, restart one kube-apiserver at a time with the override from "leasehold kubernetes patch", and run "leasehold move cut".`,
+		Example: `  # Start a migration
+  leasehold move start --kubeconfig admin.kubeconfig`,
+	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
 		if status.Copied {
 			fmt.Fprintf(cmd.OutOrStdout(), "copied %d Leases\n", status.Leases)
 		}
 		return tellDone(cmd, status)
 	})
-	command.Flags().BoolVar(&step.request.Force, "force", false, "start although no Lease is renewed in that etcd, as when no kube-apiserver is running")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "move LeaseCandidates too, for the override coordination.k8s.io/*")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "start even if no Lease is being renewed in etcd, as when no kube-apiserver is running")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "migrate LeaseCandidates too, for the override coordination.k8s.io/*")
 	return command
 }
 
 func moveCutCommand() *cobra.Command {
 	var step moveStep
-	command := step.command("cut", "Make Leasehold the store of the Leases, once all kube-apiservers write through it", tellDone)
-	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "host or identity Lease of a kube-apiserver that is retired for good")
-	command.Flags().BoolVar(&step.request.Force, "force", false, "go on although a node of Leasehold does not answer, or cannot read the main etcd")
+	command := step.command(&cobra.Command{
+		Use:   "cut",
+		Short: "Cut over: store the Leases in Leasehold instead of etcd",
+		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits until none has
+written a Lease directly to etcd for 30 seconds. Lease requests pause during the cutover, usually for less than a second.
+
+Next, run "leasehold move seal". To undo the cutover, use "leasehold move back".`,
+		Example: `  # Cut over to Leasehold
+  leasehold move cut --kubeconfig admin.kubeconfig
+
+  # Cut over without the kube-apiserver of the retired host4
+  leasehold move cut --gone host4 --kubeconfig admin.kubeconfig`,
+	}, tellDone)
+	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "host or identity Lease of a kube-apiserver that is permanently retired")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
 	return command
 }
 
 func moveBackCommand() *cobra.Command {
 	var step moveStep
 	var settle time.Duration
-	command := step.command("back", "Make the main etcd the store of the Leases again, behind the relay", func(cmd *cobra.Command, status etcd.MoveStatus) error {
+	command := step.command(&cobra.Command{
+		Use:   "back",
+		Short: "Roll back: store the Leases in etcd again",
+		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold relays to it until "leasehold move finish".
+
+First restart one kube-apiserver at a time without its watch cache for Leases ("leasehold kubernetes patch config --watch-cache=false").
+Afterwards restart them without both flags ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
+
+The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
+
+Every informer lists the Leases again, and kube-controller-manager sees no node heartbeats until it has. With many thousands of nodes,
+raise its --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node that
+has just failed stays Ready.`,
+		Example: `  # Roll back to etcd
+  leasehold move back --kubeconfig admin.kubeconfig`,
+	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
 		tellStore(cmd.OutOrStdout(), status)
 		// The node's clock says when the Leases returned, and this machine's may differ.
 		left := settle - time.Duration(status.ReturnedSeconds*float64(time.Second))
 		if status.ReturnedSeconds > 0 && left > 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "waiting %s, until all informers have listed anew\n", left.Round(time.Second))
+			fmt.Fprintf(cmd.ErrOrStderr(), "waiting %s for all informers to list again\n", left.Round(time.Second))
 			controllers.Pause(cmd.Context(), left)
 			if err := askMove(cmd.Context(), &step.client, http.MethodGet, nil, &status); err != nil {
 				return err
@@ -202,14 +261,22 @@ func moveBackCommand() *cobra.Command {
 		}
 		return err
 	}
-	command.Long = command.Short + ".\n\n" + backWarning
-	command.Flags().BoolVar(&step.request.Force, "force", false, "go on although a node of Leasehold does not answer, or cannot read the main etcd")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "move LeaseCandidates back too, even if none was written to Leasehold")
-	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "time to wait afterwards, in which informers list anew")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "roll back LeaseCandidates too, even if none was written to Leasehold")
+	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "time to wait after the rollback for informers to list again")
 	return command
 }
 
 func moveFinishCommand() *cobra.Command {
 	var step moveStep
-	return step.command("finish", "End the relay after the way back, or abandon a move before its cut", tellDone)
+	return step.command(&cobra.Command{
+		Use:   "finish",
+		Short: "Finish a rollback, or cancel a migration before the cutover",
+		Long: `Stop relaying to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
+migration before "leasehold move cut". A completed migration to Leasehold does not need this command.
+
+First restart all kube-apiservers without the override. The command waits until none has written through Leasehold for 30 seconds.`,
+		Example: `  # Finish a rollback
+  leasehold move finish --kubeconfig admin.kubeconfig`,
+	}, tellDone)
 }

@@ -15,23 +15,29 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
-var errMoveAlarm = errors.New("an alarm is on")
+var errMoveAlarm = errors.New("an alarm is active")
 
 func moveStatusCommand() *cobra.Command {
 	var client admin.Client
 	var output string
 	command := &cobra.Command{
 		Use:   "status [-o json]",
-		Short: "Show the phase, the copy's lag, which kube-apiservers relay, the alarms and the next step",
-		Args:  cobra.NoArgs,
+		Short: "Show the state of a migration and the next step",
+		Long: `Show where the Leases are stored, the phase of the migration, the lag of Leasehold's copy, which kube-apiservers write through
+Leasehold, any alarms, and the next step. The exit status is 1 while an alarm is active.
+
+For the health of Leasehold's own nodes, use "leasehold status".` + staticPodHelp,
+		Example: `  # Show the state of the migration
+  leasehold move status --kubeconfig admin.kubeconfig`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if output != "table" && output != "json" {
-				return fmt.Errorf("--output: %q is neither table nor json", output)
+			if err := checkOutput(output); err != nil {
+				return err
 			}
 			warnOfLostProbes(cmd.ErrOrStderr(), kubernetesDir)
 			var status etcd.MoveStatus
 			if err := askMove(cmd.Context(), &client, http.MethodGet, nil, &status); err != nil {
-				return fmt.Errorf("%w\nnext: make Leasehold answer; `leasehold status` shows its nodes", err)
+				return fmt.Errorf("%w\nnext: check Leasehold's nodes with `leasehold status`", err)
 			}
 			if err := printMove(cmd.OutOrStdout(), status, output); err != nil || len(status.Alarms) == 0 {
 				return err
@@ -39,8 +45,8 @@ func moveStatusCommand() *cobra.Command {
 			return errMoveAlarm
 		},
 	}
-	addMoveKubeconfig(command, &client.Kubeconfig)
-	command.Flags().StringVarP(&output, "output", "o", "table", "table or json")
+	client.Kubeconfig.Add(command)
+	addOutput(command, &output)
 	return command
 }
 
@@ -98,7 +104,7 @@ func seconds(s float64) time.Duration {
 func moveCautions(nodes []admin.Node) (all []caution) {
 	for _, n := range nodes {
 		for _, alarm := range n.MoveAlarms {
-			all = append(all, caution{"an alarm of the move is on", alarm})
+			all = append(all, caution{"a migration alarm is active", alarm})
 		}
 		for _, warning := range n.SilentAPIServers {
 			all = append(all, caution{"a kube-apiserver is not renewing its Lease", warning})

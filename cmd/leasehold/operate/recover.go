@@ -14,25 +14,49 @@ import (
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
+// whichRecoveryHelp is part of the help of each command that it names.
+const whichRecoveryHelp = `Choose the command by what was lost:
+
+  one node's data; a majority still runs     leasehold repair
+  one host; a majority still runs            see leasehold cluster --help
+  a majority; one data directory is intact   leasehold recover
+  all data, or the data is wrong             leasehold snapshot restore`
+
 // RecoverCommand returns the command recover, for a cluster that has lost a majority of its members.
 func RecoverCommand() *cobra.Command {
 	var f restoreFlags
 	var from string
 	var lost bool
 	command := &cobra.Command{
-		Use:   "recover --from DIR --to DIR --id ID --initial-cluster ... --the-others-are-lost",
-		Short: "Start a new cluster from the data of one node, after the quorum is lost permanently",
-		Long: `Begin a new cluster with what the data directory of one stopped node still has, after a majority of the members is lost for good.
+		Use:   "recover --from DIR --to DIR --id ID --initial-cluster MEMBERS",
+		Short: "Recover from a lost quorum with one node's data",
+		Long: `Create a new cluster from the data directory of one surviving node, after a majority of the members is permanently lost. If you can
+bring a majority back, do that instead: nothing is lost then.
 
-Changes that only the lost members had are gone, acknowledged ones too, and some that were never acknowledged may be there. If
-members that are called lost still run, there will be two clusters, and two holders of each Lease. Where a majority can be brought
-back, do that instead. Of several surviving nodes take the one whose status showed the highest applied index.
+` + whichRecoveryHelp + `
 
-The old directory is only read. Every resourceVersion of before has expired in the new cluster: clients list anew.`,
+To recover:
+
+  1. If several nodes survive, choose the one with the highest APPLIED
+     index in "leasehold status".
+  2. Stop all nodes permanently. If old members keep running, there will
+     be two clusters, and a Lease can have two holders.
+  3. Run this command once, with --the-others-are-lost. It only reads
+     --from. --id is the lowest ID of the new cluster, whichever node the
+     data is from.
+  4. Start that member with the directory --to, and the others with empty
+     data directories. Give all the same --initial-cluster.
+
+Writes that only the lost members had are lost, even if they were acknowledged. Writes that were never acknowledged may appear. Open
+watches expire, so informers list again.`,
+		Example: `  # Create a new cluster of three from the old data directory of this host
+  leasehold recover --from /var/lib/leasehold.old --to /var/lib/leasehold \
+    --id n1 --initial-cluster n1=host1:7543,n2=host2:7543,n3=host3:7543 \
+    --the-others-are-lost`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !lost {
-				return errors.New("nothing was done: --the-others-are-lost must say that no majority of the members can be brought back, and that none of them runs any more")
+				return errors.New("nothing was done: add --the-others-are-lost to confirm that the quorum cannot be restored and that no old member is running")
 			}
 			former := process.Borrow(from)
 			defer giveBack(former, cmd)

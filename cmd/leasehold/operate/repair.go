@@ -35,24 +35,43 @@ type repairing struct {
 // RepairCommand returns the command repair, for a node whose data are damaged or lost.
 func RepairCommand() *cobra.Command {
 	var r repairing
-	command := r.ask.command("repair --data-dir DIR --id ID", "Let the other members fill the damaged data directory of a stopped node anew", 0,
-		func(ctx context.Context, cmd *cobra.Command, _ []string) error {
-			r.out = cmd.OutOrStdout()
-			defer giveBack(process.Borrow(r.dir), cmd)
-			return r.run(ctx)
-		})
-	command.Long = `Let the other members fill the data directory of a stopped node anew, because it is damaged or lost.
+	command := r.ask.command(&cobra.Command{
+		Use:   "repair --data-dir DIR --id ID",
+		Short: "Repair a node whose data is corrupt or lost",
+		Long: `Repair a node whose data is corrupt or lost, so that it gets a new copy from the other members. The node keeps its ID, flags and
+certificates. No backup is needed.
 
-It is run on the node's machine, by root or the user that runs the server, with a kubeconfig of an administrator. It removes the node from the cluster, which is
-refused where the others would have no majority without it, lays what the directory holds aside under a dated name in the directory, and leaves word
-there: started again with its usual flags, the node joins as a non-voter and votes once it has caught up. Nothing is deleted.
+` + whichRecoveryHelp + `
 
-If a step fails, run the same command again. Sound data are left alone.`
+To repair a node:
+
+  1. Stop the node.
+  2. Run this command on its host, as root or as the user that runs the
+     server, with an administrator's kubeconfig.
+  3. Start the node with its usual flags. It rejoins as a non-voter, and
+     becomes a voter once it has caught up.
+
+The command removes the member from the cluster, moves the old files to damaged-TIME/ in the data directory, and marks the node to rejoin
+at its next start. It deletes nothing. It changes nothing if the data is intact, or if the other members have no quorum without this one.
+If it fails, run it again.`,
+		Example: `  # Repair n3, whose data is corrupt
+  leasehold repair --data-dir /var/lib/leasehold --id n3 \
+    --kubeconfig admin.kubeconfig
+
+  # Repair n3 after its disk was replaced with an empty one
+  leasehold repair --data-dir /var/lib/leasehold --id n3 --data-is-lost \
+    --kubeconfig admin.kubeconfig`,
+		Args: cobra.NoArgs,
+	}, func(cmd *cobra.Command, _ []string) error {
+		r.out = cmd.OutOrStdout()
+		defer giveBack(process.Borrow(r.dir), cmd)
+		return r.run(cmd.Context())
+	})
 	flags := command.Flags()
 	flags.StringVar(&r.dir, "data-dir", "", "the node's data directory, as for serve")
 	flags.StringVar(&r.id, "id", "", "the node's ID, as for serve")
-	setting.List(flags, &r.join, "join", "host:port of the peer ports of members by which the node will join (default all other members)")
-	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data are lost")
+	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
+	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
 	for _, name := range []string{"data-dir", "id"} {
 		_ = command.MarkFlagRequired(name) // fails for a flag that is not there
@@ -78,11 +97,12 @@ func (r *repairing) run(ctx context.Context) error {
 	case held.Fault() != nil:
 		r.say("found: %v", held.Fault())
 	case held.Begun():
-		r.say("found: %s is empty, as an earlier repair left it", r.dir)
+		r.say("found: %s was emptied by an earlier repair", r.dir)
 	case r.dataLost:
 		r.say("found: %s is empty", r.dir)
 	default:
-		return fmt.Errorf("nothing was done: --data-dir: %s holds no data; if it is the right directory, mounted, and they are lost, confirm that by --data-is-lost", r.dir)
+		return fmt.Errorf("nothing was done: --data-dir: %s contains no data; "+
+			"check that it is the right directory and is mounted, and add --data-is-lost if the data is lost", r.dir)
 	}
 
 	members, err := r.members(ctx)
@@ -103,7 +123,7 @@ func (r *repairing) run(ctx context.Context) error {
 		join = peerAddresses(members, r.id)
 	}
 	if len(join) == 0 {
-		return errors.New("nothing was done: --join: is required, since the cluster reports no address of another member")
+		return errors.New("nothing was done: --join is required, because the cluster reports no address for any other member")
 	}
 
 	if err := r.remove(ctx, members); err != nil {
@@ -111,22 +131,24 @@ func (r *repairing) run(ctx context.Context) error {
 	}
 	kept, err := held.Empty(join, promotedByCommand(members, r.id), members, time.Now())
 	if err != nil {
-		return fmt.Errorf("%s is no member now, and its data may be laid aside in part: %w; run the same command again", r.id, err)
+		return fmt.Errorf("removed %s from the cluster, but failed to move all of its old files: %w; run the same command again", r.id, err)
 	}
 	if kept != "" {
-		r.say("laid aside: what was in %s is in %s now; delete it once %s votes", r.dir, kept, r.id)
+		r.say("moved: the old files of %s are now in %s; delete them once %s is a voter", r.dir, kept, r.id)
 	}
-	r.say("now start %s with `leasehold serve` and its usual flags: it joins by %s, and votes once it has caught up (`leasehold cluster members` tells)", r.id, strings.Join(join, " or "))
+	r.say("now start %s with `leasehold serve` and its usual flags: it rejoins through %s, and becomes a voter once it has caught up "+
+		"(check with `leasehold cluster members`)", r.id, printable.Line(strings.Join(join, " or ")))
 	return nil
 }
 
 // ofSound returns what to do about a directory whose data are sound. They may belong to another cluster, or be from before a restore.
 func (r *repairing) ofSound(ctx context.Context) string {
 	start := fmt.Sprintf("start %s with `leasehold serve`", r.id)
-	away := fmt.Sprintf("move away what %s holds", r.dir)
+	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("%s (if the log then tells of another data directory, or of a restore, these data are from another cluster: %s; this one could not be asked: %v)", start, away, err)
+		return fmt.Sprintf("%s (if its log then reports another data directory or a restore, the data is from another cluster: %s; "+
+			"failed to check this with the cluster: %v)", start, away, err)
 	}
 	own, err := cluster.IncarnationOf(r.dir)
 	i := memberIndex(members, r.id)
@@ -134,13 +156,13 @@ func (r *repairing) ofSound(ctx context.Context) string {
 	case err != nil:
 		return err.Error()
 	case i < 0:
-		return fmt.Sprintf("but %s is no member of the cluster of %s: to make it one, %s and start it with `leasehold serve --join %s`",
+		return fmt.Sprintf("but %s is not a member of the cluster of %s: to add it, %s and start the node with `leasehold serve --join %s`",
 			r.id, memberIDs(members), away, strings.Join(peerAddresses(members, r.id), ","))
 	case members[i].Incarnation == own:
 		return start
 	}
-	return fmt.Sprintf("but the cluster of %s knows %s with another data directory, so these data are from another cluster or from before a restore: "+
-		"start %s with the other one; if that is lost, %s and run this again with --data-is-lost", memberIDs(members), r.id, r.id, away)
+	return fmt.Sprintf("but the cluster of %s has another data directory on record for %s, so this data is from another cluster or from before a restore: "+
+		"start %s with the other directory; if that is lost, %s and run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away)
 }
 
 func (r *repairing) say(format string, args ...any) {
@@ -156,7 +178,8 @@ const (
 func (r *repairing) members(ctx context.Context) ([]cluster.MemberStatus, error) {
 	var list admin.MemberList
 	if err := r.ask.do(ctx, http.MethodGet, admin.MembersPath, nil, &list); err != nil {
-		return nil, fmt.Errorf("%w; the members must be asked, and a majority of them serve without %s: if there is none, see `leasehold recover` and `leasehold snapshot restore`", err, r.id)
+		return nil, fmt.Errorf("failed to list the members: %w; repair needs a quorum without %s; "+
+			"if the quorum is permanently lost, use `leasehold recover` or `leasehold snapshot restore`", err, r.id)
 	}
 	return list.Members, nil
 }
@@ -169,7 +192,8 @@ func (r *repairing) silent(ctx context.Context, members []cluster.MemberStatus) 
 			return members, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("--id: %s answers the leader, so it runs with other data than those in %s: this is not its ID, or not its directory", r.id, r.dir)
+			return nil, fmt.Errorf("--id: %s still responds to the leader, so it is running with a data directory other than %s: "+
+				"check --id and --data-dir", r.id, r.dir)
 		}
 		select {
 		case <-ctx.Done():
@@ -187,27 +211,28 @@ func (r *repairing) silent(ctx context.Context, members []cluster.MemberStatus) 
 func (r *repairing) sameCluster(held *cluster.Repair, members []cluster.MemberStatus) error {
 	err := held.BelongsTo(members)
 	if errors.Is(err, cluster.ErrNoCluster) && held.Fault() == nil {
-		r.say("the cluster of %s is taken for its own: nothing in an empty directory tells", memberIDs(members))
+		r.say("assuming that the node belongs to the cluster of %s: an empty directory does not identify its cluster", memberIDs(members))
 		return nil
 	}
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("--kubeconfig: %s is not known to be of the cluster of %s that it reaches: %w; if it is the right one, remove %s from it if it is a member (`leasehold cluster remove`), "+
-		"move away what the directory holds, and start %s with --join", r.dir, memberIDs(members), err, r.id, r.id)
+	return fmt.Errorf("--kubeconfig: cannot confirm that %s belongs to the cluster of %s: %w; if this is the right cluster, "+
+		"run `leasehold cluster remove %s` if it is still a member, "+
+		"move the contents of the directory elsewhere, and start %s with --join", r.dir, memberIDs(members), err, r.id, r.id)
 }
 
 // remove removes the node from the cluster, unless it is no member.
 func (r *repairing) remove(ctx context.Context, members []cluster.MemberStatus) error {
 	if memberIndex(members, r.id) < 0 {
-		r.say("removed: %s is no member of the cluster of %s", r.id, memberIDs(members))
+		r.say("skipping the removal: %s is not a member of the cluster of %s", r.id, memberIDs(members))
 		return nil
 	}
 	var left admin.MemberList
 	if err := r.ask.do(ctx, http.MethodDelete, admin.MembersPath+"/"+url.PathEscape(r.id), nil, &left); err != nil {
-		return fmt.Errorf("%s was not changed; the cluster has not said that it removed %s: %w; run the same command again once that is fixed", r.dir, r.id, err)
+		return fmt.Errorf("%s was not changed; the cluster did not confirm the removal of %s: %w; run the same command again once that is fixed", r.dir, r.id, err)
 	}
-	r.say("removed: the cluster of %s goes on without %s", memberIDs(left.Members), r.id)
+	r.say("removed: the cluster of %s continues without %s", memberIDs(left.Members), r.id)
 	return nil
 }
 

@@ -86,8 +86,9 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"GET " + admin.MembersPath, "DELETE " + admin.MembersPath + "/n2"}, c.asked)
 	assert.Contains(t, said, "found: "+filepath.Join(dir, "raft.db"))
-	assert.Contains(t, said, "removed: the cluster of n1, n3 goes on without n2")
-	assert.Contains(t, said, "joins by h1:7543 or h3:7543")
+	assert.Contains(t, said, "removed: the cluster of n1, n3 continues without n2")
+	assert.Contains(t, said, "rejoins through h1:7543 or h3:7543")
+	assert.Contains(t, said, "moved: the old files of "+dir)
 	assert.NoFileExists(t, filepath.Join(dir, "raft.db"))
 	kept, err := filepath.Glob(filepath.Join(dir, "damaged-*", "raft.db"))
 	require.NoError(t, err)
@@ -96,8 +97,8 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	// The operator may run the command again, without knowing that it has succeeded.
 	said, err = c.repair(t, "--data-dir", dir, "--id", "n2", "--join", "h9:7543")
 	require.NoError(t, err)
-	assert.Contains(t, said, "n2 is no member of the cluster of n1, n3")
-	assert.Contains(t, said, "joins by h9:7543")
+	assert.Contains(t, said, "n2 is not a member of the cluster of n1, n3")
+	assert.Contains(t, said, "rejoins through h9:7543")
 	assert.Len(t, c.asked, 3)
 }
 
@@ -125,9 +126,9 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 	}{
 		"the cluster refuses the removal": {
 			change: func(c *clusterOfThree, _ string) { c.refusal = "of the 2 voters that would be left only 1 answer" },
-			says:   "the cluster has not said that it removed n2: node-1 answers 409: of the 2 voters", asked: 2,
+			says:   "the cluster did not confirm the removal of n2: node-1 responded with 409: of the 2 voters", asked: 2,
 		},
-		"the node runs elsewhere": {args: []string{"--id", "n3"}, says: "--id: n3 answers the leader", asked: -1},
+		"the node runs elsewhere": {args: []string{"--id", "n3"}, says: "--id: n3 still responds to the leader", asked: -1},
 		"there are no data": {
 			change: func(_ *clusterOfThree, dir string) {
 				require.NoError(t, os.Remove(filepath.Join(dir, "raft.db")))
@@ -141,7 +142,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 					c.members[i].Address = ""
 				}
 			},
-			says: "--join: is required", asked: 1,
+			says: "--join is required", asked: 1,
 		},
 		"the cluster is another one with the same IDs": {
 			change: func(c *clusterOfThree, _ string) {
@@ -163,7 +164,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 			change: func(c *clusterOfThree, _ string) {
 				c.members[1] = cluster.MemberStatus{ID: "n4", Address: "h4:7543", Role: "voter", Responding: true, Incarnation: "FOUR"}
 			},
-			says: "its files do not identify its cluster; if it is the right one", asked: 1,
+			says: "its files do not identify its cluster; if this is the right cluster", asked: 1,
 		},
 		"there is no such directory": {args: []string{"--data-dir", "/nowhere/at/all"}, says: "--data-dir: "},
 	} {
@@ -195,8 +196,8 @@ func TestRepairReplacesADiskThatIsGone(t *testing.T) {
 	c.stopped = true
 	said, err := c.repair(t, "--data-dir", dir, "--id", "n2", "--data-is-lost")
 	require.NoError(t, err)
-	assert.Equal(t, 1, strings.Count(said, "is taken for its own"), said)
-	assert.NotContains(t, said, "laid aside")
+	assert.Equal(t, 1, strings.Count(said, "assuming that the node belongs to"), said)
+	assert.NotContains(t, said, "the old files")
 	assert.FileExists(t, filepath.Join(dir, "rejoin"))
 	assert.Len(t, c.members, 2)
 }
@@ -231,8 +232,9 @@ func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{
 		strings.TrimSpace(string(own)): "its data is intact; start node-2 with `leasehold serve`",
-		"OTHER":                        "start node-2 with the other one; if that is lost, move away what " + dir + " holds and run this again with --data-is-lost",
-		"":                             "start it with `leasehold serve --join h1:7543,h3:7543`",
+		"OTHER": "start node-2 with the other directory; if that is lost, move the contents of " + dir +
+			" elsewhere and run this command again with --data-is-lost",
+		"": "start the node with `leasehold serve --join h1:7543,h3:7543`",
 	} {
 		c := newClusterOfThree()
 		if incarnation != "" {

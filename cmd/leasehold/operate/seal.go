@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
@@ -33,30 +34,39 @@ type sealing struct {
 func moveSealCommand() *cobra.Command {
 	var s sealing
 	command := &cobra.Command{
-		Use:   "seal FILE --endpoints URL,...",
-		Short: "Save the old Leases in the main etcd to FILE, then make them unreadable",
-		Long: `Save the old Leases in the main etcd to FILE, then overwrite them with a value that kube-apiserver cannot decode.
-Its error for such a Lease names Leasehold and the fix. Run the command again to give an older seal that message.
+		Use:   "seal FILE [--endpoints URL,...]",
+		Short: "Back up the old Leases in etcd, then make them unreadable",
+		Long: `Save the old Leases in the main etcd to FILE, then overwrite them with a value that kube-apiserver cannot decode. Run it after
+"leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
 
-A kube-apiserver that loses its override then fails, where it would otherwise elect a second leader. Leases that are created after the
-cut are not protected. The kube-apiservers' identity Leases stay readable, so that such a server raises the alarm. move unseal undoes this.`,
+A kube-apiserver that loses its override then fails, instead of electing a second leader. Its error names Leasehold and the fix; run this
+command again to add that message to the seal of an older release.
+
+Leases that are created after the cutover are not protected. The kube-apiservers' identity Leases stay readable, so that such a
+kube-apiserver raises an alarm.` + staticPodHelp,
+		Example: `  # Seal the old Leases, on a control plane host with the static Pod
+  leasehold move seal /var/backups/leasehold/leases.sealed
+
+  # Seal them with explicit connections to Leasehold and etcd
+  leasehold move seal leases.sealed --kubeconfig admin.kubeconfig \
+` + etcdFlagsExample,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.target.file = args[0]
 			return s.run(cmd)
 		},
 	}
-	addMoveKubeconfig(command, &s.leasehold.Kubeconfig)
+	s.leasehold.Kubeconfig.Add(command)
 	s.etcd.register(command.Flags())
 	s.target.register(command.Flags())
-	command.Flags().BoolVar(&s.dryRun, "dry-run", false, "only say what would be overwritten")
+	command.Flags().BoolVar(&s.dryRun, "dry-run", false, "only print what would be overwritten")
 	return command
 }
 
 func (s *sealing) run(cmd *cobra.Command) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	if kind := filekind.Of(s.target.file); s.target.file == standardStream || kind == filekind.Special {
-		return errors.New("FILE must be a regular file: the undo needs it")
+		return errors.New("FILE must be a regular file, because `leasehold move unseal` needs it later")
 	}
 	if err := s.target.check(); err != nil {
 		return err
@@ -75,14 +85,15 @@ func (s *sealing) run(cmd *cobra.Command) error {
 		return client.explain(err)
 	}
 	if string(found.Gate) != status.Gate {
-		return fmt.Errorf("refused: etcd at %s has %q at %s, and Leasehold expects %q: check --endpoints and --etcd-prefix",
+		return fmt.Errorf("rejected: etcd at %s has %q at %s, and Leasehold expects %q: check --endpoints and --etcd-prefix",
 			client.endpoints, found.Gate, client.main.GateKey(), status.Gate)
 	}
 	readable, sealed, err := client.main.Survey(ctx, status.Candidates, found.Now)
 	if err != nil {
 		return client.explain(err)
 	}
-	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects of %s; %d are sealed already\n", client.endpoints, len(readable), sealedRange(client, status), len(sealed))
+	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects of %s; %d are already sealed\n",
+		printable.Line(client.endpoints), len(readable), printable.Line(sealedRange(client, status)), len(sealed))
 	if s.dryRun {
 		return nil
 	}
@@ -109,7 +120,8 @@ func (s *sealing) status(ctx context.Context) (status etcd.MoveStatus, err error
 	switch err = askMove(ctx, &s.leasehold, http.MethodGet, nil, &status); {
 	case err != nil:
 	case status.Phase != fsm.Own.String() || !etcd.Gate(status.Gate).IsClosed():
-		err = fmt.Errorf("refused: Leasehold sees no closed gate of its own in the main etcd. The Leases are in %s; next: %s", status.Store, status.Next)
+		err = fmt.Errorf("rejected: the main etcd has no record of a cutover to this Leasehold cluster (no closed gate). "+
+			"The Leases are in %s; next: %s", status.Store, status.Next)
 	}
 	return status, err
 }
@@ -135,7 +147,7 @@ func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveS
 	if err := client.main.Seal(ctx, claim, objects, shown.count(len(objects), "sealed")); err != nil {
 		return fmt.Errorf("%w; some objects may be sealed: run the command again with the same file", client.explain(err))
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, also without Leasehold\n", len(readable), s.target.file)
+	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, even if Leasehold is down\n", len(readable), s.target.name())
 	return nil
 }
 
@@ -146,14 +158,14 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 	if filekind.Of(s.target.file) == filekind.Backup {
 		manifest, saved, err := backup.Read(s.target.file)
 		if !s.target.force && (err != nil || manifest.Node != sealNode) {
-			return fmt.Errorf("%s is another backup: name a new file, or give --force", s.target.file)
+			return fmt.Errorf("%s is a different backup: choose another file, or add --force", s.target.file)
 		}
 		if err == nil && manifest.Node == sealNode {
 			earlier = savedValues(client, saved, sealed)
 		}
 	}
 	if lacking := len(sealed) - len(earlier); lacking > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed with another file, which their undo needs\n", lacking)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed with another file; keep that file to unseal them\n", lacking)
 	}
 	for _, kv := range append(earlier, readable...) {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
@@ -188,11 +200,16 @@ func savedValues(client *etcdClient, saved *fsm.State, sealed []*mvccpb.KeyValue
 func moveUnsealCommand() *cobra.Command {
 	var flags etcdFlags
 	command := &cobra.Command{
-		Use:   "unseal FILE --endpoints URL,...",
-		Short: "Undo move seal: give the sealed Leases in the main etcd the values in FILE; needs no Leasehold",
-		Long: `Give the Leases that are still sealed in the main etcd the values that move seal saved in FILE. This needs no running Leasehold.
+		Use:   "unseal FILE [--endpoints URL,...]",
+		Short: "Restore the sealed Leases in etcd from a file",
+		Long: `Undo "leasehold move seal": restore the Leases that are still sealed in the main etcd to the values in FILE. Leasehold does not need
+to be running.
 
-The values are those of the cut. To give etcd newer ones, use move back or, with a backup of Leasehold, snapshot to-etcd.`,
+These are the values from the time of the cutover. To write newer ones to etcd, use "leasehold move back" or, with a backup of Leasehold,
+"leasehold snapshot to-etcd".` + staticPodHelp,
+		Example: `  # Restore the sealed Leases
+  leasehold move unseal leases.sealed \
+` + etcdFlagsExample,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			manifest, saved, err := readBackup(cmd, args[0])
@@ -235,7 +252,8 @@ func unseal(cmd *cobra.Command, client *etcdClient, saved *fsm.State) error {
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "unsealed %d objects\n", len(values))
 	if lacking := len(sealed) - len(values); lacking > 0 {
-		return fmt.Errorf("%d objects are still sealed, because the file lacks them: run the command with the file of their seal, or delete them", lacking)
+		return fmt.Errorf("%d objects are still sealed, because they are not in this file: "+
+			"run the command with the file that was saved when they were sealed, or delete them", lacking)
 	}
 	return nil
 }

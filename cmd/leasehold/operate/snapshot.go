@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
@@ -22,25 +21,45 @@ import (
 func SnapshotCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "snapshot",
-		Short: "Save, inspect and restore backups, and move Leases from and to an etcd",
+		Short: "Back up and restore a cluster",
+		Long: `Back up and restore a cluster. "save" writes a backup of a running cluster, "inspect" verifies a backup, and "restore" creates a
+new cluster from one. For scheduled backups, give the nodes "leasehold serve --backup-dir".
+
+If only one node has lost its data, no backup is needed: use "leasehold repair".
+
+"from-etcd" and "to-etcd" copy the Leases of a Kubernetes cluster between its etcd and a backup, for a migration with all kube-apiservers
+stopped. To migrate without downtime, use "leasehold move".`,
+		Example: `  # Back up the cluster, and verify the backup
+  leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
+  leasehold snapshot inspect leases.backup`,
 	}
 	command.AddCommand(snapshotSaveCommand(), snapshotInspectCommand(), snapshotRestoreCommand(), snapshotFromEtcdCommand(), snapshotToEtcdCommand())
 	return command
 }
 
 func snapshotSaveCommand() *cobra.Command {
-	var file, context string
+	var client admin.Client
 	var target backupTarget
 	command := &cobra.Command{
-		Use:   "save FILE --kubeconfig FILE",
-		Short: "Save a backup of a running cluster to a file (- for standard output)",
-		Args:  cobra.ExactArgs(1),
+		Use:   "save FILE",
+		Short: "Back up a running cluster to a file",
+		Long: `Back up all objects of a running cluster to FILE, or to standard output if FILE is "-". The backup is verified before it replaces
+an earlier one, and it does not block writes. It contains no certificates and no list of members.
+
+The command needs a user with the role leasehold:operator, such as the one in the admin.kubeconfig that "leasehold init" writes. It reads
+from any node that is ready, or only from the server of --context.` + staticPodHelp,
+		Example: `  # Back up the cluster
+  leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
+
+  # Write a compressed backup
+  leasehold snapshot save - --kubeconfig admin.kubeconfig | gzip > leases.gz`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target.file = args[0]
 			if err := target.check(); err != nil {
 				return err
 			}
-			at, err := admin.SnapshotSource(cmd.Context(), file, context)
+			at, err := client.SnapshotSource(cmd.Context())
 			if err != nil {
 				return fmt.Errorf("--kubeconfig: %w", err)
 			}
@@ -52,8 +71,8 @@ func snapshotSaveCommand() *cobra.Command {
 			return nil
 		},
 	}
-	command.Flags().StringVar(&file, "kubeconfig", "", "how to reach the cluster "+kubeconfig.DefaultHelp)
-	command.Flags().StringVar(&context, "context", "", "the context to use (default that of a node that is ready, or the current one where none is named node-*)")
+	client.Kubeconfig.Add(command)
+	command.Flags().Lookup("context").Usage = "name of the kubeconfig context whose server is read (default any node that is ready)"
 	target.register(command.Flags())
 	return command
 }
@@ -68,11 +87,15 @@ func snapshotInspectCommand() *cobra.Command {
 	var output string
 	command := &cobra.Command{
 		Use:   "inspect FILE [-o json]",
-		Short: "Verify a backup (- for standard input) and print a summary",
-		Args:  cobra.ExactArgs(1),
+		Short: "Verify a backup and print a summary",
+		Long: `Verify the backup in FILE, or on standard input if FILE is "-". Print its revision, when and where it was saved, and the number of
+objects in each namespace. The exit status is 1 if the backup is corrupt or incomplete.`,
+		Example: `  # Verify a backup
+  leasehold snapshot inspect leases.backup`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if output != "table" && output != "json" {
-				return fmt.Errorf("--output: %q is neither table nor json", output)
+			if err := checkOutput(output); err != nil {
+				return err
 			}
 			manifest, state, err := readBackup(cmd, args[0])
 			if err != nil {
@@ -85,7 +108,7 @@ func snapshotInspectCommand() *cobra.Command {
 			return told.print(cmd.OutOrStdout(), state)
 		},
 	}
-	command.Flags().StringVarP(&output, "output", "o", "table", "table or json")
+	addOutput(command, &output)
 	return command
 }
 
@@ -106,7 +129,7 @@ func (i inventory) print(out io.Writer, state *fsm.State) error {
 	if i.Cluster != "" {
 		from += " of cluster " + i.Cluster
 	}
-	fmt.Fprintf(out, "whole: revision %d, %d objects, saved %s from node %s by %s\n", i.Revision, i.Objects, i.Saved.Format("2006-01-02 15:04:05 MST"),
+	fmt.Fprintf(out, "valid: revision %d, %d objects, saved %s from node %s by %s\n", i.Revision, i.Objects, i.Saved.Format("2006-01-02 15:04:05 MST"),
 		printable.Line(from), printable.Line(i.Version))
 	table := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(table, "RESOURCE\tNAMESPACE\tOBJECTS")
@@ -130,8 +153,8 @@ type restoreFlags struct {
 func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags := command.Flags()
 	flags.StringVar(&f.dir, dir, "", "data directory to prepare, which must be new or empty")
-	flags.StringVar(&f.id, "id", "", "the node's ID, the lowest of --initial-cluster")
-	setting.Pairs(flags, &f.initial, "initial-cluster", "all members of the new cluster, as for serve: id=host:port of the peer port, ...")
+	flags.StringVar(&f.id, "id", "", "ID of this node, which must be the lowest in --initial-cluster")
+	setting.Pairs(flags, &f.initial, "initial-cluster", "all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
 	flags.Uint64Var(&f.bump, "revision-bump", admin.RevisionBump, "amount added to the revision, so that the new cluster reuses no revision that a client has seen")
 	for _, name := range []string{dir, "id", "initial-cluster"} {
 		_ = command.MarkFlagRequired(name) // fails for a flag that is not there
@@ -151,31 +174,46 @@ func (f *restoreFlags) restore(cmd *cobra.Command, state *fsm.State, manifest ba
 		return fmt.Errorf("--initial-cluster: %w", err)
 	}
 	if f.bump == 0 {
-		return fmt.Errorf("--revision-bump: 0 would give new changes the revisions of old ones")
+		return fmt.Errorf("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
 	}
 	revision := state.Revision() + f.bump
 	if revision > 1<<62 || revision < f.bump {
-		return fmt.Errorf("--revision-bump: %d is too far", f.bump)
+		return fmt.Errorf("--revision-bump: %d is too large", f.bump)
 	}
 	defer giveBack(cmp.Or(process.Borrow(f.dir), former.Beside(f.dir, "")), cmd)
 	if err := cluster.Restore(f.dir, f.id, f.initial, state, revision, manifest); err != nil {
 		return err
 	}
 	out := cmd.OutOrStdout()
-	fmt.Fprintf(out, "prepared %s: %d objects; the new cluster begins at revision %d\n", f.dir, cluster.Contents(state).Len(), revision)
-	fmt.Fprintf(out, "now start %s with --data-dir %s, and every other member of --initial-cluster with an empty directory; all with the same --initial-cluster\n", f.id, f.dir)
+	dir, id := printable.Line(f.dir), printable.Line(f.id)
+	fmt.Fprintf(out, "prepared %s: %d objects; the new cluster begins at revision %d\n", dir, cluster.Contents(state).Len(), revision)
+	fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n", id, dir)
 	return nil
 }
 
 func snapshotRestoreCommand() *cobra.Command {
 	var f restoreFlags
 	command := &cobra.Command{
-		Use:   "restore FILE --data-dir DIR --id ID --initial-cluster ...",
-		Short: "Restore a backup (- for standard input) into the data directory of a new cluster's first node",
-		Long: `Prepare the directory of the node that forms a new cluster, so that it begins with what a file holds.
+		Use:   "restore FILE --data-dir DIR --id ID --initial-cluster MEMBERS",
+		Short: "Restore a backup as a new cluster",
+		Long: `Restore the backup in FILE, or on standard input if FILE is "-", as a new cluster. Writes after the backup are lost.
 
-This is done once, for the member whose ID is the lowest; the others start with empty directories and are sent the state. Every
-resourceVersion of before has expired in the new cluster: clients list anew. Nothing of the old cluster may run any more.`,
+` + whichRecoveryHelp + `
+
+To restore:
+
+  1. Stop all nodes of the old cluster permanently, and move the contents
+     of their data directories away.
+  2. Run this command once, on the host of the member with the lowest ID,
+     as the user that runs the server.
+  3. Start all members with the same --initial-cluster. The others start
+     with empty data directories, and receive the data from the first.
+
+The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
+those Leases expire. Open watches expire, so informers list again.`,
+		Example: `  # Restore a backup on host1, the first of three nodes
+  leasehold snapshot restore leases.backup --data-dir /var/lib/leasehold \
+    --id n1 --initial-cluster n1=host1:7543,n2=host2:7543,n3=host3:7543`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			manifest, state, err := readBackup(cmd, args[0])
@@ -183,7 +221,7 @@ resourceVersion of before has expired in the new cluster: clients list anew. Not
 				return err
 			}
 			if manifest.Node == sealNode {
-				return fmt.Errorf("%s has the old Leases that `leasehold move seal` saved, and no state of Leasehold: it is for `leasehold move unseal`", args[0])
+				return fmt.Errorf("%s was saved by `leasehold move seal` and is not a backup of a Leasehold cluster: use it with `leasehold move unseal`", args[0])
 			}
 			return f.restore(cmd, state, manifest, nil)
 		},

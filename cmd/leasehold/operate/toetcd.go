@@ -26,14 +26,21 @@ func snapshotToEtcdCommand() *cobra.Command {
 		force bool
 	)
 	command := &cobra.Command{
-		Use:   "to-etcd FILE --endpoints URL,...",
-		Short: "Write the Leases of a backup (- for standard input) into a Kubernetes cluster's etcd",
-		Long: `Write the Leases of a backup into a running etcd or kine, in place of those with the same names. The identity Leases of
-Leasehold's nodes are left out. Give --lease-candidates if kube-apiserver kept its LeaseCandidates in Leasehold too. Without it
-none is deleted, and only those are written whose version is above etcd's revision: the others may be old copies from this etcd.
+		Use:   "to-etcd FILE [--endpoints URL,...]",
+		Short: "Restore the Leases of a backup to a Kubernetes cluster's etcd",
+		Long: `Write the Leases of the backup in FILE, or on standard input if FILE is "-", to a running etcd or kine. They replace Leases with the
+same names. The identity Leases of Leasehold's nodes are skipped. If the command fails, run it again.
 
-No kube-apiserver may write Leases meanwhile. The objects get new resourceVersions from etcd. If those are lower than Leasehold's,
-restart every client that watches Leases: it would wait for a revision that does not come. If the command fails, run it again.`,
+Stop all kube-apiservers first. To roll back without downtime, use "leasehold move back" instead.
+
+The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
+receive no more events.
+
+Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without it, no LeaseCandidate is deleted, and only those
+with a resourceVersion above etcd's revision are written, because the others may be old copies from this etcd.` + staticPodHelp,
+		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
+  leasehold snapshot to-etcd leases.backup --prune \
+` + etcdFlagsExample,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, state, err := readBackup(cmd, args[0])
@@ -47,7 +54,7 @@ restart every client that watches Leases: it would wait for a revision that does
 			defer client.Close()
 			if !force {
 				if scope.prune && state.Count("leases", "", "")+state.Count("leasecandidates", "", "") == 0 {
-					return errors.New("nothing was changed: the backup has no Lease, so --prune would delete all of etcd's; if that is right, add --force")
+					return errors.New("nothing was changed: the backup has no Leases, so --prune would delete all Leases in etcd; if you intend that, add --force")
 				}
 				if err := checkPrefix(cmd.Context(), cmd.ErrOrStderr(), client); err != nil {
 					return fmt.Errorf("nothing was changed: %w", err)
@@ -57,9 +64,9 @@ restart every client that watches Leases: it would wait for a revision that does
 		},
 	}
 	flags.register(command.Flags())
-	command.Flags().BoolVar(&scope.prune, "prune", false, "also delete the etcd's Leases that the backup lacks")
+	command.Flags().BoolVar(&scope.prune, "prune", false, "also delete Leases in etcd that are not in the backup")
 	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "write and prune LeaseCandidates like Leases")
-	command.Flags().BoolVar(&force, "force", false, "write even if the etcd has neither a namespace nor a Lease below --etcd-prefix, or --prune deletes all Leases")
+	command.Flags().BoolVar(&force, "force", false, "write even if etcd has no namespaces or Leases under --etcd-prefix, or --prune would delete all Leases")
 	return command
 }
 
@@ -79,10 +86,10 @@ func checkPrefix(ctx context.Context, warnings io.Writer, client *etcdClient) er
 	case err != nil:
 		return err
 	case other != nil:
-		return fmt.Errorf("this etcd has neither a namespace nor a Lease below %s, but keys such as %.200q: give kube-apiserver's --etcd-prefix "+
+		return fmt.Errorf("this etcd has no namespaces or Leases under %s, but has keys such as %.200q: use kube-apiserver's --etcd-prefix "+
 			"and check --endpoints; if both are right, add --force", client.prefix, other)
 	}
-	fmt.Fprintln(warnings, "warning: this etcd is empty, so nothing confirms --endpoints and --etcd-prefix")
+	fmt.Fprintln(warnings, "warning: this etcd is empty, so --endpoints and --etcd-prefix cannot be verified")
 	return nil
 }
 
@@ -98,14 +105,15 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 	if err := writeAll(ctx, client, changes); err != nil {
 		return fmt.Errorf("%w; some objects may have been written: run the command again", err)
 	}
-	fmt.Fprintf(out, "wrote %d objects to etcd; %d were there already\n", len(diff.puts), diff.equal)
+	fmt.Fprintf(out, "wrote %d objects to etcd; %d were already up to date\n", len(diff.puts), diff.equal)
 	if scope.prune {
-		fmt.Fprintf(out, "deleted %d objects that the backup lacks\n", len(diff.deletes))
+		fmt.Fprintf(out, "deleted %d objects that are not in the backup\n", len(diff.deletes))
 	} else if len(diff.deletes) > 0 {
-		fmt.Fprintf(out, "kept %d objects that the backup lacks; --prune deletes them\n", len(diff.deletes))
+		fmt.Fprintf(out, "kept %d objects that are not in the backup; --prune deletes them\n", len(diff.deletes))
 	}
 	if diff.leftCandidates > 0 {
-		fmt.Fprintf(out, "left %d LeaseCandidates that differ from the backup; if they were moved to Leasehold too, add --lease-candidates\n", diff.leftCandidates)
+		fmt.Fprintf(out, "skipped %d LeaseCandidates that differ from the backup; "+
+			"if they were migrated to Leasehold too, add --lease-candidates\n", diff.leftCandidates)
 	}
 	if uint64(diff.revision) < state.Revision() {
 		fmt.Fprintf(out, "etcd was at revision %d, below the backup's %d: after the switch, restart every client that watches Leases\n", diff.revision, state.Revision())

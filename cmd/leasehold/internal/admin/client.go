@@ -17,6 +17,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
@@ -61,7 +62,7 @@ func StaticPod(path string) *staticpod.Local {
 
 // Client reaches one cluster by any of its nodes.
 type Client struct {
-	Kubeconfig string // "" for those that are read by default
+	Kubeconfig kubeflags.Flags
 
 	nodes []kubeconfig.Context // read once, because the file may be a pipe
 }
@@ -69,15 +70,30 @@ type Client struct {
 // readyFirst returns the nodes in the order in which to ask them.
 func (c *Client) readyFirst(ctx context.Context) ([]kubeconfig.Context, error) {
 	if c.nodes == nil {
-		config, err := load(c.Kubeconfig)
+		nodes, err := c.loadNodes()
 		if err != nil {
 			return nil, err
 		}
-		if c.nodes, err = config.NodesOfOneCluster(); err != nil {
-			return nil, err
-		}
+		c.nodes = nodes
 	}
 	return readyFirst(ctx, c.nodes), nil
+}
+
+// loadNodes returns the nodes of the selected cluster. A named context never selects the static Pod.
+func (c *Client) loadNodes() ([]kubeconfig.Context, error) {
+	if c.Kubeconfig.Context == "" {
+		if pod := StaticPod(c.Kubeconfig.Path); pod != nil {
+			return kubeconfig.New(pod.Kubeconfig(), staticpod.ManifestFile).NodesOfOneCluster()
+		}
+	}
+	config, err := c.Kubeconfig.Load()
+	if err != nil {
+		return nil, err
+	}
+	if c.Kubeconfig.Context != "" {
+		return config.SameCluster(c.Kubeconfig.Context)
+	}
+	return config.NodesOfOneCluster()
 }
 
 // Request sends a request to a node that is ready, or else to one node after the other until one answers, and decodes the answer.
@@ -95,7 +111,7 @@ func (c *Client) Request(ctx context.Context, method, path string, body, into an
 		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 		answer, err := askAt(httptrace.WithClientTrace(ctx, trace), at, method, path, body)
 		if err != nil && connected.Load() && !isTLSAlert(err) && method != http.MethodGet && path != MovePath {
-			return fmt.Errorf("%s did not answer, and may have made the change (see `leasehold cluster members`): %w", at.Name, err)
+			return fmt.Errorf("%s did not respond, and may have applied the change (see `leasehold cluster members`): %w", at.Name, err)
 		}
 		if err != nil {
 			silent = append(silent, fmt.Errorf("%s: %w", at.Name, err))
@@ -106,7 +122,7 @@ func (c *Client) Request(ctx context.Context, method, path string, body, into an
 		}
 		return json.Unmarshal(answer.body, into)
 	}
-	return fmt.Errorf("no node answered: %w", errors.Join(silent...))
+	return fmt.Errorf("no node responded: %w", errors.Join(silent...))
 }
 
 // isTLSAlert reports whether the server ended the connection with an alert. With TLS 1.3 it rejects a certificate only after the
@@ -124,7 +140,7 @@ type AnswerError struct {
 }
 
 func (e *AnswerError) Error() string {
-	return fmt.Sprintf("%s answers %d: %s", e.Node, e.Code, e.Message)
+	return fmt.Sprintf("%s responded with %d: %s", e.Node, e.Code, e.Message)
 }
 
 // readyFirst moves the first node that reports that it is ready to the front, or else, as during an election, one that answers at all.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -35,8 +36,8 @@ func TestAChangeWithAnUnknownOutcomeIsNotSentAgain(t *testing.T) {
 	}
 	config, err := kubeconfig.Encode(servers, ca, "admin", "secret")
 	require.NoError(t, err)
-	client := Client{Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
-	require.NoError(t, os.WriteFile(client.Kubeconfig, config, 0o600))
+	client := Client{Kubeconfig: kubeflags.Flags{Path: filepath.Join(t.TempDir(), "kubeconfig")}}
+	require.NoError(t, os.WriteFile(client.Kubeconfig.Path, config, 0o600))
 	started[0].Close()
 
 	for request, want := range map[[2]string]int32{
@@ -44,7 +45,7 @@ func TestAChangeWithAnUnknownOutcomeIsNotSentAgain(t *testing.T) {
 		{http.MethodGet, MembersPath}: 2, {http.MethodPost, MovePath}: 2,
 	} {
 		err := client.Request(t.Context(), request[0], request[1], nil, nil)
-		assert.ErrorContains(t, err, map[int32]string{1: "node-2 did not answer, and may have made the change", 2: "no node answered"}[want], request)
+		assert.ErrorContains(t, err, map[int32]string{1: "node-2 did not respond, and may have applied the change", 2: "no node responded"}[want], request)
 		assert.Equal(t, want, received.Swap(0), request)
 	}
 }

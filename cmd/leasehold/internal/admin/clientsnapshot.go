@@ -9,20 +9,20 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
-// SnapshotSource returns the context of that name, or for "" a node that is ready, if there is one.
-func SnapshotSource(ctx context.Context, file, name string) (kubeconfig.Context, error) {
-	if name == "" {
-		contexts, err := (&Client{Kubeconfig: file}).readyFirst(ctx)
+// SnapshotSource returns the named context itself, or else a node that is ready, if there is one.
+func (c *Client) SnapshotSource(ctx context.Context) (kubeconfig.Context, error) {
+	if c.Kubeconfig.Context == "" {
+		contexts, err := c.readyFirst(ctx)
 		if err != nil {
 			return kubeconfig.Context{}, err
 		}
 		return contexts[0], nil
 	}
-	config, err := kubeconfig.Load(file)
+	config, err := c.Kubeconfig.Load()
 	if err != nil {
 		return kubeconfig.Context{}, err
 	}
-	return config.Context(name)
+	return config.Context(c.Kubeconfig.Context)
 }
 
 // FetchSnapshot writes a node's snapshot to w. A truncated answer is an error here, or is detected when the file is read.
@@ -42,7 +42,7 @@ func FetchSnapshot(ctx context.Context, at kubeconfig.Context, w io.Writer) erro
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		said, _ := io.ReadAll(io.LimitReader(response.Body, 4<<10)) // it only explains
-		return fmt.Errorf("%s answered %s: %s", at.URL, response.Status, nodeAnswer{response.StatusCode, said}.message())
+		return fmt.Errorf("%s responded with %s: %s", at.URL, response.Status, nodeAnswer{response.StatusCode, said}.message())
 	}
 	_, err = io.Copy(w, response.Body)
 	return err

@@ -102,7 +102,8 @@ func memberAnswer(node keeper, ask func(context.Context, *http.Request) ([]clust
 		switch {
 		case errors.Is(err, cluster.ErrNotMember):
 			unknown := apierrors.NewNotFound(resource, id)
-			unknown.ErrStatus.Message += ": `leasehold cluster members` lists them" // leasehold status may show an unreachable node by its context's name
+			// leasehold status may show an unreachable node by its context's name.
+			unknown.ErrStatus.Message += ": list the member IDs with `leasehold cluster members`"
 			return nil, unknown
 		case errors.Is(err, cluster.ErrRefused), errors.Is(err, cluster.ErrWiped):
 			return nil, apierrors.NewConflict(resource, id, err)
@@ -116,13 +117,13 @@ func readNewMember(r *http.Request) (NewMember, error) {
 	decoder := json.NewDecoder(http.MaxBytesReader(nil, r.Body, 4<<10))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&member); err != nil && !errors.Is(err, io.EOF) {
-		return member, fmt.Errorf("the body is not {\"id\": ID, \"peerAddress\": HOST:PORT, \"nonvoter\": BOOL}: %w", err)
+		return member, fmt.Errorf("the request body must be {\"id\": ID, \"peerAddress\": HOST:PORT, \"nonvoter\": BOOL}: %w", err)
 	}
 	if member.ID == "" {
-		return member, errors.New("id: is required, the name in the new node's peer certificate")
+		return member, errors.New("id is required: use the name in the new node's peer certificate")
 	}
 	if len(member.ID) > 253 {
-		return member, errors.New("id: is longer than 253 bytes")
+		return member, errors.New("id: must be at most 253 bytes")
 	}
 	if err := CheckName(member.ID); err != nil {
 		return member, fmt.Errorf("id: %w", err)
@@ -142,7 +143,7 @@ func readForce(r *http.Request) (bool, error) {
 	}
 	force, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, fmt.Errorf("force: %q is neither true nor false", text)
+		return false, fmt.Errorf("force: must be true or false, not %q", text)
 	}
 	return force, nil
 }

@@ -84,7 +84,7 @@ func TestMemberPathsAskTheNode(t *testing.T) {
 	assert.ErrorContains(t, err, `members "n1": `)
 	_, err = extra[memberPath].Answer(removal("n9", ""))
 	assert.True(t, apierrors.IsNotFound(err), "%v", err)
-	assert.ErrorContains(t, err, "`leasehold cluster members` lists them")
+	assert.ErrorContains(t, err, "with `leasehold cluster members`")
 }
 
 // cutOff is a keeper that reaches no other node: its calls return when their context ends.

@@ -35,7 +35,7 @@ func Move(mover *etcd.Mover) httpapi.Extra {
 		decoder := json.NewDecoder(http.MaxBytesReader(nil, r.Body, 64<<10))
 		decoder.DisallowUnknownFields()
 		if err := decoder.Decode(&request); err != nil {
-			return nil, apierrors.NewBadRequest(`the body is not {"command": "start", ...}: ` + err.Error())
+			return nil, apierrors.NewBadRequest(`the request body must be {"command": "start", ...}: ` + err.Error())
 		}
 		return do(r, request)
 	}

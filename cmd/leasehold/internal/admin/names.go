@@ -14,7 +14,7 @@ import (
 // checked: earlier releases took any.
 func CheckName(text string) error {
 	if printable.Line(text) != text {
-		return fmt.Errorf("%q has a control character or an invisible one", text)
+		return fmt.Errorf("%q contains a control or invisible character", text)
 	}
 	return nil
 }

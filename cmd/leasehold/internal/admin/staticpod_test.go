@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -37,9 +38,10 @@ func TestTheStaticPodReplacesOnlyAMissingKubeconfigOrThatOfItsKubernetesCluster(
 		t.Setenv("LEASEHOLD_"+name, value)
 	}
 	kubernetes, other := kubeconfigOf("ca"), kubeconfigOf("other")
+	var named string
 	servers := func(flag, variable string) (urls []string) {
 		t.Setenv("KUBECONFIG", variable)
-		contexts, err := Contexts(flag)
+		contexts, err := (&Client{Kubeconfig: kubeflags.Flags{Path: flag, Context: named}}).loadNodes()
 		require.NoError(t, err)
 		for _, context := range contexts {
 			urls = append(urls, context.URL)
@@ -54,7 +56,12 @@ func TestTheStaticPodReplacesOnlyAMissingKubeconfigOrThatOfItsKubernetesCluster(
 	assert.Equal(t, pod, servers("", kubernetes))
 	assert.Equal(t, []string{"https://other"}, servers("", other))
 	assert.Equal(t, []string{"https://ca"}, servers(kubernetes, other))
+	named = "c"
+	assert.Equal(t, []string{"https://ca"}, servers("", kubernetes), "a named context is never the static Pod")
+	t.Setenv("KUBECONFIG", "")
+	_, err = (&Client{Kubeconfig: kubeflags.Flags{Context: named}}).loadNodes()
+	assert.ErrorIs(t, err, kubeconfig.ErrNone)
 	t.Setenv("KUBECONFIG", filepath.Join(dir, "mistyped"))
-	_, err = Contexts("")
+	_, err = new(Client).loadNodes()
 	assert.ErrorIs(t, err, kubeconfig.ErrNone)
 }

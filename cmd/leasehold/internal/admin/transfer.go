@@ -65,9 +65,9 @@ func readTransferee(r *http.Request) (string, error) {
 	case errors.Is(err, io.EOF):
 		return asked, nil
 	case err != nil:
-		return "", fmt.Errorf("the body is not {\"to\": \"ID of a node\"}: %w", err)
+		return "", fmt.Errorf("the request body must be {\"to\": \"ID of a node\"}: %w", err)
 	case asked != "" && body.To != "" && body.To != asked:
-		return "", fmt.Errorf("the query names %q, the body %q", asked, body.To)
+		return "", fmt.Errorf("the query and the body name different nodes: %q and %q", asked, body.To)
 	}
 	return cmp.Or(asked, body.To), nil
 }

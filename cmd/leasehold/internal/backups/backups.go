@@ -90,7 +90,7 @@ func (b *Schedule) ready(ctx context.Context) bool {
 		defer cancel()
 		id, err := b.identify(ctx)
 		if err != nil {
-			b.logger.Debug("a backup waits until the cluster has an ID", "error", err)
+			b.logger.Debug("delaying the backup until the cluster has an ID", "error", err)
 			return false
 		}
 		b.cluster = id
@@ -129,7 +129,7 @@ func (b *Schedule) Run(ctx context.Context) {
 // base changes at each cut of a move. A backup is then due at once: all earlier ones lack the cluster's Leases, or have revisions far below.
 func (b *Schedule) base() uint64 { return b.store.State().Move().Base }
 
-// tell counts each failure. Of several in a row it logs the first, and later that backups are saved again.
+// tell counts each failure. Of several in a row it logs the first, and later that backups are succeeding again.
 func (b *Schedule) tell(err error, failing bool, wait time.Duration) {
 	switch {
 	case err != nil:
@@ -138,7 +138,7 @@ func (b *Schedule) tell(err error, failing bool, wait time.Duration) {
 			b.logger.Error("backup failed; free disk space or repair the backup directory", "directory", b.config.Dir, "again", wait, "error", err)
 		}
 	case failing:
-		b.logger.Info("backups are saved again", "directory", b.config.Dir)
+		b.logger.Info("backups are succeeding again", "directory", b.config.Dir)
 	}
 }
 
@@ -196,7 +196,7 @@ func (b *Schedule) foreign(found scheduled) bool {
 	if slices.Contains([]filekind.Kind{filekind.Backup, filekind.None, filekind.Zeros, filekind.Unreadable}, kind) {
 		return false
 	}
-	b.logger.Warn("a file has the name of a backup but is none, so it is never removed", "file", found.file, "content", kind)
+	b.logger.Warn("a file is named like a backup but is not one; it will not be removed", "file", found.file, "content", kind)
 	return true
 }
 
