@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,22 +32,50 @@ func (s *server) authorize(q *request) (reached, error) {
 		err = refused(err)
 	}
 	if err != nil {
-		q.tellRemedy(err)
-		return knownSender, err
+		return knownSender, q.tellRemedy(s.config.Rights, err)
 	}
 	return allowed, nil
 }
 
-const rightsRemedy = "`leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE` makes a client that may hold a Lease; " +
-	"other rights come from manifests in each node's --rbac-path, with the package /etc/leasehold/rights"
+const (
+	rbacRemedy   = "grant other permissions with RBAC manifests in each node's --rbac-path (/etc/leasehold/rights with the package)"
+	rightsRemedy = "`leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE` creates a client that may hold a Lease; " + rbacRemedy
+
+	maxLocksNamed = 10
+)
 
 // tellRemedy adds a warning to the 403 for a user of a client certificate, which is what leasehold kubeconfig makes. The message
-// itself stays kube-apiserver's. Users of a front proxy or of Kubernetes get their rights elsewhere.
-func (q *request) tellRemedy(err error) {
+// itself stays kube-apiserver's. Users of a front proxy or of Kubernetes get their rights elsewhere. It returns err.
+func (q *request) tellRemedy(rights auth.Rights, err error) error {
 	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
 		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
-		q.warn(rightsRemedy)
+		q.warn(remedyFor(rights, q.user))
 	}
+	return err
+}
+
+// remedyFor names the Leases of a user whose certificate was made for locks, and tells any other user how to get such a certificate.
+func remedyFor(rights auth.Rights, user *auth.User) string {
+	if !rbac.HasLock(user) {
+		return rightsRemedy
+	}
+	var leases []string
+	for _, group := range user.Groups {
+		lock, isLock := strings.CutPrefix(group, rbac.LockGroupPrefix)
+		namespace, name, _ := strings.Cut(lock, ":")
+		hold := auth.Action{Verb: "update", Group: coordinationv1.GroupName, Resource: "leases", Namespace: namespace, Name: name}
+		if isLock && rights.Allows(user, &hold) {
+			leases = append(leases, strconv.Quote(namespace+"/"+name))
+		}
+	}
+	if len(leases) == 0 {
+		return "a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked this certificate's permission to hold its Leases"
+	}
+	named := strings.Join(leases[:min(len(leases), maxLocksNamed)], ", ")
+	if more := len(leases) - maxLocksNamed; more > 0 {
+		named += " and " + strconv.Itoa(more) + " more"
+	}
+	return "this certificate allows reading, creating, updating and patching only these Leases: " + named + "; " + rbacRemedy
 }
 
 // authorizeCreate checks the separate right to create, for an update or an apply that found no object. The name is known here, so a right
@@ -54,7 +83,7 @@ func (q *request) tellRemedy(err error) {
 func (s *server) authorizeCreate(q *request) error {
 	action := q.action()
 	action.Verb = "create"
-	return refused(auth.Authorise(s.rights(q), q.user, action))
+	return q.tellRemedy(s.config.Rights, refused(auth.Authorise(s.rights(q), q.user, action)))
 }
 
 // restrictLock checks the name of a new Lease for a user in the group of a lock, who may create no other by that right.
@@ -64,7 +93,7 @@ func (s *server) restrictLock(q *request, name string) error {
 	}
 	action := q.action()
 	action.Name = name
-	return refused(auth.Authorise(s.rights(q), q.user, action))
+	return q.tellRemedy(s.config.Rights, refused(auth.Authorise(s.rights(q), q.user, action)))
 }
 
 // rights returns the rights for one request. They wait for a cluster only while the request can use the answer.

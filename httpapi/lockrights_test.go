@@ -5,13 +5,16 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/leasehold/leasehold/httpapi/auth"
+	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 )
 
 var asHolder = []string{"Authorization", "Bearer lock-token"}
@@ -57,7 +60,7 @@ func TestGroupOfALockMayHoldThatLeaseAlone(t *testing.T) {
 		{"DELETE", "/api/v1/namespaces/ns", "", 403},
 		{"DELETE", leasesPath, "", 403},
 		{"DELETE", leasesPath + "/mine", "", 403},
-		{"PATCH", leasesPath + "/mine", "{}", 403},
+		{"PATCH", leasesPath + "/other", "{}", 403},
 	} {
 		got := d.do(t, c.method, c.path, c.body, asHolder...)
 		assert.Equal(t, c.code, got.StatusCode, "%v %s", c, got.body)
@@ -70,6 +73,63 @@ func TestGroupOfALockMayHoldThatLeaseAlone(t *testing.T) {
 	}
 	rules := d.do(t, "POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", `{"spec":{"namespace":"ns"}}`, asHolder...)
 	assert.Contains(t, rules.body, `"resourceNames":["mine"]`)
+}
+
+func TestGroupOfALockMayPatchThatLeaseAlone(t *testing.T) {
+	const head = `"apiVersion":"coordination.k8s.io/v1","kind":"Lease",`
+	const elsewhere = "/apis/coordination.k8s.io/v1/namespaces/other/leases/mine"
+	object := func(namespace, name string) string {
+		return `{` + head + `"metadata":{"namespace":"` + namespace + `","name":"` + name + `"},"spec":{"holderIdentity":"me"}}`
+	}
+	operations := func(namespace, name string) string {
+		return `[{"op":"add","path":"/metadata/namespace","value":"` + namespace + `"},{"op":"add","path":"/metadata/name","value":"` + name +
+			`"},{"op":"add","path":"/spec/holderIdentity","value":"me"}]`
+	}
+	for kind, body := range map[string]func(namespace, name string) string{
+		"merge-patch+json": object, "strategic-merge-patch+json": object, "json-patch+json": operations, "apply-patch+yaml": object,
+	} {
+		d := openDoorWith(t, someRights)
+		query := "?fieldManager=elector"
+		if kind == "apply-patch+yaml" {
+			query += "&force=true"
+		}
+		patch := func(path, namespace, name string) int {
+			return d.do(t, "PATCH", path+query, body(namespace, name), append([]string{"Content-Type", "application/" + kind}, asHolder...)...).StatusCode
+		}
+		patchesNoOther := func() {
+			assert.Equal(t, 403, patch(leasesPath+"/other", "ns", "other"), kind)
+			assert.Equal(t, 403, patch(elsewhere, "other", "mine"), kind)
+			assert.Contains(t, []int{400, 404}, patch(leasesPath+"/mine", "ns", "other"), kind)
+			assert.Contains(t, []int{400, 404}, patch(leasesPath+"/mine", "other", "mine"), kind)
+			assert.Equal(t, 404, d.do(t, "GET", leasesPath+"/other", "").StatusCode, kind)
+			assert.Equal(t, 404, d.do(t, "GET", elsewhere, "").StatusCode, kind)
+		}
+		patchesNoOther()
+		if kind == "apply-patch+yaml" {
+			require.Equal(t, 201, patch(leasesPath+"/mine", "ns", "mine"))
+		} else {
+			d.makeLease(t, "mine")
+		}
+		assert.Equal(t, 200, patch(leasesPath+"/mine", "ns", "mine"), kind)
+		assert.Contains(t, d.do(t, "GET", leasesPath+"/mine", "").body, `"holderIdentity":"me"`, kind)
+		patchesNoOther()
+	}
+}
+
+func TestUserOfALockIsToldItsLeases(t *testing.T) {
+	user := auth.NewUser("job", "", []string{rbac.LockGroup("ns", "a"), "ops", rbac.LockGroup("ns", "b\u009b")}, nil)
+	remedy := remedyFor(rbac.Shipped(), user)
+	assert.Contains(t, remedy, `only these Leases: "ns/a", "ns/b\u009b";`)
+	assert.NotContains(t, remedy, "--lock")
+	assert.Contains(t, remedyFor(rbac.Shipped(), auth.NewUser("alice", "", nil, nil)), "--lock")
+
+	var manifests rbac.Manifests
+	require.NoError(t, manifests.Add("revoke.yaml", []byte(strings.Join([]string{
+		"apiVersion: rbac.authorization.k8s.io/v1", "kind: Role", "rules: []", "metadata: {name: 'leasehold:lock:a', namespace: ns}"}, "\n"))))
+	revoked, err := rbac.New(&manifests)
+	require.NoError(t, err)
+	assert.NotContains(t, remedyFor(revoked, user), "ns/a")
+	assert.Contains(t, remedyFor(revoked, auth.NewUser("job", "", user.Groups[:1], nil)), "has revoked")
 }
 
 func TestRoleOfALockTakesItsRightsAway(t *testing.T) {
@@ -95,7 +155,7 @@ func TestOnlyUsersOfTheirOwnCertificateAreToldTheRemedy(t *testing.T) {
 		state := &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: "alice"}}}}
 		q := &request{http: &http.Request{TLS: state}}
 		q.user = &auth.User{Name: user}
-		q.tellRemedy(apierrors.NewForbidden(schema.GroupResource{}, "", nil))
+		_ = q.tellRemedy(rbac.Shipped(), apierrors.NewForbidden(schema.GroupResource{}, "", nil))
 		assert.Equal(t, told, len(q.warnings) > 0, user)
 	}
 }

@@ -52,7 +52,7 @@ func (p *Policy) lockGrant(group, namespace string) *grant {
 }
 
 var (
-	holderVerbs, createVerbs      = []string{"get", "list", "update", "watch"}, []string{"create"}
+	holderVerbs, createVerbs      = []string{"get", "list", "patch", "update", "watch"}, []string{"create"}
 	leasesGroups, leasesResources = []string{leasesGroup}, []string{leases}
 
 	eventsRule = resourceRule{PolicyRule: rbacv1.PolicyRule{

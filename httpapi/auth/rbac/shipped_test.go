@@ -128,7 +128,7 @@ kind: RoleBinding
 metadata: {name: one, namespace: ns}
 roleRef: {kind: ClusterRole, name: "leasehold:elector"}
 subjects: [{kind: User, name: one}]`)
-	for verb, want := range map[string]bool{"get": true, "watch": true, "create": true, "update": true, "delete": false} {
+	for verb, want := range map[string]bool{"get": true, "watch": true, "create": true, "update": true, "patch": true, "delete": false} {
 		allowed, _ := bound.Review(user("one"), &auth.Action{Verb: verb, Group: "coordination.k8s.io", Resource: "leases", Namespace: "ns"})
 		assert.Equal(t, want, allowed, verb)
 	}
