@@ -27,18 +27,23 @@ func TestTheStatusFindsTheNodeOfThisMachine(t *testing.T) {
 
 	_, err := program.Run(t, "status")
 	require.ErrorContains(t, err, "leasehold status --data-dir DIR")
-	asked := "the node of " + here + " answers"
+	require.NoError(t, os.WriteFile("admin.kubeconfig", nil, 0o600))
+	_, err = program.Run(t, "status", "--wait", "1h")
+	require.ErrorContains(t, err, "add --kubeconfig admin.kubeconfig")
+	asked := "the node of " + here + " responded"
 	_, err = program.Run(t, "status", "--config", config)
 	require.ErrorContains(t, err, asked)
 	t.Setenv("LEASEHOLD_DATA_DIR", here)
 	_, err = program.Run(t, "status")
 	require.ErrorContains(t, err, asked)
+	_, err = program.Run(t, "status", "--context", "prod")
+	require.ErrorContains(t, err, "no kubeconfig found")
 	t.Setenv("LEASEHOLD_DATA_DIR", "")
 	t.Setenv("LEASEHOLD_CONFIG", config)
 	_, err = program.Run(t, "status")
 	require.ErrorContains(t, err, asked)
 	_, err = program.Run(t, "status", "--data-dir", elsewhere)
-	require.ErrorContains(t, err, "no node is up with "+elsewhere)
+	require.ErrorContains(t, err, "no node is running with "+elsewhere)
 	_, err = program.Run(t, "status", "--data-dir", here, "--kubeconfig", "file")
-	assert.ErrorContains(t, err, "--kubeconfig: give either this")
+	assert.ErrorContains(t, err, "cannot be used with --data-dir")
 }

@@ -13,7 +13,7 @@ import (
 // Errors about credentials. Both are a 401, even where anonymous requests are allowed.
 var (
 	ErrUnknownToken       = errors.New("unknown bearer token")
-	ErrUnknownCertificate = errors.New("client certificate is not by a known authority, or not valid now")
+	ErrUnknownCertificate = errors.New("client certificate is not signed by a trusted CA, or is not valid at this time")
 )
 
 // Authenticator finds the user of a request by a front proxy's headers, client certificate or bearer token. The TLS handshake must request the
@@ -77,7 +77,7 @@ func (a *Authenticator) SetAnonymous(welcome bool, paths []string) {
 //
 // As in kube-apiserver, a front proxy comes first, then a certificate, then a token. One valid credential is enough even beside invalid
 // ones. Errors: ErrUnknownToken, ErrUnknownCertificate. Their text is for the log and not for the client. It contains no part of a
-// token.
+// token. An error wraps the x509.CertificateInvalidError of an expired certificate only if a trusted CA has signed it.
 func (a *Authenticator) Authenticate(r *http.Request) (*User, error) {
 	user, asProxy := a.userOfFrontProxy(r)
 	if user != nil {

@@ -92,6 +92,13 @@ func verify(sent []*x509.Certificate, authorities *x509.CertPool) (*User, time.T
 		options.Intermediates.AddCert(certificate)
 	}
 	chains, err := sent[0].Verify(options)
+	if err != nil && time.Now().After(sent[0].NotAfter) {
+		// crypto/x509 reports the expiry before it checks any signature, but expiry is the cause only if nothing else is wrong.
+		options.CurrentTime = sent[0].NotAfter
+		if _, other := sent[0].Verify(options); other != nil {
+			err = fmt.Errorf("it has expired, and was not valid before either: %v", other) // not %w: see Authenticate
+		}
+	}
 	if err != nil {
 		return nil, time.Time{}, err
 	}
@@ -118,7 +125,7 @@ func named(certificate *x509.Certificate) (*User, error) {
 		}
 		text, ok := name.Value.(string)
 		if !ok || text == "" || uid != "" {
-			return nil, fmt.Errorf("the UID in the certificate of %q is not one text", subject.CommonName)
+			return nil, fmt.Errorf("the UID in the certificate of %q must be a single non-empty string", subject.CommonName)
 		}
 		uid = text
 	}

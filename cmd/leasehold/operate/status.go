@@ -3,30 +3,50 @@ package operate
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
 // StatusCommand returns the command status.
 func StatusCommand(node NodeFlags) *cobra.Command {
 	var output string
 	var watch bool
+	var wait time.Duration
 	from := statusFlags{node: node}
 	command := &cobra.Command{
-		Use:   "status [--kubeconfig FILE | --data-dir DIR | --config FILE] [--watch] [-o json]",
-		Short: "Show whether the cluster serves and what is wrong, and role, term, revision, lag and readiness of each node",
-		Long: `Show whether the cluster serves and what is wrong, and role, term, revision, lag and readiness of each node.
+		Use:   "status",
+		Short: "Show the health of the cluster and of each node",
+		Long: `Show whether the cluster is healthy, what needs attention, and the role, term, revision, lag and readiness of each node.
+"leasehold status" and "leasehold cluster status" are the same command.
 
-With a kubeconfig it asks every node that the file names. On a node's own machine, --data-dir or --config asks that node, which asks the
-other members. That needs no kubeconfig, and works for the user that runs the server and for root.
-On a control plane host with the static Pod, this command, cluster, move and snapshot need no flags.`,
+With a kubeconfig, it queries every context named node-*, or the current context if there is none. With --context, it queries only the
+nodes of that context's cluster. The user must be an administrator or have the role leasehold:operator.
+
+On a node's host, --data-dir or --config queries that node, which queries the other members. This needs no kubeconfig, and works for
+root and for the user that runs the server. On a control plane host with the static Pod, no flags are needed.
+
+The exit status is 0 if the cluster is serving clients, even with warnings or a node down, and 1 otherwise. With --wait, nothing is
+printed until all nodes are ready. If the time runs out first, the last result is printed and determines the exit status.`,
+		Example: `  # Check the cluster
+  leasehold status --kubeconfig admin.kubeconfig
+
+  # Wait up to two minutes for all nodes to be ready
+  leasehold status --kubeconfig admin.kubeconfig --wait 2m
+
+  # Check the cluster from a node's host, without a kubeconfig
+  leasehold cluster status --data-dir /var/lib/leasehold`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if output != "table" && output != "json" {
-				return fmt.Errorf("--output: %q is neither table nor json", output)
+			switch {
+			case output != "table" && output != "json":
+				return fmt.Errorf("--output: must be table or json, not %q", output)
+			case wait < 0:
+				return fmt.Errorf("--wait: must not be negative, got %s", wait)
+			case wait > 0 && watch:
+				return errors.New("--wait cannot be used with --watch")
 			}
 			ask, err := from.source()
 			if err != nil {
@@ -38,7 +58,7 @@ On a control plane host with the static Pod, this command, cluster, move and sna
 				defer restore()
 				return watchStatus(ctx, cmd.OutOrStdout(), ask, output)
 			}
-			nodes, err := ask(cmd.Context())
+			nodes, err := awaitStatus(cmd.Context(), cmd.ErrOrStderr(), ask, wait)
 			if err != nil {
 				return err
 			}
@@ -46,18 +66,19 @@ On a control plane host with the static Pod, this command, cluster, move and sna
 				return err
 			}
 			if len(answered(nodes)) == 0 {
-				return errors.New("no node tells how it is")
+				return errors.New("failed to get the status of any node")
 			}
 			if _, good := verdict(nodes); !good {
-				return errors.New("the cluster does not serve as it should")
+				return errors.New("the cluster is unhealthy")
 			}
 			return nil
 		},
 	}
-	command.Flags().StringVar(&from.kubeconfig, "kubeconfig", "", "file whose contexts node-* are the nodes "+kubeconfig.DefaultHelp)
-	command.Flags().StringVar(&from.dataDir, "data-dir", "", "on a node's own machine, its data directory")
-	command.Flags().StringVar(&from.config, "config", "", "on a node's own machine, the YAML file of its flags, which names its data directory")
-	command.Flags().StringVarP(&output, "output", "o", "table", "table or json")
-	command.Flags().BoolVarP(&watch, "watch", "w", false, "repeat every two seconds until q or an interrupt")
+	from.kube.Add(command)
+	command.Flags().StringVar(&from.dataDir, "data-dir", "", "data directory of a node on this host, to query it without a kubeconfig")
+	command.Flags().StringVar(&from.config, "config", "", "configuration file of a node on this host, to query it without a kubeconfig")
+	command.Flags().StringVarP(&output, "output", "o", "table", "output format: table or json")
+	command.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every two seconds until you press q or Ctrl-C")
+	command.Flags().DurationVar(&wait, "wait", 0, "how long to wait for all nodes to be ready, such as 30s or 2m")
 	return command
 }

@@ -67,8 +67,8 @@ func TestStatusTellsOfEachNodeAndOfOneThatIsDown(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(data, []byte("secret"), []byte("former")), 0o600))
 	out, err = status()
 	require.Error(t, err)
-	assert.Contains(t, out, "REFUSED: nodes answer, but not to this user")
+	assert.Contains(t, out, "REJECTED: the nodes reject this user")
 	up.Close()
 	_, err = status()
-	assert.ErrorContains(t, err, "no node tells how it is")
+	assert.ErrorContains(t, err, "failed to get the status of any node")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // caution is a problem of a cluster that serves, on which an operator must act.
@@ -31,11 +32,11 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 		var flags, details []string
 		for _, file := range n.Unusable {
 			flags = append(flags, "--"+file.Flag)
-			details = append(details, fmt.Sprintf("%s goes on with what --%s held before: %s", n.ID, file.Flag, file.Reason))
+			details = append(details, fmt.Sprintf("%s still uses the previous contents of --%s: %s", n.ID, file.Flag, file.Reason))
 		}
 		if len(n.ReplacedFiles) > 0 {
 			all = append(all, caution{n.ID + " needs a restart to see replaced files",
-				fmt.Sprintf("%s still sees the former %s, because its container mounts single files, and these were replaced on the host: restart the container",
+				fmt.Sprintf("%s still sees the previous %s, because its container mounts single files that were replaced on the host: restart the container",
 					n.ID, strings.Join(n.ReplacedFiles, ", "))})
 		}
 		if len(flags) > 0 {
@@ -49,17 +50,11 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 		for _, c := range n.Certificates {
 			if c.Expires.Sub(now) < expiresSoon {
 				all = append(all, caution{fmt.Sprintf("the %s certificate of %s %s", c.Name, n.ID, ends(c.Expires, now)),
-					fmt.Sprintf("%s: put a new certificate in the place of %s, which ends at %s; no restart is needed", n.ID, c.File, c.Expires.UTC().Format(time.RFC3339))})
+					fmt.Sprintf("%s: %s %s: replace it with a renewed certificate; no restart is needed", n.ID, c.File, endsAt(c.Expires, now))})
 			}
 		}
 	}
-	for _, n := range nodes {
-		if at := n.ClientCertificateExpires; !at.IsZero() && at.Sub(now) < expiresSoon {
-			return append(all, caution{"the client certificate of this kubeconfig " + ends(at, now),
-				fmt.Sprintf("the client certificate of this kubeconfig ends at %s: write a new one with `leasehold kubeconfig --force`", at.UTC().Format(time.RFC3339))})
-		}
-	}
-	return all
+	return append(all, clientCautions(nodes, now)...)
 }
 
 func bootstrapCautions(nodes []admin.Node) (all []caution) {
@@ -103,7 +98,7 @@ func overlaps(nodes []admin.Node) []caution {
 	byFlags := make(map[string]map[string][]string) // IDs by flags and reason
 	for _, n := range nodes {
 		for _, o := range n.Overlaps {
-			flags := fmt.Sprintf("--%s and --%s", o.Flags[0], o.Flags[1])
+			flags := printable.Line(fmt.Sprintf("--%s and --%s", o.Flags[0], o.Flags[1])) // printable.Fields skips arrays
 			if byFlags[flags] == nil {
 				byFlags[flags] = make(map[string][]string)
 			}
@@ -128,7 +123,21 @@ func ends(at, now time.Time) string {
 	if left <= 0 {
 		return "has expired"
 	}
-	return fmt.Sprintf("ends in %d days", int(left/(24*time.Hour)))
+	switch days := int(left / (24 * time.Hour)); days {
+	case 0:
+		return "expires in less than a day"
+	case 1:
+		return "expires in 1 day"
+	default:
+		return fmt.Sprintf("expires in %d days", days)
+	}
+}
+
+func endsAt(at, now time.Time) string {
+	if at.After(now) {
+		return "expires at " + at.UTC().Format(time.RFC3339)
+	}
+	return "expired at " + at.UTC().Format(time.RFC3339)
 }
 
 // differences returns a caution for each setting, and one for the clocks, if nodes differ in it.
@@ -154,13 +163,13 @@ func differences(nodes []admin.Node) []caution {
 	var all []caution
 	for _, flag := range slices.Sorted(maps.Keys(files)) {
 		odd, others := files[flag].odd()
-		all = append(all, caution{fmt.Sprintf("%s has other files for --%s than %s", odd, flag, others),
-			fmt.Sprintf("--%s differs between %s and %s, so what somebody may do depends on the node: give all nodes the same files", flag, odd, others)})
+		all = append(all, caution{fmt.Sprintf("%s has different files for --%s than %s", odd, flag, others),
+			fmt.Sprintf("--%s differs between %s and %s, so a user's access depends on the node: copy the same files to all nodes", flag, odd, others)})
 	}
 	if len(clocks) > 0 {
 		odd, others := clocks.odd()
 		all = append(all, caution{fmt.Sprintf("the clock of %s differs by %.1f s from that of %s", odd, most, others),
-			fmt.Sprintf("%s: its time is at least %.1f s from that of %s; let all nodes keep time by the same servers", odd, most, others)})
+			fmt.Sprintf("%s: its clock differs by at least %.1f s from that of %s; synchronize all nodes with the same time servers", odd, most, others)})
 	}
 	return all
 }
@@ -190,7 +199,7 @@ func (p pairing) odd() (id, others string) {
 // cautionsInLine is how many cautions the first line has room for.
 const cautionsInLine = 2
 
-// withCautions appends the cautions to a verdict. A verdict with a caution says SERVING instead of well.
+// withCautions appends the cautions to a verdict. A verdict with a caution says SERVING instead of healthy.
 func withCautions(sentence string, all []caution) string {
 	if len(all) == 0 {
 		return sentence
@@ -200,10 +209,10 @@ func withCautions(sentence string, all []caution) string {
 		short = append(short, c.short)
 	}
 	if more := len(all) - len(short); more > 0 {
-		short = append(short, fmt.Sprintf("%d more told below", more))
+		short = append(short, fmt.Sprintf("%d more below", more))
 	}
-	if rest, well := strings.CutPrefix(sentence, "well: "); well {
+	if rest, healthy := strings.CutPrefix(sentence, healthyPrefix); healthy {
 		sentence = "SERVING: " + rest
 	}
-	return sentence + "; to mend: " + strings.Join(short, "; ")
+	return sentence + "; warning: " + strings.Join(short, "; ")
 }

@@ -27,7 +27,7 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		require.NoError(t, printStatus(&out, nodes, "table"))
 		return out.String()
 	}
-	assert.True(t, strings.HasPrefix(with(func([]admin.Node) {}), "well: all 3 nodes are ready, n1 leads in term 7\n"))
+	assert.True(t, strings.HasPrefix(with(func([]admin.Node) {}), "healthy: all 3 nodes are ready, n1 leads in term 7\n"))
 	for _, c := range []struct {
 		change       func(nodes []admin.Node)
 		first, below string
@@ -38,26 +38,26 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		},
 			"a restart of n2 would fail (--rbac-path)", "roles.yaml: line 3"},
 		{func(nodes []admin.Node) { nodes[0].ReviewFailure, nodes[2].ReviewFailure = "refused", "Unauthorized" },
-			"reviews of rights fail on n1, n3", "Unauthorized"},
+			"authorization reviews fail on n1, n3", "Unauthorized"},
 		{func(nodes []admin.Node) {
 			nodes[0].Differs = map[string][]string{"token-auth-file": {"n3"}}
 			nodes[2].Differs = map[string][]string{"token-auth-file": {"n1", "n2"}}
-		}, "n3 has other files for --token-auth-file than n1, n2", "give all nodes the same"},
+		}, "n3 has different files for --token-auth-file than n1, n2", "copy the same files"},
 		{func(nodes []admin.Node) {
 			nodes[0].Overlaps = []admin.Overlap{{Flags: [2]string{"client-ca-file", "peer-ca-file"}, Reason: "both hold the root"}}
 			nodes[2].Overlaps = nodes[0].Overlaps
 		}, "--client-ca-file and --peer-ca-file overlap on n1, n3", "n1, n3: both hold the root"},
-		{func(nodes []admin.Node) { nodes[0].Clocks = map[string]float64{"n2": 0.9, "n3": -3.25} }, "the clock of n1 differs by 3.2 s from that of n3", "keep time"},
-		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(3*24*time.Hour + time.Minute) }, "the server certificate of n3 ends in 3 days", "/etc/server.crt"},
+		{func(nodes []admin.Node) { nodes[0].Clocks = map[string]float64{"n2": 0.9, "n3": -3.25} }, "the clock of n1 differs by 3.2 s from that of n3", "synchronize"},
+		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(3*24*time.Hour + time.Minute) }, "the server certificate of n3 expires in 3 days", "/etc/server.crt"},
 		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(-time.Hour) }, "the server certificate of n3 has expired", "/etc/server.crt"},
 		{func(nodes []admin.Node) {
 			for i := range nodes {
 				nodes[i].ClientCertificateExpires = now.Add(29*24*time.Hour + time.Minute)
 			}
-		}, "the client certificate of this kubeconfig ends in 29 days", "leasehold kubeconfig --force"},
+		}, "the client certificate of this kubeconfig expires in 29 days", "leasehold kubeconfig --user NAME --force"},
 	} {
 		first, below, _ := strings.Cut(with(c.change), "\n")
-		assert.Equal(t, "SERVING: all 3 nodes are ready, n1 leads in term 7; to mend: "+c.first, first)
+		assert.Equal(t, "SERVING: all 3 nodes are ready, n1 leads in term 7; warning: "+c.first, first)
 		assert.Contains(t, below, c.below)
 	}
 }

@@ -33,7 +33,7 @@ func usageLine(nodes []admin.Node) string {
 	case n.Usage.LargestNamespace != "":
 		line += fmt.Sprintf("; largest namespace: %q, %s", n.Usage.LargestNamespace, mebibytes(n.Usage.LargestBytes))
 	case 2*n.Usage.LargestBytes > n.Usage.Bytes && n.Usage.LargestBytes >= 1<<20:
-		line += "; Namespaces themselves take " + mebibytes(n.Usage.LargestBytes)
+		line += "; Namespace objects use " + mebibytes(n.Usage.LargestBytes)
 	}
 	return line
 }
@@ -44,7 +44,7 @@ func quotaCautions(nodes []admin.Node) []caution {
 		return nil
 	}
 	return []caution{{fmt.Sprintf("%.0f%% of the quota of %s is used", 100*used, n.ID),
-		n.ID + " refuses creates and growth above its quota: delete objects, or raise --quota-bytes and the memory and disk space for it"}}
+		n.ID + " rejects new and larger objects above its quota: delete objects, or raise --quota-bytes and add memory and disk space"}}
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

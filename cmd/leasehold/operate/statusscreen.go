@@ -48,6 +48,24 @@ func at(n admin.Node) string {
 	return n.ID + " at " + n.URL
 }
 
+// printUnanswered prints one line for each node instead of a table, which would be empty.
+func printUnanswered(out io.Writer, nodes []admin.Node, needed []caution) error {
+	var lines strings.Builder
+	for _, n := range nodes {
+		fmt.Fprintf(&lines, "%s: %s\n", at(n), cause(n))
+	}
+	for _, c := range needed {
+		fmt.Fprintf(&lines, "\n%s\n", c.detail)
+	}
+	_, err := io.WriteString(out, lines.String())
+	return err
+}
+
+// cause returns a node's error without the address, which at shows.
+func cause(n admin.Node) string {
+	return strings.TrimPrefix(n.Error, "dial tcp "+strings.TrimPrefix(n.URL, "https://")+": connect: ")
+}
+
 func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	if output == "json" {
 		return printable.WriteJSON(out, nodes)
@@ -59,6 +77,9 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 		sentence = withCautions(sentence, needed)
 	}
 	fmt.Fprintf(out, "%s\n\n", sentence)
+	if len(answered(nodes)) == 0 {
+		return printUnanswered(out, nodes, needed)
+	}
 	newest := uint64(0)
 	for _, n := range nodes {
 		newest = max(newest, n.CommitIndex)
@@ -73,7 +94,7 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 				ready = "-"
 			}
 			fmt.Fprintf(table, "%s\tunknown\t-\t-\t-\t-\t-\t%s\n", n.ID, ready)
-			fmt.Fprintf(&reasons, "\n%s: %s\n", at(n), n.Error)
+			fmt.Fprintf(&reasons, "\n%s: %s\n", at(n), cause(n))
 			continue
 		}
 		ready := "yes"

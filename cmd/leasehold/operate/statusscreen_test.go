@@ -42,20 +42,20 @@ func TestTheFirstLineOfTheStatusSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		says  []string
 		good  bool
 	}{
-		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true)}, []string{"well: all 3 nodes are ready, n1 leads in term 7"}, true},
-		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), gone("n3")}, []string{"SERVING, n1 leads", "not ready: n3", "2 of 3 voters", "loss of one more ends the service"}, true},
+		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true)}, []string{"healthy: all 3 nodes are ready, n1 leads in term 7"}, true},
+		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), gone("n3")}, []string{"SERVING, n1 leads", "not ready: n3", "2 of 3 voters", "one more failure stops the cluster"}, true},
 		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true)}, []string{"SERVING, n1 leads", "no context for 1 of the 3 members"}, true},
 		{[]admin.Node{alone}, []string{"SERVING, n1 leads in term 7", "no context for 2 of the 3 members"}, true},
-		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true), away}, []string{"well: all 3 members", "names what is no member: node-4 (host4:7443)"}, true},
+		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true), away}, []string{"healthy: all 3 members", "lists nodes that are not members: node-4 (host4:7443)"}, true},
 		{[]admin.Node{node("n1", "candidate", false), gone("n2"), gone("n3")}, []string{"NOT SERVING", "0 of 3 nodes are ready and 2 are needed", "bring back n2, n3:"}, false},
-		{[]admin.Node{fresh, fresh, away}, []string{"NOT SERVING", "once all its members run", "start node-4 (host4:7443)"}, false},
+		{[]admin.Node{fresh, fresh, away}, []string{"NOT SERVING", "once all its members are running", "start node-4 (host4:7443)"}, false},
 		{[]admin.Node{pair, away}, []string{"SERVING", "not ready: node-4 (host4:7443)"}, true},
-		{[]admin.Node{pair, node("n2", "follower", true), away}, []string{"well: all 2 members", "of 2 voters none may fail"}, true},
-		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), older}, []string{"SERVING, n1 leads in term 7, and what was asked is ready; not known is the state of n3"}, true},
-		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true), foreign}, []string{"well: all 3 nodes are ready", "not known is the state of node-4"}, true},
-		{[]admin.Node{gone("n1"), gone("n2")}, []string{"NO ANSWER"}, false},
-		{[]admin.Node{gone("n2"), full}, []string{"NOT SERVING: nodes run", "below"}, false},
-		{[]admin.Node{gone("n1"), refusing}, []string{"REFUSED", "expired"}, false},
+		{[]admin.Node{pair, node("n2", "follower", true), away}, []string{"healthy: all 2 members", "2 voters cannot tolerate a failure"}, true},
+		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), older}, []string{"SERVING, n1 leads in term 7, and the queried nodes are ready; the state of n3 is unknown"}, true},
+		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true), foreign}, []string{"healthy: all 3 nodes are ready", "the state of node-4 is unknown"}, true},
+		{[]admin.Node{gone("n1"), gone("n2")}, []string{"NO RESPONSE"}, false},
+		{[]admin.Node{gone("n2"), full}, []string{"NOT SERVING: the nodes are running", "below"}, false},
+		{[]admin.Node{gone("n1"), refusing}, []string{"REJECTED", "expired"}, false},
 		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), other}, []string{"REPLICAS DIFFER: n1 and n3", "index 5"}, false},
 	} {
 		sentence, good := verdict(c.nodes)

@@ -1,21 +1,28 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
 
 // statusFlags select the nodes that leasehold status asks.
 type statusFlags struct {
-	kubeconfig, dataDir, config string
+	kube            kubeflags.Flags
+	dataDir, config string
 
 	node NodeFlags
 }
@@ -30,34 +37,66 @@ type statusSource func(context.Context) ([]admin.Node, error)
 // in the server's container, and on a machine that was set up by the manual, no flag is needed.
 func (f statusFlags) source() (statusSource, error) {
 	if f.dataDir != "" || f.config != "" {
-		if f.kubeconfig != "" {
-			return nil, errors.New("--kubeconfig: give either this or --data-dir or --config")
+		if f.kube.Path != "" || f.kube.Context != "" {
+			return nil, errors.New("--kubeconfig and --context cannot be used with --data-dir or --config")
 		}
 		return f.local()
 	}
-	if pod := admin.StaticPod(f.kubeconfig); pod != nil {
-		return askPod(pod.DataDir), nil
+	if f.kube.Context == "" {
+		if pod := admin.StaticPod(f.kube.Path); pod != nil {
+			return askPod(pod), nil
+		}
 	}
-	contexts, err := admin.Contexts(f.kubeconfig)
+	config, err := f.kube.Load()
 	if errors.Is(err, kubeconfig.ErrNone) {
+		if f.kube.Context != "" {
+			return nil, err
+		}
 		if local, failed := f.local(); failed == nil {
 			return local, nil
 		}
-		return nil, fmt.Errorf("%w; on a node's own machine none is needed: run `leasehold status --data-dir DIR` as the user that runs the server, or with the package `sudo leasehold status`", err)
+		return nil, fmt.Errorf("%w\non a node's host, no kubeconfig is needed: run `leasehold status --data-dir DIR` as the user that runs the server, "+
+			"or `sudo leasehold status` if it was installed from the package", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)
 	}
+	contexts, err := statusContexts(config, f.kube.Context)
+	if err != nil {
+		return nil, err
+	}
 	return func(ctx context.Context) ([]admin.Node, error) { return admin.AskNodes(ctx, contexts), nil }, nil
 }
 
+// statusContexts returns one context for each node, of the cluster of the named context if there is one.
+func statusContexts(config *kubeconfig.Config, name string) ([]kubeconfig.Context, error) {
+	if name == "" {
+		all, err := config.Nodes()
+		if err != nil {
+			return nil, fmt.Errorf("--kubeconfig: %w", err)
+		}
+		return all, nil
+	}
+	all, err := config.SameCluster(name)
+	if err == nil && len(all) > 1 && !strings.HasPrefix(name, "node-") {
+		all, err = config.SameCluster(all[1].Name) // a load balancer would count one node twice
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--context: %w", err)
+	}
+	slices.SortFunc(all, func(a, b kubeconfig.Context) int {
+		return cmp.Or(len(a.Name)-len(b.Name), strings.Compare(a.Name, b.Name))
+	})
+	return all, nil
+}
+
 // askPod asks the static Pod's node, which knows all members. While that is down, it asks the hosts that its manifest names.
-func askPod(dataDir string) statusSource {
+func askPod(pod *staticpod.Local) statusSource {
 	return func(ctx context.Context) ([]admin.Node, error) {
-		if nodes, err := admin.AskLocally(ctx, dataDir); err == nil {
+		if nodes, err := admin.AskLocally(ctx, pod.DataDir); err == nil {
 			return nodes, nil
 		}
-		contexts, err := admin.Contexts("")
+		contexts, err := kubeconfig.New(pod.Kubeconfig(), staticpod.ManifestFile).Nodes()
 		if err != nil {
 			return nil, err
 		}
@@ -82,7 +121,7 @@ func (f statusFlags) local() (statusSource, error) {
 			return nil, err
 		}
 		if f.dataDir = flags.Lookup("data-dir").Value.String(); f.dataDir == "" {
-			return nil, fmt.Errorf("%s names no data-dir: give --data-dir", f.config)
+			return nil, fmt.Errorf("%s does not set data-dir: use --data-dir", printable.Line(cmp.Or(f.config, "the configuration")))
 		}
 	}
 	return func(ctx context.Context) ([]admin.Node, error) { return admin.AskLocally(ctx, f.dataDir) }, nil

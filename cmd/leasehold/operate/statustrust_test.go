@@ -32,7 +32,7 @@ func TestTheStatusTellsWhatIsWrongWithACertificate(t *testing.T) {
 		asOf   string // directory of the authority in the kubeconfig
 		expect []string
 	}{
-		{[]string{"host1", "lb.example.com"}, time.Now(), dir, []string{"it is for host1, lb.example.com and not for 127.0.0.1", "leasehold pki node --force --id n1 --name host1 --name lb.example.com`"}},
+		{[]string{"host1", "lb.example.com"}, time.Now(), dir, []string{"it is valid for host1, lb.example.com, not for 127.0.0.1", "leasehold pki node --force --id n1 --name host1 --name lb.example.com`"}},
 		{nil, time.Now(), dir + "/other", []string{`signed by "leasehold-ca"`, "leasehold kubeconfig --force"}},
 		{nil, time.Now().Add(-2 * year), dir, []string{"it expired at", "leasehold pki node --force --id n1`"}},
 	} {
@@ -54,7 +54,7 @@ func TestTheStatusTellsWhatIsWrongWithACertificate(t *testing.T) {
 
 		out, err := program.Run(t, "status", "--kubeconfig", file)
 		require.Error(t, err)
-		assert.True(t, strings.HasPrefix(out, "NOT TRUSTED: nodes answer"), out)
+		assert.True(t, strings.HasPrefix(out, "NOT TRUSTED: "), out)
 		for _, says := range c.expect {
 			assert.Contains(t, out, says)
 		}
@@ -71,5 +71,5 @@ func TestAKubeconfigOfAnotherServerIsTold(t *testing.T) {
 		clusters: [{name: c, cluster: {insecure-skip-tls-verify: true, server: "`+server.URL+`"}}]}`), 0o600))
 	out, err := program.Run(t, "status", "--kubeconfig", file)
 	require.Error(t, err)
-	assert.Contains(t, out, "NO LEASEHOLD: another server answers")
+	assert.Contains(t, out, "NOT LEASEHOLD: ")
 }

@@ -4,50 +4,60 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 )
+
+// healthyPrefix begins the verdict on a cluster whose members are all ready.
+const healthyPrefix = "healthy: "
 
 // verdict returns one line that says whether the cluster serves, what is wrong and what to do about it. good is true if clients are
 // served and no two nodes are known to hold different states.
 func verdict(nodes []admin.Node) (sentence string, good bool) {
 	known := answered(nodes)
 	if len(known) == 0 {
+		for _, n := range nodes {
+			if at := n.ClientCertificateExpires; n.Barred == admin.ErrRefused && !at.IsZero() && at.Before(time.Now()) {
+				return "REJECTED: the client certificate of this kubeconfig has expired", false
+			}
+		}
 		for _, barred := range []struct {
 			by   error
 			says string
 		}{
-			{admin.ErrRefused, "REFUSED: nodes answer, but not to this user: has the certificate or token in the kubeconfig expired, does its user lack the role leasehold:operator, or does it name another cluster?"},
-			{admin.ErrUntrusted, "NOT TRUSTED: nodes answer, but with certificates that the kubeconfig does not take; what to do is told below"},
-			{admin.ErrForeign, "NO LEASEHOLD: another server answers; name the kubeconfig of the cluster with --kubeconfig"},
+			{admin.ErrRefused, "REJECTED: the nodes reject this user; check that the kubeconfig is for this cluster, " +
+				"that its credentials have not expired, and that its user has the role leasehold:operator"},
+			{admin.ErrUntrusted, "NOT TRUSTED: the kubeconfig does not trust the nodes' certificates; see below"},
+			{admin.ErrForeign, "NOT LEASEHOLD: a different kind of server responds; select the Leasehold cluster with --kubeconfig or --context"},
 		} {
 			if slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Barred == barred.by }) {
 				return barred.says, false
 			}
 		}
 		if slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Waits }) {
-			return "NOT SERVING: nodes run and are not ready; what they wait for is told below", false
+			return "NOT SERVING: the nodes are running but not ready; see below", false
 		}
-		return "NO ANSWER from any node: look whether their processes run, and whether this machine reaches them", false
+		return "NO RESPONSE from any node: check that the nodes are running and reachable from this host", false
 	}
 	s := surveyed(nodes, known)
 	leads := fmt.Sprintf("%s leads in term %d", s.leader, s.term)
 	limits := ""
 	if len(s.barred) > 0 {
-		limits = fmt.Sprintf("; not known is the state of %s, for the reasons below", strings.Join(s.barred, ", "))
+		limits = fmt.Sprintf("; the state of %s is unknown, see below", strings.Join(s.barred, ", "))
 	}
 	if more := s.unasked - len(s.barred); more > 0 {
-		limits += fmt.Sprintf("; the kubeconfig has no context for %d of the %d members: `leasehold cluster members` tells of all", more, s.members)
+		limits += fmt.Sprintf("; the kubeconfig has no context for %d of the %d members: `leasehold cluster members` lists all of them", more, s.members)
 	}
 	switch {
 	case s.leader == "" && s.members == 0:
-		awaited := "what they wait for is told below"
+		awaited := "see below"
 		if len(s.silent) > 0 {
 			awaited = "start " + strings.Join(s.silent, ", ")
 		}
-		return "NOT SERVING: no node that answers is part of a cluster yet, and a new one begins once all its members run; " + awaited, false
+		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:
-		return "NOT SERVING: no leader is known, though what was asked is ready: an election may be under way, so ask again" + limits, false
+		return "NOT SERVING: no leader is known, although the queried nodes are ready; an election may be in progress, so try again" + limits, false
 	case s.leader == "" || s.ready == 0:
 		away := s.missing
 		if len(s.silent) > 0 { // the others only wait for these
@@ -55,22 +65,22 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 		} else {
 			limits += "; nodes that have just started need a few seconds"
 		}
-		return fmt.Sprintf("NOT SERVING: %d of %d nodes are ready and %d are needed; bring back %s: their logs and /readyz say why they are not%s",
+		return fmt.Sprintf("NOT SERVING: %d of %d nodes are ready and %d are needed; bring back %s: check their logs and /readyz for the cause%s",
 			s.ready, len(nodes), s.needed, strings.Join(away, ", "), limits), false
 	case differing(known) != "":
 		return differing(known), false
 	case len(s.missing) > 0 && s.unheard == 0 && s.ready == len(known):
-		return fmt.Sprintf("well: all %d members are ready, %s%s; the kubeconfig also names what is no member: %s", s.ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
+		return fmt.Sprintf(healthyPrefix+"all %d members are ready, %s%s; the kubeconfig also lists nodes that are not members: %s", s.ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
 	case len(s.missing) > 0:
 		return fmt.Sprintf("SERVING, %s, but not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
 	case s.unasked > 0:
-		return fmt.Sprintf("SERVING, %s, and what was asked is ready%s", leads, limits), true
+		return fmt.Sprintf("SERVING, %s, and the queried nodes are ready%s", leads, limits), true
 	}
 	ready := fmt.Sprintf("all %d nodes are ready", s.ready)
 	if s.ready == 1 {
 		ready = "the only node is ready"
 	}
-	return fmt.Sprintf("well: %s, %s%s%s", ready, leads, s.scarcity(), limits), true
+	return fmt.Sprintf(healthyPrefix+"%s, %s%s%s", ready, leads, s.scarcity(), limits), true
 }
 
 // answered returns the nodes that reported their status.
@@ -154,9 +164,9 @@ func place(n admin.Node) string {
 func (s survey) scarcity() string {
 	switch s.voters {
 	case 1:
-		return ", but a single voter has no spare: let two more nodes join"
+		return ", but a single voter cannot tolerate a failure: add two more nodes"
 	case 2:
-		return ", but of 2 voters none may fail: let another node join"
+		return ", but 2 voters cannot tolerate a failure: add another node"
 	}
 	return ""
 }
@@ -164,9 +174,9 @@ func (s survey) scarcity() string {
 // spare says what the loss of further nodes would do.
 func spare(more int) string {
 	if more <= 0 {
-		return "the loss of one more ends the service: bring them back before anything else"
+		return "one more failure stops the cluster: bring them back first"
 	}
-	return fmt.Sprintf("%d more may fail", more)
+	return fmt.Sprintf("the cluster can tolerate the loss of %d more", more)
 }
 
 // differing names two nodes whose states differ at the same log index, or returns "" if it finds none.
@@ -177,7 +187,7 @@ func differing(nodes []admin.Node) string {
 		if !seen {
 			at[n.HashIndex] = n
 		} else if n.HashIndex > 0 && other.Hash != n.Hash {
-			return fmt.Sprintf("REPLICAS DIFFER: %s and %s hold something else at index %d; the one that the others contradict must be taken out and its machine looked at", other.ID, n.ID, n.HashIndex)
+			return fmt.Sprintf("REPLICAS DIFFER: %s and %s have different data at index %d; remove the node that differs from the majority, and check its memory and disks", other.ID, n.ID, n.HashIndex)
 		}
 	}
 	return ""

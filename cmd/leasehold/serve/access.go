@@ -19,7 +19,7 @@ import (
 type identities struct {
 	files         *reload.Reloader
 	logger        hclog.Logger
-	authenticator *auth.Authenticator
+	authenticator *expiryAuthenticator
 	rights        *rbac.Current // the node's own rules
 	allRights     auth.Rights   // with those of --authorization-kubeconfig
 	reviews       reviews
@@ -31,7 +31,7 @@ func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 	who := &identities{
 		files:         reload.New(logger),
 		logger:        logger,
-		authenticator: auth.New(nil, config.AnonymousAuth),
+		authenticator: &expiryAuthenticator{auth.New(nil, config.AnonymousAuth), clientCertificates{logger: logger}},
 		rights:        rbac.NewCurrent(rbac.Shipped()),
 	}
 	who.allRights = who.rights
@@ -78,7 +78,7 @@ func (who *identities) takeTokens(files []reload.File) error {
 		return fmt.Errorf("%s: %w", files[0].Path, err)
 	}
 	if len(tokens) == 0 {
-		return fmt.Errorf("%s: the file has no token: to accept no tokens, leave --token-auth-file out", files[0].Path)
+		return fmt.Errorf("%s: the file contains no tokens: to accept no tokens, omit --token-auth-file", files[0].Path)
 	}
 	for _, warning := range warnings {
 		who.logger.Warn("token file has a suspicious entry", "file", files[0].Path, "warning", warning)
@@ -108,7 +108,7 @@ func (who *identities) takeManifests(files []reload.File) error {
 	for _, file := range manifests.Files {
 		switch {
 		case file.Objects == 0:
-			who.logger.Warn("file has no Role, ClusterRole or binding of one, and gives no right", "file", file.File, "kinds", file.Others)
+			who.logger.Warn("file contains no Role, ClusterRole or binding, so it grants no permissions", "file", file.File, "kinds", file.Others)
 		case len(file.Others) > 0:
 			who.logger.Info("objects of other kinds are ignored", "file", file.File, "kinds", file.Others)
 		}
@@ -129,14 +129,14 @@ func (who *identities) takeManifests(files []reload.File) error {
 func checkSummaries(manifests *rbac.Manifests) error {
 	for _, file := range manifests.Files {
 		if file.Objects == 0 && len(file.Others) == 0 {
-			return fmt.Errorf("%s: the file has no object: if it is to give no rights, remove it, or leave --rbac-path out where it is the only one", file.File)
+			return fmt.Errorf("%s: the file contains no objects: remove it, or omit --rbac-path if it is the only file", file.File)
 		}
 	}
 	if unmade := manifests.Unmade(); manifests.Count() == 0 && len(unmade) > 0 {
 		return errors.New(unmade[0])
 	}
 	if manifests.Count() == 0 {
-		return fmt.Errorf("%s: no Role, ClusterRole or binding of one, only %s: to grant only the built-in rights, leave --rbac-path out",
+		return fmt.Errorf("%s: contains no Role, ClusterRole or binding, only %s: to use only the built-in roles, omit --rbac-path",
 			manifests.Files[0].File, strings.Join(manifests.Files[0].Others, ", "))
 	}
 	return nil

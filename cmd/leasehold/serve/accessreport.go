@@ -1,6 +1,8 @@
 package serve
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
@@ -33,6 +35,8 @@ var (
 	reloadStale    = prometheus.NewDesc("leasehold_config_stale", "1 if the flag's files are invalid and their previous contents stay in force.", []string{"flag"}, nil)
 	reloadSuccess  = prometheus.NewDesc("leasehold_config_last_success_timestamp_seconds", "When the flag's files were last loaded, in seconds since 1970.", []string{"flag"}, nil)
 	issuerReady    = prometheus.NewDesc("leasehold_token_issuer_ready", "Whether the keys of an issuer of --authentication-config have been read, so that its configured rules are in force.", []string{"issuer"}, nil)
+	clientDaysLeft = prometheus.NewDesc("leasehold_client_certificate_days_left",
+		"Days until the certificate that a user last used expires; negative after that. Only for expiring certificates, at most 100.", []string{"user"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -42,6 +46,7 @@ func (who *identities) Describe(descs chan<- *prometheus.Desc) {
 	descs <- reloadSuccess
 	descs <- issuerReady
 	descs <- reviewsTotal
+	descs <- clientDaysLeft
 }
 
 // Collect implements prometheus.Collector.
@@ -56,6 +61,10 @@ func (who *identities) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(reloadSuccess, prometheus.GaugeValue, float64(s.Loaded.UnixMilli())/1000, s.Name)
 	}
 	who.reviews.collect(metrics)
+	now := time.Now()
+	for _, c := range who.authenticator.clients.expiring(now) {
+		metrics <- prometheus.MustNewConstMetric(clientDaysLeft, prometheus.GaugeValue, c.Expires.Sub(now).Hours()/24, c.User)
+	}
 	for url, err := range who.issuers.Health() {
 		ready := 0.0
 		if err == nil {

@@ -44,7 +44,12 @@ func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
 func (a *account) begin(ctx context.Context, node *cluster.Node) (stop func()) {
 	a.node.Store(node)
-	return process.Background(ctx, func(ctx context.Context) { a.agreement.run(ctx, node, a.settings) })
+	stopAgreement := process.Background(ctx, func(ctx context.Context) { a.agreement.run(ctx, node, a.settings) })
+	stopClients := process.Background(ctx, func(ctx context.Context) { a.who.authenticator.clients.run(ctx, node) })
+	return func() {
+		stopClients()
+		stopAgreement()
+	}
 }
 
 var errOpening = errors.New("the data directory is being opened")
@@ -72,6 +77,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	for _, p := range a.keeper.Problems() {
 		status.CertificateProblems = append(status.CertificateProblems, admin.CertificateProblem{Name: p.Certificate, Reason: p.Reason, Likely: p.Likely})
 	}
+	status.ExpiringClients = a.who.authenticator.clients.expiring(time.Now())
 	status.ReviewFailure = a.who.reviews.failure(time.Now())
 	if mover := a.mover.Load(); mover != nil {
 		status.MoveAlarms, status.SilentAPIServers = mover.Alarms(), mover.SilentServers()
@@ -109,6 +115,7 @@ const (
 	askSettings = "settings" // answered by settings
 	askStatus   = "status"   // answered by admin.NodeStatus
 	askServing  = "serving"  // answered by the result of serves
+	askClients  = "clients:" // followed by a JSON list of users; answered by their certificateUse
 )
 
 // settings is what all nodes of a cluster should have in common.
@@ -128,6 +135,9 @@ func (a *account) settings() settings {
 
 // answer handles a question from another member.
 func (a *account) answer(ctx context.Context, question string) ([]byte, error) {
+	if users, ok := strings.CutPrefix(question, askClients); ok {
+		return a.who.authenticator.clients.answer(users)
+	}
 	switch question {
 	case askSettings:
 		return json.Marshal(a.settings())

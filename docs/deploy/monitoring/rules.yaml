@@ -72,7 +72,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A node runs but does not serve.
+          summary: A node is running but not ready.
           description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} is not ready.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdnodenotready
 
@@ -81,7 +81,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A node restarts again and again.
+          summary: A node restarts repeatedly.
           description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} restarted {{ $value }} times in 30 minutes.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdnoderestarting
 
@@ -90,7 +90,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: No leader lasts.
+          summary: The leader changes frequently.
           description: 'The term of cluster {{ $labels.cluster }} changed {{ $value }} times in 15 minutes.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdfrequentelections
 
@@ -125,7 +125,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A node cannot ask its Kubernetes cluster about rights.
+          summary: A node's authorization reviews fail.
           description: '{{ $value | humanizePercentage }} of the reviews of {{ $labels.instance }} fail.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdreviewsfailing
 
@@ -147,7 +147,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Leasehold and the main etcd disagree about the Leases.
-          description: 'The move of cluster {{ $labels.cluster }} has the alarm {{ $labels.cause }}.'
+          description: 'The migration of cluster {{ $labels.cluster }} has the alarm {{ $labels.cause }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmovealarm
 
       # Only the leader reports the age, so the last value bridges an election. The second part keeps the alert on after Kubernetes has
@@ -307,6 +307,16 @@ groups:
           description: 'The {{ $labels.certificate }} certificate of {{ $labels.instance }} of cluster {{ $labels.cluster }} has {{ $value | printf "%.1f" }} days left.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdcertificateabouttoexpire
 
+      # A node reports a user only in the last third of the certificate's lifetime. An hour leaves time for an automatic renewal.
+      - alert: LeaseholdClientCertificateExpiring
+        expr: min by (cluster, namespace, user) (leasehold_client_certificate_days_left{job="leasehold"}) < 30
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: A client certificate expires within 30 days, or has expired.
+          description: 'The certificate of user {{ $labels.user | printf "%q" }} of cluster {{ $labels.cluster }} has {{ $value | printf "%.1f" }} days left.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdclientcertificateexpiring
+
       - alert: LeaseholdCertificateUnusable
         expr: leasehold_certificate_stale{job="leasehold"} > 0
         for: 5m
@@ -321,7 +331,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A changed file of rights, tokens or issuers cannot be used.
+          summary: A changed RBAC, token or authentication file is invalid.
           description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} still uses the previous files of {{ $labels.flag }}. A restart would fail.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdconfigunusable
 
@@ -330,7 +340,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Nodes use different rights, tokens, issuers or authorities.
+          summary: Nodes use different RBAC, token, authentication or CA files.
           description: 'The nodes of cluster {{ $labels.cluster }} use different files for {{ $labels.flag }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdconfigdiffers
 
@@ -359,8 +369,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus cannot scrape a balancer.
-          description: 'Scrapes of balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} fail.'
+          summary: Prometheus cannot scrape a load balancer.
+          description: 'Scrapes of load balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} fail.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdbalancerdown
 
       - alert: LeaseholdBalancerHasNoNode
@@ -368,6 +378,6 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A balancer has no ready node.
-          description: 'Balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} closes all client connections.'
+          summary: A load balancer has no ready node.
+          description: 'Load balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} closes all client connections.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdbalancerhasnonode

@@ -566,6 +566,24 @@ tests:
         eval_time: 14m
         exp_samples: []
 
+  - name: LeaseholdClientCertificateExpiring fires once for a user until the renewal, and ignores an automatic renewal
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_client_certificate_days_left{job="leasehold", cluster="a", instance="a1", user="nightly"}', values: '_x5 29x62 stale'}
+      - {series: 'leasehold_client_certificate_days_left{job="leasehold", cluster="a", instance="a2", user="nightly"}', values: '_x5 29x62 stale'}
+      - {series: 'leasehold_client_certificate_days_left{job="leasehold", cluster="a", instance="a1", user="renewed"}', values: '0.3x30 stale'}
+      - {series: 'leasehold_client_certificate_days_left{job="leasehold", cluster="b", instance="b1", user="expired"}', values: '_x6 -1x61 stale'}
+    promql_expr_test:
+      - expr: &ClientCertificateExpiring sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdClientCertificateExpiring"})
+        eval_time: 64m
+        exp_samples: []
+      - expr: *ClientCertificateExpiring
+        eval_time: 66m
+        exp_samples: [{labels: '{cluster="a", user="nightly"}', value: 1}, {labels: '{cluster="b", user="expired"}', value: 1}]
+      - expr: *ClientCertificateExpiring
+        eval_time: 69m
+        exp_samples: []
+
   - name: LeaseholdCertificateUnusable fires until the file is corrected
     interval: 1m
     input_series:

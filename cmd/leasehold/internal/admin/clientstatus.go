@@ -54,7 +54,7 @@ func askAll(ctx context.Context, contexts []kubeconfig.Context, nodes []Node) {
 			status.URL = cmp.Or(status.URL, at.URL)
 			nodes[i].NodeStatus = status
 			if certificate := at.Certificate(); certificate != nil {
-				nodes[i].ClientCertificateExpires = certificate.NotAfter
+				nodes[i].ClientCertificateExpires, nodes[i].ClientUser = certificate.NotAfter, certificate.Subject.CommonName
 			}
 		})
 	}
@@ -70,7 +70,7 @@ func askNode(ctx context.Context, at kubeconfig.Context) (NodeStatus, error) {
 		err = wrapped.Err // the URL is printed beside it
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return NodeStatus{}, fmt.Errorf("no answer within %s: its process or the network may hang", Timeout)
+		return NodeStatus{}, fmt.Errorf("no response within %s: the process or the network may be hanging", Timeout)
 	}
 	if err != nil {
 		return NodeStatus{}, err
@@ -80,11 +80,11 @@ func askNode(ctx context.Context, at kubeconfig.Context) (NodeStatus, error) {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return NodeStatus{}, fmt.Errorf("%w: %s", ErrRefused, answer.message())
 	case http.StatusNotFound:
-		return NodeStatus{}, fmt.Errorf("%w: does the kubeconfig name another cluster?", ErrForeign)
+		return NodeStatus{}, fmt.Errorf("%w: check that the kubeconfig is for a Leasehold cluster", ErrForeign)
 	case http.StatusServiceUnavailable:
 		return NodeStatus{}, fmt.Errorf("%w: %s", errWaits, answer.message())
 	default:
-		return NodeStatus{}, fmt.Errorf("answers %d: %s", answer.code, answer.message())
+		return NodeStatus{}, fmt.Errorf("responded with %d: %s", answer.code, answer.message())
 	}
 	var status NodeStatus
 	if err := json.Unmarshal(answer.body, &status); err != nil {

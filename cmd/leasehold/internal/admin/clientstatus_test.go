@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
 func TestAnswersFromBeforeTheWaitForASilentNodeAreReplaced(t *testing.T) {
@@ -34,7 +35,9 @@ func TestAnswersFromBeforeTheWaitForASilentNodeAreReplaced(t *testing.T) {
 clusters: [{name: a, cluster: {server: %q, insecure-skip-tls-verify: true}}, {name: b, cluster: {server: %q, insecure-skip-tls-verify: true}}]
 users: [{name: u, user: {token: t}}]
 contexts: [{name: node-1, context: {cluster: a, user: u}}, {name: node-2, context: {cluster: b, user: u}}]`, former.URL, follower.URL), 0o600))
-	contexts, err := Contexts(file)
+	config, err := kubeconfig.Load(file)
+	require.NoError(t, err)
+	contexts, err := config.Nodes()
 	require.NoError(t, err)
 	nodes := AskNodes(t.Context(), contexts)
 	assert.NotEmpty(t, nodes[0].Error)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // statusSocket is a Unix socket in the data directory that answers GET of StatusPath with the status of all members. The mode of the
@@ -42,13 +43,13 @@ func socketAddress(dir string) (address string, release func(), err error) {
 func ServeLocally(dir string, members func(context.Context) ([]Node, error), logger hclog.Logger) (stop func()) {
 	address, release, err := socketAddress(dir)
 	if err != nil {
-		logger.Warn("`leasehold status --data-dir` will not work", "error", err)
+		logger.Warn("failed to create the status socket, so `leasehold status --data-dir` will not work", "error", err)
 		return func() {}
 	}
 	listener, own, err := listenPrivately(address)
 	if err != nil {
 		release()
-		logger.Warn("`leasehold status --data-dir` will not work", "error", err)
+		logger.Warn("failed to create the status socket, so `leasehold status --data-dir` will not work", "error", err)
 		return func() {}
 	}
 	mux := http.NewServeMux()
@@ -82,7 +83,7 @@ func removeOwn(address string, own os.FileInfo) {
 // the moment when the file exists. Closing the listener does not remove the file, which own describes.
 func listenPrivately(address string) (_ net.Listener, own os.FileInfo, err error) {
 	if there, err := os.Lstat(address); err == nil && there.Mode().IsRegular() && there.Size() > 0 {
-		return nil, nil, fmt.Errorf("%s in the data directory is no socket: move it away", statusSocket)
+		return nil, nil, fmt.Errorf("%s in the data directory is not a socket: move or delete it", statusSocket)
 	}
 	if err := os.Remove(address); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, nil, err
@@ -124,11 +125,12 @@ func AskLocally(ctx context.Context, dir string) ([]Node, error) {
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		said, _ := io.ReadAll(io.LimitReader(response.Body, 4<<10)) // it only explains
-		return nil, fmt.Errorf("--data-dir: the node of %s answers %d: %s", dir, response.StatusCode, strings.TrimSpace(string(said)))
+		return nil, starting{fmt.Errorf("--data-dir: the node of %s responded with %d: %s",
+			printable.Line(dir), response.StatusCode, printable.Line(strings.TrimSpace(string(said))))}
 	}
 	var nodes []Node
 	if err := json.NewDecoder(response.Body).Decode(&nodes); err != nil {
-		return nil, err
+		return nil, starting{fmt.Errorf("--data-dir: failed to read the response of the node of %s: %w", printable.Line(dir), err)}
 	}
 	for i := range nodes {
 		if strings.HasSuffix(nodes[i].Error, cluster.ErrNotTold.Error()) {

@@ -25,7 +25,7 @@ func TestADataDirectoryWithALongPathIsAskedToo(t *testing.T) {
 		require.NoError(t, os.Mkdir(dir, 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, statusSocket), nil, 0o600)) // left by a process that was killed
 		_, err := AskLocally(t.Context(), dir)
-		require.ErrorContains(t, err, "no node is up with "+dir)
+		require.ErrorContains(t, err, "no node is running with "+dir)
 
 		stop := ServeLocally(dir, opening, hclog.NewNullLogger())
 		_, err = AskLocally(t.Context(), dir)

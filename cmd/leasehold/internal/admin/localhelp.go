@@ -8,31 +8,42 @@ import (
 	"syscall"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 )
 
 // whereKubeconfig says how to get a kubeconfig.
-const whereKubeconfig = "`leasehold kubeconfig --user NAME --group system:masters --server URL`, run where the authority's key is, writes one"
+const whereKubeconfig = "to create one, run `leasehold kubeconfig --user NAME --group system:masters --server URL` where the CA's key is"
+
+// starting marks an error of AskLocally that disappears when the node has started.
+type starting struct{ error }
+
+// MayBeStarting reports whether an error of AskLocally may disappear when the node has started.
+func MayBeStarting(err error) bool {
+	_, is := errors.AsType[starting](err)
+	return is
+}
 
 // explainLocally returns an error that says why the node of a data directory cannot be asked, and what to do instead.
 func explainLocally(dir string, err error) error {
 	inUse, _ := cluster.InUse(dir) // if the lock cannot be read, err decides
+	info, missing := os.Stat(dir)
+	name := printable.Line(dir)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("--data-dir: only the user that runs the server and root may ask the node of %s: run this as %s, or use a kubeconfig; %s", dir, owner(dir), whereKubeconfig)
-	case !isDir(dir):
-		return fmt.Errorf("--data-dir: %s is no data directory", dir)
+		return fmt.Errorf("--data-dir: only root and the user that runs the server may query the node of %s: run this as %s, or use a kubeconfig; %s",
+			name, owner(dir), whereKubeconfig)
+	case errors.Is(missing, fs.ErrNotExist):
+		return starting{fmt.Errorf("--data-dir: %s does not exist", name)}
+	case missing != nil || !info.IsDir():
+		return fmt.Errorf("--data-dir: %s is not a directory", name)
 	case inUse:
-		return fmt.Errorf("--data-dir: the node that runs with %s does not tell its status there: it is just starting, or runs an older version; use a kubeconfig; %s", dir, whereKubeconfig)
+		return starting{fmt.Errorf("--data-dir: the node of %s does not respond on its status socket: it is starting or runs an older version; "+
+			"try again, or use a kubeconfig; %s", name, whereKubeconfig)}
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("--data-dir: no node is up with %s: start it; if it was started, its log says what is wrong or what it waits for", dir)
+		return starting{fmt.Errorf("--data-dir: no node is running with %s: start it, or check its log if it was started", name)}
 	}
-	return fmt.Errorf("--data-dir: ask the node of %s: %w", dir, err)
-}
-
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
+	return starting{fmt.Errorf("--data-dir: failed to query the node of %s: %w", name, err)}
 }
 
 // owner returns the name of the user that a data directory belongs to.

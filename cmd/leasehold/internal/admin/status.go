@@ -20,15 +20,17 @@ type Node struct {
 	// ClientCertificateExpires is when the client certificate of the request expires, zero without one.
 	ClientCertificateExpires time.Time `json:"clientCertificateExpires,omitzero"`
 
+	ClientUser string `json:"-"` // the common name of that certificate
+
 	Waits  bool  `json:"-"` // it answered 503: Error says what it waits for
 	Barred error `json:"-"` // set if something answers, but not with a status: ErrRefused, ErrUntrusted, ErrForeign or cluster.ErrNotTold
 }
 
 // Reasons for which something answers, but not with a status. ErrUntrusted is another.
 var (
-	ErrRefused = errors.New("refused")
-	ErrForeign = errors.New("it is no Leasehold server")
-	errWaits   = errors.New("answers 503")
+	ErrRefused = errors.New("request rejected")
+	ErrForeign = errors.New("not a Leasehold server")
+	errWaits   = errors.New("responded with 503")
 )
 
 // NodeStatus is what a node answers at StatusPath. Earlier versions send none of the fields from Time on.
@@ -42,6 +44,8 @@ type NodeStatus struct {
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
+	// ExpiringClients are the users whose last request had a certificate that expires soon or has expired: at most 100, the earliest first.
+	ExpiringClients []ClientCertificate `json:"expiringClientCertificates,omitempty"`
 	// CertificateProblems are reasons other than expiry for which clients or peers may reject the node's certificates.
 	CertificateProblems []CertificateProblem `json:"certificateProblems,omitempty"`
 	// BootstrapsAlone is set if the node has peers, but would form a second cluster if it started with an empty data directory.
@@ -73,6 +77,13 @@ type Certificate struct {
 	Name    string    `json:"name"` // server, peer, client-ca or peer-ca
 	File    string    `json:"file"`
 	Expires time.Time `json:"expires"`
+}
+
+// ClientCertificate is the certificate that a user has used last.
+type ClientCertificate struct {
+	User     string    `json:"user"`
+	Expires  time.Time `json:"expires"`
+	LastUsed time.Time `json:"lastUsed"`
 }
 
 // CertificateProblem is a reason to reject one of a node's certificates.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 )
 
@@ -30,16 +31,17 @@ func explainTrust(err error) error {
 	)
 	switch {
 	case errors.As(refused.Err, &names):
-		return fmt.Errorf("%w: it is for %s and not for %s; issue one for all of them with `%s`, or have the kubeconfig name the node by one of the former",
-			ErrUntrusted, strings.Join(pki.Names(leaf), ", "), names.Host, issueCommand(leaf, names.Host))
+		return fmt.Errorf("%w: it is valid for %s, not for %s; use one of those names in the kubeconfig, or add the name with `%s`",
+			ErrUntrusted, printable.Line(strings.Join(pki.Names(leaf), ", ")), printable.Line(names.Host), issueCommand(leaf, names.Host))
 	case errors.As(refused.Err, &authority):
-		return fmt.Errorf("%w: it is signed by %q, and the kubeconfig does not have that authority; write a new kubeconfig with `leasehold kubeconfig --force` where that authority's key is, unless this is another cluster",
+		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig; check that this is the right cluster, "+
+			"then create a new kubeconfig with `leasehold kubeconfig --force` where that CA's key is",
 			ErrUntrusted, leaf.Issuer.CommonName)
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
-		return fmt.Errorf("%w: it expired at %s; issue a new one with `%s` and put it in the place of the old one",
+		return fmt.Errorf("%w: it expired at %s; renew it with `%s` and install it on the node",
 			ErrUntrusted, leaf.NotAfter.UTC().Format(time.RFC3339), issueCommand(leaf))
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("%w: it is valid from %s on: look at the clocks of the node and of this machine", ErrUntrusted, leaf.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("%w: it is not valid until %s: check the clocks of the node and of this host", ErrUntrusted, leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return fmt.Errorf("%w: %w", ErrUntrusted, refused.Err)
 }
@@ -56,5 +58,5 @@ func issueCommand(leaf *x509.Certificate, more ...string) string {
 			command += " --name " + name
 		}
 	}
-	return command
+	return printable.Line(command)
 }

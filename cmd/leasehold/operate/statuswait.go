@@ -1,0 +1,55 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+)
+
+// waitEvery is the pause between two attempts of --wait.
+const waitEvery = 500 * time.Millisecond
+
+// awaitStatus asks until the result is final or limit has passed, and returns the last result. An attempt that is under way at the limit
+// completes, so that the result describes the nodes and not the timeout.
+func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limit time.Duration) ([]admin.Node, error) {
+	deadline := time.Now().Add(limit)
+	for {
+		nodes, err := ask(ctx)
+		if ctx.Err() != nil {
+			return nil, errInterruptedWait
+		}
+		if limit == 0 || final(nodes, err) {
+			return nodes, err
+		}
+		left := time.Until(deadline)
+		if left <= 0 {
+			fmt.Fprintf(messages, "leasehold: timed out after %s waiting for all nodes to be ready\n", limit)
+			return nodes, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, errInterruptedWait
+		case <-time.After(min(left, waitEvery)):
+		}
+	}
+}
+
+var errInterruptedWait = errors.New("interrupted while waiting for the nodes")
+
+// final reports whether all nodes are ready, or waiting cannot help. Warnings do not count: time does not fix them.
+func final(nodes []admin.Node, err error) bool {
+	if err != nil {
+		return !admin.MayBeStarting(err)
+	}
+	if len(answered(nodes)) == 0 {
+		return slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Barred != nil })
+	}
+	sentence, good := verdict(nodes)
+	return strings.HasPrefix(sentence, healthyPrefix) || good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
+}

@@ -1,0 +1,83 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+)
+
+// readyNodes returns a healthy cluster whose first node leads.
+func readyNodes(ids ...string) (nodes []admin.Node) {
+	var members []cluster.Member
+	for _, id := range ids {
+		members = append(members, cluster.Member{ID: id, Voter: true})
+	}
+	for _, id := range ids {
+		nodes = append(nodes, admin.Node{NodeStatus: admin.NodeStatus{Status: cluster.Status{ID: id, Leader: ids[0], Ready: true, Members: members}}})
+	}
+	return nodes
+}
+
+func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
+	healthy, degraded := readyNodes("n1", "n2", "n3"), readyNodes("n1", "n2", "n3")
+	degraded[2].Ready = false
+	down, rejected := []admin.Node{{Error: "connection refused"}}, []admin.Node{{Error: "Unauthorized", Barred: admin.ErrRefused}}
+	for name, c := range map[string]struct {
+		results  [][]admin.Node // the last one repeats
+		timesOut bool
+	}{
+		"starting":              {[][]admin.Node{down, degraded, healthy}, false},
+		"one node stays behind": {[][]admin.Node{down, degraded}, true},
+		"stays down":            {[][]admin.Node{down}, true},
+		"rejected":              {[][]admin.Node{rejected}, false},
+		"one context":           {[][]admin.Node{down, healthy[:1]}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var messages strings.Builder
+			asked := 0
+			nodes, err := awaitStatus(t.Context(), &messages, func(context.Context) ([]admin.Node, error) {
+				asked++
+				return c.results[min(asked, len(c.results))-1], nil
+			}, time.Minute)
+			require.NoError(t, err, name)
+			assert.Equal(t, c.results[len(c.results)-1], nodes, name)
+			assert.Equal(t, c.timesOut, strings.Contains(messages.String(), "timed out after 1m0s"), name)
+			assert.Equal(t, c.timesOut, asked > len(c.results), name)
+		})
+	}
+}
+
+func TestWaitRetriesOnlyErrorsThatAStartCanFix(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "file")
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	for path, waits := range map[string]bool{dir: true, filepath.Join(dir, "not yet"): true, file: false} {
+		_, err := admin.AskLocally(t.Context(), path)
+		require.Error(t, err)
+		assert.Equal(t, waits, !final(nil, err), path)
+	}
+	assert.True(t, final(nil, errors.New("invalid manifest")))
+	for want, args := range map[string]string{"missing": "--wait 1h --kubeconfig missing", "negative": "--wait -1s", "--watch": "--wait 1h --watch"} {
+		_, err := program.Run(t, strings.Fields("status "+args)...)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestStatusOfAClusterThatIsDownHasOneLineForEachNode(t *testing.T) {
+	var down admin.Node
+	down.ID, down.URL, down.Error = "node-1", "https://127.0.0.1:7443", "dial tcp 127.0.0.1:7443: connect: connection refused"
+	var out strings.Builder
+	require.NoError(t, printStatus(&out, []admin.Node{down, down}, "table"))
+	assert.Regexp(t, `^NO RESPONSE.*\n\n(node-1 at https://127.0.0.1:7443: connection refused\n){2}$`, out.String())
+}
