@@ -19,7 +19,7 @@ func (s *server) authenticate(q *request) (sender, error) {
 	}
 	if err != nil {
 		// Debug is off by default. Any client can cause this error, and choose its text.
-		s.logger.Debug("credentials were not taken", "from", q.http.RemoteAddr, "path", q.http.URL.Path, "error", err)
+		s.logger.Debug("rejected credentials", "from", q.http.RemoteAddr, "path", q.http.URL.Path, "error", err)
 		return found, errUnauthorized
 	}
 	return found, nil

@@ -11,7 +11,7 @@ import (
 var ErrUnauthenticated = errors.New("no credentials")
 
 // ErrUndecided means that only a cluster could allow a request, and it gave no answer: 503.
-var ErrUndecided = errors.New("the Kubernetes cluster that decides on this request's rights could not be asked; the node's log has the cause")
+var ErrUndecided = errors.New("failed to query the Kubernetes cluster that authorizes this request; see the node's log for the cause")
 
 // Action is what a user wants to do with a resource, or with a non-resource path.
 type Action struct {

@@ -39,7 +39,7 @@ func takeSocketToken(header http.Header) (string, error) {
 	case len(tokens) > 1:
 		err = errors.New("more than one token among the subprotocols")
 	case len(others) == 0:
-		err = errors.New("no subprotocol beside the token")
+		err = errors.New("no subprotocol other than the token")
 	case err != nil:
 		err = errors.New("the token among the subprotocols is not in base64url without padding")
 	}

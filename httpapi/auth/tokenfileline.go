@@ -15,7 +15,7 @@ func readRecord(line string, first bool) (fields, warnings []string, err error) 
 	switch {
 	case strings.HasPrefix(record, "#"):
 		if err == nil && checkRecord(fields) == nil {
-			warnings = []string{"taken for a comment, since it begins with #; if that is part of the token, put the token in quotes"}
+			warnings = []string{"treated as a comment because it begins with #; if that is part of the token, put the token in quotes"}
 		}
 		return nil, warnings, nil
 	case err != nil:
@@ -43,7 +43,7 @@ func splitRecord(record string) ([]string, error) {
 		if !strings.HasPrefix(record, `"`) {
 			field, rest, more := strings.Cut(record, ",")
 			if strings.Contains(field, `"`) {
-				return nil, fmt.Errorf("column %d: a quote within a field that does not begin with one%s", len(fields)+1, separatorHint(field))
+				return nil, fmt.Errorf("column %d: quote inside an unquoted field%s", len(fields)+1, separatorHint(field))
 			}
 			fields = append(fields, strings.TrimSpace(field))
 			if !more {
@@ -56,7 +56,7 @@ func splitRecord(record string) ([]string, error) {
 		for record = record[1:]; ; {
 			part, rest, closed := strings.Cut(record, `"`)
 			if !closed {
-				return nil, fmt.Errorf("column %d: the quote is not closed: was the file cut off?", len(fields)+1)
+				return nil, fmt.Errorf("column %d: the quote is not closed; the file may be truncated", len(fields)+1)
 			}
 			field.WriteString(part)
 			record = rest
@@ -72,7 +72,7 @@ func splitRecord(record string) ([]string, error) {
 			return fields, nil
 		}
 		if record[0] != ',' {
-			return nil, fmt.Errorf("column %d: something follows the closing quote%s", len(fields), separatorHint(record))
+			return nil, fmt.Errorf("column %d: unexpected text after the closing quote%s", len(fields), separatorHint(record))
 		}
 		record = record[1:]
 	}
@@ -88,7 +88,7 @@ func separatorHint(text string) string {
 
 func checkRecord(fields []string) error {
 	if len(fields) < 3 {
-		return fmt.Errorf("want token, user name and user uid, found %d columns%s", len(fields), separatorHint(strings.Join(fields, "")))
+		return fmt.Errorf("expected token, user name and user uid, found %d columns%s", len(fields), separatorHint(strings.Join(fields, "")))
 	}
 	if err := checkMistakes(fields); err != nil {
 		return err
@@ -97,14 +97,14 @@ func checkRecord(fields []string) error {
 	case token == "":
 		return errors.New("the token is empty")
 	case strings.ContainsFunc(token, unicode.IsSpace):
-		return errors.New("the token has a blank in it, which no client can send")
+		return errors.New("the token contains whitespace, which clients cannot send")
 	case fields[1] == "":
 		return errors.New("the user name is empty")
 	}
 	for i, field := range fields[:min(len(fields), 4)] {
 		for _, character := range field {
 			if !unicode.IsPrint(character) {
-				return fmt.Errorf("column %d: the invisible character %U, as pages and documents hold them: type the field anew", i+1, character)
+				return fmt.Errorf("column %d: invisible character %U, probably from copy and paste; retype the field", i+1, character)
 			}
 		}
 	}

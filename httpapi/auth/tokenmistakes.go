@@ -46,14 +46,14 @@ func checkMistakes(fields []string) error {
 	if token := fields[0]; token != "" && textfile.Placeholder(token) == token {
 		return errors.New("the token is a placeholder that was not filled in")
 	} else if rounded.MatchString(token) {
-		return errors.New("a spreadsheet rounded the token: make the column one of text, and type the token anew")
+		return errors.New("a spreadsheet rounded the token: format the column as text, and retype the token")
 	}
 	for i, field := range fields[:min(len(fields), 4)] {
 		if found := textfile.Placeholder(field); i > 0 && found != "" {
 			return fmt.Errorf("column %d: %s is a placeholder that was not filled in", i+1, found)
 		}
 		if strings.HasPrefix(field, "“") || strings.HasPrefix(field, "„") || strings.HasPrefix(field, "”") {
-			return fmt.Errorf(`column %d: a typographic quote: type a plain one, "`, i+1)
+			return fmt.Errorf(`column %d: typographic quote: use a plain double quote (")`, i+1)
 		}
 	}
 	return nil
@@ -64,14 +64,14 @@ func doubts(fields []string) []string {
 	var found []string
 	for i, field := range fields[:min(len(fields), 4)] {
 		if len(field) > 1 && strings.HasPrefix(field, "'") && strings.HasSuffix(field, "'") {
-			found = append(found, fmt.Sprintf("column %d: single quotes are a part of the field: only double quotes go around one", i+1))
+			found = append(found, fmt.Sprintf("column %d: single quotes are treated as part of the field: use double quotes", i+1))
 		}
 	}
 	if len(fields) > 3 && (strings.ContainsAny(fields[3], ";|") || strings.HasPrefix(fields[3], "[")) {
-		found = append(found, fmt.Sprintf("%q counts as the name of one group: several are separated by commas, within double quotes around them all", fields[3]))
+		found = append(found, fmt.Sprintf("%q is treated as one group: separate groups with commas, and put the list in double quotes", fields[3]))
 	}
 	if len(fields) > 4 && strings.Join(fields[4:], "") != "" && !strings.Contains(fields[3], ",") {
-		found = append(found, "what follows the groups is ignored; several groups need quotes around them all")
+		found = append(found, "columns after the groups are ignored; put a list of groups in double quotes")
 	}
 	return found
 }

@@ -61,30 +61,30 @@ func TestATokenMayBeginWithAHash(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, tokens.user("#secret"))
 	assert.Equal(t, "bob", tokens.user("#other").Name)
-	assert.Equal(t, []string{"line 1: taken for a comment, since it begins with #; if that is part of the token, put the token in quotes"}, warnings)
+	assert.Equal(t, []string{"line 1: treated as a comment because it begins with #; if that is part of the token, put the token in quotes"}, warnings)
 }
 
 func TestGroupsWithoutQuotesAreWarnedOf(t *testing.T) {
 	tokens, warnings, err := ReadTokens([]byte("a,alice,1,\"ops,dev\",other data\nsecret,bob,2,ops,dev\n"))
 	require.NoError(t, err)
 	assert.Equal(t, []string{"ops", Authenticated}, tokens.user("secret").Groups, "as in kube-apiserver")
-	assert.Equal(t, []string{"line 2: what follows the groups is ignored; several groups need quotes around them all"}, warnings)
+	assert.Equal(t, []string{"line 2: columns after the groups are ignored; put a list of groups in double quotes"}, warnings)
 }
 
 func TestTokenFileFaultsNameTheLineAndNotTheToken(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
-		"too few columns": {"good,a,1\nsecret,b\n", "line 2: want token, user name and user uid, found 2 columns"},
+		"too few columns": {"good,a,1\nsecret,b\n", "line 2: expected token, user name and user uid, found 2 columns"},
 		"empty token":     {"good,a,1\n\n,b,2\n", "line 3: the token is empty"},
-		"blank in token":  {"sec ret,b,2\n", "line 1: the token has a blank in it"},
+		"blank in token":  {"sec ret,b,2\n", "line 1: the token contains whitespace"},
 		"empty user":      {"secret,,2\n", "line 1: the user name is empty"},
 		"token twice":     {"secret,a,1\ngood,b,2\nsecret,c,3\n", "line 3: the same token as in line 1"},
-		"bare quote":      {"good,a,1\nsecret\",b,2\n", "line 2: column 1: a quote within a field"},
-		"open quote":      {"good,a,1\nsecret,b,2,\"x\nsecret2,c,3,\"y\"", "line 2: column 4: the quote is not closed: was the file cut off?"},
-		"after a quote":   {"secret,b,2,\"x\"y", "line 1: column 4: something follows the closing quote"},
-		"cut off":         {"good,a,1\nsecret,sched", "line 2: want token, user name and user uid, found 2 columns"},
-		"semicolons":      {"secret;b;2;\"ops,dev\"", "line 1: column 1: a quote within a field that does not begin with one: separate the fields with commas"},
-		"tabs":            {"secret\tb\t2", "line 1: want token, user name and user uid, found 1 columns: separate the fields with commas"},
-		"invisible":       {"secret,b\u200B,2", "line 1: column 2: the invisible character U+200B"},
+		"bare quote":      {"good,a,1\nsecret\",b,2\n", "line 2: column 1: quote inside an unquoted field"},
+		"open quote":      {"good,a,1\nsecret,b,2,\"x\nsecret2,c,3,\"y\"", "line 2: column 4: the quote is not closed; the file may be truncated"},
+		"after a quote":   {"secret,b,2,\"x\"y", "line 1: column 4: unexpected text after the closing quote"},
+		"cut off":         {"good,a,1\nsecret,sched", "line 2: expected token, user name and user uid, found 2 columns"},
+		"semicolons":      {"secret;b;2;\"ops,dev\"", "line 1: column 1: quote inside an unquoted field: separate the fields with commas"},
+		"tabs":            {"secret\tb\t2", "line 1: expected token, user name and user uid, found 1 columns: separate the fields with commas"},
+		"invisible":       {"secret,b\u200B,2", "line 1: column 2: invisible character U+200B"},
 		"not UTF-8":       {"good,a,1\nsecret,Zo\xEB,2", "line 2: the byte 0xEB is not UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {

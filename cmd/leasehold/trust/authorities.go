@@ -46,7 +46,7 @@ func parseAuthorities(file File, data []byte) (*Authorities, error) {
 		a.pool.AddCert(one.Certificate)
 		a.certificates = append(a.certificates, one.Certificate)
 		if !signs(one.Certificate) {
-			a.warnings = append(a.warnings, fmt.Sprintf("%s: line %d: %s is no authority: nothing that it signed counts, only itself", file, one.Line, one.Subject))
+			a.warnings = append(a.warnings, fmt.Sprintf("%s: line %d: %s is not a CA: only this certificate is trusted, not those that it signed", file, one.Line, one.Subject))
 		}
 	}
 	return a, nil

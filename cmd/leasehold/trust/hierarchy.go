@@ -37,10 +37,10 @@ func (h Hierarchy) Overlap(nameA string, a []*x509.Certificate, nameB string, b 
 	inA := byKey(a)
 	for _, c := range b {
 		if inA[keyOf(c)] != nil {
-			return fmt.Sprintf("%s and %s both hold the authority %q", nameA, nameB, c.Subject)
+			return fmt.Sprintf("%s and %s both contain the CA %q", nameA, nameB, c.Subject)
 		}
 	}
-	const above = "%s holds the authority %q, which is above %q in %s"
+	const above = "%s contains the CA %q, which is above %q in %s"
 	if upper, lower := h.over(a, b); upper != nil {
 		return fmt.Sprintf(above, nameA, upper.Subject, lower.Subject, nameB)
 	}

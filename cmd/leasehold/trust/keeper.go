@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 )
 
@@ -106,7 +107,7 @@ func (k *Keeper) add(part reload.Part) { k.faults = append(k.faults, k.files.Add
 // tell logs the warnings about authorities that are in use from now on.
 func (k *Keeper) tell(a *Authorities) {
 	for _, warning := range a.warnings {
-		k.config.Logger.Warn(warning)
+		k.config.Logger.Warn(printable.Line(warning))
 	}
 }
 
@@ -198,5 +199,5 @@ func MinVersion(text string) (uint16, error) {
 	case "VersionTLS13":
 		return tls.VersionTLS13, nil
 	}
-	return 0, fmt.Errorf("%q is neither VersionTLS12 nor VersionTLS13", text)
+	return 0, fmt.Errorf("must be VersionTLS12 or VersionTLS13, not %q", text)
 }

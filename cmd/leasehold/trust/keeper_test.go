@@ -271,16 +271,16 @@ func TestWhatCannotBeUsedChangesNothing(t *testing.T) {
 	}{
 		"half a certificate":        {func(t *testing.T, d *desk) { d.write(t, "server.crt", d.ca.pem[:200]) }, "server.crt (--tls-cert-file): line 1: the CERTIFICATE that begins here breaks off"},
 		"no certificate":            {func(t *testing.T, d *desk) { d.write(t, "server.crt", nil) }, "server.crt (--tls-cert-file): is empty"},
-		"another's key":             {func(t *testing.T, d *desk) { _, key := d.ca.issue(t, "x", day); d.write(t, "server.key", key) }, "do not belong together"},
+		"another's key":             {func(t *testing.T, d *desk) { _, key := d.ca.issue(t, "x", day); d.write(t, "server.key", key) }, "does not match the key in"},
 		"half a key":                {func(t *testing.T, d *desk) { d.write(t, "server.key", []byte("-----BEGIN PRIVATE KEY-----\nMIGH")) }, "server.key (--tls-private-key-file)"},
 		"no file":                   {func(t *testing.T, d *desk) { require.NoError(t, os.Remove(filepath.Join(d.dir, "server.key"))) }, "no such file"},
 		"a key in its place":        {func(t *testing.T, d *desk) { _, key := d.ca.issue(t, "x", day); d.write(t, "ca.crt", key) }, "ca.crt (--client-ca-file): line 1: holds a PRIVATE KEY"},
 		"half of two authorities":   {func(t *testing.T, d *desk) { d.write(t, "ca.crt", append(bytes.Clone(d.ca.pem), d.own.pem[:99]...)) }, "the CERTIFICATE that begins here breaks off"},
 		"without end":               {func(t *testing.T, d *desk) { d.write(t, "ca.crt", bytes.Repeat([]byte("x"), 2<<20)) }, "larger than"},
 		"an expired certificate":    {func(t *testing.T, d *desk) { d.writePair(t, "server", d.ca, "localhost", -time.Hour) }, "server.crt (--tls-cert-file): certificate expired"},
-		"another node's":            {func(t *testing.T, d *desk) { d.writePair(t, "peer", d.own, "n2", day) }, "not this node, n1"},
-		"another authority's":       {func(t *testing.T, d *desk) { d.writePair(t, "peer", d.ca, "n1", day) }, "not signed by an authority in " + "PEERCA"},
-		"own authority gone":        {func(t *testing.T, d *desk) { d.write(t, "peer-ca.crt", d.ca.pem) }, "not signed by an authority in " + "PEERCA"},
+		"another node's":            {func(t *testing.T, d *desk) { d.writePair(t, "peer", d.own, "n2", day) }, "not for this node, n1"},
+		"another authority's":       {func(t *testing.T, d *desk) { d.writePair(t, "peer", d.ca, "n1", day) }, "not signed by a CA in " + "PEERCA"},
+		"own authority gone":        {func(t *testing.T, d *desk) { d.write(t, "peer-ca.crt", d.ca.pem) }, "not signed by a CA in " + "PEERCA"},
 		"an expired one for a peer": {func(t *testing.T, d *desk) { d.writePair(t, "peer", d.own, "n1", -time.Hour) }, "peer.crt (--peer-cert-file): certificate expired"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -357,7 +357,7 @@ func TestWhatIsWrongAtTheStartNamesFlagAndFile(t *testing.T) {
 	d := openDesk(t)
 	d.writePair(t, "peer", d.own, "n2", day)
 	_, err := Open(d.settings())
-	require.ErrorContains(t, err, "peer.crt (--peer-cert-file): names [n2] and not this node, n1")
+	require.ErrorContains(t, err, "peer.crt (--peer-cert-file): is issued for [\"n2\"], not for this node, n1")
 	d.writePair(t, "peer", d.own, "n1", -time.Hour)
 	d.writePair(t, "server", d.ca, "localhost", -time.Hour)
 	_, err = Open(d.settings())

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // Overlap is two files of authorities that do not keep their roles apart. The node works with them all the same.
@@ -31,7 +33,7 @@ func (k *Keeper) compareRoles() {
 	k.compared = now
 	for _, p := range k.Problems() {
 		if p.Likely {
-			k.config.Logger.Warn(p.Reason)
+			k.config.Logger.Warn(printable.Line(p.Reason))
 		}
 	}
 	var before []Overlap
@@ -41,12 +43,12 @@ func (k *Keeper) compareRoles() {
 	}
 	for _, o := range next {
 		if !slices.Contains(before, o) {
-			k.config.Logger.Warn(o.Reason)
+			k.config.Logger.Warn(printable.Line(o.Reason))
 		}
 	}
 	for _, o := range before {
 		if !slices.ContainsFunc(next, func(other Overlap) bool { return other.Flags == o.Flags }) {
-			k.config.Logger.Info("the authorities no longer overlap", "flags", o.Flags)
+			k.config.Logger.Info("the CAs no longer overlap", "flags", o.Flags)
 		}
 	}
 }
@@ -63,8 +65,8 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		certificates(now.server), certificates(now.peer.pair), certificates(now.etcd))
 
 	const (
-		ofNodes   = "give the nodes a root of their own"
-		ofProxies = "set --requestheader-allowed-names, or give the front proxy a root of its own"
+		ofNodes   = "give the nodes their own root CA"
+		ofProxies = "set --requestheader-allowed-names, or give the front proxy its own root CA"
 	)
 	var all []Overlap
 	for _, pair := range []struct {
@@ -72,13 +74,13 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		harm, remedy string
 		byName       bool // the names of the front proxies keep the two apart
 	}{
-		{users, peers, "a user may pass as a node, or a node as a user", ofNodes, false},
-		{proxies, peers, "a front proxy may pass as a node, or a node as a front proxy", ofNodes, false},
-		{etcd, peers, "an etcd client may pass as a node, or a node as an etcd client", ofNodes, false},
+		{users, peers, "a user can authenticate as a node, or a node as a user", ofNodes, false},
+		{proxies, peers, "a front proxy can authenticate as a node, or a node as a front proxy", ofNodes, false},
+		{etcd, peers, "an etcd client can authenticate as a node, or a node as an etcd client", ofNodes, false},
 		// --etcd-client-names guards the etcd port alone: at the API, every certificate counts with its groups.
-		{users, etcd, "an etcd client may pass as a user, or a user with a listed name as an etcd client", "give the etcd clients a root of their own", false},
-		{users, proxies, "users and front proxies cannot be told apart", ofProxies, k.config.FrontProxyNamed},
-		{etcd, proxies, "etcd clients and front proxies cannot be told apart", ofProxies, k.config.FrontProxyNamed},
+		{users, etcd, "an etcd client can authenticate as a user, or a user with a listed name as an etcd client", "give the etcd clients their own root CA", false},
+		{users, proxies, "users and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
+		{etcd, proxies, "etcd clients and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 	} {
 		shared := func(r role) bool { return k.config.SharedCA && r != proxies && r.file.Path == peers.file.Path }
 		if shared(pair.a) && shared(pair.b) {
@@ -87,7 +89,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
 		if cause != "" && !pair.byName {
 			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(
-				"%s, so %s: put into each file only the intermediate that signs for its role, without the authorities above it; if a role has none, %s; no restart is needed for changed files",
+				"%s, so %s: keep in each file only the intermediate CA that signs for its role, without the CAs above it; if a role has none, %s; no restart is needed for changed files",
 				cause, pair.harm, pair.remedy)})
 		}
 	}

@@ -61,9 +61,9 @@ func TestEveryOverlapOfTwoRolesIsFound(t *testing.T) {
 		cause       string // "" if they are apart
 		direct      bool   // a holds an authority of b, or its signer
 	}{
-		"one authority":           {left.pem, left.pem, nil, `both hold the authority "CN=left"`, true},
-		"one key":                 {left.pem, other.certify(t, left), nil, `both hold the authority "CN=left"`, true},
-		"one root":                {slices.Concat(left.pem, root.pem), slices.Concat(root.pem, right.pem), nil, `both hold the authority "CN=root"`, true},
+		"one authority":           {left.pem, left.pem, nil, `both contain the CA "CN=left"`, true},
+		"one key":                 {left.pem, other.certify(t, left), nil, `both contain the CA "CN=left"`, true},
+		"one root":                {slices.Concat(left.pem, root.pem), slices.Concat(root.pem, right.pem), nil, `both contain the CA "CN=root"`, true},
 		"root and intermediate":   {root.pem, left.pem, nil, `"CN=root", which is above "CN=left"`, true},
 		"link in the own chain":   {root.pem, deep.pem, left.pem, `"CN=root", which is above "CN=deep"`, false},
 		"a root signed by a root": {root.pem, other.pem, root.certify(t, other), `"CN=root", which is above "CN=other"`, false},
@@ -104,11 +104,11 @@ func TestTheWarningOfAnOverlapFollowsTheFiles(t *testing.T) {
 	assert.Empty(t, d.Unusable())
 	d.writePair(t, "server", d.ca, "localhost", 100*day)
 	d.settle()
-	assert.Equal(t, 1, strings.Count(d.log.String(), "a user may pass as a node"))
+	assert.Equal(t, 1, strings.Count(d.log.String(), "a user can authenticate as a node"))
 
 	_, err := Open(d.settings())
 	require.NoError(t, err)
-	assert.Equal(t, 2, strings.Count(d.log.String(), "a user may pass as a node"), "a start warns too")
+	assert.Equal(t, 2, strings.Count(d.log.String(), "a user can authenticate as a node"), "a start warns too")
 
 	d.write(t, "peer-ca.crt", d.own.pem)
 	d.reload()
@@ -121,4 +121,13 @@ func TestAuthoritiesThatSignedEachOtherAreLevel(t *testing.T) {
 	file, err := parseAuthorities(File{}, slices.Concat(next.pem, old.pem, old.certify(t, next), next.certify(t, old)))
 	require.NoError(t, err)
 	assert.Equal(t, file.certificates, NewHierarchy(file.certificates).Lowest(file.certificates))
+}
+
+func TestWarningsEscapeTheNamesInCertificates(t *testing.T) {
+	d := openDesk(t)
+	leaf, _ := d.ca.sign(t, &x509.Certificate{Subject: pkix.Name{CommonName: "x\u009b2J"}})
+	d.write(t, "peer-ca.crt", slices.Concat(d.own.pem, leaf))
+	d.settle()
+	assert.Contains(t, d.log.String(), `CN=x\u009b2J is not a CA`)
+	assert.NotContains(t, d.log.String(), "\u009b")
 }

@@ -59,14 +59,14 @@ func parsePair(certFile, keyFile File, cert, key []byte) (*tls.Certificate, erro
 			case err == nil && i == 0:
 				return &pair, nil
 			case err == nil:
-				return nil, fmt.Errorf("%s: the key in %s is that of the certificate in line %d, which must come first", certFile, keyFile, chain[i].Line)
+				return nil, fmt.Errorf("%s: the key in %s belongs to the certificate in line %d, which must come first", certFile, keyFile, chain[i].Line)
 			case !strings.Contains(err.Error(), "does not match"):
 				// Any other error of the library is about the form of the key.
 				return nil, fmt.Errorf("%s: line %d: no private key for the certificate in %s: %w", keyFile, key.Line, certFile, err)
 			}
 		}
 	}
-	return nil, fmt.Errorf("%s and %s do not belong together: replace both", certFile, keyFile)
+	return nil, fmt.Errorf("the certificate in %s does not match the key in %s: replace both", certFile, keyFile)
 }
 
 // privateKeys returns every private key of a file, which may hold its certificate too.
@@ -85,7 +85,7 @@ func privateKeys(file File, data []byte) (keys []pemfile.Block, err error) {
 		keys = append(keys, one)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s: holds no private key", file)
+		return nil, fmt.Errorf("%s: contains no private key", file)
 	}
 	return keys, nil
 }
@@ -110,7 +110,7 @@ func checkTime(file File, certificate *x509.Certificate, now time.Time) error {
 	case now.After(certificate.NotAfter):
 		return fmt.Errorf("%s: certificate expired at %s: issue a new one", file, certificate.NotAfter.UTC().Format(time.RFC3339))
 	case now.Before(certificate.NotBefore):
-		return fmt.Errorf("%s: certificate is valid from %s on: look at the clock", file, certificate.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("%s: certificate is not valid until %s: check the clock", file, certificate.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func checkPeer(id string, at files, pair *tls.Certificate, authorities *Authorit
 	chain := certificates(pair)
 	leaf := chain[0]
 	if id != "" && leaf.Subject.CommonName != id && !slices.Contains(leaf.DNSNames, id) {
-		return fmt.Errorf("%s: names %v and not this node, %s: the other nodes would refuse it; issue one with that DNS name",
+		return fmt.Errorf("%s: is issued for %q, not for this node, %s: the other nodes would reject it; issue one with that DNS name",
 			at.cert, slices.Compact(append([]string{leaf.Subject.CommonName}, leaf.DNSNames...)), id)
 	}
 	intermediates := x509.NewCertPool()
@@ -136,9 +136,9 @@ func checkPeer(id string, at files, pair *tls.Certificate, authorities *Authorit
 		switch {
 		case err == nil, errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-			return fmt.Errorf("%s: not for use as a server and as a client: issue one with both extended key usages", at.cert)
+			return fmt.Errorf("%s: not valid for both server and client authentication: issue one with both extended key usages", at.cert)
 		default:
-			return fmt.Errorf("%s: not signed by an authority in %s: put the authority that signed it there first, on all nodes (%w)",
+			return fmt.Errorf("%s: not signed by a CA in %s: first add its CA to that file on all nodes (%w)",
 				at.cert, at.authorities, err)
 		}
 	}

@@ -107,7 +107,7 @@ func TestACertificateThatCanSignNothingIsToldAmongAuthorities(t *testing.T) {
 	got, err := parseAuthorities(File{Path: "ca.crt"}, append(bytes.Clone(a.pem), leaf...))
 	require.NoError(t, err)
 	require.Len(t, got.warnings, 1)
-	assert.Regexp(t, `^ca.crt: line \d+: CN=alice is no authority`, got.warnings[0])
+	assert.Regexp(t, `^ca.crt: line \d+: CN=alice is not a CA`, got.warnings[0])
 
 	block, _ := pem.Decode(leaf)
 	parsed, err := x509.ParseCertificate(block.Bytes)
@@ -144,9 +144,9 @@ func TestACertificateAndItsKeyMayShareAFile(t *testing.T) {
 	_, _, err := ReadPair(write("wrong-order.pem", a.pem, cert), write("n1.key", key))
 	assert.ErrorContains(t, err, "which must come first")
 	_, _, err = ReadPair(write("n1.crt", cert), write("n2.key", other))
-	assert.ErrorContains(t, err, "do not belong together")
+	assert.ErrorContains(t, err, "does not match the key in")
 	_, _, err = ReadPair(write("n1.crt", cert), write("no.key", cert))
-	assert.ErrorContains(t, err, "no.key: holds no private key")
+	assert.ErrorContains(t, err, "no.key: contains no private key")
 	_, _, err = ReadPair(write("n1.crt", cert), write("locked.key", bytes.ReplaceAll(key, []byte("PRIVATE"), []byte("ENCRYPTED PRIVATE"))))
 	assert.ErrorContains(t, err, "line 1: the private key is encrypted")
 }

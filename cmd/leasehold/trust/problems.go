@@ -88,7 +88,7 @@ func (k *Keeper) checkEtcdIssuer(chain []*x509.Certificate) (reason string, like
 	case k.signedBy(chain, k.peer.value().authorities):
 		reason += ", and looks like a certificate of the peer port"
 	}
-	return fmt.Sprintf("%s: this is correct only if kube-apiserver's --etcd-cafile holds its issuer, %q; otherwise replace it with one from etcd's CA",
+	return fmt.Sprintf("%s: this is correct only if kube-apiserver's --etcd-cafile contains its issuer, %q; otherwise replace it with one from etcd's CA",
 		reason, chain[0].Issuer), false
 }
 

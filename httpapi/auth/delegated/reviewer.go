@@ -22,7 +22,7 @@ const (
 	firstRetry    = 500 * time.Millisecond
 )
 
-var errNoAnswer = errors.New("no answer in time")
+var errNoAnswer = errors.New("no response in time")
 
 type (
 	digest = [sha256.Size]byte                         // of a review's spec

@@ -57,17 +57,17 @@ func Parse(data []byte, keys map[string][]byte) (*Config, error) {
 	}
 	object, kind, err := decoder().Decode(text, nil, nil)
 	if mistaken := (*json.UnmarshalTypeError)(nil); errors.As(err, &mistaken) {
-		return nil, fmt.Errorf("%s: a %s where a %s should be", mistaken.Field, mistaken.Value, inYAML(mistaken.Type.Kind()))
+		return nil, fmt.Errorf("%s: must be a %s, got %s", mistaken.Field, inYAML(mistaken.Type.Kind()), mistaken.Value)
 	}
 	if runtime.IsNotRegisteredError(err) && kind != nil {
-		return nil, fmt.Errorf("kind %q of %q: want AuthenticationConfiguration of apiserver.config.k8s.io/v1", kind.Kind, kind.GroupVersion())
+		return nil, fmt.Errorf("kind %q of %q: must be AuthenticationConfiguration of apiserver.config.k8s.io/v1", kind.Kind, kind.GroupVersion())
 	}
 	if err != nil {
 		return nil, err
 	}
 	file, ok := object.(*apiserver.AuthenticationConfiguration)
 	if !ok {
-		return nil, fmt.Errorf("it holds a %T, not an AuthenticationConfiguration", object)
+		return nil, fmt.Errorf("the file contains a %T, not an AuthenticationConfiguration", object)
 	}
 	if err := checkFilledIn(file.JWT); err != nil {
 		return nil, err
@@ -79,14 +79,14 @@ func Parse(data []byte, keys map[string][]byte) (*Config, error) {
 	for i, issuer := range file.JWT {
 		path := field.NewPath("jwt").Index(i).Child("issuer")
 		if issuer.Issuer.EgressSelectorType != "" {
-			return nil, field.Forbidden(path.Child("egressSelectorType"), "there is no egress selector here")
+			return nil, field.Forbidden(path.Child("egressSelectorType"), "egress selectors are not supported")
 		}
 		jwks, given := keys[issuer.Issuer.URL]
 		if !given {
 			continue
 		}
 		if issuer.Issuer.DiscoveryURL != "" {
-			return nil, field.Forbidden(path.Child("discoveryURL"), "the keys of this issuer are given by a file")
+			return nil, field.Forbidden(path.Child("discoveryURL"), "the keys of this issuer come from --jwks-file")
 		}
 		set, err := readKeys(jwks)
 		if err != nil {
@@ -114,7 +114,7 @@ func inYAML(kind reflect.Kind) string {
 }
 
 // ErrEmpty means that a file has no content. A script that failed may leave such a file.
-var ErrEmpty = errors.New("the file is empty, or holds nothing but blanks and comments")
+var ErrEmpty = errors.New("the file is empty, or contains only whitespace and comments")
 
 // onlyDocument returns, in JSON, the one document that a file has.
 func onlyDocument(data []byte) ([]byte, error) {
@@ -125,7 +125,7 @@ func onlyDocument(data []byte) ([]byte, error) {
 	case len(documents) == 0:
 		return nil, ErrEmpty
 	case len(documents) > 1:
-		return nil, fmt.Errorf("line %d: a second document begins: there can be only one", documents[1].Line)
+		return nil, fmt.Errorf("line %d: found a second document, but only one is allowed", documents[1].Line)
 	}
 	return documents[0].JSON, nil
 }
@@ -138,7 +138,7 @@ func checkSaysSomething(text []byte) error {
 		JWT, Anonymous any
 	}
 	if json.Unmarshal(text, &file) == nil && file.Kind == "AuthenticationConfiguration" && file.JWT == nil && file.Anonymous == nil {
-		return errors.New("it names no issuer: if no tokens are to be known by it, write jwt: []")
+		return errors.New("the file names no issuer: to accept no JWTs, write jwt: []")
 	}
 	return nil
 }

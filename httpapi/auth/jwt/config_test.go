@@ -53,11 +53,11 @@ func TestConfigurationsThatSayNothingOrTooMuchAreRefused(t *testing.T) {
 	const head = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n"
 	for _, c := range []struct{ config, keys, want string }{
 		{"# nothing\n", keys, "the file is empty"},
-		{head + "jwt:\n", keys, "it names no issuer"},
-		{oneIssuer + "---\n" + oneIssuer, keys, "line 9: a second document begins"},
+		{head + "jwt:\n", keys, "names no issuer"},
+		{oneIssuer + "---\n" + oneIssuer, keys, "line 9: found a second document"},
 		{oneIssuer + "jwt: []\n", keys, `line 7: key "jwt" already set in map`},
 		{oneIssuer, "", "keys of " + far + ": the file is empty"},
-		{oneIssuer, keys + keys, "a second document begins"},
+		{oneIssuer, keys + keys, "found a second document"},
 		{oneIssuer, `{"keys": []}`, "JSON Web Key Set with keys"},
 	} {
 		_, err := jwt.Parse([]byte(c.config), map[string][]byte{far: []byte(c.keys)})

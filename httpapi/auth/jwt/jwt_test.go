@@ -333,7 +333,7 @@ func TestAnIssuerThatHangsHindersNoOther(t *testing.T) {
 			answers <- err
 		}()
 	}
-	require.ErrorContains(t, <-answers, "too many requests wait for the keys of the issuer")
+	require.ErrorContains(t, <-answers, "too many requests are waiting for the keys of the issuer")
 	user, err := s.Authenticate(sign(t, key, claims(far, nil)))
 	require.NoError(t, err)
 	assert.Equal(t, "jane", user.Name)
@@ -360,7 +360,7 @@ func TestTokensMadeUpForAnIssuerThatHangsHinderNoGoodOnes(t *testing.T) {
 		}()
 	}
 	for range more - 64 {
-		require.ErrorContains(t, <-answers, "too many requests wait for the keys of the issuer")
+		require.ErrorContains(t, <-answers, "too many requests are waiting for the keys of the issuer")
 	}
 	for i := range 10 {
 		user, err := s.Authenticate(sign(t, key, claims(h.URL, map[string]any{"sub": fmt.Sprint("joe-", i)})))
@@ -458,7 +458,7 @@ func TestConfigurationsThatCannotBeAreRefused(t *testing.T) {
 		"no audience":        {strings.Replace(good, "[leasehold]", "[]", 1), nil, "jwt[0].issuer.audiences"},
 		"no such expression": {strings.Replace(good, "claims.hd", "claims.", 1), nil, "jwt[0].claimMappings.extra[0].valueExpression"},
 		"keys of nobody":     {good, map[string][]byte{"https://else.example": h.jwks(t)}, "https://else.example: no jwt[].issuer has this url"},
-		"keys that are none": {good, map[string][]byte{far: []byte("{}")}, "keys of https://far.example: it is no JSON Web Key Set with keys"},
+		"keys that are none": {good, map[string][]byte{far: []byte("{}")}, "keys of https://far.example: not a JSON Web Key Set with keys"},
 		"keys and a discovery": {strings.Replace(good, "    audiences", "    discoveryURL: https://b.example/x\n    audiences", 1), map[string][]byte{far: h.jwks(t)},
 			"jwt[0].issuer.discoveryURL: Forbidden"},
 	} {
@@ -470,7 +470,7 @@ func TestConfigurationsThatCannotBeAreRefused(t *testing.T) {
 	private, err := json.Marshal(jose.JSONWebKeySet{Keys: h.keys})
 	require.NoError(t, err)
 	_, err = jwt.Parse([]byte(good), map[string][]byte{far: private})
-	require.ErrorContains(t, err, `keys[0] (kid "one") is no valid public key`)
+	require.ErrorContains(t, err, `keys[0] (kid "one") is not a valid public key`)
 }
 
 func BenchmarkTokenThatIsKnown(b *testing.B) { benchmark(b, false) }

@@ -16,7 +16,7 @@ type keySet struct{ keys []jose.JSONWebKey }
 func parseKeys(data []byte) (*keySet, error) {
 	var file publishedKeys
 	if err := json.Unmarshal(data, &file); err != nil || len(file.Keys) == 0 {
-		return nil, errors.New(`it is no JSON Web Key Set with keys: want {"keys": [...]}, as the issuer's jwks_uri gives it, or "kubectl get --raw /openid/v1/jwks"`)
+		return nil, errors.New(`not a JSON Web Key Set with keys: expected {"keys": [...]}, from the issuer's jwks_uri or "kubectl get --raw /openid/v1/jwks"`)
 	}
 	set := &keySet{}
 	for i, data := range file.Keys {
@@ -28,12 +28,12 @@ func parseKeys(data []byte) (*keySet, error) {
 			return nil, fmt.Errorf("keys[%d]: %w", i, err)
 		}
 		if !key.Valid() || !key.IsPublic() {
-			return nil, fmt.Errorf("keys[%d] (kid %q) is no valid public key", i, key.KeyID)
+			return nil, fmt.Errorf("keys[%d] (kid %q) is not a valid public key", i, key.KeyID)
 		}
 		set.keys = append(set.keys, key)
 	}
 	if len(set.keys) == 0 {
-		return nil, errors.New("none of its keys can check a signature")
+		return nil, errors.New("none of its keys can verify a signature")
 	}
 	return set, nil
 }
@@ -71,7 +71,7 @@ func (s *keySet) VerifySignature(_ context.Context, token string) ([]byte, error
 		return nil, fmt.Errorf("malformed token: %w", err)
 	}
 	if len(signed.Signatures) != 1 {
-		return nil, errors.New("the token does not have one signature")
+		return nil, errors.New("the token must have exactly one signature")
 	}
 	id := signed.Signatures[0].Header.KeyID
 	for _, key := range s.keys {
@@ -82,5 +82,5 @@ func (s *keySet) VerifySignature(_ context.Context, token string) ([]byte, error
 			return payload, nil
 		}
 	}
-	return nil, errors.New("no key of the issuer has signed the token")
+	return nil, errors.New("the token is not signed by any key of the issuer")
 }

@@ -16,7 +16,7 @@ func checkFilledIn(issuers []apiserver.JWTAuthenticator) error {
 		check := func(at string, values ...string) error {
 			for _, value := range values {
 				if found := textfile.Placeholder(value); found != "" {
-					return field.Invalid(path.Child(at), value, found+" is of a template that was not filled in")
+					return field.Invalid(path.Child(at), value, found+" is a placeholder that was not filled in")
 				}
 			}
 			return nil
@@ -43,7 +43,7 @@ func (c *Config) Warnings() []string {
 	var found []string
 	for i, issuer := range c.JWT {
 		if groups := issuer.ClaimMappings.Groups; groups.Claim != "" && prefix(groups) == "" && len(issuer.UserValidationRules) == 0 {
-			found = append(found, fmt.Sprintf("jwt[%d]: %s decides who is in system:masters: give the groups a prefix, or write userValidationRules", i, issuer.Issuer.URL))
+			found = append(found, fmt.Sprintf("jwt[%d]: %s can put any user into system:masters: give the groups a prefix, or add userValidationRules", i, issuer.Issuer.URL))
 		}
 	}
 	return found

@@ -26,7 +26,7 @@ jwt:
 func TestPlaceholdersInAnAuthenticationConfigurationAreRefused(t *testing.T) {
 	for old, placeholder := range map[string]string{"login.example": "{{ .Values.host }}", "[leasehold]": "['$(CLIENT_ID)']", `prefix: "login:"`: `prefix: "${PREFIX}"`} {
 		_, err := jwt.Parse([]byte(strings.ReplaceAll(login, old, placeholder)), nil)
-		assert.ErrorContains(t, err, "is of a template that was not filled in", placeholder)
+		assert.ErrorContains(t, err, "is a placeholder that was not filled in", placeholder)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestAnIssuerThatDecidesWhoIsMasterIsWarnedOf(t *testing.T) {
 	without := strings.ReplaceAll(login, `groups, prefix: "login:"`, `groups, prefix: ""`)
 	config, err = jwt.Parse([]byte(without), nil)
 	require.NoError(t, err)
-	assert.Equal(t, []string{"jwt[0]: https://login.example decides who is in system:masters: give the groups a prefix, or write userValidationRules"}, config.Warnings())
+	assert.Equal(t, []string{"jwt[0]: https://login.example can put any user into system:masters: give the groups a prefix, or add userValidationRules"}, config.Warnings())
 	config, err = jwt.Parse([]byte(without+`  userValidationRules: [{expression: "!user.groups.exists(g, g.startsWith('system:'))"}]`), nil)
 	require.NoError(t, err)
 	assert.Empty(t, config.Warnings())
@@ -55,14 +55,14 @@ func TestKeysForOtherEndsDoNotCount(t *testing.T) {
 		return err
 	}
 	require.NoError(t, parse(others+","+string(good)))
-	require.ErrorContains(t, parse(others), "none of its keys can check a signature")
+	require.ErrorContains(t, parse(others), "none of its keys can verify a signature")
 	require.ErrorContains(t, parse(string(good)+`,{"kty":"EC","crv":"P-256","x":"MTEx","y":"MTEx"}`), "keys[1]: ")
 }
 
 func TestWrongKindsAndTypesAreToldInWordsOfTheFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration": `kind "ClusterConfiguration" of "kubeadm.k8s.io/v1beta4": want AuthenticationConfiguration of apiserver.config.k8s.io/v1`,
-		strings.ReplaceAll(login, "[leasehold]", "leasehold"):            "jwt.issuer.audiences: a string where a list should be",
+		"apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration": `kind "ClusterConfiguration" of "kubeadm.k8s.io/v1beta4": must be AuthenticationConfiguration of apiserver.config.k8s.io/v1`,
+		strings.ReplaceAll(login, "[leasehold]", "leasehold"):            "jwt.issuer.audiences: must be a list, got string",
 	} {
 		_, err := jwt.Parse([]byte(text), nil)
 		assert.EqualError(t, err, want)

@@ -20,7 +20,7 @@ import (
 // unrelated requests from being served.
 const keyWaiters = 64
 
-var errBusy = errors.New("too many requests wait for the keys of the issuer")
+var errBusy = errors.New("too many requests are waiting for the keys of the issuer")
 
 // remoteKeys verifies signatures by the keys that an issuer publishes. It fetches them in the background until it has some, and again whenever a
 // token is signed by none of them. It ignores how long the issuer's HTTP headers allow the keys to be cached: go-oidc's own key set obeys them, and
@@ -111,13 +111,13 @@ func (r *remoteKeys) renew(ctx context.Context) error {
 		}
 		if err != nil {
 			if before == nil {
-				r.logger.Warn("the keys of an issuer cannot be read", "error", err)
+				r.logger.Warn("failed to fetch the keys of a JWT issuer", "error", err)
 			}
 			r.fault.Store(&err)
 			return nil, err
 		}
 		if before != nil {
-			r.logger.Info("the keys of an issuer can be read again")
+			r.logger.Info("fetched the keys of a JWT issuer after earlier failures")
 		}
 		r.known.Store(known)
 		r.fault.Store(nil)
@@ -141,7 +141,7 @@ func (r *remoteKeys) fetch() (*keySet, error) {
 			return nil, err
 		}
 		if document.Issuer != r.issuer {
-			return nil, fmt.Errorf("%s: issuer is %q, want %q", r.discovery, document.Issuer, r.issuer)
+			return nil, fmt.Errorf("%s: issuer is %q, expected %q", r.discovery, document.Issuer, r.issuer)
 		}
 		if document.Keys == "" {
 			return nil, fmt.Errorf("%s: jwks_uri is missing", r.discovery)

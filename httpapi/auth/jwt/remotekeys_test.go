@@ -79,7 +79,7 @@ func TestOldRulesHoldWhileTheURLOfTheKeysIsDown(t *testing.T) {
 	assert.Equal(t, "new:jane", name())
 	holder.Close()
 	assert.Equal(t, 1, strings.Count(log.String(), "keys are down"), log.String())
-	assert.Contains(t, log.String(), "can be read again")
+	assert.Contains(t, log.String(), "after earlier failures")
 }
 
 func TestTheDiscoveryDocumentCanBeElsewhere(t *testing.T) {

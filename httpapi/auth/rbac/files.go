@@ -41,7 +41,7 @@ func Files(path string) ([]string, error) {
 	}
 	switch {
 	case len(files) == 0:
-		return nil, fmt.Errorf("%s: no file that ends in .yaml, .yml or .json", path)
+		return nil, fmt.Errorf("%s: contains no .yaml, .yml or .json file", path)
 	case len(files) > maxFiles:
 		return nil, fmt.Errorf("%s: more than %d files", path, maxFiles)
 	}

@@ -96,7 +96,7 @@ func (m *Manifests) addDocument(source string, text []byte, kustomization bool) 
 func (m *Manifests) addObject(source string, text []byte, usual metav1.TypeMeta) error {
 	kind := usual
 	if len(text) == 0 || text[0] != '{' {
-		return fmt.Errorf("%s: this is no object: want apiVersion, kind and metadata", source)
+		return fmt.Errorf("%s: not a Kubernetes object: expected apiVersion, kind and metadata", source)
 	}
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(text, &kind); err != nil {
 		return fmt.Errorf("%s: %w", source, err)
@@ -112,9 +112,9 @@ func (m *Manifests) addObject(source string, text []byte, usual metav1.TypeMeta)
 		m.passOver(source, kind)
 		return nil
 	case kind.APIVersion == "" && kind.Kind == "":
-		return fmt.Errorf("%s: it has neither apiVersion nor kind, so it is no object of Kubernetes", source)
+		return fmt.Errorf("%s: not a Kubernetes object: apiVersion and kind are missing", source)
 	case kind.APIVersion != rbacv1.SchemeGroupVersion.String():
-		return fmt.Errorf("%s: apiVersion %q, kind %q: want %s, and a Role, ClusterRole, RoleBinding or ClusterRoleBinding",
+		return fmt.Errorf("%s: apiVersion %q, kind %q: expected %s, and a Role, ClusterRole, RoleBinding or ClusterRoleBinding",
 			source, kind.APIVersion, kind.Kind, rbacv1.SchemeGroupVersion)
 	case isList:
 		return m.addList(source, text, metav1.TypeMeta{APIVersion: kind.APIVersion, Kind: list})
@@ -129,7 +129,7 @@ func (m *Manifests) addObject(source string, text []byte, usual metav1.TypeMeta)
 	case "ClusterRoleBinding":
 		return add(&m.ClusterRoleBindings, &rbacv1.ClusterRoleBinding{}, source, text)
 	}
-	return fmt.Errorf("%s: kind %q is none of Role, ClusterRole, RoleBinding, ClusterRoleBinding%s", source, kind.Kind, meant(kind.Kind, kinds))
+	return fmt.Errorf("%s: kind %q is not Role, ClusterRole, RoleBinding or ClusterRoleBinding%s", source, kind.Kind, meant(kind.Kind, kinds))
 }
 
 func (m *Manifests) addList(source string, text []byte, usual metav1.TypeMeta) error {
@@ -165,7 +165,7 @@ func decode(text []byte, into any) error {
 	strict, err := kjson.UnmarshalStrict(text, into)
 	var mistaken *json.UnmarshalTypeError
 	if errors.As(err, &mistaken) && mistaken.Type.Kind() == reflect.String {
-		return fmt.Errorf("%s: a %s where a text should be: put it in quotes", mistaken.Field, mistaken.Value)
+		return fmt.Errorf("%s: must be a string, got %s: put it in quotes", mistaken.Field, mistaken.Value)
 	}
 	if err != nil {
 		return err

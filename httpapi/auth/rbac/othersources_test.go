@@ -37,12 +37,12 @@ func TestRightsThatAToolWouldMakeAreWarnedOf(t *testing.T) {
 	require.NoError(t, m.Add("rbac/kustomization.yaml", []byte("namePrefix: my-\nresources: [role.yaml]")))
 	require.NoError(t, m.Add("rbac/role.yaml", []byte(elector)))
 	require.NoError(t, m.Add("rbac/template.yaml", []byte("apiVersion: template.openshift.io/v1\nkind: Template\nobjects: []")))
-	require.ErrorContains(t, m.Add("rbac/values.yaml", []byte("resources: {}")), "values.yaml: document at line 1: it has neither apiVersion nor kind")
+	require.ErrorContains(t, m.Add("rbac/values.yaml", []byte("resources: {}")), "values.yaml: document at line 1: not a Kubernetes object: apiVersion and kind are missing")
 	p, err := New(m)
 	require.NoError(t, err)
 	assert.Equal(t, []string{
-		`rbac/kustomization.yaml: document at line 1: rights that are made of this Kustomization do not count: use the output of "kubectl kustomize DIR"`,
-		`rbac/template.yaml: document at line 1: rights that are made of this Template do not count: use the output of "oc process -f FILE"`,
+		`rbac/kustomization.yaml: document at line 1: roles and bindings that this Kustomization generates are ignored: use the output of "kubectl kustomize DIR"`,
+		`rbac/template.yaml: document at line 1: roles and bindings that this Template generates are ignored: use the output of "oc process -f FILE"`,
 	}, p.Warnings())
 }
 
@@ -59,7 +59,7 @@ func TestPlaceholdersInRightsAreRefused(t *testing.T) {
 		require.NoError(t, m.Add("x.yaml", []byte(head+text)))
 		_, err := New(m)
 		assert.ErrorContains(t, err, want, text)
-		assert.ErrorContains(t, err, "is of a template that was not filled in", text)
+		assert.ErrorContains(t, err, "is a placeholder that was not filled in", text)
 	}
 	policy(t, head+"kind: ClusterRole\nmetadata: {name: x, annotations: {description: 'for {{ user }} of ${HOME}'}}")
 }
@@ -80,5 +80,5 @@ rules: [{apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [
 	assert.Empty(t, policy(t, strings.Replace(whole, "LABEL", "true", 1)).Warnings())
 	warnings := policy(t, strings.Replace(whole, "LABEL", "false", 1)).Warnings()
 	require.Len(t, warnings, 1)
-	assert.Contains(t, warnings[0], `ClusterRole "whole": its own rules do not count beside its aggregationRule`)
+	assert.Contains(t, warnings[0], `ClusterRole "whole": its aggregationRule replaces its own rules`)
 }

@@ -263,7 +263,7 @@ func checkAll[T metav1.Object](manifests []Manifest[T], kind string, validate fu
 			faults = append(faults, fmt.Errorf("%s: %s %q: %w", m.Source, kind, name, fault))
 		}
 		if first, twice := seen[name]; twice {
-			faults = append(faults, fmt.Errorf("%s: %s %q is in %s too", m.Source, kind, name, first))
+			faults = append(faults, fmt.Errorf("%s: %s %q is also defined in %s", m.Source, kind, name, first))
 		}
 		seen[name] = m.Source
 	}

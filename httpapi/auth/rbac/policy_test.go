@@ -226,24 +226,24 @@ func TestFaultyManifestsAreRefusedWithTheirPlace(t *testing.T) {
 		return head + "kind: RoleBinding\nmetadata: {name: b, namespace: ns}\nroleRef: {kind: Role, name: r}\n" + rest
 	}
 	for name, c := range map[string]struct{ text, want string }{
-		"a name that YAML takes for false": {binding("subjects: [{kind: User, name: no}]"), "subjects.name: a bool where a text should be: put it in quotes"},
+		"a name that YAML takes for false": {binding("subjects: [{kind: User, name: no}]"), "subjects.name: must be a string, got bool: put it in quotes"},
 		"no yaml":                          {"a: [", "x.yaml: line 1: "},
-		"no object":                        {"\n[]", "x.yaml: document at line 2: this is no object"},
+		"no object":                        {"\n[]", "x.yaml: document at line 2: not a Kubernetes object"},
 		"unknown field":                    {role("rules: [{verb: [get], apiGroups: [a], resources: [b]}]"), `unknown field "rules[0].verb"`},
 		"field in other case":              {role("Rules: []"), `unknown field "Rules"`},
 		"field twice":                      {role("rules: []\nrules: []"), "already"},
-		"mistyped kind":                    {head + "kind: Rolebinding", `kind "Rolebinding" is none of`},
-		"old version":                      {"apiVersion: rbac.authorization.k8s.io/v1alpha1\nkind: Role", "want rbac.authorization.k8s.io/v1"},
+		"mistyped kind":                    {head + "kind: Rolebinding", `kind "Rolebinding" is not Role`},
+		"old version":                      {"apiVersion: rbac.authorization.k8s.io/v1alpha1\nkind: Role", "expected rbac.authorization.k8s.io/v1"},
 		"version of before with others":    {"apiVersion: v1\nkind: ServiceAccount\n---\napiVersion: rbac.authorization.k8s.io/v1alpha1\nkind: RoleList", "line 4: apiVersion \"rbac.authorization.k8s.io/v1alpha1\""},
-		"kind of several":                  {head + "kind: RoleBindings", `kind "RoleBindings" is none of Role, ClusterRole, RoleBinding, ClusterRoleBinding: did you mean "RoleBinding"?`},
+		"kind of several":                  {head + "kind: RoleBindings", `kind "RoleBindings" is not Role, ClusterRole, RoleBinding or ClusterRoleBinding: did you mean "RoleBinding"?`},
 		"mistyped group":                   {"apiVersion: rbac.authorisation.k8s.io/v1\nkind: RoleBindng", `apiVersion "rbac.authorisation.k8s.io/v1"`},
 		"group left out":                   {"apiVersion: v1\nkind: ClusterRole", `apiVersion "v1", kind "ClusterRole"`},
-		"version left out":                 {"apiVersion: rbac.authorization.k8s.io\nkind: Role", `want rbac.authorization.k8s.io/v1`},
-		"group of OpenShift":               {"apiVersion: authorization.openshift.io/v1\nkind: RoleBinding", `want rbac.authorization.k8s.io/v1`},
+		"version left out":                 {"apiVersion: rbac.authorization.k8s.io\nkind: Role", `expected rbac.authorization.k8s.io/v1`},
+		"group of OpenShift":               {"apiVersion: authorization.openshift.io/v1\nkind: RoleBinding", `expected rbac.authorization.k8s.io/v1`},
 		"mistyped list":                    {"apiVersion: v1\nkind: list\nitems: []", `kind "list"`},
 		"no kind":                          {"apiVersion: v1\nmetadata: {name: a}", `kind ""`},
-		"null":                             {"null", "this is no object"},
-		"item of nothing":                  {"apiVersion: v1\nkind: List\nitems: [null]", "items[0]: this is no object"},
+		"null":                             {"null", "not a Kubernetes object"},
+		"item of nothing":                  {"apiVersion: v1\nkind: List\nitems: [null]", "items[0]: not a Kubernetes object"},
 		"no namespace":                     {head + "kind: Role\nmetadata: {name: r}", "metadata.namespace: Required value"},
 		"no name":                          {head + "kind: ClusterRole\nmetadata: {}", "metadata.name: Required value"},
 		"bad name":                         {head + "kind: ClusterRole\nmetadata: {name: a/b}", "metadata.name: Invalid value"},
@@ -264,7 +264,7 @@ func TestFaultyManifestsAreRefusedWithTheirPlace(t *testing.T) {
 		"account of another group": {binding("subjects: [{kind: ServiceAccount, name: x, apiGroup: rbac.authorization.k8s.io}]"), "subjects[0].apiGroup: Unsupported value"},
 		"account of nowhere": {head + "kind: ClusterRoleBinding\nmetadata: {name: b}\nroleRef: {kind: ClusterRole, name: r}\nsubjects: [{kind: ServiceAccount, name: x}]",
 			"subjects[0].namespace: Required value"},
-		"twice":     {role("") + "\n---\n" + role(""), `x.yaml: document at line 6: Role "ns/r" is in x.yaml: document at line 1 too`},
+		"twice":     {role("") + "\n---\n" + role(""), `x.yaml: document at line 6: Role "ns/r" is also defined in x.yaml: document at line 1`},
 		"in a list": {"apiVersion: v1\nkind: List\nitems:\n- {apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: r}}", "x.yaml: document at line 1: items[0]"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -282,7 +282,7 @@ func TestFaultyManifestsAreRefusedWithTheirPlace(t *testing.T) {
 func TestFilesOfADirectory(t *testing.T) {
 	dir := t.TempDir()
 	_, err := Files(dir)
-	require.ErrorContains(t, err, "no file that ends in .yaml, .yml or .json")
+	require.ErrorContains(t, err, "contains no .yaml, .yml or .json file")
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "..data", "x.yaml"), 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "sub.yaml"), 0o755))
 	for _, name := range []string{"b.json", "a.yaml", "c.yml", "README.md", ".hidden.yaml"} {

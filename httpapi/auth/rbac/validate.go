@@ -28,7 +28,7 @@ func validateMeta(meta metav1.Object, namespaced bool) field.ErrorList {
 	found = append(found, filledIn(path.Child("name"), meta.GetName())...)
 	switch {
 	case namespaced && meta.GetNamespace() == "":
-		found = append(found, field.Required(path.Child("namespace"), "kubectl would take it from -n or the context, and kustomize from its own file; here it must be written"))
+		found = append(found, field.Required(path.Child("namespace"), "must be set in the file, since there is no default from -n, a context or kustomize"))
 	case textfile.Placeholder(meta.GetNamespace()) != "":
 		found = append(found, filledIn(path.Child("namespace"), meta.GetNamespace())...)
 	case namespaced:
@@ -155,7 +155,7 @@ func validateSubjects(subjects []rbacv1.Subject, namespaced bool) field.ErrorLis
 func filledIn(path *field.Path, values ...string) field.ErrorList {
 	for _, value := range values {
 		if found := textfile.Placeholder(value); found != "" {
-			return field.ErrorList{field.Invalid(path, value, found+" is of a template that was not filled in")}
+			return field.ErrorList{field.Invalid(path, value, found+" is a placeholder that was not filled in")}
 		}
 	}
 	return nil

@@ -36,7 +36,7 @@ func (m *Manifests) warnings(all *Manifests) []string {
 	aggregation := newAggregation(all.ClusterRoles)
 	for _, one := range m.ClusterRoles {
 		if one.Object.AggregationRule != nil && aggregation.overruled(one.Object) {
-			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its own rules do not count beside its aggregationRule, and the roles that this finds give less: add those roles, or take the aggregationRule out", one.Source, one.Object.Name))
+			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its aggregationRule replaces its own rules, and the selected roles grant less: add the missing roles, or remove the aggregationRule", one.Source, one.Object.Name))
 		}
 		found = append(found, ruleWarnings(one.Source, fmt.Sprintf("ClusterRole %q", one.Object.Name), one.Object.Rules)...)
 	}
@@ -51,7 +51,7 @@ func (m *Manifests) warnings(all *Manifests) []string {
 	look := func(source, binding, namespace string, ref *rbacv1.RoleRef, subjects []rbacv1.Subject) {
 		for i, subject := range subjects {
 			if strings.TrimSpace(subject.Name) != subject.Name || strings.ContainsFunc(subject.Name, isInvisible) {
-				found = append(found, fmt.Sprintf("%s: %s: subjects[%d]: the name %+q has a blank or an invisible character that hardly any user has", source, binding, i, subject.Name))
+				found = append(found, fmt.Sprintf("%s: %s: subjects[%d]: the name %+q contains surrounding whitespace or an invisible character, so it probably matches no user", source, binding, i, subject.Name))
 			}
 		}
 		if known.has(ref.Kind, namespace, ref.Name) || slices.Contains(elsewhere, ref.Name) {
@@ -61,7 +61,7 @@ func (m *Manifests) warnings(all *Manifests) []string {
 		if missing++; missing <= maxHints {
 			hint = known.hint(ref.Kind, namespace, ref.Name)
 		}
-		found = append(found, fmt.Sprintf("%s: %s gives no right, since there is no %s %q%s", source, binding, ref.Kind, ref.Name, hint))
+		found = append(found, fmt.Sprintf("%s: %s grants no permissions because there is no %s %q%s", source, binding, ref.Kind, ref.Name, hint))
 	}
 	for _, one := range m.RoleBindings {
 		namespace := one.Object.Namespace
@@ -137,7 +137,7 @@ func ruleFaults(rule *rbacv1.PolicyRule) []string {
 	}
 	if !mine {
 		if slices.Contains(rule.Resources, leases) && slices.Contains(rule.APIGroups, "") {
-			found = append(found, fmt.Sprintf(`leases are of the API group %q, and not of ""`, leasesGroup))
+			found = append(found, fmt.Sprintf(`leases are in the API group %q, not in ""`, leasesGroup))
 		}
 		return found
 	}
@@ -163,11 +163,11 @@ func ruleFaults(rule *rbacv1.PolicyRule) []string {
 		if guess := nearest(verb, leaseVerbs); guess != "" {
 			found = append(found, fmt.Sprintf("there is no verb %q: did you mean %q?", verb, guess))
 		} else if !theirs {
-			found = append(found, fmt.Sprintf("the verb %q means nothing for Leases: they have %s", verb, strings.Join(leaseVerbs, ", ")))
+			found = append(found, fmt.Sprintf("the verb %q does not apply to Leases: use one of %s", verb, strings.Join(leaseVerbs, ", ")))
 		}
 	}
 	if len(rule.ResourceNames) > 0 && slices.Contains(rule.Verbs, "create") {
-		found = append(found, "create gives no right beside resourceNames, since an object has no name yet: put it into a rule of its own")
+		found = append(found, "create has no effect with resourceNames, because a new object has no name yet: put it in a separate rule")
 	}
 	return found
 }

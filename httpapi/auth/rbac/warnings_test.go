@@ -16,14 +16,14 @@ func TestRulesThatMeanNothingAreWarnedOf(t *testing.T) {
 		"{apiGroups: [cordination.k8s.io], resources: [leases], verbs: [get]}":                                      `there is no API group "cordination.k8s.io": did you mean "coordination.k8s.io"?`,
 		"{apiGroups: [coordination.k8s.io/v1], resources: [leases], verbs: [get]}":                                  `there is no API group "coordination.k8s.io/v1": did you mean "coordination.k8s.io"?`,
 		"{apiGroups: [coordination], resources: [leases], verbs: [get]}":                                            `there is no API group "coordination": did you mean "coordination.k8s.io"?`,
-		"{apiGroups: [''], resources: [configmaps, leases], verbs: [get]}":                                          `leases are of the API group "coordination.k8s.io", and not of ""`,
+		"{apiGroups: [''], resources: [configmaps, leases], verbs: [get]}":                                          `leases are in the API group "coordination.k8s.io", not in ""`,
 		"{apiGroups: [coordination.k8s.io], resources: [lease], verbs: [get]}":                                      `there is no resource "lease" in coordination.k8s.io: did you mean "leases"?`,
 		"{apiGroups: ['', coordination.k8s.io], resources: [configmaps, Lease], verbs: [get]}":                      `there is no resource "Lease" in coordination.k8s.io: did you mean "leases"?`,
 		"{apiGroups: [coordination.k8s.io], resources: [configmaps], verbs: [get]}":                                 `there is no resource "configmaps" in coordination.k8s.io`,
-		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [read]}":                                    `the verb "read" means nothing for Leases: they have get, list, watch, create, update, patch, delete, deletecollection`,
+		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [read]}":                                    `the verb "read" does not apply to Leases: use one of get, list, watch, create, update, patch, delete, deletecollection`,
 		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [updaet]}":                                  `there is no verb "updaet": did you mean "update"?`,
 		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [GET]}":                                     `there is no verb "GET": did you mean "get"?`,
-		"{apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [scheduler], verbs: [get, create]}": "create gives no right beside resourceNames, since an object has no name yet: put it into a rule of its own",
+		"{apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [scheduler], verbs: [get, create]}": "create has no effect with resourceNames, because a new object has no name yet: put it in a separate rule",
 		"{nonResourceURLs: [/metrics], verbs: [get]}":                                                               "",
 	} {
 		p := policy(t, "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: r}\nrules:\n- "+rule)
@@ -66,10 +66,10 @@ metadata: {name: e}
 roleRef: {kind: ClusterRole, name: leasehold:operators}
 `)
 	assert.Equal(t, []string{
-		`x.yaml: document at line 6: items[0]: RoleBinding "prod/a" gives no right, since there is no Role "elector": did you mean "electors"?`,
-		`x.yaml: document at line 6: items[1]: RoleBinding "prod/b" gives no right, since there is no Role "view": there is a ClusterRole of that name`,
-		`x.yaml: document at line 6: items[2]: RoleBinding "dev/c" gives no right, since there is no Role "electors"`,
-		`x.yaml: document at line 6: items[3]: RoleBinding "dev/d": subjects[1]: the name "bob\u200b" has a blank or an invisible character that hardly any user has`,
-		`x.yaml: document at line 15: ClusterRoleBinding "e" gives no right, since there is no ClusterRole "leasehold:operators": did you mean "leasehold:operator"?`,
+		`x.yaml: document at line 6: items[0]: RoleBinding "prod/a" grants no permissions because there is no Role "elector": did you mean "electors"?`,
+		`x.yaml: document at line 6: items[1]: RoleBinding "prod/b" grants no permissions because there is no Role "view": there is a ClusterRole of that name`,
+		`x.yaml: document at line 6: items[2]: RoleBinding "dev/c" grants no permissions because there is no Role "electors"`,
+		`x.yaml: document at line 6: items[3]: RoleBinding "dev/d": subjects[1]: the name "bob\u200b" contains surrounding whitespace or an invisible character, so it probably matches no user`,
+		`x.yaml: document at line 15: ClusterRoleBinding "e" grants no permissions because there is no ClusterRole "leasehold:operators": did you mean "leasehold:operator"?`,
 	}, p.Warnings())
 }
