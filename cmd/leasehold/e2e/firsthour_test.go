@@ -48,6 +48,17 @@ func TestFirstHour(t *testing.T) {
 	r.await("! "+lock, func(out string) bool { return strings.Contains(out, "forbidden") })
 }
 
+func TestPrintedStepsReplaceADeadNodeAtItsAddress(t *testing.T) {
+	t.Parallel()
+	r := follow(t)
+	r.stops[0]()
+	r.runPrinted("leasehold init --join " + devtest.Loopback(7443) + " --replace n1")
+	r.await("leasehold cluster members --kubeconfig admin.kubeconfig", func(out string) bool {
+		return strings.Contains(out, "\nn4 ") && !strings.Contains(out, "\nn1 ")
+	})
+	assert.NotContains(t, r.run("cat admin.kubeconfig"), "node-1")
+}
+
 // elect lets client-go's elector and a manager of controller-runtime lead with no rights but those of a lock.
 func (r *reader) elect() {
 	r.run("leasehold kubeconfig --user elector --lock one,two -n elections")
@@ -72,20 +83,23 @@ func follow(t *testing.T) *reader {
 	port := devtest.Ports(t)
 	address := devtest.Loopback
 	r := &reader{t: t, dir: t.TempDir(), places: strings.NewReplacer(address(7443), address(port), address(7444), address(port+1), address(7445), address(port+2))}
-	steps, err := r.command(documented(t, manual+"install.md", "## Without the package")[0]).Output()
-	require.NoError(t, err)
+	r.runPrinted(documented(t, manual+"install.md", "## Without the package")[0])
+	require.Len(t, r.stops, 3)
+	return r
+}
+
+// runPrinted runs a command, and then the steps that it prints.
+func (r *reader) runPrinted(command string) {
+	r.t.Helper()
+	steps, err := r.command(command).Output()
+	require.NoError(r.t, err)
 	for step := range strings.Lines(string(steps)) {
-		switch {
-		case strings.Contains(step, "leasehold serve"):
+		if strings.Contains(step, "leasehold serve") {
 			r.serve(step)
-		case strings.HasPrefix(step, "until "): // it would never give up
-			r.await(strings.TrimPrefix(strings.Split(step, ";")[0], "until "), func(out string) bool { return strings.HasPrefix(out, "well: all 3") })
-		default:
+		} else {
 			r.run(step)
 		}
 	}
-	require.Len(t, r.stops, 3)
-	return r
 }
 
 func (r *reader) command(text string) *exec.Cmd {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,16 +30,34 @@ type address struct {
 	port int
 }
 
+// sshUser matches the user names that need no quoting in a shell, and that ssh cannot take for an option.
+var sshUser = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]*$`)
+
+// parseHost reads a node's address, which may follow USER@. As in ssh, the last @ counts.
+func parseHost(text string) (user string, at address, err error) {
+	if i := strings.LastIndex(text, "@"); i >= 0 {
+		if user, text = text[:i], text[i+1:]; !sshUser.MatchString(user) {
+			return "", at, errSSHUser(user)
+		}
+	}
+	at, err = parseAddress(text, apiPort)
+	return user, at, err
+}
+
+func errSSHUser(user string) error {
+	return fmt.Errorf("invalid SSH user %q: must start with a letter, digit or '_', and contain only those, '.', '-' and '@'", user)
+}
+
 // parseAddress reads HOST, HOST:PORT, an IPv6 address, or [IPv6]:PORT.
 func parseAddress(text string, usualPort int) (address, error) {
 	a := address{host: text, port: usualPort}
 	if strings.ContainsAny(text, "/@,") {
-		return a, fmt.Errorf("%q: give one name or address, without scheme, user or path", text)
+		return a, fmt.Errorf("invalid host %q: must be a single HOST or HOST:PORT, not a URL or a list", text)
 	}
 	if host, port, err := net.SplitHostPort(text); err == nil {
 		number, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || number == 0 {
-			return a, fmt.Errorf("%q: the port is not between 1 and 65535", text)
+			return a, fmt.Errorf("invalid host %q: the port must be between 1 and 65535", text)
 		}
 		a = address{host, int(number)}
 	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
@@ -46,7 +65,7 @@ func parseAddress(text string, usualPort int) (address, error) {
 	}
 	if ip, err := netip.ParseAddr(a.host); err == nil {
 		if ip = ip.Unmap(); ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
-			return a, fmt.Errorf("%q is no address by which other hosts can reach one host", text)
+			return a, fmt.Errorf("invalid host %q: must be a unicast address without a zone that other hosts can connect to", text)
 		}
 		a.host = ip.String()
 		return a, nil
@@ -55,7 +74,7 @@ func parseAddress(text string, usualPort int) (address, error) {
 	labels := strings.Split(a.host, ".")
 	tooLong := slices.ContainsFunc(labels, func(label string) bool { return len(label) > validation.DNS1123LabelMaxLength })
 	if tooLong || len(validation.IsDNS1123Subdomain(a.host)) > 0 || strings.Trim(labels[len(labels)-1], "0123456789") == "" {
-		return a, fmt.Errorf("%q is neither a DNS name nor an address", text)
+		return a, fmt.Errorf("invalid host %q: must be a DNS name or an IP address", text)
 	}
 	return a, nil
 }

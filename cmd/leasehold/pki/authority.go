@@ -39,7 +39,7 @@ type Authority struct {
 func OpenAuthority(files KeyPair) (*Authority, error) {
 	pair, certPEM, err := trust.ReadPair(files.Cert, files.Key)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: make an authority with leasehold pki init, or name your own", err)
+		return nil, fmt.Errorf("%w; run this command where you ran leasehold init or specify --dir, create a CA with leasehold pki init, or use your own CA", err)
 	}
 	if err != nil {
 		return nil, err
@@ -52,9 +52,9 @@ func authorityOf(files KeyPair, pair *tls.Certificate, certPEM []byte) (*Authori
 	a := &Authority{files: files, cert: pair.Leaf, key: pair.PrivateKey, pem: certPEM}
 	switch {
 	case !a.cert.IsCA:
-		return nil, fmt.Errorf("%s: not the certificate of an authority (basic constraints, CA)", files.Cert)
+		return nil, fmt.Errorf("%s is not a CA certificate: its basic constraints lack CA:TRUE", files.Cert)
 	case a.cert.KeyUsage != 0 && a.cert.KeyUsage&x509.KeyUsageCertSign == 0:
-		return nil, fmt.Errorf("%s: its key usage does not let it sign certificates", files.Cert)
+		return nil, fmt.Errorf("%s cannot sign certificates: its key usage lacks keyCertSign", files.Cert)
 	}
 	for _, der := range pair.Certificate {
 		cert, err := x509.ParseCertificate(der)
@@ -82,9 +82,9 @@ func (a *Authority) Issue(template x509.Certificate, days int, now time.Time) (c
 	if template.NotAfter.After(a.cert.NotAfter) {
 		ends, left := a.cert.NotAfter.UTC().Format(time.RFC3339), int(a.cert.NotAfter.Sub(now)/day)
 		if left < 1 {
-			return nil, nil, fmt.Errorf("%s is valid only until %s: renew it, or use another authority", a.files.Cert, ends)
+			return nil, nil, fmt.Errorf("CA %s is valid only until %s; renew it, or use another CA", a.files.Cert, ends)
 		}
-		return nil, nil, fmt.Errorf("--days: %s ends at %s, and what it signs with it: give at most %d", a.files.Cert, ends, left)
+		return nil, nil, fmt.Errorf("--days: the certificate would outlive CA %s, which expires at %s; specify at most %d", a.files.Cert, ends, left)
 	}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	cert, key, err = signNew(template, a.cert, a.key, now)
@@ -142,7 +142,7 @@ func signNew(template x509.Certificate, parent *x509.Certificate, signer crypto.
 func sign(template x509.Certificate, public crypto.PublicKey, parent *x509.Certificate, signer crypto.PrivateKey, now time.Time) ([]byte, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("serial number: %w", err)
+		return nil, fmt.Errorf("failed to generate a serial number: %w", err)
 	}
 	template.SerialNumber = serial
 	template.NotBefore = now.Add(-time.Hour) // for clocks that are behind

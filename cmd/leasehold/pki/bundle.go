@@ -18,6 +18,8 @@ import (
 //go:embed operators.yaml
 var firstRights []byte
 
+const packageDataDir = "/var/lib/leasehold"
+
 // bundle is the archive for one host, to be unpacked in /etc. It has no entries for the directories leasehold and leasehold-proxy, so
 // they keep the owner and mode that the package gave them.
 type bundle struct {
@@ -91,7 +93,7 @@ func (b *bundle) addConfiguration(serverCA []byte) {
 }
 
 func (b *bundle) proxyFlags(listen address, ca string) string {
-	return fmt.Sprintf("--listen %s --ca-file %s --backends %s", listen, ca, b.site.list(func(n siteNode) string { return n.API.String() }))
+	return fmt.Sprintf("--listen %s --ca-file %s --backends %s", listen, ca, b.site.backends())
 }
 
 func (b *bundle) serveYAML() []byte {
@@ -109,7 +111,7 @@ func (b *bundle) serveYAML() []byte {
 		set("data-dir", b.at("data"))
 		set("identity", b.node.ID) // the default, the machine's name, may be that of another node too
 	} else {
-		set("data-dir", "/var/lib/leasehold")
+		set("data-dir", packageDataDir)
 	}
 	set("listen", api.listener())
 	set("advertise-url", api.url())

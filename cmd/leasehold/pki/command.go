@@ -21,10 +21,26 @@ const (
 func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "pki",
-		Short: "Make the authorities of a cluster and the certificates of its nodes and users",
-		Args:  cobra.NoArgs,
+		Short: "Create and renew CAs and certificates",
+		Long: `Create and renew the CAs of a cluster and the certificates of its nodes and users.
+
+For a new cluster, use "leasehold init", which creates all certificates and the configuration in one step. Use "pki init", "pki node"
+and "pki user" only if you write the configuration yourself.
+
+Certificates expire after one year by default. To renew them, run these in the directory where you ran "leasehold init":
+
+  leasehold pki renew                        all nodes
+  leasehold pki node --id ID --force         one node
+  leasehold kubeconfig --user NAME --force   one client`,
+		Example: `  # Renew the certificates of all nodes
+  leasehold pki renew
+
+  # Create the CAs and the certificates of one node, without leasehold init
+  leasehold pki init
+  leasehold pki node --id n1 --name host1`,
+		Args: cobra.NoArgs,
 	}
-	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiUserCommand(), pkiSecretsCommand())
+	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiBundleCommand(), pkiUserCommand(), pkiSecretsCommand())
 	return command
 }
 
@@ -40,17 +56,17 @@ type pkiPlace struct {
 
 func (p *pkiPlace) register(flags *pflag.FlagSet, days int) {
 	p.registerAuthorities(flags)
-	flags.IntVar(&p.days, "days", days, "validity of new certificates in days; unless given, --force keeps the former validity")
+	flags.IntVar(&p.days, "days", days, "validity of new certificates, in days; if not set, --force keeps the previous validity")
 	flags.BoolVar(&p.force, "force", false, "replace existing files, keeping their owners and modes")
 }
 
 func (p *pkiPlace) registerAuthorities(flags *pflag.FlagSet) {
-	flags.StringVar(&p.dir, "dir", "pki", "directory of the authorities ca and peer-ca, each .crt and .key")
-	flags.StringVar(&p.ca.Cert, "ca-cert", "", "existing CA certificate for servers and clients, instead of the one in --dir, PEM")
-	flags.StringVar(&p.ca.Key, "ca-key", "", "key of --ca-cert, PEM")
+	flags.StringVar(&p.dir, "dir", "pki", "directory with the CAs (ca.crt, ca.key, peer-ca.crt, peer-ca.key)")
+	flags.StringVar(&p.ca.Cert, "ca-cert", "", "PEM file of your own CA for servers and clients, instead of the one in --dir")
+	flags.StringVar(&p.ca.Key, "ca-key", "", "PEM file with the private key of --ca-cert")
 	if !p.withoutPeers {
-		flags.StringVar(&p.peerCA.Cert, "peer-ca-cert", "", "existing CA certificate for peers, instead of the one in --dir, PEM")
-		flags.StringVar(&p.peerCA.Key, "peer-ca-key", "", "key of --peer-ca-cert, PEM")
+		flags.StringVar(&p.peerCA.Cert, "peer-ca-cert", "", "PEM file of your own CA for peers, instead of the one in --dir")
+		flags.StringVar(&p.peerCA.Key, "peer-ca-key", "", "PEM file with the private key of --peer-ca-cert")
 	}
 	p.flags = flags
 }
@@ -59,11 +75,11 @@ func (p *pkiPlace) registerAuthorities(flags *pflag.FlagSet) {
 func (p *pkiPlace) validate() error {
 	switch {
 	case p.days < 1 || p.days > maxDays:
-		return fmt.Errorf("--days: %d is not between 1 and %d", p.days, maxDays)
+		return fmt.Errorf("--days: %d is out of range: must be between 1 and %d", p.days, maxDays)
 	case (p.ca.Cert == "") != (p.ca.Key == ""):
-		return errors.New("--ca-cert and --ca-key belong together: give both or none")
+		return errors.New("--ca-cert and --ca-key must be specified together")
 	case (p.peerCA.Cert == "") != (p.peerCA.Key == ""):
-		return errors.New("--peer-ca-cert and --peer-ca-key belong together: give both or none")
+		return errors.New("--peer-ca-cert and --peer-ca-key must be specified together")
 	}
 	return nil
 }
@@ -84,7 +100,7 @@ func (p *pkiPlace) peers(clients *Authority) (*Authority, error) {
 	}
 	peers, err := OpenAuthority(at)
 	if err == nil && peers.same(clients) {
-		err = fmt.Errorf("%s: the nodes need an authority of their own, not that of the clients: any client could pose as a node", at.Cert)
+		err = fmt.Errorf("%s is also the client CA, so any client could impersonate a node; use a separate CA for peers", at.Cert)
 	}
 	return peers, err
 }
@@ -93,8 +109,19 @@ func pkiInitCommand() *cobra.Command {
 	var place pkiPlace
 	command := &cobra.Command{
 		Use:   "init",
-		Short: "Make two certificate authorities: one for servers and clients, one for peers",
-		Args:  cobra.NoArgs,
+		Short: "Create only the two CAs of a cluster",
+		Long: `Create the two CAs of a cluster in --dir: ca signs server and client certificates, and peer-ca signs those that the nodes use
+with each other. Continue with "leasehold pki node" for each node.
+
+To set up a new cluster, use "leasehold init" instead: it also creates the certificates and configuration of the nodes.
+
+--force replaces the CAs with new ones, which existing nodes and clients do not trust. It does not renew them.`,
+		Example: `  # Create the CAs in ./pki
+  leasehold pki init
+
+  # Create the next CAs for a rotation
+  leasehold pki init --dir next`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := place.validate(); err != nil {
 				return err
@@ -118,7 +145,7 @@ func pkiInitCommand() *cobra.Command {
 				out.pair(files, cert, key)
 			}
 			if len(out.files) == 0 {
-				return errors.New("both authorities are your own: there is nothing to make")
+				return errors.New("nothing to create: --ca-cert and --peer-ca-cert already provide both CAs")
 			}
 			return out.tell(cmd)
 		},

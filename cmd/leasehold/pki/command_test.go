@@ -137,22 +137,22 @@ func TestWhatCannotBeIssuedIsRefusedByName(t *testing.T) {
 	carol, encrypted := filepath.Join(pki, "users", "carol"), filepath.Join(dir, "encrypted.key")
 	require.NoError(t, os.WriteFile(encrypted, []byte("-----BEGIN ENCRYPTED PRIVATE KEY-----\nMIGH\n-----END ENCRYPTED PRIVATE KEY-----\n"), 0o600))
 	for want, args := range map[string][]string{
-		"--days: 0":                {"pki", "user", "--user", "alice", "--days", "0"},
-		"give at most 29":          {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", own.Key},
-		"--ca-cert and --ca-key":   {"pki", "user", "--user", "alice", "--ca-cert", own.Cert},
-		"--user: is required":      {"pki", "user"},
-		"--group: cannot be empty": {"pki", "user", "--user", "alice", "--group", ""},
-		"--out: is required":       {"pki", "user", "--user", "../alice"},
-		"--name: is required":      {"pki", "node", "--id", "n1"},
-		`--name: "a b"`:            {"pki", "node", "--id", "n1", "--name", "a b"},
-		`--id: "../n1"`:            {"pki", "node", "--id", "../n1", "--name", "host1"},
-		`--id: ""`:                 {"pki", "node", "--name", "host1"},
-		"authority of their own":   {"pki", "node", "--id", "n1", "--name", "host1", "--peer-ca-cert", pki + "/ca.crt", "--peer-ca-key", pki + "/ca.key"},
-		"not the certificate of":   {"pki", "user", "--user", "alice", "--ca-cert", carol + ".crt", "--ca-key", carol + ".key"},
-		"do not belong together":   {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", pki + "/ca.key"},
-		"is encrypted":             {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", encrypted},
-		"--server: is required":    {"kubeconfig", "--user", "alice"},
-		"not an https URL":         {"kubeconfig", "--user", "alice", "--server", "http://host1:7443"},
+		"--days: 0":                 {"pki", "user", "--user", "alice", "--days", "0"},
+		"specify at most 29":        {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", own.Key},
+		"--ca-cert and --ca-key":    {"pki", "user", "--user", "alice", "--ca-cert", own.Cert},
+		"--user is required":        {"pki", "user"},
+		"--group must not be empty": {"pki", "user", "--user", "alice", "--group", ""},
+		"--out is required":         {"pki", "user", "--user", "../alice"},
+		"--name is required":        {"pki", "node", "--id", "n1"},
+		`--name: "a b"`:             {"pki", "node", "--id", "n1", "--name", "a b"},
+		`--id: "../n1"`:             {"pki", "node", "--id", "../n1", "--name", "host1"},
+		`--id: ""`:                  {"pki", "node", "--name", "host1"},
+		"separate CA for peers":     {"pki", "node", "--id", "n1", "--name", "host1", "--peer-ca-cert", pki + "/ca.crt", "--peer-ca-key", pki + "/ca.key"},
+		"not a CA certificate":      {"pki", "user", "--user", "alice", "--ca-cert", carol + ".crt", "--ca-key", carol + ".key"},
+		"do not belong together":    {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", pki + "/ca.key"},
+		"is encrypted":              {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", encrypted},
+		"--server is required":      {"kubeconfig", "--user", "alice"},
+		"not an https URL":          {"kubeconfig", "--user", "alice", "--server", "http://host1:7443"},
 	} {
 		before := len(contentsOf(t, dir))
 		_, err := program.Run(t, append(args, "--dir", pki)...)

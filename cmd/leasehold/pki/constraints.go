@@ -15,7 +15,7 @@ import (
 // An authority, or one above it, may be limited to some names and usages. Signing ignores such limits and only clients apply them, so
 // this file asks crypto/x509 what a client would say.
 
-var errNameNotAllowed = errors.New("may not sign the name")
+var errNameNotAllowed = errors.New("is not permitted to sign the name")
 
 // verify checks a certificate up to the highest authority in the file, for each of its usages.
 func (a *Authority) verify(leaf *x509.Certificate, now time.Time) error {
@@ -73,7 +73,7 @@ func (a *Authority) explain(template x509.Certificate, rejected error, now time.
 	if a.try(x509.Certificate{}, now) == nil {
 		for _, usage := range template.ExtKeyUsage {
 			if a.try(x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{usage}}, now) != nil {
-				return fmt.Errorf("%s may not sign for %s: its extended key usages, or those of an authority above it, leave that out", a.files.Cert, usageNames[usage])
+				return fmt.Errorf("%s is not permitted to sign for %s: its extended key usages, or those of a parent CA, exclude that usage", a.files.Cert, usageNames[usage])
 			}
 		}
 		for _, name := range namesIn(&template) {
@@ -82,7 +82,7 @@ func (a *Authority) explain(template x509.Certificate, rejected error, now time.
 			}
 		}
 	}
-	return fmt.Errorf("%s: clients would reject what it signs: %w", a.files.Cert, rejected)
+	return fmt.Errorf("clients would reject certificates signed by %s: %w", a.files.Cert, rejected)
 }
 
 var usageNames = map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "servers (serverAuth)", x509.ExtKeyUsageClientAuth: "clients (clientAuth)"}
@@ -107,6 +107,6 @@ func (a *Authority) leaveOutLoopback(server *x509.Certificate, given []string, n
 
 func (a *Authority) tellLeftOut(out io.Writer, names []string) {
 	if len(names) > 0 {
-		fmt.Fprintf(out, "left out, since %s may not sign them: %s\n", a.files.Cert, strings.Join(names, ", "))
+		fmt.Fprintf(out, "omitted names that %s is not permitted to sign: %s\n", a.files.Cert, strings.Join(names, ", "))
 	}
 }

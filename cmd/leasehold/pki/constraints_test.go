@@ -74,8 +74,8 @@ func TestLimitedAuthoritySignsOnlyWhatClientsAccept(t *testing.T) {
 				flags := limitedAuthority(t, at, c.limit)
 				for _, command := range [][]string{{"init"}, {"pki", "node", "--id", "n2", "--name"}} {
 					_, err := program.Run(t, append(append(command, c.refused), flags...)...)
-					require.ErrorContains(t, err, `may not sign the name "`+c.refused+`"`)
-					assert.Contains(t, program.Messages(t, append(append(command, c.good), flags...)...), "left out, since own.crt")
+					require.ErrorContains(t, err, `is not permitted to sign the name "`+c.refused+`"`)
+					assert.Contains(t, program.Messages(t, append(append(command, c.good), flags...)...), "omitted names that own.crt")
 				}
 				for _, id := range []string{"n1", "n2"} {
 					cert, err := readCertificate(filepath.Join("pki", id, "server.crt"))
@@ -89,10 +89,10 @@ func TestLimitedAuthoritySignsOnlyWhatClientsAccept(t *testing.T) {
 
 func TestAuthorityThatCannotVouchIsRefused(t *testing.T) {
 	for want, limit := range map[string]func(*x509.Certificate){
-		"may not sign for clients": func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} },
-		"may not sign for servers": func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} },
-		"too many intermediates":   func(c *x509.Certificate) { c.MaxPathLenZero = true },
-		"expired":                  func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
+		"is not permitted to sign for clients": func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} },
+		"is not permitted to sign for servers": func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth} },
+		"too many intermediates":               func(c *x509.Certificate) { c.MaxPathLenZero = true },
+		"expired":                              func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) },
 	} {
 		t.Chdir(t.TempDir())
 		_, err := program.Run(t, append([]string{"init", "host1"}, limitedAuthority(t, "root", limit)...)...)
@@ -104,7 +104,7 @@ func TestAuthorityThatCannotVouchIsRefused(t *testing.T) {
 }
 
 func TestAuthorityNearItsEndNamesTheRemedy(t *testing.T) {
-	for left, want := range map[time.Duration]string{-time.Minute: "use another authority", time.Hour: "use another authority", 50 * time.Hour: "give at most 2"} {
+	for left, want := range map[time.Duration]string{-time.Minute: "use another CA", time.Hour: "use another CA", 50 * time.Hour: "specify at most 2"} {
 		t.Chdir(t.TempDir())
 		flags := limitedAuthority(t, "own", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(left) })
 		_, err := program.Run(t, append([]string{"init", "host1"}, flags...)...)

@@ -23,6 +23,8 @@ import (
 const (
 	adminFile  = "admin.kubeconfig"
 	kubeadmPKI = "/etc/kubernetes/pki"
+
+	copySettings = "if you changed serve.yaml or the RBAC files in rights/ on the other nodes, make the same changes on this host before it starts"
 )
 
 // installation is one run of init.
@@ -32,9 +34,11 @@ type installation struct {
 	kubeadm   string // kubeadm's directory of certificates, or ""
 	noPackage bool
 	join      bool
+	replace   string // ID of a node
 
 	site    *site
 	members []siteNode // those of site that were there before
+	former  *siteNode  // the one that is replaced, or nil; it is in neither site nor members
 	trusted *separation
 	out     output
 	notes   []string // for standard error, once the files are written
@@ -44,32 +48,56 @@ type installation struct {
 func InitCommand() *cobra.Command {
 	var i installation
 	command := &cobra.Command{
-		Use:   "init HOST[:PORT]...",
-		Short: "Make all files of a new cluster: a bundle for each host, and the administrator's kubeconfig",
-		Long: `Make all files of a new cluster, and print the commands that start it.
+		Use:   "init [USER@]HOST[:PORT]...",
+		Short: "Create a cluster, or add or replace a node",
+		Long: `Generate the certificates and configuration of a new cluster, and print the commands that start it. Specify 3 or 5 hosts.
+init does not contact them: run the printed commands yourself. It writes:
 
-HOST.tar has the certificates of a host, its serve.yaml, the configuration of its balancer and a directory for rights.
-admin.kubeconfig may do everything. The keys of the authorities stay in --dir. No file is ever replaced, and no host is contacted.
+  HOST.tar          bundle with the certificates and configuration of a host
+  admin.kubeconfig  credentials of an administrator with all permissions
+  pki/              CA keys and the list of nodes; keep it, and keep it secret
 
-A node serves clients at PORT, by default 7443, and the other nodes at PORT+100.`,
-		Example: "  leasehold init host1 host2 host3 --name leases.example.org",
+By default, the printed commands need sudo and the leasehold package (.deb or .rpm) on each host. With --no-package they need only the
+leasehold binary in PATH, and any user can run them.
+
+A node serves clients on PORT (default 7443) and the other nodes on PORT+100. USER is used only in the printed ssh and scp commands.
+
+To add a node, run "leasehold init --join HOST" in the same directory as the first time.
+
+To replace a failed node, on a new host or on the same one, find its ID with "leasehold cluster members" and run this in that directory:
+
+  leasehold init --join HOST --replace ID
+
+Then run the printed commands. They remove the old member, start a node with a new ID, and update the load balancers and admin.kubeconfig.
+A majority of the nodes must be running; otherwise see "leasehold snapshot restore".
+
+To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, use "leasehold pki init".`,
+		Example: `  # Create a cluster on three hosts that have the package
+  leasehold init root@host1 root@host2 root@host3
+
+  # Create a cluster on this machine, without the package or root
+  leasehold init --no-package 127.0.0.1:7443 127.0.0.1:7444 127.0.0.1:7445
+
+  # Replace the failed node n3 with a node on host4
+  leasehold init --join host4 --replace n3`,
 		RunE: func(cmd *cobra.Command, hosts []string) error {
 			return i.run(hosts, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &i.balancers, "name", "NAME[:PORT] of a balancer in front of the nodes, by default at port 7493; kubeconfigs get the first")
-	flags.StringVar(&i.kubeadm, "kubeadm", "", "add what a move of Leases from kubeadm's etcd needs; --kubeadm=DIR names kubeadm's certificates")
+	setting.List(flags, &i.balancers, "name", "NAME[:PORT] of a load balancer in front of the nodes, on port 7493 if omitted; kubeconfigs use the first")
+	flags.StringVar(&i.kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = kubeadmPKI
-	flags.BoolVar(&i.noPackage, "no-package", false, "make bundles that any user can unpack and run in any directory")
-	flags.BoolVar(&i.join, "join", false, "make bundles for further nodes of the cluster in --dir")
+	flags.BoolVar(&i.noPackage, "no-package", false, "create bundles that run without the package, systemd or root, in any directory")
+	flags.BoolVar(&i.join, "join", false, "add the hosts to the existing cluster in --dir")
+	flags.StringVar(&i.replace, "replace", "", "ID of the node that HOST replaces; implies --join")
 	i.place.registerAuthorities(flags)
-	flags.IntVar(&i.place.days, "days", certificateDays, "validity of the nodes' and the administrator's certificates in days")
+	flags.IntVar(&i.place.days, "days", certificateDays, "validity of the node and admin certificates, in days")
 	return command
 }
 
 func (i *installation) run(hosts []string, stdout, stderr io.Writer) error {
-	i.out.remedy = "init replaces no file: use another directory, or remove what no cluster uses"
+	i.out.remedy = "init does not overwrite files: use another directory, or delete them if no cluster uses them"
 	if err := i.place.validate(); err != nil {
 		return err
 	}
@@ -98,30 +126,35 @@ func (i *installation) run(hosts []string, stdout, stderr io.Writer) error {
 // plan sets site and members.
 func (i *installation) plan(hosts []string) (err error) {
 	if len(hosts) == 0 {
-		return errors.New("name the hosts, as in: leasehold init host1 host2 host3")
+		return errors.New("no hosts specified; for example: leasehold init host1 host2 host3")
 	}
 	if i.place.dir == "" {
-		return errors.New("--dir: cannot be empty")
+		return errors.New("--dir must not be empty")
 	}
+	replacing := i.place.flags.Changed("replace")
+	if replacing && len(hosts) > 1 {
+		return errors.New("--replace takes exactly one host; replace one node at a time")
+	}
+	i.join = i.join || replacing
 	if i.site, err = readSite(i.place.dir); err != nil {
 		return err
 	}
 	switch {
 	case i.join && i.site == nil:
-		return fmt.Errorf("--join: there is no %s, which init writes for a new cluster; leasehold pki node makes the certificates of any other", filepath.Join(i.place.dir, siteFile))
+		return errNoSite(i.place.dir)
 	case i.join && (len(i.balancers) > 0 || i.noPackage && !i.site.NoPackage):
-		return fmt.Errorf("--join: takes --name and --no-package from %s", filepath.Join(i.place.dir, siteFile))
+		return fmt.Errorf("--name and --no-package cannot be used with --join, which reads them from %s", filepath.Join(i.place.dir, siteFile))
 	case i.join:
 		i.members = slices.Clone(i.site.Nodes)
 		i.recallKubeadm()
 	case i.site != nil || hasNodes(i.place.dir):
-		return fmt.Errorf("%s belongs to a cluster already, and nothing was changed: init --join adds a node, pki node --force renews one, "+
-			"and a second cluster needs a directory of its own", i.place.dir)
+		return fmt.Errorf("%s already belongs to a cluster, so nothing was changed; use --join to add a node, --replace to replace one, "+
+			"leasehold pki bundle to re-create a lost bundle, or another directory for a second cluster", i.place.dir)
 	default:
 		i.site = &site{NoPackage: i.noPackage}
 	}
 	if i.kubeadm != "" && i.site.NoPackage {
-		return errors.New("--kubeadm: needs the package's services, so it cannot go with --no-package")
+		return errors.New("--kubeadm cannot be used with --no-package, because it needs the package's systemd services")
 	}
 	if i.site.Kubeadm = ""; i.kubeadm != "" && i.kubeadm != kubeadmPKI {
 		if i.site.Kubeadm, err = filepath.Abs(i.kubeadm); err != nil {
@@ -135,17 +168,46 @@ func (i *installation) plan(hosts []string) (err error) {
 		}
 		i.site.Balancers = append(i.site.Balancers, at)
 	}
+	if replacing {
+		former, others, err := i.site.split(i.replace, i.place.dir)
+		if err != nil {
+			return fmt.Errorf("--replace: %w", err)
+		}
+		if len(others) == 0 {
+			return fmt.Errorf("--replace: %s is the only node, so there is no cluster to join; see leasehold snapshot restore", former.ID)
+		}
+		i.former, i.members = &former, others
+	}
 	if count := len(i.members) + len(hosts); count > maxNodes {
-		return fmt.Errorf("%d hosts: give at most %d, usually 3 or 5", count, maxNodes)
+		return fmt.Errorf("too many hosts (%d): specify at most %d, usually 3 or 5", count, maxNodes)
 	}
 	for _, text := range hosts {
-		at, err := parseAddress(text, apiPort)
-		if err != nil {
+		if err := i.addHost(text); err != nil {
 			return err
 		}
-		i.site.add(at, i.place.dir)
+	}
+	if replacing { // only now, so that the new node got another ID
+		i.site.Nodes = slices.DeleteFunc(i.site.Nodes, func(node siteNode) bool { return node.ID == i.replace })
 	}
 	return i.site.validate()
+}
+
+func (i *installation) addHost(text string) error {
+	user, at, err := parseHost(text)
+	if err != nil {
+		return err
+	}
+	for _, member := range i.members {
+		if member.API.sameHost(at) && (member.API.port == at.port || !i.site.NoPackage) {
+			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+
+				"if only its bundle is lost, see leasehold pki bundle --help", member.API, member.ID)
+		}
+	}
+	if i.former != nil && i.former.API.sameHost(at) {
+		user = cmp.Or(user, i.former.SSHUser)
+	}
+	i.site.add(user, at, i.place.dir)
+	return nil
 }
 
 // recallKubeadm sets kubeadm as for the first nodes, unless the flag is given. The site does not note the default, so that v0.3.1 can read it.
@@ -241,15 +303,15 @@ func (i *installation) addEtcdPort(b *bundle, server x509.Certificate) error {
 	}
 	data, err := smallfile.Read(files.Cert)
 	if err != nil {
-		return fmt.Errorf("%w: run this as root on a control plane host, or give --kubeadm=DIR", err)
+		return fmt.Errorf("%w; run this command as root on a control plane host, or specify --kubeadm=DIR", err)
 	}
 	etcdCAs := certificatesIn(data)
 	if len(etcdCAs) == 0 {
-		return fmt.Errorf("%s holds no certificate", files.Cert)
+		return fmt.Errorf("%s contains no certificate", files.Cert)
 	}
 	by := i.trusted.users.by
 	if !exists(files.Key) {
-		i.note(fmt.Sprintf("there is no %s, so %s signs for the etcd ports: give kube-apiserver an --etcd-cafile with both authorities\n", files.Key, by.files.Cert))
+		i.note(fmt.Sprintf("%s does not exist, so %s signs the certificates of the etcd ports; put both CAs in kube-apiserver's --etcd-cafile\n", files.Key, by.files.Cert))
 	} else if by, err = OpenAuthority(files); err != nil {
 		return err
 	}
@@ -273,10 +335,18 @@ func (i *installation) write() error {
 	}
 	path := filepath.Join(i.place.dir, siteFile)
 	if i.join {
+		again := output{force: true}
+		if i.former != nil { // the bundle of the replaced node is of no more use
+			name := (&bundle{node: *i.former}).fileName()
+			if k := slices.IndexFunc(i.out.files, func(file outputFile) bool { return file.path == name }); k >= 0 {
+				again.files = append(again.files, i.out.files[k])
+				i.out.files = slices.Delete(i.out.files, k, k+1)
+			}
+		}
+		again.public(path, noted)
 		if err := i.out.write(); err != nil {
 			return err
 		}
-		again := output{force: true, files: []outputFile{{path, noted, 0o644}}}
 		if err := again.write(); err != nil {
 			i.out.takeBack(i.out.files)
 			return err
@@ -307,22 +377,25 @@ func (i *installation) tell(out io.Writer, bundles []*bundle) {
 	for _, b := range bundles {
 		fmt.Fprintf(out, "wrote %s, with the keys of node %s\n", b.fileName(), b.node.ID)
 		if b.node.API.port < firstFreePort {
-			fmt.Fprintf(out, "warning: node %s needs CAP_NET_BIND_SERVICE for port %d: see docs/operations/service.md\n", b.node.ID, b.node.API.port)
+			fmt.Fprintf(out, "warning: node %s needs CAP_NET_BIND_SERVICE for port %d; see docs/operations/service.md\n", b.node.ID, b.node.API.port)
 		}
 	}
+	if i.former != nil {
+		fmt.Fprintf(out, "replaced %s with %s in %s\n", i.former.ID, bundles[0].node.ID, filepath.Join(i.place.dir, siteFile))
+	}
 	if i.join {
-		fmt.Fprintln(out, "if the other nodes have further settings or files of rights, give a new node the same before it starts")
+		fmt.Fprintln(out, copySettings)
 	} else {
-		fmt.Fprintf(out, "wrote %s, which may do everything, and %s: keep that secret, new clients and renewals need it\n", adminFile, i.place.dir)
+		fmt.Fprintf(out, "wrote %s, which has all permissions\nwrote %s, with the CA keys; keep it secret, and keep it for new clients, new nodes and renewals\n", adminFile, i.place.dir)
 	}
 	fmt.Fprint(out, strings.Join(i.notes, ""))
 	switch count := len(i.site.Nodes); {
 	case count < 3:
-		fmt.Fprintln(out, "warning: with fewer than 3 nodes, the cluster stops when any one fails")
+		fmt.Fprintln(out, "warning: with fewer than 3 nodes, the cluster is unavailable if any node fails")
 	case count%2 == 0:
-		fmt.Fprintf(out, "warning: %d nodes survive no more failures than %d\n", count, count-1)
+		fmt.Fprintf(out, "warning: %d nodes tolerate no more failures than %d; use an odd number\n", count, count-1)
 	}
 	if len(i.site.Balancers) == 0 && len(i.site.Nodes) > 1 && i.kubeadm == "" && !i.join {
-		fmt.Fprintln(out, withoutBalancer)
+		fmt.Fprintln(out, i.site.withoutBalancer())
 	}
 }

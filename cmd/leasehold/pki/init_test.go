@@ -115,35 +115,40 @@ func TestHostsOfEveryFormReachCertificatesSettingsAndSteps(t *testing.T) {
 func TestInitRefusesBadInputAndWritesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
-		"":                                 "name the hosts",
-		"a b A.":                           "a:7443 is given twice",
-		"fd00::1 fd00:0::1":                "given twice",
-		"10.0.0.1 ::ffff:10.0.0.1":         "given twice",
-		"a:1000 a:2000":                    "--no-package allows more",
-		"a:1000 a:1100 --no-package":       "also uses the ports",
-		"localhost 127.0.0.1 --no-package": "given twice",
-		"a b c --name b:7543":              "--name: b:7543 is a port of a node",
-		"localhost --name 127.0.0.1:7443":  "is a port of a node",
+		"":                                 "no hosts specified",
+		"a b A.":                           "duplicate host a:7443",
+		"fd00::1 fd00:0::1":                "duplicate host",
+		"10.0.0.1 ::ffff:10.0.0.1":         "duplicate host",
+		"a:1000 a:2000":                    "use --no-package",
+		"a:1000 a:1100 --no-package":       "also uses PORT+100",
+		"localhost 127.0.0.1 --no-package": "duplicate host",
+		"a b c --name b:7543":              "--name: b:7543 is used by a node",
+		"localhost --name 127.0.0.1:7443":  "is used by a node",
 		"a --name https://lb":              "--name",
-		"a,b,c":                            "give one name",
-		"root@a":                           "give one name",
-		"https://a":                        "give one name",
-		"../a":                             "give one name",
-		"a;b":                              "neither",
-		"*.a":                              "neither",
-		"10.0.0.256":                       "neither",
-		strings.Repeat("a", 64):            "neither",
-		"0.0.0.0":                          "no address",
-		"fe80::1%eth0":                     "no address",
+		"a,b,c":                            "single HOST",
+		"@a":                               "invalid SSH user",
+		"-- -oX@a":                         "invalid SSH user",
+		"$(x)@a":                           "invalid SSH user",
+		"root@":                            "must be a DNS name",
+		"root@a me@a":                      "duplicate host",
+		"a --name root@lb":                 "--name",
+		"https://a":                        "single HOST",
+		"../a":                             "single HOST",
+		"a;b":                              "must be a DNS name",
+		"*.a":                              "must be a DNS name",
+		"10.0.0.256":                       "must be a DNS name",
+		strings.Repeat("a", 64):            "must be a DNS name",
+		"0.0.0.0":                          "unicast address",
+		"fe80::1%eth0":                     "unicast address",
 		"a:0":                              "port",
 		"a:65500":                          "port",
 		"localhost b c":                    "loopback",
 		"a --name b_c":                     "--name",
 		"a --dir=":                         "--dir",
 		"a --days 0":                       "--days",
-		"a --join":                         "there is no pki/cluster.yaml",
+		"a --join":                         "pki/cluster.yaml does not exist",
 		"a --kubeadm=missing":              "missing/etcd/ca.crt",
-		"a --kubeadm --no-package":         "cannot go with",
+		"a --kubeadm --no-package":         "cannot be used with",
 		strings.Repeat("a ", maxNodes+1):   "at most",
 	} {
 		_, err := program.Run(t, strings.Fields("init "+line)...)
@@ -170,8 +175,9 @@ func TestInitNeverReplacesAFileOrSharesAuthoritiesBetweenClusters(t *testing.T) 
 	run(t, "pki node --dir byhand --id first --name x")
 	before := filesHere(t)
 	for line, want := range map[string]string{
-		"a b c": "a cluster already", "d e f": "a cluster already", "d --dir byhand": "a cluster already",
-		"d --dir second": "admin.kubeconfig", "a --join": "given twice",
+		"a b c": "already belongs to a cluster", "d e f": "already belongs to a cluster", "d --dir byhand": "already belongs to a cluster",
+		"d --dir second": "admin.kubeconfig", "a --join": "use --replace n1", "a:8443 --join": "use --replace n1",
+		"d --replace n9": "which lists n1 (a:7443), n2", "d --replace=": "is not in", "d e --replace n1": "exactly one host", "b --replace n1": "already node n2",
 	} {
 		_, err := program.Run(t, strings.Fields("init "+line)...)
 		require.ErrorContains(t, err, want)
@@ -209,7 +215,7 @@ func TestRenewedKubeconfigFollowsAReplacedNode(t *testing.T) {
 	require.NoError(t, os.WriteFile(adminFile, []byte(switched), 0o600))
 	run(t, "kubeconfig --user admin --force")
 	servers, _, _ := viewOf(t, "admin")
-	assert.Equal(t, map[string]string{"cluster": "a:7443", "node-1": "a:7443", "node-2": "c:7443", "node-3": "d:7443"}, servers)
+	assert.Equal(t, map[string]string{"cluster": "a:7443", "node-1": "a:7443", "node-3": "c:7443", "node-4": "d:7443"}, servers)
 }
 
 func TestLaterCommandsGoOnFromInit(t *testing.T) {
@@ -223,7 +229,7 @@ func TestLaterCommandsGoOnFromInit(t *testing.T) {
 	assert.Equal(t, string(fileData(t, "pki/peer-ca.crt")), files["leasehold/peer-ca.crt"])
 	run(t, "kubeconfig --user admin --force")
 	servers, _, groups := viewOf(t, "admin")
-	assert.Subset(t, servers, map[string]string{"cluster": "lb:7493", "node-4": "d:7443"})
+	assert.Subset(t, servers, map[string]string{"cluster": "lb:7493", "node-5": "d:7443"})
 	assert.Equal(t, []string{"system:masters"}, groups)
 }
 
@@ -253,6 +259,9 @@ func TestKubeconfigOfALockHasItsRightsItsNamespaceAndAllNodes(t *testing.T) {
 		{"--force --lock two,three -n prod", "prod", "team system:leasehold:lock:prod:two system:leasehold:lock:prod:three"},
 		{"--force", "prod", "team system:leasehold:lock:prod:two system:leasehold:lock:prod:three"},
 		{"--force --lock four", "prod", "team system:leasehold:lock:prod:four"},
+		{"--force --lock dev/five", "dev", "team system:leasehold:lock:dev:five"},
+		{"--force --lock prod/six,seven", "dev", "team system:leasehold:lock:prod:six system:leasehold:lock:dev:seven"},
+		{"--force --lock prod/eight -n prod", "prod", "team system:leasehold:lock:prod:eight"},
 	} {
 		run(t, "kubeconfig --user u "+step.flags)
 		servers, namespace, groups := viewOf(t, "u")
@@ -261,12 +270,14 @@ func TestKubeconfigOfALockHasItsRightsItsNamespaceAndAllNodes(t *testing.T) {
 		assert.ElementsMatch(t, strings.Fields(step.groups), groups)
 	}
 	_, err := program.Run(t, strings.Fields("kubeconfig --user u --force -n dev")...)
-	assert.ErrorContains(t, err, "give --lock too")
+	assert.ErrorContains(t, err, "specify --lock too")
 	run(t, "kubeconfig --user u --force -n prod")
-	for _, flags := range []string{"--lock=", "--lock a:b", "--lock prod/a", "--lock *", "--lock a -n a:b"} {
+	for _, flags := range []string{"--lock=", "--lock a:b", "--lock prod/a -n dev", "--lock *", "--lock a -n a:b"} {
 		_, err := program.Run(t, strings.Fields("kubeconfig --user v "+flags)...)
 		assert.Error(t, err, flags)
 	}
+	_, err = program.Run(t, "kubeconfig", "--user", "v", "--lock", "Nightly_Backup")
+	assert.ErrorContains(t, err, `try "nightly-backup"`)
 	assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "v"), "403")
 }
 

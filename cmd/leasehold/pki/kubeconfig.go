@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/util/validation"
 	certutil "k8s.io/client-go/util/cert"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/leasename"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
@@ -29,14 +29,28 @@ func KubeconfigCommand() *cobra.Command {
 		namespace string
 	)
 	command := &cobra.Command{
-		Use:   "kubeconfig --user NAME [--lock LEASE]... [--group GROUP]... [--server URL]...",
-		Short: "Write a kubeconfig with a new client certificate in it",
-		Long: `Write a kubeconfig with a new client certificate in it, signed by the authority that init or pki init made.
+		Use:   "kubeconfig --user NAME [--lock [NAMESPACE/]LEASE]...",
+		Short: "Create or renew the kubeconfig of a client",
+		Long: `Write NAME.kubeconfig with a new client certificate. Run this command where you ran "leasehold init", or specify --dir, and then
+copy the file to the client. To get a certificate and key as separate files, use "leasehold pki user" instead.
 
-With --lock the certificate carries the rights to hold that Lease and no other. The nodes need no file and no restart for it.
+--lock names a Lease that the client may hold: the name that you pass to "leasehold lock". Use one Lease for each job. The client is
+denied access to all other Leases. The certificate carries this permission, so the nodes need no change.
 
-The servers are those that init noted in --dir, unless --server names others. The current context, cluster, is the balancer or
-the first server. Each node also has a context of its own, node-1 and so on, by which leasehold's commands reach the others.`,
+To renew the certificate, which expires after one year by default, run the command again with --user and --force. This keeps the locks,
+groups and namespace, updates the list of nodes, and replaces the file atomically. A running "leasehold lock" reloads the file
+automatically. On another host, copy the file next to the old one and rename it.
+
+The servers are those that init recorded in --dir, unless you specify --server. The current context, "cluster", points to the load
+balancer or the first server. Each node also has its own context, such as node-2 for n2, which leasehold commands use to fail over.`,
+		Example: `  # Create backup.kubeconfig for a job that runs under "leasehold lock backup"
+  leasehold kubeconfig --user backup --lock backup
+
+  # Renew its certificate
+  leasehold kubeconfig --user backup --force
+
+  # Create a kubeconfig for another administrator, valid for 30 days
+  leasehold kubeconfig --user alice --group system:masters --days 30`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := who.validate(); err != nil {
@@ -61,11 +75,10 @@ the first server. Each node also has a context of its own, node-1 and so on, by 
 			if err != nil {
 				return err
 			}
-			namespace = cmp.Or(namespace, former.namespace)
-			if len(locks) > 0 {
-				namespace = cmp.Or(namespace, "default")
+			if cmd.Flags().Changed("lock") && len(locks) == 0 {
+				return errors.New("--lock must not be empty")
 			}
-			if who.locks, err = lockGroups(namespace, locks, cmd.Flags().Changed("lock")); err != nil {
+			if who.locks, namespace, err = lockGroups(locks, namespace, former.namespace); err != nil {
 				return err
 			}
 			cert, key, by, err := place.issueTo(&who, former.cert, cmd.ErrOrStderr())
@@ -75,7 +88,7 @@ the first server. Each node also has a context of its own, node-1 and so on, by 
 			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.groups, func(group string) bool {
 				return strings.HasPrefix(group, rbac.LockGroupPrefix) && !strings.HasPrefix(group, rbac.LockGroup(namespace, ""))
 			}) {
-				return fmt.Errorf("--namespace: %s has locks in another namespace: give --lock too; nothing was changed", file)
+				return fmt.Errorf("--namespace: %s has locks in another namespace, so nothing was changed; specify --lock too", file)
 			}
 			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.pem, who.user, cert, key)
 			if err != nil {
@@ -85,46 +98,55 @@ the first server. Each node also has a context of its own, node-1 and so on, by 
 			if err := out.tell(cmd); err != nil {
 				return err
 			}
-			if made, err := certutil.ParseCertsPEM(cert); err == nil && len(who.locks) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "the certificate expires on %s: renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
+			if made, err := certutil.ParseCertsPEM(cert); err == nil && (len(who.locks) > 0 || former.cert != nil) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "the certificate expires on %s; renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
 			}
 			if len(who.groups)+len(who.locks) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "this user gets 403 for every Lease until a file of the nodes' --rbac-path names it; --lock LEASE --force gives it a lock without one")
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until a binding in the nodes' --rbac-path names it; "+
+					"to let it hold a Lease, run this command again with --lock LEASE --force")
 			}
 			if noted != nil && len(noted.Nodes) > 1 && contexts[0].URL == noted.Nodes[0].url() {
-				fmt.Fprintln(cmd.ErrOrStderr(), withoutBalancer)
+				fmt.Fprintln(cmd.ErrOrStderr(), noted.withoutBalancer())
 			}
 			return nil
 		},
 	}
 	who.register(command.Flags())
-	setting.List(command.Flags(), &servers, "server", "https URL of the balancer or of a node's API; the first is the current context's (default those that init noted or, with --force, those of the file that is replaced)")
-	setting.List(command.Flags(), &locks, "lock", "name of a Lease that the user may hold (default, with --force and without --group, those of the certificate that is replaced)")
-	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default that of the file that is replaced, or else default)")
+	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; the first is used for the current context "+
+		"(default the servers that init recorded or, with --force, the previous ones)")
+	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
+		"(default the previous locks, with --force and without --group)")
+	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one with --force, else \"default\")")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
 	place.register(command.Flags(), certificateDays)
 	return command
 }
 
-const withoutBalancer = "there is no balancer: leasehold's commands use any node, but kubectl and client libraries only the first; " +
-	"while that is down, give kubectl --context node-2"
-
-// lockGroups returns the groups that may hold these Leases.
-func lockGroups(namespace string, locks []string, given bool) (groups []string, err error) {
-	if namespace != "" && len(validation.IsDNS1123Label(namespace)) > 0 {
-		return nil, fmt.Errorf("--namespace: %q is not valid: use up to 63 lower-case letters, digits and dashes", namespace)
+// lockGroups returns the groups that may hold these Leases, and the namespace of the contexts: that of the flag or the former file, unless
+// no Lease is in it.
+func lockGroups(locks []string, flag, former string) (groups []string, namespace string, err error) {
+	namespace = cmp.Or(flag, former)
+	if err := leasename.CheckNamespace(namespace); err != nil {
+		return nil, "", fmt.Errorf("--namespace: %w", err)
 	}
-	if given && len(locks) == 0 {
-		return nil, errors.New("--lock: cannot be empty")
+	if len(locks) == 0 {
+		return nil, namespace, nil
 	}
+	namespace = cmp.Or(namespace, "default")
+	var homes []string
 	for _, lock := range locks {
-		if len(validation.IsDNS1123Subdomain(lock)) > 0 {
-			return nil, fmt.Errorf("--lock: %q is no name of a Lease: use up to 253 lower-case letters, digits, dashes and dots, and --namespace for its namespace", lock)
+		home, name, err := leasename.Parse(lock, flag)
+		if err != nil {
+			return nil, "", fmt.Errorf("--lock: %w", err)
 		}
-		groups = append(groups, rbac.LockGroup(namespace, lock))
+		home = cmp.Or(home, namespace)
+		homes, groups = append(homes, home), append(groups, rbac.LockGroup(home, name))
+	}
+	if !slices.Contains(homes, namespace) {
+		namespace = homes[0]
 	}
 	slices.Sort(groups)
-	return slices.Compact(groups), nil
+	return slices.Compact(groups), namespace, nil
 }
 
 // chooseServers returns the contexts for the URLs of --server, or else those of the former file, or else those of the site, which may
@@ -147,6 +169,9 @@ func chooseServers(given []string, former []kubeconfig.Server, noted *site) (cho
 	byHand := func(s kubeconfig.Server) bool { return s.Name != "cluster" && !strings.HasPrefix(s.Name, "node-") }
 	ours := slices.ContainsFunc(chosen, noted.hasNode) || len(chosen) == 1 && noted.serves(chosen[0])
 	if i := slices.IndexFunc(chosen, func(s kubeconfig.Server) bool { return s.Name == "cluster" }); i >= 0 && ours && !slices.ContainsFunc(chosen, byHand) {
+		if noted.hasLost(chosen[i], chosen) {
+			return noted.contexts(noted.url()), nil
+		}
 		return noted.contexts(chosen[i].URL), nil
 	}
 	return chosen, nil
@@ -154,7 +179,7 @@ func chooseServers(given []string, former []kubeconfig.Server, noted *site) (cho
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {
 	if len(servers) == 0 {
-		return nil, errors.New("--server: is required, unless --dir is the directory that leasehold init made")
+		return nil, errors.New("--server is required, unless you run this command where you ran leasehold init or specify its --dir")
 	}
 	contexts := []kubeconfig.Server{{Name: "cluster", URL: servers[0]}}
 	for i, server := range servers {

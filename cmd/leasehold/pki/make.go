@@ -176,7 +176,7 @@ func fresh(cert *x509.Certificate, now time.Time) bool {
 func writeCertificate(path string, template x509.Certificate, key *ecdsa.PrivateKey, parent *x509.Certificate, signer crypto.PrivateKey, now time.Time) (*x509.Certificate, error) {
 	der, err := sign(template, key.Public(), parent, signer, now)
 	if err != nil {
-		return nil, fmt.Errorf("sign %s: %w", path, err)
+		return nil, fmt.Errorf("failed to sign %s: %w", path, err)
 	}
 	if err := writePEM(path, "CERTIFICATE", der); err != nil {
 		return nil, err

@@ -10,33 +10,50 @@ import (
 const (
 	kubeadmPatches = "/etc/kubernetes/patches"
 	copyEtcdClient = "sudo install -o leasehold -m 600 " + kubeadmPKI + "/apiserver-etcd-client.crt " + kubeadmPKI + "/apiserver-etcd-client.key /etc/leasehold/etcd/"
+	waitForCluster = "leasehold status --kubeconfig " + adminFile + " --wait 1m"
 )
 
-// tellSteps prints what to do with the bundles, as a shell script. Its comments have no quotes or brackets: an interactive zsh does
-// not take them for comments.
+// tellSteps prints what to do with the bundles, as a shell script. Its comments have no quotes, lone brackets or operators: an
+// interactive zsh does not take them for comments.
 func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 	line := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
-	if len(i.members) == 1 {
+	if i.former != nil {
+		i.tellRemovalSteps(line, bundles[0].node)
+	} else if len(i.members) == 1 {
 		i.tellFirstNodeStep(line)
 	}
+	i.tellStartSteps(line, bundles)
+	dir := i.placeFlags()
+	switch {
+	case i.join:
+		i.tellBackendSteps(line, bundles[0].node)
+		line("# Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+		line("leasehold kubeconfig%s --user admin --force", dir)
+		if i.kubeadm == "" {
+			line("# Wait until the cluster is healthy:")
+			line("%s", waitForCluster)
+		}
+	case i.kubeadm != "":
+		line("# Leasehold is not started yet. Continue with Prepare in docs/kubernetes.md.")
+	default:
+		line("# Wait until the cluster is healthy:")
+		line("%s", waitForCluster)
+		line("# Create a kubeconfig for each job. --lock names the only Lease that it may hold, so replace scheduler with the name of your job:")
+		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
+		line("# Run the job like this, on any host that has a copy of that file:")
+		line("#   leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
+		line("# To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
+		line(`export KUBECONFIG="$PWD/%s"`, adminFile)
+	}
+}
+
+func (i *installation) tellStartSteps(line func(string, ...any), bundles []*bundle) {
 	if i.site.NoPackage {
 		tellStepsWithoutPackage(line, bundles)
 	} else {
 		i.tellStepsWithPackage(line, bundles)
 	}
-	line("# Delete your copies of the bundles afterwards. The other files hold keys too: keep them secret and out of git.")
-	dir := i.placeFlags()
-	switch {
-	case i.join:
-		line("# Add the new nodes to the --backends of each balancer, and to the kubeconfigs:")
-		line("leasehold kubeconfig%s --user admin --force", dir)
-	case i.kubeadm != "":
-		line("# Leasehold is not started yet. Go on with Prepare in docs/kubernetes.md.")
-	default:
-		line("# Wait for the cluster, and make a kubeconfig for a client that may hold one lock:")
-		line("until leasehold status --kubeconfig %s; do sleep 2; done", adminFile)
-		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
-	}
+	line("# Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
 }
 
 // placeFlags returns the flags by which leasehold kubeconfig finds the CA, each after a space.
@@ -53,7 +70,7 @@ func (i *installation) placeFlags() (flags string) {
 // tellRenewalSteps prints what to do with renewed bundles, like tellSteps.
 func (i *installation) tellRenewalSteps(out io.Writer, bundles []*bundle) {
 	line := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
-	line("# Unpack each bundle on its host. The nodes need no restart.")
+	line("# Unpack each bundle on its host. The nodes reload the certificates without a restart.")
 	for _, b := range bundles {
 		unpack := fmt.Sprintf("sudo tar -C /etc -xf %s && rm %[1]s", b.fileName())
 		if i.site.NoPackage {
@@ -61,15 +78,28 @@ func (i *installation) tellRenewalSteps(out io.Writer, bundles []*bundle) {
 		} else if exists(i.etcdDir(b.node)) {
 			unpack += " && " + copyEtcdClient
 		}
-		if i.site.NoPackage && b.node.API.loopback() {
-			line("%s", unpack)
-			continue
-		}
-		line("scp %s %s", b.fileName(), scpTarget(b.node.API.host))
-		line("ssh -t %s '%s'", b.node.API.host, unpack)
+		b.tellCopy(line)
+		line("%s", i.site.on(b.node, unpack))
 	}
-	line("# Delete your copies of the bundles afterwards. Renew this kubeconfig, and those of the other users:")
+	line("# Delete your copies of the bundles afterwards. Renew the admin kubeconfig, and then those of the other users:")
 	line("leasehold kubeconfig%s --user admin --force", i.placeFlags())
+}
+
+// tellRemovalSteps prints how to remove the node that next replaces. Repeating them does not harm next: it has another ID, and mkdir fails.
+func (i *installation) tellRemovalSteps(line func(string, ...any), next siteNode) {
+	id := i.former.ID
+	line("# Remove %s from the cluster, unless you already have. This needs a majority of the nodes. Do not continue while %[1]s is a member.", id)
+	line("leasehold cluster remove %s --kubeconfig %s", id, adminFile)
+	switch {
+	case !next.API.sameHost(i.former.API):
+	case i.site.NoPackage:
+		line("# If %s is still running, it now exits. Wait for that before you start %s.", id, next.ID)
+	default:
+		aside := packageDataDir + "-" + id
+		line("# %s needs an empty data directory. With the package installed, move any data of %s to %s, which you can delete later:", next.ID, id, aside)
+		line("%s", i.site.on(next, fmt.Sprintf(`sudo mkdir -m 700 %s && sudo systemctl stop leasehold && `+
+			`sudo find %s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +`, aside, packageDataDir)))
+	}
 }
 
 // tellFirstNodeStep prints the command that gives join to a cluster's only node. The command is safe to repeat.
@@ -81,15 +111,28 @@ func (i *installation) tellFirstNodeStep(line func(string, ...any)) {
 		sudo = ""
 	}
 	add := fmt.Sprintf(`%[1]sgrep -q "^join:" %[2]s || printf "\njoin: \"%%s\"\n" "%[3]s" | %[1]stee -a %[2]s`, sudo, first.at("serve.yaml"), peers)
-	line("# Add join to the configuration of %s, or it would bootstrap a second cluster if it lost its data. It needs no restart.", first.node.ID)
-	switch {
-	case !i.site.NoPackage:
-		line("ssh -t %s '%s'", first.node.API.host, add)
-	case first.node.API.loopback():
-		line("%s", add)
-	default:
-		line("ssh -n %s '%s'", first.node.API.host, add)
+	line("# Add join to the configuration of %s, so that it cannot bootstrap a second cluster if it loses its data. No restart is needed.", first.node.ID)
+	line("%s", i.site.on(first.node, add))
+}
+
+// tellBackendSteps prints how the load balancers learn of the new nodes, of which added is the first.
+func (i *installation) tellBackendSteps(line func(string, ...any), added siteNode) {
+	if i.former != nil && i.former.API == added.API {
+		line("# The address of the node is unchanged, so the load balancers need no change.")
+		return
 	}
+	if i.site.proxiesBalance() && !i.site.NoPackage {
+		line("# Update the load balancers on the other hosts. Their clients reconnect.")
+		for _, member := range i.members {
+			line("%s", i.site.on(member, fmt.Sprintf(`sudo sed -i "s/--backends [^ \"]*/--backends %s/" /etc/leasehold-proxy/proxy.env && `+
+				`sudo systemctl try-restart leasehold-proxy`, i.site.backends())))
+		}
+	}
+	if i.kubeadm != "" {
+		line("# Copy /etc/leasehold-proxy/etcd-proxy.env from %s to the other hosts, and restart leasehold-etcd-proxy on one at a time.", added.API.host)
+	}
+	line("# If you run a load balancer of your own, set its backends to these nodes. For leasehold proxy, restart it with:")
+	line("#   --backends %s", shellWord(i.site.backends()))
 }
 
 func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles []*bundle) {
@@ -104,40 +147,45 @@ func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles [
 	if i.site.proxiesBalance() {
 		start += " leasehold-proxy"
 	}
-	line("# With the package installed on each host:")
+	line("# Install the leasehold package on each host. Then copy and unpack the bundles, and start the services:")
 	for _, b := range bundles {
-		line("scp %s %s", b.fileName(), scpTarget(b.node.API.host))
+		b.tellCopy(line)
 	}
 	for _, b := range bundles {
-		line("ssh -t %s 'sudo tar -C /etc -xf %s && rm %[2]s && %s'", b.node.API.host, b.fileName(), start)
+		line("%s", i.site.on(b.node, fmt.Sprintf("sudo tar -C /etc -xf %s && rm %[1]s && %s", b.fileName(), start)))
 	}
 	if i.kubeadm != "" && i.join {
 		line("# Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)
 		for _, b := range bundles {
-			line("ssh -t %s '%s && sudo systemctl enable --now leasehold'", b.node.API.host, copyEtcdClient)
+			line("%s", i.site.on(b.node, copyEtcdClient+" && sudo systemctl enable --now leasehold"))
 		}
 		line("# Add the new hosts to move-etcd-endpoints in the serve.yaml of the other nodes.")
 	}
 	if i.site.proxiesBalance() {
-		line("# Each host runs a balancer at port %d. Let %s lead to these hosts.", i.site.Balancers[0].port, i.site.Balancers[0].host)
+		line("# Each host runs a load balancer on port %d. Point %s at the hosts of the cluster.", i.site.Balancers[0].port, i.site.Balancers[0].host)
 	} else if len(i.site.Balancers) > 0 {
-		line("# Let your balancer at %s pass TCP to the nodes and check their /readyz.", i.site.Balancers[0].host)
+		line("# Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", i.site.Balancers[0].host)
 	}
 }
 
+// tellStepsWithoutPackage keeps unpacking and starting apart, so that a restart does not replace renewed certificates.
 func tellStepsWithoutPackage(line func(string, ...any), bundles []*bundle) {
-	line("# Start each node. Its files and data are below the directory in which you do so.")
+	line("# Unpack each bundle. A node keeps its configuration, data and log in the directory that this creates.")
 	for _, b := range bundles {
-		start := fmt.Sprintf("tar -xf %s && { nohup leasehold serve --config %s >>%s 2>&1 & }", b.fileName(), b.at("serve.yaml"), b.at("log"))
-		if b.node.API.loopback() {
-			line("%s", start)
-			continue
-		}
-		line("scp %s %s", b.fileName(), scpTarget(b.node.API.host))
-		line("ssh -n %s '%s'", b.node.API.host, start)
+		b.tellCopy(line)
+		line("%s", b.site.on(b.node, "tar -xf "+b.fileName()))
+	}
+	line("# Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
+	for _, b := range bundles {
+		start := fmt.Sprintf("nohup leasehold serve --config %s >>%s 2>&1 & echo $! >%s", b.at("serve.yaml"), b.at("log"), b.at("pid"))
+		line("%s", b.site.on(b.node, start))
+	}
+	line("# To stop a node later, run its line on its host, in the same directory:")
+	for _, b := range bundles {
+		line("#   kill $(cat %s)", b.at("pid"))
 	}
 	if b := bundles[0]; len(b.site.Balancers) > 0 {
-		line("# Run a balancer on %s, with a copy of ca.crt:", b.site.Balancers[0].host)
+		line("# Run a load balancer on %s, with a copy of ca.crt:", b.site.Balancers[0].host)
 		flags := strings.Fields(b.proxyFlags(b.site.Balancers[0].listener(), b.at("ca.crt")))
 		for i := range flags {
 			flags[i] = shellWord(flags[i])
@@ -146,14 +194,31 @@ func tellStepsWithoutPackage(line func(string, ...any), bundles []*bundle) {
 	}
 }
 
-func scpTarget(host string) string {
+// on returns the step that runs a command on a node's host. The command must have no single quote.
+func (s *site) on(node siteNode, command string) string {
+	switch {
+	case s.local(node):
+		return command
+	case s.NoPackage:
+		return fmt.Sprintf("ssh -n %s '%s'", node.login(node.API.host), command)
+	}
+	return fmt.Sprintf("ssh -t %s '%s'", node.login(node.API.host), command) // sudo may ask for a password
+}
+
+// local reports whether a node's steps run in the working directory, without ssh.
+func (s *site) local(node siteNode) bool { return s.NoPackage && node.API.loopback() }
+
+func (b *bundle) tellCopy(line func(string, ...any)) {
+	host := b.node.API.host
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
 	}
-	return shellWord(host + ":")
+	if !b.site.local(b.node) {
+		line("scp %s %s", b.fileName(), shellWord(b.node.login(host)+":"))
+	}
 }
 
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:,-]+$`)
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:,@-]+$`)
 
 // shellWord quotes a text for a POSIX shell, if it needs that.
 func shellWord(text string) string {

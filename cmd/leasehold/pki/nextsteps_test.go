@@ -3,6 +3,9 @@ package pki
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -26,4 +29,98 @@ func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
 	t.Chdir(t.TempDir())
 	run(t, "init a")
 	assert.Regexp(t, `ssh -t a '.*"b:7543,c:7543" \| sudo tee -a /etc/leasehold/serve.yaml'`, run(t, "init --join b c"))
+}
+
+func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
+	t.Chdir(t.TempDir())
+	steps := run(t, "init root@a me@corp@b:8443 root@[fd00::3]:8443")
+	for _, want := range []string{"scp a.tar root@a:\n", "ssh -t me@corp@b '", "scp fd00__3_8443.tar 'root@[fd00::3]:'\n", "ssh -t root@fd00::3 '"} {
+		assert.Contains(t, steps, want)
+	}
+	files, _ := unpack(t, "a.tar")
+	assert.NotContains(t, files["leasehold/serve.yaml"]+string(fileData(t, adminFile)), "@")
+	assert.Contains(t, run(t, "init --join ops@fd00::4"), "ssh -t ops@fd00::4 '")
+	assert.Contains(t, run(t, "init --replace n1 a"), "ssh -t root@a '")
+	assert.Regexp(t, `(?s)ssh -t me@corp@b .*ssh -t ops@fd00::4 `, run(t, "pki renew"))
+
+	t.Chdir(t.TempDir())
+	assert.Contains(t, run(t, "init --no-package me@a"), "ssh -n me@a 'nohup ")
+	assert.Contains(t, run(t, "init --join b"), "ssh -n me@a 'grep ")
+}
+
+func TestPrintedStepStopsANodeWithoutThePackage(t *testing.T) {
+	t.Chdir(t.TempDir())
+	steps := run(t, "init --no-package 127.0.0.1")
+	require.NoError(t, os.WriteFile("leasehold", []byte("#!/bin/sh\nexec sleep 30\n"), 0o700))
+	step := func(pattern string) string { return regexp.MustCompile(pattern + ".*\n").FindString(steps) }
+	cycle := step("nohup") + step("kill") + "wait $!; echo $?\n"
+	out, err := exec.Command("sh", "-c", "PATH=$PWD:$PATH\n"+step("tar -xf")+"rm *.tar\n"+cycle+cycle).Output()
+	require.NoError(t, err)
+	assert.Equal(t, "143\n143\n", string(out))
+}
+
+func TestReplacementOnAnotherHostUpdatesLoadBalancersAndKubeconfig(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c --name lb")
+	steps := run(t, "init --join fd00::4 --replace n3")
+	assert.Regexp(t, `(?s)cluster remove n3 .*scp .*ssh -t a .*ssh -t b .*kubeconfig --user admin --force.*--wait`, steps)
+	assert.NotContains(t, steps, "ssh -t c")
+	files, _ := unpack(t, "fd00__4.tar")
+	assert.Subset(t, settingsOf(t, files["leasehold/serve.yaml"]), map[string]any{"id": "n4", "join": "a:7543,b:7543"})
+
+	former, _ := unpack(t, "a.tar")
+	require.NoError(t, os.WriteFile("proxy.env", []byte(former["leasehold-proxy/proxy.env"]), 0o600))
+	update := regexp.MustCompile(`ssh -t a '(.*)'`).FindStringSubmatch(steps)[1]
+	runOnHost(t, strings.ReplaceAll(update, "/etc/leasehold-proxy/", ""))
+	assert.Equal(t, files["leasehold-proxy/proxy.env"], string(fileData(t, "proxy.env")))
+}
+
+func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c")
+	steps := run(t, "init --replace n1 a")
+	files, _ := unpack(t, "a.tar")
+	assert.Equal(t, "n4", settingsOf(t, files["leasehold/serve.yaml"])["id"])
+	move := strings.ReplaceAll(regexp.MustCompile(`ssh -t a '(sudo mkdir.*)'`).FindStringSubmatch(steps)[1], packageDataDir, "data")
+	for _, name := range []string{"former", "next"} {
+		require.NoError(t, os.MkdirAll(filepath.Join("data", name), 0o700))
+		runOnHost(t, move+" || true")
+	}
+	assert.DirExists(t, "data-n1/former")
+	assert.DirExists(t, "data/next")
+}
+
+// runOnHost runs a step of a host that has the package, in the working directory.
+func runOnHost(t *testing.T, step string) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the package is for Linux")
+	}
+	out, err := exec.Command("sh", "-c", `sudo() { "$@"; }; systemctl() { :; }; `+step).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+func TestCurrentContextLeavesAReplacedNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c")
+	run(t, "kubeconfig --user u --server https://alias:7443,https://b:7443")
+	run(t, "kubeconfig --user u --force")
+	servers, _, _ := viewOf(t, "u")
+	assert.Equal(t, "alias:7443", servers["cluster"])
+
+	run(t, "init --join d --replace n1")
+	assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "admin", "--force"), "--context node-3")
+	servers, _, _ = viewOf(t, "admin")
+	assert.Equal(t, map[string]string{"cluster": "b:7443", "node-2": "b:7443", "node-3": "c:7443", "node-4": "d:7443"}, servers)
+}
+
+func TestOnlyNodeCannotBeReplacedOrJoin(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a")
+	require.NoError(t, os.Remove("a.tar"))
+	before := filesHere(t)
+	for _, line := range []string{"init --replace n1 b", "pki bundle n1 --join"} {
+		_, err := program.Run(t, strings.Fields(line)...)
+		assert.ErrorContains(t, err, "n1 is the only node")
+	}
+	assert.Equal(t, before, filesHere(t))
 }

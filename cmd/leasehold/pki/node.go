@@ -24,9 +24,20 @@ func pkiNodeCommand() *cobra.Command {
 		keep    bool
 	)
 	command := &cobra.Command{
-		Use:   "node --id ID --name HOST...",
-		Short: "Make a node's certificates and keys, in a directory to copy to its host",
-		Args:  cobra.NoArgs,
+		Use:   "node --id ID [--name HOST]...",
+		Short: "Create or renew the certificates of one node",
+		Long: `Create the server and peer certificates of one node, with their keys and the CA certificates, in a directory that you copy to its
+host. A new node needs a --name for every name and address that clients use to reach it, including that of the load balancer.
+
+With --force, the command renews the certificates and keeps their names. The node reloads the files without a restart.
+
+If "leasehold init" created the cluster, use "leasehold pki renew" to renew all nodes, and "leasehold init --join" to add one.`,
+		Example: `  # Create the certificates of n1 in pki/n1
+  leasehold pki node --id n1 --name host1 --name leases.example.org
+
+  # Renew them
+  leasehold pki node --id n1 --force`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := place.validate(); err != nil {
 				return err
@@ -62,7 +73,7 @@ func pkiNodeCommand() *cobra.Command {
 			out := output{force: place.force}
 			if err := place.addNode(&out, dir, server, peer, trusted); err != nil {
 				if len(kept) > 0 && errors.Is(err, errNameNotAllowed) {
-					err = fmt.Errorf("%w; --keep-names=false leaves out the names of the certificate that is replaced", err)
+					err = fmt.Errorf("%w; use --keep-names=false to drop the names of the previous certificate", err)
 				}
 				return err
 			}
@@ -80,10 +91,10 @@ func pkiNodeCommand() *cobra.Command {
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&id, "id", "", "the node's --id")
-	setting.List(flags, &names, "name", "name or address at which clients reach the node, the balancer's too; localhost is among them if the authority may sign it")
-	flags.BoolVar(&keep, "keep-names", true, "with --force, keep the names of the certificate that is replaced, beside those of --name")
-	flags.StringVar(&dir, "out", "", "directory to write to (default the node's ID below --dir)")
+	flags.StringVar(&id, "id", "", "ID of the node, as in serve --id")
+	setting.List(flags, &names, "name", "DNS name or IP address of the node or its load balancer; localhost is added if the CA permits it")
+	flags.BoolVar(&keep, "keep-names", true, "with --force, keep the names of the previous certificate in addition to --name")
+	flags.StringVar(&dir, "out", "", "directory to write to (default ID in --dir)")
 	place.register(flags, certificateDays)
 	return command
 }
@@ -94,7 +105,7 @@ func (p *pkiPlace) addNode(out *output, dir string, server, peer x509.Certificat
 		return err
 	}
 	if err := p.addPair(out, filepath.Join(dir, "peer"), peer, trusted.peers.by); err != nil {
-		return fmt.Errorf("peer certificate, whose name is the node's ID: %w", err)
+		return fmt.Errorf("failed to issue the peer certificate, which has the node ID as its DNS name: %w", err)
 	}
 	out.public(filepath.Join(dir, "ca.crt"), encode(trusted.users.trusted))
 	out.public(filepath.Join(dir, "peer-ca.crt"), encode(trusted.peers.trusted))
@@ -118,10 +129,10 @@ func (p *pkiPlace) addPair(out *output, base string, template x509.Certificate, 
 // certificate.
 func nodeTemplates(id string, names []string, former *x509.Certificate) (server, peer x509.Certificate, err error) {
 	if len(validation.IsDNS1123Subdomain(id)) > 0 {
-		return server, peer, fmt.Errorf("--id: %q is not valid in a certificate: use lower-case letters, digits, dashes and dots", id)
+		return server, peer, fmt.Errorf("--id: %q is invalid: must be a DNS name of lowercase letters, digits, '-' and '.'", id)
 	}
 	if len(names) == 0 && former == nil {
-		return server, peer, errors.New("--name: is required: clients compare it with the name by which they reach the node")
+		return server, peer, errors.New("--name is required: specify each DNS name or IP address that clients use to reach the node")
 	}
 	server = serverTemplate(id)
 	for _, name := range names {
@@ -132,7 +143,7 @@ func nodeTemplates(id string, names []string, former *x509.Certificate) (server,
 			continue
 		}
 		if len(validation.IsDNS1123Subdomain(name)) > 0 && len(validation.IsWildcardDNS1123Subdomain(name)) > 0 {
-			return server, peer, fmt.Errorf("--name: %q is neither a DNS name nor an address", name)
+			return server, peer, fmt.Errorf("--name: %q is invalid: must be a lowercase DNS name or an IP address", name)
 		}
 		if !slices.Contains(server.DNSNames, name) {
 			server.DNSNames = append(server.DNSNames, name)

@@ -111,7 +111,11 @@ func (o *output) check() error {
 		there = append(there, name)
 	}
 	if len(there) > 0 {
-		return fmt.Errorf("%s: there already; %s, and nothing was changed", strings.Join(there, ", "), cmp.Or(o.remedy, "--force replaces it"))
+		verb := "exists"
+		if len(there) > 1 {
+			verb = "exist"
+		}
+		return fmt.Errorf("%s already %s, so nothing was changed; %s", strings.Join(there, ", "), verb, cmp.Or(o.remedy, "use --force to overwrite"))
 	}
 	return nil
 }
@@ -119,7 +123,7 @@ func (o *output) check() error {
 // checkRegular returns an error for what --force must not replace either: a rename would put a regular file in the place of a device.
 func checkRegular(path string) error {
 	if kind := filekind.Of(path); kind == filekind.Directory || kind == filekind.Special {
-		return fmt.Errorf("%s is %s, where a regular file is needed; nothing was changed", path, kind)
+		return fmt.Errorf("%s is %s, not a regular file; nothing was changed", path, kind)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func TestKubeconfigNamesWhatItWouldReplace(t *testing.T) {
 	require.NoError(t, os.WriteFile(out, []byte("LEASEHOLD BACKUP 1\n"), 0o600))
 	args := []string{"kubeconfig", "--dir", dir, "--user", "alice", "--server", "https://127.0.0.1:1", "--out", out}
 	_, err := program.Run(t, args...)
-	require.ErrorContains(t, err, out+" (a Leasehold backup): there already; --force")
+	require.ErrorContains(t, err, out+" (a Leasehold backup) already exists, so nothing was changed; use --force")
 	program.MustRun(t, append(args, "--force")...)
 
 	require.NoError(t, os.Remove(out))

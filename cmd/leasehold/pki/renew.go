@@ -13,20 +13,27 @@ func pkiRenewCommand() *cobra.Command {
 	i := installation{place: pkiPlace{force: true}, out: output{force: true}}
 	command := &cobra.Command{
 		Use:   "renew",
-		Short: "Renew the certificates of all nodes that init made, as a bundle for each host",
-		Long: `Renew the certificates of all nodes that leasehold init made: API, peer and, with --kubeadm, the etcd port.
+		Short: "Renew the certificates of all nodes",
+		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. Run this command
+where you ran init, and then run the commands that it prints.
 
-HOST-renewed.tar holds only certificates and keys, so it replaces no configuration. Names and lifetimes stay as they are.
-The nodes reload the files without a restart. To renew one node, or to change its names, use leasehold pki node --force.`,
-		Example: "  leasehold pki renew",
-		Args:    cobra.NoArgs,
+It writes HOST-renewed.tar for each host. These bundles contain only certificates and keys, with the same names and validity period as
+before. The nodes reload them without a restart.
+
+To renew one node or change its names, use "leasehold pki node --force". To renew a client, use "leasehold kubeconfig --force".`,
+		Example: `  # Renew all nodes
+  leasehold pki renew
+
+  # Renew all nodes for 90 days
+  leasehold pki renew --days 90`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return i.renew(cmd.OutOrStdout())
 		},
 	}
 	i.place.registerAuthorities(command.Flags())
-	command.Flags().IntVar(&i.place.days, "days", certificateDays, "validity in days; unless it is set, that of the certificates that are replaced")
-	command.Flags().StringVar(&i.kubeadm, "kubeadm", "", "kubeadm's directory of certificates (default the one that init used)")
+	command.Flags().IntVar(&i.place.days, "days", certificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
+	command.Flags().StringVar(&i.kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the one that init used)")
 	return command
 }
 
@@ -38,7 +45,7 @@ func (i *installation) renew(stdout io.Writer) (err error) {
 		return err
 	}
 	if i.site == nil {
-		return fmt.Errorf("there is no %s: run this where you ran leasehold init, or use leasehold pki node --force", filepath.Join(i.place.dir, siteFile))
+		return errNoSite(i.place.dir)
 	}
 	i.recallKubeadm()
 	clients, err := i.place.clients()
@@ -77,7 +84,8 @@ func (i *installation) renewBundle(b *bundle, clients, peers *Authority) error {
 		if !i.signed(filepath.Join(etcdDir, "server"), clients) {
 			files := KeyPairAt(filepath.Join(i.kubeadm, "etcd", "ca"))
 			if !exists(files.Key) {
-				return fmt.Errorf("the etcd ports need etcd's CA, and there is no %s: run this as root on a control plane host, or give --kubeadm DIR", files.Key)
+				return fmt.Errorf("the etcd ports need etcd's CA, but %s does not exist; "+
+					"run this command as root on a control plane host, or specify --kubeadm DIR", files.Key)
 			}
 			var err error
 			if signer, err = OpenAuthority(files); err != nil {
@@ -95,7 +103,7 @@ func (i *installation) renewBundle(b *bundle, clients, peers *Authority) error {
 // reject the new certificate.
 func (i *installation) renewPair(b *bundle, dir, base string, template x509.Certificate, by *Authority) error {
 	if !i.signed(base, by) {
-		return fmt.Errorf("%s is missing or was not signed by %s: use leasehold pki node for this node or, if it was removed, delete its entry in %s",
+		return fmt.Errorf("%s is missing or was not signed by %s; renew this node with leasehold pki node or, if it was removed, delete its entry in %s",
 			KeyPairAt(base).Cert, by.files.Cert, siteFile)
 	}
 	former := i.place.replaced(KeyPairAt(base).Cert, io.Discard)

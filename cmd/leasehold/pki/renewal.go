@@ -36,7 +36,7 @@ func (p *pkiPlace) replaced(path string, out io.Writer) *x509.Certificate {
 			return former // the first is the holder's own
 		}
 	}
-	fmt.Fprintf(out, "nothing is kept of %s: it holds no certificate\n", path)
+	fmt.Fprintf(out, "warning: %s contains no certificate, so its previous settings cannot be kept\n", path)
 	return nil
 }
 
@@ -71,9 +71,9 @@ func keepNames(template, former *x509.Certificate) (kept []string) {
 
 // tellNames prints the names of a server's certificate, and which of them were kept from the former one.
 func tellNames(out io.Writer, path string, cert *x509.Certificate, kept []string) {
-	fmt.Fprintf(out, "%s is for %s\n", path, strings.Join(printable.Fields(Names(cert)), ", "))
+	fmt.Fprintf(out, "%s is valid for %s\n", path, strings.Join(printable.Fields(Names(cert)), ", "))
 	if len(kept) > 0 {
-		fmt.Fprintf(out, "kept from the certificate that it replaces: %s (--keep-names=false leaves them out)\n", strings.Join(printable.Fields(kept), ", "))
+		fmt.Fprintf(out, "kept the names of the previous certificate: %s (use --keep-names=false to drop them)\n", strings.Join(printable.Fields(kept), ", "))
 	}
 }
 
@@ -90,11 +90,11 @@ func (p *person) keepGroups(former *x509.Certificate, by *Authority, out io.Writ
 	}
 	groups := strings.Join(kept, ", ")
 	if former.CheckSignatureFrom(by.cert) != nil {
-		fmt.Fprintf(out, "not kept: the groups %s of the certificate that is replaced, which another authority signed; give --group\n", printable.Line(groups))
+		fmt.Fprintf(out, "warning: dropped the groups %s, because another CA signed the previous certificate; specify --group or --lock again\n", printable.Line(groups))
 		return
 	}
 	p.groups = kept
-	fmt.Fprintf(out, "groups kept from the certificate that is replaced: %s (--group gives others)\n", printable.Line(groups))
+	fmt.Fprintf(out, "kept the groups of the previous certificate: %s (use --group to change them)\n", printable.Line(groups))
 }
 
 // formerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.

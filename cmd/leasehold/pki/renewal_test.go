@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,13 +22,13 @@ func TestARenewedNodeKeepsTheNamesOfItsCertificate(t *testing.T) {
 	}
 	program.MustRun(t, "pki", "init", "--dir", dir)
 	told := node("--name", "host1,lb.example.org,10.0.0.9", "--days", "90")
-	assert.Contains(t, told, "server.crt is for localhost, host1, lb.example.org, 127.0.0.1, ::1, 10.0.0.9\n")
+	assert.Contains(t, told, "server.crt is valid for localhost, host1, lb.example.org, 127.0.0.1, ::1, 10.0.0.9\n")
 	assert.NotContains(t, told, "kept")
 	before, err := os.ReadFile(server.Key)
 	require.NoError(t, err)
 
 	told = node("--name", "host1,new.example.org", "--force")
-	assert.Contains(t, told, "kept from the certificate that it replaces: lb.example.org, 10.0.0.9 (--keep-names=false leaves them out)\n")
+	assert.Contains(t, told, "kept the names of the previous certificate: lb.example.org, 10.0.0.9 (use --keep-names=false to drop them)\n")
 	cert, err := readCertificate(server.Cert)
 	require.NoError(t, err)
 	for _, name := range []string{"host1", "new.example.org", "lb.example.org", "10.0.0.9", "localhost"} {
@@ -49,14 +50,14 @@ func TestARenewedNodeKeepsTheNamesOfItsCertificate(t *testing.T) {
 	require.NoError(t, os.WriteFile(server.Cert, append(before, whole...), 0o600)) // key and certificate in one file
 	assert.Contains(t, node("--force"), "new.example.org")
 	require.NoError(t, os.WriteFile(server.Cert, []byte("damaged"), 0o600))
-	assert.Contains(t, node("--force", "--name", "host1"), "nothing is kept of "+server.Cert)
+	assert.Contains(t, node("--force", "--name", "host1"), server.Cert+" contains no certificate")
 
 	node("--force", "--keep-names=false", "--name", "host2")
 	cert, err = readCertificate(server.Cert)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"localhost", "host2"}, cert.DNSNames)
 	_, err = program.Run(t, "pki", "node", "--dir", dir, "--id", "n1", "--force", "--keep-names=false")
-	assert.ErrorContains(t, err, "--name: is required")
+	assert.ErrorContains(t, err, "--name is required")
 }
 
 func TestARenewedUserKeepsItsGroupsUnlessOthersAreGiven(t *testing.T) {
@@ -79,7 +80,7 @@ func TestARenewedUserKeepsItsGroupsUnlessOthersAreGiven(t *testing.T) {
 
 	program.MustRun(t, append(alice, "--force", "--group", "system:masters")...)
 	program.MustRun(t, "pki", "init", "--dir", dir, "--force")
-	assert.Contains(t, program.Messages(t, append(alice, "--force")...), "another authority")
+	assert.Contains(t, program.Messages(t, append(alice, "--force")...), "another CA")
 	assert.Empty(t, groups(), "only what this authority signed is believed")
 }
 
@@ -153,4 +154,18 @@ func TestANameIsInACertificateOnce(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"localhost", "host1"}, server.DNSNames)
 	assert.Len(t, server.IPAddresses, 2)
+}
+
+func TestRenewalDoesNotChangeAKubeconfigUnderItsReader(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c")
+	before := fileData(t, adminFile)
+	reader, err := os.Open(adminFile)
+	require.NoError(t, err)
+	defer reader.Close()
+	assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "admin", "--force"), "expires on")
+	read, err := io.ReadAll(reader)
+	require.NoError(t, err)
+	assert.Equal(t, before, read)
+	assert.NotEqual(t, before, fileData(t, adminFile))
 }

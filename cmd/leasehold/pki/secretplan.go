@@ -41,7 +41,7 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 		return err
 	}
 	if ofPeers.by.same(ofClients.by) {
-		return fmt.Errorf("secrets %s and %s hold the same authority: any client could pose as a node", clients.authority, peers.authority)
+		return fmt.Errorf("secrets %s and %s contain the same CA, so any client could impersonate a node; use a separate CA for peers", clients.authority, peers.authority)
 	}
 	trusted := separate(ofClients.by, ofPeers.by)
 	if err := trusted.check(); err != nil {
@@ -95,9 +95,10 @@ func (p *secretPlan) read(ctx context.Context, f family) (*familySecrets, error)
 		case err != nil:
 			return nil, err
 		case current.Labels[managedBy] != manager:
-			return nil, fmt.Errorf("secret %s lacks the label %s=%s, so it belongs to something else: delete it, or use other names", one.secret, managedBy, manager)
+			return nil, fmt.Errorf("secret %s lacks the label %s=%s, so this command does not manage it; delete it, or use another --prefix or --id", one.secret, managedBy, manager)
 		case stored(current) && !stored(root):
-			return nil, fmt.Errorf("secret %s is there, but its authority %s is not: bring that back, or delete all that it signed to begin with a new one", one.secret, f.authority)
+			return nil, fmt.Errorf("secret %s exists, but its CA secret %s does not; "+
+				"restore the CA, or delete all Secrets that it signed to start with a new CA", one.secret, f.authority)
 		}
 		found.current = append(found.current, current)
 	}
@@ -129,7 +130,7 @@ func (p *secretPlan) prepareLeaf(current *corev1.Secret, template x509.Certifica
 	}
 	days := min(p.days, int(by.cert.NotAfter.Sub(p.now)/day))
 	if days < 1 {
-		return fmt.Errorf("%s: the authority is valid only until %s: put a new one there", by.files.Cert, by.cert.NotAfter.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the CA in %s is valid only until %s; replace it with a new CA", by.files.Cert, by.cert.NotAfter.UTC().Format(time.RFC3339))
 	}
 	cert, key, err := by.Issue(template, days, p.now)
 	if err != nil {
@@ -155,7 +156,7 @@ func (p *secretPlan) write(ctx context.Context, out io.Writer) error {
 			write, done = p.store.update, "renewed"
 		}
 		if err := write(ctx, secret); err != nil {
-			return fmt.Errorf("write secret %s: %w", secret.Name, err)
+			return fmt.Errorf("failed to write secret %s: %w", secret.Name, err)
 		}
 		fmt.Fprintf(out, "secret/%s %s\n", secret.Name, done)
 	}

@@ -11,34 +11,39 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/leasename"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
 
 // secretsFlags holds the flags of the command pki secrets.
 type secretsFlags struct {
-	kubeconfig, namespace, prefix string
-	ids, names, users             []string
-	days                          int
+	kubeconfig, context, namespace, prefix string
+	ids, names, users                      []string
+	days                                   int
 }
 
 func pkiSecretsCommand() *cobra.Command {
 	var f secretsFlags
 	command := &cobra.Command{
 		Use:   "secrets --namespace NAMESPACE --id ID... --name HOST...",
-		Short: "Make and renew all certificates in the Secrets of a Kubernetes cluster",
-		Long: `Make and renew all certificates in the Secrets of a Kubernetes cluster. The Helm chart's job runs this command.
+		Short: "Create and renew certificates in Kubernetes Secrets",
+		Long: `Create and renew all certificates of a cluster in Kubernetes Secrets. The Helm chart runs this command in a Job.
 
-The Secrets are PREFIX-ca and PREFIX-peer-ca (the authorities), PREFIX-server, ID-peer and PREFIX-user-USER, with the keys tls.crt,
-tls.key and ca.crt. A certificate is replaced in the last third of its validity, or if its names, groups or authority have changed.
-An authority is never replaced, and nothing is deleted. If the command fails, run it again.`,
-		Example: `  leasehold pki secrets --namespace locks --id n1,n2,n3 --name leasehold.locks.svc --user admin=system:masters`,
-		Args:    cobra.NoArgs,
+The Secrets are PREFIX-ca and PREFIX-peer-ca (the CAs), PREFIX-server, ID-peer and PREFIX-user-USER, each with the keys tls.crt,
+tls.key and ca.crt. A certificate is renewed in the last third of its validity period, or if its names, groups or CA have changed.
+CAs are never replaced, and nothing is deleted. If the command fails, it is safe to run it again.
+
+Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not used.`,
+		Example: `  # Create or renew the Secrets of three nodes and an administrator
+  leasehold pki secrets --kubeconfig ~/.kube/config -n locks --id n1,n2,n3 \
+    --name leasehold.locks.svc --user admin=system:masters`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			clients, peers, err := f.families()
 			if err != nil {
 				return err
 			}
-			store, err := openSecrets(f.kubeconfig, f.namespace)
+			store, err := openSecrets(f.kubeconfig, f.context, f.namespace)
 			if err != nil {
 				return err
 			}
@@ -50,29 +55,33 @@ An authority is never replaced, and nothing is deleted. If the command fails, ru
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig of the Kubernetes cluster (default the pod's service account)")
-	flags.StringVar(&f.namespace, "namespace", "", "namespace of the Secrets, which must exist")
-	flags.StringVar(&f.prefix, "prefix", "leasehold", "beginning of the Secrets' names")
-	setting.List(flags, &f.ids, "id", "the --id of each node")
-	setting.List(flags, &f.names, "name", "name or address at which clients reach the nodes; localhost is always among them")
-	flags.StringArrayVar(&f.users, "user", nil, "user who gets a client certificate: USER or USER=GROUP,GROUP")
-	flags.IntVar(&f.days, "days", certificateDays, "validity of new certificates in days, as far as their authority is valid")
+	flags.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig of the Kubernetes cluster (default the Pod's service account)")
+	flags.StringVar(&f.context, "context", "", "name of the kubeconfig context to use (default the current context)")
+	flags.StringVarP(&f.namespace, "namespace", "n", "", "existing namespace for the Secrets")
+	flags.StringVar(&f.prefix, "prefix", "leasehold", "prefix of the Secret names")
+	setting.List(flags, &f.ids, "id", "ID of each node, as in serve --id")
+	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA permits it")
+	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
+	flags.IntVar(&f.days, "days", certificateDays, "validity of new certificates, in days, limited to that of their CA")
 	return command
 }
 
 // families checks the flags, and returns the Secrets that they ask for.
 func (f *secretsFlags) families() (clients, peers family, err error) {
+	if err := leasename.CheckNamespace(f.namespace); err != nil {
+		return clients, peers, fmt.Errorf("--namespace: %w", err)
+	}
 	switch {
 	case f.namespace == "":
-		return clients, peers, errors.New("--namespace: is required")
-	case len(validation.IsDNS1123Label(f.namespace)) > 0:
-		return clients, peers, fmt.Errorf("--namespace: %q is not valid: use up to 63 lower-case letters, digits and dashes", f.namespace)
+		return clients, peers, errors.New("--namespace is required")
+	case f.context != "" && f.kubeconfig == "":
+		return clients, peers, errors.New("--context requires --kubeconfig")
 	case len(validation.IsDNS1123Label(f.prefix)) > 0:
-		return clients, peers, fmt.Errorf("--prefix: %q is not valid: use up to 63 lower-case letters, digits and dashes", f.prefix)
+		return clients, peers, fmt.Errorf("--prefix: %q is invalid: must be at most 63 lowercase letters, digits and '-'", f.prefix)
 	case len(f.ids) == 0:
-		return clients, peers, errors.New("--id: is required")
+		return clients, peers, errors.New("--id is required")
 	case f.days < 1 || f.days > maxDays:
-		return clients, peers, fmt.Errorf("--days: %d is not between 1 and %d", f.days, maxDays)
+		return clients, peers, fmt.Errorf("--days: %d is out of range: must be between 1 and %d", f.days, maxDays)
 	}
 	server, _, err := nodeTemplates(f.prefix, f.names, nil)
 	if err != nil {
@@ -111,9 +120,9 @@ type leaf struct {
 func (f *family) add(one leaf) error {
 	switch {
 	case len(validation.IsDNS1123Subdomain(one.secret)) > 0:
-		return fmt.Errorf("%q is no name for a Secret: use lower-case letters, digits, dashes and dots", one.secret)
+		return fmt.Errorf("invalid Secret name %q: must contain only lowercase letters, digits, '-' and '.'", one.secret)
 	case slices.ContainsFunc(f.leaves, func(other leaf) bool { return other.secret == one.secret }):
-		return errors.New("is given twice")
+		return errors.New("specified more than once")
 	}
 	f.leaves = append(f.leaves, one)
 	return nil

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -124,12 +125,12 @@ func TestSecretsFollowAnAuthorityOfTheUser(t *testing.T) {
 
 func TestSecretsNeverReplaceAnAuthorityOrWhatOthersMade(t *testing.T) {
 	for want, spoil := range map[string]func(*secretServer){
-		"its authority l-peer-ca is not":      func(s *secretServer) { delete(s.secrets, "l-peer-ca") },
-		"secret l-peer-ca: tls: failed":       func(s *secretServer) { s.secrets["l-peer-ca"].Data = nil },
-		"not the certificate of an authority": func(s *secretServer) { s.secrets["l-peer-ca"].Data = s.secrets["n1-peer"].Data },
-		"hold the same authority":             func(s *secretServer) { s.secrets["l-peer-ca"].Data = s.secrets["l-ca"].Data },
-		"is valid only until":                 func(s *secretServer) { s.putAuthority(t, "l-peer-ca", 0) },
-		"belongs to something else":           func(s *secretServer) { s.secrets["n1-peer"].Labels = nil },
+		"its CA secret l-peer-ca does not": func(s *secretServer) { delete(s.secrets, "l-peer-ca") },
+		"secret l-peer-ca: tls: failed":    func(s *secretServer) { s.secrets["l-peer-ca"].Data = nil },
+		"not a CA certificate":             func(s *secretServer) { s.secrets["l-peer-ca"].Data = s.secrets["n1-peer"].Data },
+		"contain the same CA":              func(s *secretServer) { s.secrets["l-peer-ca"].Data = s.secrets["l-ca"].Data },
+		"is valid only until":              func(s *secretServer) { s.putAuthority(t, "l-peer-ca", 0) },
+		"does not manage it":               func(s *secretServer) { s.secrets["n1-peer"].Labels = nil },
 	} {
 		s := newSecretServer(t)
 		s.writes(t)
@@ -151,18 +152,27 @@ func TestSecretsRejectBadFlags(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	s := newSecretServer(t)
 	for flag, want := range map[string]string{
-		"--namespace=":               "--namespace: is required",
-		"--namespace=a/b":            `--namespace: "a/b" is not valid`,
-		"--prefix=L":                 `--prefix: "L" is not valid`,
-		"--id=n1":                    "twice",
-		"--id=N_2":                   "no name for a Secret",
-		"--user==sre":                "no name for a Secret",
-		"--name=a_b":                 "neither a DNS name nor an address",
-		"--days=0":                   "--days: 0 is not between",
-		"--kubeconfig=":              "--kubeconfig: is required",
-		"--kubeconfig=" + os.DevNull: "no current-context",
+		"--namespace=":               "--namespace is required",
+		"--namespace=a/b":            `invalid namespace "a/b"`,
+		"--prefix=L":                 `--prefix: "L" is invalid`,
+		"--id=n1":                    "more than once",
+		"--id=N_2":                   "invalid Secret name",
+		"--user==sre":                "invalid Secret name",
+		"--name=a_b":                 "DNS name or an IP address",
+		"--days=0":                   "--days: 0 is out of range",
+		"--kubeconfig=":              "--kubeconfig: required",
+		"--kubeconfig=" + os.DevNull: "set current-context",
 	} {
 		assert.ErrorContains(t, s.run(t, flag), want, flag)
 		assert.Empty(t, s.written, flag)
 	}
+}
+
+func TestSecretsGoToTheClusterOfTheContextFlag(t *testing.T) {
+	s := newSecretServer(t)
+	text := bytes.Replace(fileData(t, s.kubeconfig), []byte("current-context: c"), []byte("current-context: gone"), 1)
+	require.NoError(t, os.WriteFile(s.kubeconfig, text, 0o600))
+	assert.ErrorContains(t, s.run(t, "--context=other"), `context "other" does not exist`)
+	assert.ErrorContains(t, s.run(t, "--context=c", "--kubeconfig="), "--context requires --kubeconfig")
+	assert.NotEmpty(t, s.writes(t, "--context=c", "-n", "locks"))
 }

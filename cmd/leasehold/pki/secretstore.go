@@ -23,8 +23,8 @@ type secretStore struct {
 	namespace string
 }
 
-func openSecrets(kubeconfig, namespace string) (*secretStore, error) {
-	config, err := clusterOf(kubeconfig)
+func openSecrets(kubeconfig, contextName, namespace string) (*secretStore, error) {
+	config, err := clusterOf(kubeconfig, contextName)
 	if err != nil {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)
 	}
@@ -42,24 +42,29 @@ func openSecrets(kubeconfig, namespace string) (*secretStore, error) {
 }
 
 // clusterOf never falls back to the user's default kubeconfig, which may name any cluster.
-func clusterOf(kubeconfig string) (*rest.Config, error) {
+func clusterOf(kubeconfig, contextName string) (*rest.Config, error) {
 	if kubeconfig == "" {
 		config, err := rest.InClusterConfig()
 		if err != nil {
-			return nil, fmt.Errorf("is required, except in a pod with a service account: %w", err)
+			return nil, fmt.Errorf("required outside a Pod with a service account: %w", err)
 		}
 		return config, nil
 	}
 	file, err := kubeconfigs.ReadFile(kubeconfig)
 	if err == nil {
-		err = kubeconfigs.CheckFiles(file, "")
+		err = kubeconfigs.CheckFiles(file, contextName)
 	}
 	if err != nil {
 		return nil, err
 	}
+	if contextName != "" {
+		if file.CurrentContext = contextName; file.Contexts[contextName] == nil {
+			return nil, fmt.Errorf("context %q does not exist in %s", contextName, kubeconfig)
+		}
+	}
 	config, err := clientcmd.NewDefaultClientConfig(*file, nil).ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
-		return nil, errors.New("the file has no current-context that names a cluster")
+		return nil, errors.New("no context with a cluster is selected; set current-context in the file, or specify --context")
 	}
 	return config, err
 }
@@ -72,7 +77,7 @@ func (s *secretStore) read(ctx context.Context, name string) (*corev1.Secret, er
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{managedBy: manager}}, Type: corev1.SecretTypeTLS}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read secret %s: %w", name, err)
+		return nil, fmt.Errorf("failed to read secret %s: %w", name, err)
 	}
 	return &secret, nil
 }

@@ -36,8 +36,8 @@ func separate(clients, peers *Authority) *separation {
 // check returns an error if users and peers overlap all the same.
 func (s *separation) check() error {
 	if cause := s.known.Overlap(s.users.by.files.Cert, s.users.trusted, s.peers.by.files.Cert, s.peers.trusted); cause != "" {
-		return fmt.Errorf("%s, so a user may pass as a node, or a node as a user: the nodes need an authority of their own, "+
-			"neither above nor below that of the clients, and neither file may list the other's", cause)
+		return fmt.Errorf("%s, so a user could impersonate a node, or a node a user; use a separate CA for peers "+
+			"that is neither a parent nor a child of the client CA, and do not list either CA in the other's file", cause)
 	}
 	return nil
 }
@@ -74,10 +74,10 @@ func (r role) leftOut() []*x509.Certificate {
 // tell prints how the trusted authorities, which are written to path, differ from the authority's file.
 func (r role) tell(out io.Writer, path string) {
 	for _, c := range r.leftOut() {
-		fmt.Fprintf(out, "%s leaves out %q, which may sign for other roles too; to trust another intermediate of it, add that to %s\n", path, c.Subject, r.by.files.Cert)
+		fmt.Fprintf(out, "%s omits CA %q, which could also sign for other roles; to trust another of its intermediate CAs, add that one to %s\n", path, c.Subject, r.by.files.Cert)
 	}
 	if r.former != nil {
-		fmt.Fprintf(out, "%s keeps %q, the former signer, until the next renewal: give this file to all nodes before the new certificates\n", path, r.former.Subject)
+		fmt.Fprintf(out, "%s keeps the previous CA %q until the next renewal; copy this file to all nodes before the new certificates\n", path, r.former.Subject)
 	}
 }
 
@@ -90,7 +90,7 @@ func (p *pkiPlace) checkNoPeer(clients *Authority, out io.Writer) error {
 		return nil
 	}
 	if peers.cert = peers.all[0]; peers.same(clients) {
-		return fmt.Errorf("%s is the authority of the nodes (%s): users need one of their own, or they could pose as a node", clients.files.Cert, peers.files.Cert)
+		return fmt.Errorf("%s is also the peer CA (%s), so a user could impersonate a node; use a separate CA for users", clients.files.Cert, peers.files.Cert)
 	}
 	if err := separate(clients, peers).check(); err != nil {
 		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))

@@ -93,7 +93,7 @@ func TestIntermediatesOfOneRootStayApart(t *testing.T) {
 	} {
 		c := newCompany(t)
 		c.use(one.users, one.peers)
-		assert.Contains(t, program.Messages(t, c.node("n1")...), `leaves out "CN=root"`)
+		assert.Contains(t, program.Messages(t, c.node("n1")...), `omits CA "CN=root"`)
 		assert.Equal(t, one.ca, c.holds("n1/ca.crt"))
 		assert.Equal(t, one.peerCA, c.holds("n1/peer-ca.crt"))
 		assert.Equal(t, one.users, c.holds("n1/server-ca.crt"))
@@ -148,7 +148,7 @@ func TestTheAuthorityOfTheNodesSignsNoUser(t *testing.T) {
 	for _, command := range [][]string{{"pki", "user"}, {"kubeconfig", "--server", "https://host1"}} {
 		_, err := program.Run(t, slices.Concat(command, []string{"--dir", c.dir, "--user", "n2", "--out", c.path("made"),
 			"--ca-cert", c.path("peer-ca.crt"), "--ca-key", c.path("peer-ca.key")})...)
-		assert.ErrorContains(t, err, "is the authority of the nodes")
+		assert.ErrorContains(t, err, "is also the peer CA")
 	}
 }
 
@@ -168,7 +168,7 @@ func TestAMoveToAnotherIntermediateKeepsTheFormerOnce(t *testing.T) {
 	program.MustRun(t, c.node("n1")...)
 	program.MustRun(t, c.node("n2")...)
 	c.use("users root", "next root")
-	assert.Contains(t, program.Messages(t, c.node("n1")...), `keeps "CN=peers"`)
+	assert.Contains(t, program.Messages(t, c.node("n1")...), `keeps the previous CA "CN=peers"`)
 	assert.Equal(t, "next peers", c.holds("n1/peer-ca.crt"))
 	program.MustRun(t, c.node("n1")...)
 	assert.Equal(t, "next", c.holds("n1/peer-ca.crt"))

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -32,8 +33,17 @@ type site struct {
 }
 
 type siteNode struct {
-	ID  string  `json:"id"`
-	API address `json:"api"`
+	ID      string  `json:"id"`
+	API     address `json:"api"`
+	SSHUser string  `json:"sshUser,omitempty"` // only for the printed steps
+}
+
+// login returns host with the node's user, as ssh and scp take them.
+func (n siteNode) login(host string) string {
+	if n.SSHUser == "" {
+		return host
+	}
+	return n.SSHUser + "@" + host
 }
 
 func (n siteNode) url() string { return n.API.url() }
@@ -62,13 +72,18 @@ func readSite(dir string) (*site, error) {
 	return s, nil
 }
 
+func errNoSite(dir string) error {
+	return fmt.Errorf("%s does not exist: run this command where you ran leasehold init, or specify --dir; "+
+		"for a cluster that init did not create, use leasehold pki node", filepath.Join(dir, siteFile))
+}
+
 func (s *site) decode(data []byte) error {
 	documents, err := textfile.Documents(data)
 	if err != nil {
 		return err
 	}
 	if len(documents) != 1 {
-		return errors.New("want one YAML document with the nodes")
+		return errors.New("must contain exactly one YAML document that lists the nodes")
 	}
 	if err := yaml.UnmarshalStrict(documents[0].JSON, s); err != nil {
 		return err
@@ -78,11 +93,11 @@ func (s *site) decode(data []byte) error {
 
 func (s *site) encode() ([]byte, error) {
 	data, err := yaml.Marshal(s)
-	return append([]byte("# Noted by leasehold init, for leasehold kubeconfig and init --join. Delete the entry of a node that you have removed.\n"), data...), err
+	return append([]byte("# Written by leasehold init, and read by the init, kubeconfig and pki commands. After you remove a node, delete its entry.\n"), data...), err
 }
 
 // add appends a node. Its ID follows the highest, and has no certificates in dir: those may be of a member that is not noted.
-func (s *site) add(api address, dir string) {
+func (s *site) add(user string, api address, dir string) {
 	number := 1
 	for _, node := range s.Nodes {
 		var n int
@@ -93,38 +108,50 @@ func (s *site) add(api address, dir string) {
 	for exists(filepath.Join(dir, fmt.Sprint("n", number), "peer.crt")) {
 		number++
 	}
-	s.Nodes = append(s.Nodes, siteNode{fmt.Sprint("n", number), api})
+	s.Nodes = append(s.Nodes, siteNode{fmt.Sprint("n", number), api, user})
+}
+
+// split returns the node of an ID, and all others.
+func (s *site) split(id, dir string) (node siteNode, others []siteNode, err error) {
+	i := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id })
+	if i < 0 {
+		all := s.list(func(n siteNode) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
+		return node, nil, fmt.Errorf("node %q is not in %s, which lists%s", id, filepath.Join(dir, siteFile), all)
+	}
+	return s.Nodes[i], slices.Concat(s.Nodes[:i], s.Nodes[i+1:]), nil
 }
 
 func (s *site) validate() error {
 	if len(s.Nodes) == 0 || len(s.Nodes) > maxNodes {
-		return fmt.Errorf("%d hosts: give 1 to %d, usually 3 or 5", len(s.Nodes), maxNodes)
+		return fmt.Errorf("invalid number of nodes (%d): must be between 1 and %d, usually 3 or 5", len(s.Nodes), maxNodes)
 	}
 	for i, node := range s.Nodes {
 		switch {
 		case len(validation.IsDNS1123Subdomain(node.ID)) > 0 || node.API.host == "":
 			return fmt.Errorf("node %d needs a valid id and api", i+1)
+		case node.SSHUser != "" && !sshUser.MatchString(node.SSHUser):
+			return errSSHUser(node.SSHUser)
 		case node.API.port+etcdOffset > 65535:
-			return fmt.Errorf("%s: the port is above %d: a node also uses the ports %d and %d higher", node.API, 65535-etcdOffset, peerOffset, etcdOffset)
+			return fmt.Errorf("%s: the port must be at most %d, because a node also uses PORT+%d and PORT+%d", node.API, 65535-etcdOffset, peerOffset, etcdOffset)
 		case node.API.loopback() != s.Nodes[0].API.loopback():
-			return fmt.Errorf("%s and %s: other hosts cannot reach a loopback address", s.Nodes[0].API.host, node.API.host)
+			return fmt.Errorf("%s and %s cannot be in one cluster, because other hosts cannot reach a loopback address", s.Nodes[0].API.host, node.API.host)
 		}
 		for _, balancer := range s.Balancers {
 			if balancer.sameHost(node.API) && node.uses(balancer.port) {
-				return fmt.Errorf("--name: %s is a port of a node: a balancer needs another", balancer)
+				return fmt.Errorf("--name: %s is used by a node; choose another port for the load balancer", balancer)
 			}
 		}
 		for _, other := range s.Nodes[:i] {
 			switch distance := max(node.API.port-other.API.port, other.API.port-node.API.port); {
 			case node.ID == other.ID:
-				return fmt.Errorf("the ID %s is given twice", node.ID)
+				return fmt.Errorf("duplicate node ID %s", node.ID)
 			case !node.API.sameHost(other.API):
 			case distance == 0:
-				return fmt.Errorf("%s is given twice", node.API)
+				return fmt.Errorf("duplicate host %s", node.API)
 			case !s.NoPackage:
-				return fmt.Errorf("%s is given twice: the package runs one node on a host; --no-package allows more", node.API.host)
+				return fmt.Errorf("duplicate host %s: the package runs one node per host; use --no-package to run several", node.API.host)
 			case distance == peerOffset || distance == etcdOffset:
-				return fmt.Errorf("%s and %s: a node also uses the ports %d and %d above its own", other.API, node.API, peerOffset, etcdOffset)
+				return fmt.Errorf("the ports of %s and %s conflict, because a node also uses PORT+%d and PORT+%d", other.API, node.API, peerOffset, etcdOffset)
 			}
 		}
 	}
@@ -139,11 +166,27 @@ func (s *site) url() string {
 	return s.Nodes[0].url()
 }
 
+var numberedID = regexp.MustCompile(`^n[0-9]+$`)
+
+// contextName returns node-4 for n4. If any ID was not chosen by init, it counts the nodes instead.
+func (s *site) contextName(index int) string {
+	if slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return !numberedID.MatchString(node.ID) }) {
+		return fmt.Sprint("node-", index+1)
+	}
+	return "node-" + strings.TrimPrefix(s.Nodes[index].ID, "n")
+}
+
+// withoutBalancer returns a note for a site of several nodes.
+func (s *site) withoutBalancer() string {
+	return "note: without a load balancer, kubectl and client libraries use only the first node; if it is down, use kubectl --context " +
+		s.contextName(1) + " (leasehold commands fail over automatically)"
+}
+
 // contexts returns the context cluster for a URL, and one for each node.
 func (s *site) contexts(current string) []kubeconfig.Server {
 	all := []kubeconfig.Server{{Name: "cluster", URL: current}}
 	for i, node := range s.Nodes {
-		all = append(all, kubeconfig.Server{Name: fmt.Sprint("node-", i+1), URL: node.url()})
+		all = append(all, kubeconfig.Server{Name: s.contextName(i), URL: node.url()})
 	}
 	return all
 }
@@ -156,6 +199,14 @@ func (s *site) serves(server kubeconfig.Server) bool {
 
 func (s *site) hasNode(server kubeconfig.Server) bool {
 	return slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.API == addressOf(server) })
+}
+
+// hasLost reports whether the server at a URL is, by the contexts of a kubeconfig, a node that has since been removed from the site.
+func (s *site) hasLost(server kubeconfig.Server, contexts []kubeconfig.Server) bool {
+	return !s.serves(server) && slices.ContainsFunc(contexts, func(node kubeconfig.Server) bool {
+		return kubeconfig.IsNode(node.Name) && node.URL == server.URL &&
+			!slices.ContainsFunc(s.contexts(""), func(current kubeconfig.Server) bool { return current.Name == node.Name })
+	})
 }
 
 // addressOf returns the zero address for a URL that is not valid.
@@ -189,6 +240,8 @@ func (s *site) names(node siteNode) []string {
 	}
 	return names
 }
+
+func (s *site) backends() string { return s.list(func(n siteNode) string { return n.API.String() }) }
 
 // list joins a text for each node with commas.
 func (s *site) list(text func(siteNode) string) string {

@@ -24,15 +24,15 @@ type person struct {
 
 func (p *person) register(flags *pflag.FlagSet) {
 	flags.StringVar(&p.user, "user", "", "name of the user")
-	flags.StringArrayVar(&p.groups, "group", nil, "group of the user; system:masters may do everything (default, with --force, those of the certificate that is replaced)")
+	flags.StringArrayVar(&p.groups, "group", nil, "group of the user; system:masters has all permissions (default the previous groups, with --force)")
 }
 
 func (p *person) validate() error {
 	switch {
 	case p.user == "":
-		return errors.New("--user: is required")
+		return errors.New("--user is required")
 	case slices.Contains(p.groups, ""):
-		return errors.New("--group: cannot be empty")
+		return errors.New("--group must not be empty")
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func (p *person) template() x509.Certificate {
 // fileName returns the user's name, or an error if it cannot be a file name.
 func (p *person) fileName() (string, error) {
 	if strings.ContainsAny(p.user, "/\x00") || strings.HasPrefix(p.user, ".") {
-		return "", fmt.Errorf("--out: is required, since %q is no file name", p.user)
+		return "", fmt.Errorf("--out is required, because the user name %q cannot be used as a file name", p.user)
 	}
 	return p.user, nil
 }
@@ -59,9 +59,18 @@ func pkiUserCommand() *cobra.Command {
 		base  string
 	)
 	command := &cobra.Command{
-		Use:   "user --user NAME --group GROUP...",
-		Short: "Make a client certificate",
-		Args:  cobra.NoArgs,
+		Use:   "user --user NAME [--group GROUP]...",
+		Short: "Create or renew a client certificate as PEM files",
+		Long: `Create a client certificate and its key as separate PEM files, for clients such as curl or Prometheus. With --force, the command
+renews the certificate and keeps its groups.
+
+For leasehold commands, kubectl and Kubernetes client libraries, use "leasehold kubeconfig" instead.`,
+		Example: `  # Create pki/users/alice.crt and pki/users/alice.key
+  leasehold pki user --user alice --group sre
+
+  # Renew them
+  leasehold pki user --user alice --force`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := who.validate(); err != nil {
 				return err
@@ -83,7 +92,7 @@ func pkiUserCommand() *cobra.Command {
 		},
 	}
 	who.register(command.Flags())
-	command.Flags().StringVar(&base, "out", "", "where to write, without .crt and .key (default users/NAME below --dir)")
+	command.Flags().StringVar(&base, "out", "", "path of the files to write, without .crt and .key (default users/NAME in --dir)")
 	place.register(command.Flags(), certificateDays)
 	return command
 }
