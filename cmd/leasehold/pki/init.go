@@ -55,7 +55,7 @@ init does not contact them: run the printed commands yourself. It writes:
 
   HOST.tar          bundle with the certificates and configuration of a host
   admin.kubeconfig  credentials of an administrator with all permissions
-  pki/              CA keys and the list of nodes; keep it, and keep it secret
+  pki/              CA keys and the list of nodes; keep it safe and secret
 
 By default, the printed commands need sudo and the leasehold package (.deb or .rpm) on each host. With --no-package they need only the
 leasehold binary in PATH, and any user can run them.

@@ -25,7 +25,7 @@ type secretsFlags struct {
 func pkiSecretsCommand() *cobra.Command {
 	var f secretsFlags
 	command := &cobra.Command{
-		Use:   "secrets --namespace NAMESPACE --id ID... --name HOST...",
+		Use:   "secrets -n NAMESPACE --id ID... --name HOST...",
 		Short: "Create and renew certificates in Kubernetes Secrets",
 		Long: `Create and renew all certificates of a cluster in Kubernetes Secrets. The Helm chart runs this command in a Job.
 
