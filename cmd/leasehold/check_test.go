@@ -157,11 +157,11 @@ func TestACheckAndAStartAgree(t *testing.T) {
 		"too short":       {func(s *startable) { s.lines["history-age"] = "3s" }, `must be at least 75s, got 3s`},
 		"nobody is known": {func(s *startable) { delete(s.lines, "token-auth-file"); delete(s.lines, "client-ca-file") }, "--token-auth-file"},
 		"no certificate":  {func(s *startable) { s.lines["tls-cert-file"] = s.path("none") }, "no such file"},
-		"another's key":   {func(s *startable) { s.lines["tls-private-key-file"] = s.path("pki/n2/server.key") }, "do not belong together"},
+		"another's key":   {func(s *startable) { s.lines["tls-private-key-file"] = s.path("pki/n2/server.key") }, "does not match the key in"},
 		"another node's": {func(s *startable) {
 			s.lines["peer-cert-file"], s.lines["peer-key-file"] = s.path("pki/n2/peer.crt"), s.path("pki/n2/peer.key")
-		}, "not this node, n1"},
-		"another authority's": {func(s *startable) { s.lines["peer-ca-file"] = s.path("other/peer-ca.crt") }, "not signed by an authority in"},
+		}, "not for this node, n1"},
+		"another authority's": {func(s *startable) { s.lines["peer-ca-file"] = s.path("other/peer-ca.crt") }, "not signed by a CA in"},
 		"a broken authority": {func(s *startable) {
 			s.write("ca", s.read("pki/ca.crt")[:300])
 			s.lines["client-ca-file"] = s.path("ca")
@@ -256,7 +256,7 @@ func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
 	assert.False(t, good)
 	for _, says := range []string{
 		"--max-in-flight (" + s.path("serve.yaml") + ":", `"soon" is not a duration`, s.path("none"), s.path("tokens.csv") + ": line 1", s.path("ca") + " (--client-ca-file): line ",
-		"do not belong together", "--listen: ", "errors: 7, ",
+		"does not match the key in", "--listen: ", "errors: 7, ",
 	} {
 		assert.Contains(t, report, says)
 	}

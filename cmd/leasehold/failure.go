@@ -25,7 +25,7 @@ import (
 func tellFailure(command *cobra.Command, arguments []string, err error) {
 	signal.Ignore(syscall.SIGPIPE)
 	if logsJSON(command, arguments) {
-		process.NewLogger(os.Stderr, "info", "json").Error("ending with an error", "error", err.Error())
+		process.NewLogger(os.Stderr, "info", "json").Error("exiting with an error", "error", err.Error())
 		return
 	}
 	fmt.Fprintf(os.Stderr, "leasehold: %s\n", printable.Lines(err.Error()))

@@ -113,11 +113,11 @@ func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {
 	odd := s.lines["initial-cluster"] + ",n\x1b2=127.0.0.1:1"
 	for _, flag := range []string{"--id=n\x1b1", "--initial-cluster=" + odd, "--peer-advertise=h\u202e:1", "--join=h\x1b:1"} {
 		report, _ := s.check(flag)
-		assert.Contains(t, report, "has a control character", flag)
+		assert.Contains(t, report, "contains a control or invisible character", flag)
 		assert.NotContains(t, report, "\x1b")
 	}
 	_, err := program.Run(t, "snapshot", "restore", backupFrom(t, "n1"), "--data-dir", s.path("data"), "--id", "n1", "--initial-cluster", odd)
-	assert.ErrorContains(t, err, "has a control character")
+	assert.ErrorContains(t, err, "contains a control or invisible character")
 	assert.NoDirExists(t, s.path("data"))
 
 	stop, lastWords := s.start()

@@ -88,7 +88,7 @@ func TestNodeThatEndsByItselfIsReported(t *testing.T) {
 	}, patience, 10*time.Millisecond)
 	assert.Equal(t, "n1", b.exits[0].Node)
 	assert.Equal(t, 2, b.exits[0].Life)
-	assert.Contains(t, b.exits[0].String(), "--history-age: 1s is less than 75s")
+	assert.Contains(t, b.exits[0].String(), "--history-age: must be at least 75s, got 1s")
 	assert.ErrorContains(t, b.AwaitReady(t.Context(), "n1"), "n1 does not run")
 }
 

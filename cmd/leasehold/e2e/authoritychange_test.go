@@ -32,7 +32,7 @@ func TestAuthoritiesAreChangedAsTheManualSays(t *testing.T) {
 			r.run(strings.NewReplacer("n1", "n"+strconv.Itoa(k), "host1", "host"+strconv.Itoa(k)).Replace(command))
 		}
 	}
-	serves := func(out string) bool { return strings.HasPrefix(out, "well: all 3 nodes are ready") }
+	serves := func(out string) bool { return strings.HasPrefix(out, "healthy: all 3 nodes are ready") }
 
 	onEachNode("cp next/ca.crt next/peer-ca.crt leasehold-n1/")
 	r.run("cp admin.kubeconfig former.kubeconfig")
@@ -48,7 +48,7 @@ func TestAuthoritiesAreChangedAsTheManualSays(t *testing.T) {
 	onEachNode("cp next/ca.crt next/peer-ca.crt leasehold-n1/")
 	// The former client certificate is of an authority that no longer counts, also where the client trusts the nodes.
 	r.run(`sed "s|certificate-authority-data:.*|certificate-authority-data: $(base64 next/ca.crt | tr -d '\n')|" former.kubeconfig > knowing.kubeconfig`)
-	r.await("leasehold status --kubeconfig knowing.kubeconfig || true", func(out string) bool { return strings.HasPrefix(out, "REFUSED") })
+	r.await("leasehold status --kubeconfig knowing.kubeconfig || true", func(out string) bool { return strings.HasPrefix(out, "REJECTED") })
 	r.await("leasehold status", serves)
 	r.await("leasehold cluster transfer-leader", func(string) bool { return true })
 }

@@ -102,6 +102,6 @@ func TestBadConfigurationIsToldAndExitsNonZero(t *testing.T) {
 	command.Env = append(os.Environ(), "LEASEHOLD_INITIAL_CLUSTER=n2=127.0.0.1:1")
 	out, err := command.CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), "--initial-cluster (LEASEHOLD_INITIAL_CLUSTER): does not name this node, n1")
+	assert.Contains(t, string(out), "--initial-cluster (LEASEHOLD_INITIAL_CLUSTER): must include this node, n1")
 	assert.Contains(t, string(out), "--data-dir: is required")
 }

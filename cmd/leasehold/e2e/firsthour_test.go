@@ -33,7 +33,7 @@ func TestFirstHour(t *testing.T) {
 	lock := client[len(client)-1]
 	assert.Contains(t, r.run(lock), "holding the lock")
 	assert.Contains(t, r.run("! "+strings.Replace(lock, "lock scheduler", "lock other", 1)), "forbidden")
-	assert.Contains(t, r.run("leasehold leases scheduler --kubeconfig scheduler.kubeconfig"), "given back")
+	assert.Contains(t, r.run("leasehold leases scheduler --kubeconfig scheduler.kubeconfig"), "succeeded")
 	assert.Contains(t, r.run("! leasehold leases -n default --kubeconfig scheduler.kubeconfig"), "forbidden")
 
 	r.elect()

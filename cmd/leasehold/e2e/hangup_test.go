@@ -29,7 +29,7 @@ func TestHangupsEndNobody(t *testing.T) {
 	for times := range 2 {
 		require.NoError(t, c.dev.Command.Process.Signal(syscall.SIGHUP))
 		require.Eventually(t, func() bool {
-			return strings.Count(c.file("node-1", "log"), "SIGHUP: reading certificates") == times+1 &&
+			return strings.Count(c.file("node-1", "log"), "SIGHUP: reloading certificates") == times+1 &&
 				strings.Count(c.file("balancer", "log"), "authorities are in use") == times+1
 		}, patience, 10*time.Millisecond)
 	}

@@ -39,7 +39,7 @@ func serveThree(t *testing.T) (*cluster, []*exec.Cmd) {
 		t.Cleanup(func() { _ = node.Process.Kill(); _ = node.Wait() }) // fail when it has ended
 		nodes = append(nodes, node)
 	}
-	statusSays(t, []string{"well: all 3 nodes are ready"}, "--kubeconfig", c.path("kubeconfig"))
+	statusSays(t, []string{"healthy: all 3 nodes are ready"}, "--kubeconfig", c.path("kubeconfig"))
 	return c, nodes
 }
 
@@ -64,7 +64,7 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 	t.Parallel()
 	c, nodes := serveThree(t)
 	data := c.path("n1", "data")
-	out := statusSays(t, []string{"well: all 3 nodes are ready", "n1 ", "n2 ", "n3 ", "stored: "}, "--data-dir", data)
+	out := statusSays(t, []string{"healthy: all 3 nodes are ready", "n1 ", "n2 ", "n3 ", "stored: "}, "--data-dir", data)
 	assert.Equal(t, 8, strings.Count(out, "\n"), out)
 
 	// Both ways of asking report files that differ or cannot be used.
@@ -73,7 +73,7 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 	config := c.path("serve.yaml")
 	require.NoError(t, os.WriteFile(config, []byte("data-dir: "+data+"\n"), 0o600))
 	for _, way := range [][]string{{"--kubeconfig", c.path("kubeconfig")}, {"--config", config}} {
-		out := statusSays(t, []string{"SERVING: all 3 nodes are ready", "a restart of n2 would fail (--client-ca-file)", "n3 has other files for --token-auth-file than n1, n2"}, way...)
+		out := statusSays(t, []string{"SERVING: all 3 nodes are ready", "a restart of n2 would fail (--client-ca-file)", "n3 has different files for --token-auth-file than n1, n2"}, way...)
 		assert.NotContains(t, out, "another,")
 	}
 
@@ -82,7 +82,7 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 	statusSays(t, []string{"NOT SERVING", "n2", "n3"}, "--data-dir", data)
 	require.NoError(t, nodes[0].Process.Kill())
 	_ = nodes[0].Wait()
-	statusSays(t, []string{"no node is up with " + data}, "--data-dir", data)
+	statusSays(t, []string{"no node is running with " + data}, "--data-dir", data)
 }
 
 func TestOthersOnTheMachineMayNotAskANode(t *testing.T) {
@@ -92,7 +92,7 @@ func TestOthersOnTheMachineMayNotAskANode(t *testing.T) {
 	info, err := os.Stat(filepath.Join(data, "status.sock"))
 	require.NoError(t, err)
 	assert.Equal(t, os.ModeSocket|0o600, info.Mode())
-	statusSays(t, []string{"a single voter has no spare"}, "--data-dir", data)
+	statusSays(t, []string{"a single voter cannot tolerate a failure"}, "--data-dir", data)
 	if os.Getuid() != 0 {
 		t.Skip("only root can run a process as another user")
 	}
@@ -107,6 +107,6 @@ func TestOthersOnTheMachineMayNotAskANode(t *testing.T) {
 	stranger.Dir = "/"
 	out, err := stranger.CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), "only the user that runs the server and root may ask")
+	assert.Contains(t, string(out), "only root and the user that runs the server may query")
 	assert.Contains(t, string(out), "run this as root")
 }

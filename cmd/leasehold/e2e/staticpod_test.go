@@ -120,7 +120,7 @@ func TestStaticPodsSurviveAResetOfTheSecondHostAndTheLossOfTheFirstDirectory(t *
 	second, third := h.run(2), h.run(3)
 	const threeVoters = `(host\d .* (voter|leader) +yes.*\n){3}`
 	h.awaitMembers(1, threeVoters)
-	h.await(1, `^well: all 3 nodes are ready`, "status")
+	h.await(1, `^healthy: all 3 nodes are ready`, "status")
 
 	// While the others are down, only the marker can keep the first node from bootstrapping.
 	for _, node := range []*devtest.Process{first, second, third} {

@@ -125,7 +125,7 @@ func TestWithoutVariableTheClusterOfTheDirectoryGoesFirst(t *testing.T) {
 	for _, user := range []string{`tokenFile: ../secret`, `exec: {command: touch, args: [ran], apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never}`} {
 		write(t, DevFile, file, url, user)
 		_, err = one(t, "")
-		assert.ErrorContains(t, err, "only if --kubeconfig or KUBECONFIG names")
+		assert.ErrorContains(t, err, "select this file with --kubeconfig or KUBECONFIG")
 		assert.NoFileExists(t, "ran")
 	}
 	t.Setenv("KUBECONFIG", DevFile)

@@ -109,7 +109,7 @@ func TestWatchNoticesAHangAndResumesWithoutLosingAChange(t *testing.T) {
 	create(t, server.Config("admin"), "a", "x", "one")
 	await("a/x +one +- +on time")
 	undo := server.Hang("viewer")
-	await("NOT LIVE since .* no answer within")
+	await("NOT LIVE since .* no response within")
 	server.Depose("a", "x")() // a new list would miss this holder
 	undo()
 	await("(?s)a/x +leaseholdtest.*released")

@@ -29,7 +29,7 @@ On a node's host, --data-dir or --config queries that node, which queries the ot
 root and for the user that runs the server. On a control plane host with the static Pod, no flags are needed.
 
 The exit status is 0 if the cluster is serving clients, even with warnings or a node down, and 1 otherwise. With --wait, nothing is
-printed until all nodes are ready. If the time runs out first, the last result is printed and determines the exit status.`,
+printed until all nodes are ready. If the time runs out first, the last result is printed and the exit status is 1.`,
 		Example: `  # Check the cluster
   leasehold status --kubeconfig admin.kubeconfig
 
@@ -70,6 +70,9 @@ printed until all nodes are ready. If the time runs out first, the last result i
 			}
 			if _, good := verdict(nodes); !good {
 				return errors.New("the cluster is unhealthy")
+			}
+			if wait > 0 && !final(nodes, nil) {
+				return errors.New("not all nodes are ready")
 			}
 			return nil
 		},

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
@@ -42,7 +41,7 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 
 var errInterruptedWait = errors.New("interrupted while waiting for the nodes")
 
-// final reports whether all nodes are ready, or waiting cannot help. Warnings do not count: time does not fix them.
+// final reports whether all queried nodes are ready, also one that is not a member yet, or waiting cannot help. Warnings do not count: time does not fix them.
 func final(nodes []admin.Node, err error) bool {
 	if err != nil {
 		return !admin.MayBeStarting(err)
@@ -50,6 +49,6 @@ func final(nodes []admin.Node, err error) bool {
 	if len(answered(nodes)) == 0 {
 		return slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Barred != nil })
 	}
-	sentence, good := verdict(nodes)
-	return strings.HasPrefix(sentence, healthyPrefix) || good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
+	_, good := verdict(nodes)
+	return good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
 }

@@ -39,6 +39,7 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 	}{
 		"starting":              {[][]admin.Node{down, degraded, healthy}, false},
 		"one node stays behind": {[][]admin.Node{down, degraded}, true},
+		"one node has to join":  {[][]admin.Node{append(readyNodes("n1", "n2"), down...), healthy}, false},
 		"stays down":            {[][]admin.Node{down}, true},
 		"rejected":              {[][]admin.Node{rejected}, false},
 		"one context":           {[][]admin.Node{down, healthy[:1]}, false},

@@ -149,7 +149,7 @@ func TestWhatCannotBeIssuedIsRefusedByName(t *testing.T) {
 		`--id: ""`:                  {"pki", "node", "--name", "host1"},
 		"separate CA for peers":     {"pki", "node", "--id", "n1", "--name", "host1", "--peer-ca-cert", pki + "/ca.crt", "--peer-ca-key", pki + "/ca.key"},
 		"not a CA certificate":      {"pki", "user", "--user", "alice", "--ca-cert", carol + ".crt", "--ca-key", carol + ".key"},
-		"do not belong together":    {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", pki + "/ca.key"},
+		"does not match the key":    {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", pki + "/ca.key"},
 		"is encrypted":              {"pki", "user", "--user", "alice", "--ca-cert", own.Cert, "--ca-key", encrypted},
 		"--server is required":      {"kubeconfig", "--user", "alice"},
 		"not an https URL":          {"kubeconfig", "--user", "alice", "--server", "http://host1:7443"},

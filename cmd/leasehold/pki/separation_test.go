@@ -125,8 +125,8 @@ func TestAuthoritiesThatCannotBeSeparatedAreRefused(t *testing.T) {
 		{"root", "peers", `"CN=root", which is above "CN=peers"`},
 		{"users root", "root", `"CN=root", which is above "CN=users"`},
 		{"deep middle", "root", `"CN=root", which is above "CN=deep"`},
-		{"users other", "peers other", `both hold the authority "CN=other"`},
-		{"users root", "peers users root", `both hold the authority "CN=users"`},
+		{"users other", "peers other", `both contain the CA "CN=other"`},
+		{"users root", "peers users root", `both contain the CA "CN=users"`},
 	} {
 		c := newCompany(t)
 		c.use(one.users, one.peers)

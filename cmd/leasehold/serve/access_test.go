@@ -207,7 +207,7 @@ func TestEmptyFilesChangeNothing(t *testing.T) {
 				logged := log.String()
 				logging.Unlock()
 				assert.Equal(t, []float64{1, 1}, told(t, who, "leasehold_config_reload_failures_total", "leasehold_config_stale"), "%q", bad)
-				assert.Contains(t, logged, "[ERROR] changed files cannot be used; their previous contents stay in use")
+				assert.Contains(t, logged, "[ERROR] failed to reload changed files; still using their previous contents")
 				assert.Contains(t, logged, file)
 				if strings.HasPrefix(name, "rights") {
 					assert.True(t, who.rights.Allows(&auth.User{Name: "alice"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
@@ -244,7 +244,7 @@ func TestFilesThatWereCutOffChangeNothing(t *testing.T) {
 		who.lookTwice()
 		assert.Equal(t, c.good, who.unusable() == nil, "%q: %s", c.text, log.String())
 	}
-	assert.Contains(t, log.String(), file+": the file ends within its last line")
+	assert.Contains(t, log.String(), file+": the file appears to be truncated")
 }
 
 func TestAFileThatAToolMakesRightsFromIsRefusedWithTheTool(t *testing.T) {

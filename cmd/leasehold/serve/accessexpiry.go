@@ -16,13 +16,12 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
 const (
-	// A client certificate counts as expiring in the last third of its lifetime, but for at most clientWarnAhead.
-	clientWarnAhead = 30 * 24 * time.Hour
 	clientWarnEvery = 24 * time.Hour
 	// clientKept is how long a user is remembered after its last request. It covers a weekly job.
 	clientKept = 8 * 24 * time.Hour
@@ -86,13 +85,13 @@ type certificateUse struct {
 func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.Time) {
 	name := leaf.Subject.CommonName
 	name = strings.ToValidUTF8(name[:min(len(name), maxClientName)], "")
-	left := leaf.NotAfter.Sub(now)
-	use := certificateUse{now, leaf.NotAfter, left < min(clientWarnAhead, leaf.NotAfter.Sub(leaf.NotBefore)/3)}
+	expired := now.After(leaf.NotAfter)
+	use := certificateUse{now, leaf.NotAfter, expired || expiry.Soon(leaf, now)}
 	if name == "" || !c.record(name, use) {
 		return
 	}
 	fields := []any{"user", printable.Line(name), "expires", leaf.NotAfter.UTC().Format(time.RFC3339), "from", from}
-	if left < 0 {
+	if expired {
 		c.logger.Warn("rejected a client certificate that has expired: renew it with `leasehold kubeconfig --user NAME --force`", fields...)
 		return
 	}

@@ -413,8 +413,8 @@ func TestReloadTakesUpChangesWithoutASecondLook(t *testing.T) {
 	d.write(t, "ca.crt", d.ca.pem[:200])
 	d.reload()
 	assert.NotSame(t, before, d.server.current.Load())
-	assert.Contains(t, d.log.String(), "changed files are in use from now on: certificate=server")
-	assert.Contains(t, d.log.String(), "changed files cannot be used")
+	assert.Contains(t, d.log.String(), "reloaded changed files: certificate=server")
+	assert.Contains(t, d.log.String(), "failed to reload changed files")
 	d.reload()
-	assert.Equal(t, 2, strings.Count(d.log.String(), "changed files cannot be used"), "each reload tells")
+	assert.Equal(t, 2, strings.Count(d.log.String(), "failed to reload changed files"), "each reload tells")
 }

@@ -307,7 +307,7 @@ groups:
           description: 'The {{ $labels.certificate }} certificate of {{ $labels.instance }} of cluster {{ $labels.cluster }} has {{ $value | printf "%.1f" }} days left.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdcertificateabouttoexpire
 
-      # A node reports a user only in the last third of the certificate's lifetime. An hour leaves time for an automatic renewal.
+      # A node reports a user only in the certificate's last 30 days. An hour leaves time for an automatic renewal.
       - alert: LeaseholdClientCertificateExpiring
         expr: min by (cluster, namespace, user) (leasehold_client_certificate_days_left{job="leasehold"}) < 30
         for: 60m

@@ -22,26 +22,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
-// Contexts returns the nodes of the kubeconfig at path, or, for "", of those that are read by default.
-func Contexts(path string) ([]kubeconfig.Context, error) {
-	config, err := load(path)
-	if err != nil {
-		return nil, err
-	}
-	return config.Nodes()
-}
-
-func load(path string) (*kubeconfig.Config, error) {
-	if pod := StaticPod(path); pod != nil {
-		return kubeconfig.New(pod.Kubeconfig(), staticpod.ManifestFile), nil
-	}
-	config, err := kubeconfig.Load(path)
-	if errors.Is(err, kubeconfig.ErrNone) {
-		return nil, fmt.Errorf("%w; %s", err, whereKubeconfig)
-	}
-	return config, err
-}
-
 // StaticPod returns the static Pod of this host if commands are to use it: no kubeconfig is named, and the default one is missing or
 // belongs to this host's Kubernetes cluster. Otherwise it returns nil.
 func StaticPod(path string) *staticpod.Local {

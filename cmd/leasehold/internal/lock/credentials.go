@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
@@ -20,8 +21,7 @@ import (
 const (
 	// reloadPeriod leaves a holder whose credentials were revoked time to find the new ones before its first deadline.
 	reloadPeriod = 2 * time.Second
-	// From warnAhead before the client certificate expires, a warning is printed every warnEvery.
-	warnAhead = 30 * day
+	// warnEvery is the time between two warnings about the same problem.
 	warnEvery = day
 	day       = 24 * time.Hour
 
@@ -126,11 +126,10 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	return true, nil
 }
 
-// expiry returns a warning if the client certificate expires soon, or "". One that lasts a day at most is renewed by a machine, and an
-// expired one is named by the request that fails.
+// expiry returns a warning if the client certificate expires soon, or "". An expired one is named by the request that fails.
 func (c *credentials) expiry(now time.Time) string {
 	cert := c.contexts[0].Certificate()
-	if cert == nil || cert.NotAfter.Sub(cert.NotBefore) <= day || now.After(cert.NotAfter) || cert.NotAfter.Sub(now) >= warnAhead {
+	if cert == nil || !expiry.Soon(cert, now) {
 		return ""
 	}
 	return fmt.Sprintf("warning: the client certificate of user %q expires in %s, at %s; renew it (see leasehold kubeconfig --help)",

@@ -21,7 +21,7 @@ func byBackup(t *testing.T, o *operator, w *witness) {
 	o.stopAPIServers(t, backup)
 	o.run(t, backup.block(t, "snapshot restore"), 1)
 	o.run(t, "systemctl enable --now leasehold", hosts...)
-	o.await(t, 1, "said=$("+backup.block(t, "leasehold status")+`); [[ $said = "well: all 3 nodes are ready"* ]]`)
+	o.await(t, 1, "said=$("+backup.block(t, "leasehold status")+`); [[ $said = "healthy: all 3 nodes are ready"* ]]`)
 	o.await(t, 1, o.variables()+backup.block(t, "endpoint health"))
 	o.startAPIServers(t, `sed -i -e "/^    - kube-apiserver$/a\    - $(leasehold kubernetes patch flags)" \
 		-e 's|path: /livez$|&?exclude=etcd-override-0|; s|path: /readyz$|&?exclude=etcd-override-0\&exclude=etcd-override-readiness-0|'`)

@@ -42,7 +42,7 @@ func renewCertificates(t *testing.T, o *operator, w *witness) {
 		}
 	})
 	assert.Empty(t, l.failed)
-	assert.Contains(t, o.on(t, 1, "leasehold status --kubeconfig admin.kubeconfig"), "well: all 3 nodes")
+	assert.Contains(t, o.on(t, 1, "leasehold status --kubeconfig admin.kubeconfig"), "healthy: all 3 nodes")
 }
 
 // addHost follows the steps that init --join prints, and retires the host again.
@@ -53,7 +53,7 @@ func addHost(t *testing.T, o *operator, w *witness) {
 		steps := o.on(t, 1, o.manual.section(t, "Add a control plane host").block(t, "init --join"))
 		require.Contains(t, steps, "Now run kubeadm join")
 		o.runPrinted(t, steps)
-		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = "well: all 4 nodes"* ]]`)
+		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = "healthy: all 4 nodes"* ]]`)
 		o.on(t, 4, apiServerReady)
 
 		o.on(t, 1, "leasehold cluster remove n4 --kubeconfig admin.kubeconfig")
@@ -66,11 +66,11 @@ func addHost(t *testing.T, o *operator, w *witness) {
 // proxyDown stops one host's proxy. Its kube-apiserver stays ready, so status must report it.
 func proxyDown(t *testing.T, o *operator, w *witness) {
 	const status = "leasehold status --kubeconfig admin.kubeconfig"
-	o.await(t, 1, `[[ $(`+status+`) = well:* ]]`)
+	o.await(t, 1, `[[ $(`+status+`) = healthy:* ]]`)
 	o.on(t, 2, "systemctl stop leasehold-etcd-proxy")
 	o.await(t, 1, `[[ $(`+status+`) = *'the kube-apiserver on "host2" has not renewed'* ]]`)
 	o.on(t, 2, "systemctl start leasehold-etcd-proxy")
-	o.await(t, 1, `[[ $(`+status+`) = well:* ]]`)
+	o.await(t, 1, `[[ $(`+status+`) = healthy:* ]]`)
 	o.await(t, 2, apiServerReady)
 	o.await(t, 1, "kubectl wait --for=condition=Ready node/host2")
 	w.settle(t)

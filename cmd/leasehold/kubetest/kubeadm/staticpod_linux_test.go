@@ -133,13 +133,13 @@ func (p *podTest) join(t *testing.T) {
 func (p *podTest) awaitHealthy(t *testing.T, members int) {
 	t.Helper()
 	p.await(t, 1, fmt.Sprintf(`said=$(leasehold status 2>&1 || :; leasehold cluster members); echo "$said"
-		[[ $said = "well: all %d nodes are ready"* && $said != *non-voter* ]]`, members))
+		[[ $said = "healthy: all %d nodes are ready"* && $said != *non-voter* ]]`, members))
 }
 
 // commands runs the commands with each kind of default kubeconfig, and shows what the Pod can see.
 func (p *podTest) commands(t *testing.T) {
 	for _, leasehold := range []string{"leasehold", "env -u KUBECONFIG leasehold", "kubectl -n kube-system exec leasehold-host2 -- /leasehold"} {
-		assert.Contains(t, p.on(t, 1, leasehold+" status"), "well: all 3 nodes are ready")
+		assert.Contains(t, p.on(t, 1, leasehold+" status"), "healthy: all 3 nodes are ready")
 		assert.Contains(t, p.on(t, 1, leasehold+" move status"), "the Leases are in Leasehold")
 		assert.Contains(t, p.on(t, 1, leasehold+" cluster members"), "host3:7543")
 		assert.Contains(t, p.on(t, 1, leasehold+" snapshot save - | leasehold snapshot inspect -"), "kube-node-lease")
