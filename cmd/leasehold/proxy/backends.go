@@ -28,7 +28,7 @@ const (
 )
 
 func (c condition) String() string {
-	return [...]string{"not answering", "not answering", "not trusted", "not ready", "not ready", "not ready", "ready"}[c]
+	return [...]string{"not responding", "not responding", "not trusted", "not ready", "not ready", "not ready", "ready"}[c]
 }
 
 // backend is one node.

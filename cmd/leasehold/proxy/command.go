@@ -28,15 +28,44 @@ func Command() *cobra.Command {
 		untilStdinCloses bool
 	)
 	command := &cobra.Command{
-		Use:   "proxy --listen HOST:PORT --ca-file FILE --backends HOST:PORT,...",
-		Short: "Balance connections over the API ports or the etcd ports of the nodes that are ready",
-		Args:  cobra.NoArgs,
+		Use:   "proxy --ca-file FILE --backends HOST:PORT,...",
+		Short: "Run a load balancer in front of the nodes",
+		Long: `Run a TCP load balancer in front of the nodes of a cluster.
+
+A Kubernetes client connects to a single URL. Point it at the load balancer, which checks each node's /readyz, sends new
+connections to the ready nodes, and closes the connections to a node that fails, so that clients reconnect in time to keep their Leases.
+
+TLS is passed through, so the nodes' certificates must include the name or address that clients use for the load balancer. Add it with
+--name of "leasehold init" or "leasehold pki node".
+
+The load balancer is configured only by flags. It does not read the LEASEHOLD_* environment variables or the configuration file of
+"leasehold serve".`,
+		Example: `  # Serve the clients on this host, at 127.0.0.1:7493
+  leasehold proxy --ca-file pki/ca.crt \
+    --backends host1:7443,host2:7443,host3:7443
+
+  # Serve clients on other hosts too
+  leasehold proxy --listen :7493 --ca-file pki/ca.crt \
+    --backends host1:7443,host2:7443,host3:7443
+
+  # Connect a kube-apiserver on this host to the nodes' etcd ports
+  leasehold proxy --listen 127.0.0.1:7642 --ca-file pki/ca.crt \
+    --backends host1:7443,host2:7443,host3:7443 --forward-port 7643`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			hangup := process.Hangups()
 			logger := process.NewLogger(cmd.ErrOrStderr(), level, format)
 			process.LogLibraries(logger.Named("library"))
+			if err := checkListen("--listen", listen); err != nil {
+				return err
+			}
+			if observe != "" {
+				if err := checkListen("--metrics-listen", observe); err != nil {
+					return err
+				}
+			}
 			if caFile == "" {
-				return errors.New("--ca-file: is required")
+				return errors.New("--ca-file: is required; specify the CA certificate of the nodes, such as pki/ca.crt")
 			}
 			var err error
 			if config.TLS, err = trustIn(caFile); err != nil {
@@ -66,23 +95,23 @@ func Command() *cobra.Command {
 				ctx = process.UntilClosed(ctx, os.Stdin)
 			}
 			defer process.Background(ctx, process.OnHangup(hangup, func() { logAuthorities(caFile, logger) }))()
-			logger.Info("balancing", "listen", listener.Addr().String(), "backends", config.Backends, "max_connections", config.MaxConnections)
+			logger.Info("load balancer started", "listen", listener.Addr().String(), "backends", config.Backends, "max_connections", config.MaxConnections)
 			defer process.NotifySystemd(ctx, balancer.backends.progress, logger)()
 			return balancer.Run(ctx, listener)
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to accept connections on")
-	setting.List(flags, &config.Backends, "backends", "host:port of each node's API, ...")
-	setting.List(flags, &config.ForwardPorts, "forward-port", "port of the nodes that gets the connections, such as the etcd port: one for all backends, or one for each (default that of --backends, which are checked either way)")
-	flags.StringVar(&caFile, "ca-file", "", "authority of the nodes' serving certificates, PEM")
-	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum of concurrent connections, lowered to fit the limit on open files; a further connection replaces a silent one, or waits")
-	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the balancer derives its times")
-	flags.DurationVar(&config.Interval, "interval", 0, "time between two checks of a node's /readyz (default half of --election-timeout)")
-	flags.DurationVar(&config.Timeout, "timeout", 0, "timeout of a health check or of an attempt to connect (default twice --election-timeout)")
-	flags.StringVar(&observe, "metrics-listen", "", "host:port for /metrics, /livez and /readyz, plain HTTP without authentication (default none)")
-	flags.StringVar(&level, "log-level", "info", "trace, debug, info, warn or error")
-	flags.StringVar(&format, "log-format", "text", "text or json")
+	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
+	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required)")
+	setting.List(flags, &config.ForwardPorts, "forward-port", "node port to forward connections to, such as the etcd port: one for all backends, or one for each; health checks still use --backends (default the ports of --backends)")
+	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required)")
+	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections, lowered to fit the open file limit; at the limit, a new connection replaces an idle one or waits")
+	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the load balancer derives its timeouts")
+	flags.DurationVar(&config.Interval, "interval", 0, "interval between health checks of a node (default half of --election-timeout)")
+	flags.DurationVar(&config.Timeout, "timeout", 0, "timeout for a health check or a connection attempt (default twice --election-timeout)")
+	flags.StringVar(&observe, "metrics-listen", "", "host:port to serve /metrics, /livez and /readyz on, over plain HTTP without authentication (default none)")
+	flags.StringVar(&level, "log-level", "info", "log level: trace, debug, info, warn or error")
+	flags.StringVar(&format, "log-format", "text", "log format: text or json")
 	process.AddStdinFlag(flags, &untilStdinCloses)
 	return command
 }
@@ -107,8 +136,8 @@ func trustIn(file string) (func() *tls.Config, error) {
 // logAuthorities logs at a SIGHUP whether the file is valid. It reloads nothing, because each new connection reads the file.
 func logAuthorities(file string, logger hclog.Logger) {
 	if _, err := trust.ReadAuthorities(file); err != nil {
-		logger.Error("authorities cannot be used; those read before stay in use", "flag", "--ca-file", "error", err)
+		logger.Error("failed to reload the CA file; still using the previous CA certificates", "flag", "--ca-file", "error", err)
 		return
 	}
-	logger.Info("authorities are in use; the file is valid", "flag", "--ca-file", "file", file)
+	logger.Info("reloaded the CA file", "flag", "--ca-file", "file", file)
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -52,26 +51,30 @@ type Config struct {
 
 func (c Config) validate() error {
 	if len(c.Backends) == 0 {
-		return errors.New("a balancer needs at least one backend")
+		return errors.New("--backends: at least one backend is required, such as host1:7443")
 	}
 	for _, address := range c.Backends {
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			return fmt.Errorf("backend %q is not host:port: %w", address, err)
+		if err := checkBackend(address); err != nil {
+			return fmt.Errorf("--backends: invalid address %q: %w", address, err)
 		}
 	}
 	if n := len(c.ForwardPorts); n > 1 && n != len(c.Backends) {
-		return fmt.Errorf("--forward-port: %d ports for %d backends: give one port for all, or one for each", n, len(c.Backends))
+		return fmt.Errorf("--forward-port: %d ports for %d backends: specify one port for all backends, or one for each", n, len(c.Backends))
 	}
 	for _, port := range c.ForwardPorts {
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-			return fmt.Errorf("--forward-port: %q is not a port from 1 to 65535", port)
+		if err := checkPort(port); err != nil {
+			return fmt.Errorf("--forward-port: %w", err)
 		}
 	}
 	switch {
 	case c.MaxConnections < 0:
-		return fmt.Errorf("--max-connections: %d is negative", c.MaxConnections)
+		return fmt.Errorf("--max-connections: %d must not be negative", c.MaxConnections)
 	case c.ElectionTimeout < 0:
-		return fmt.Errorf("--election-timeout: %s is negative", c.ElectionTimeout)
+		return fmt.Errorf("--election-timeout: %s must not be negative", c.ElectionTimeout)
+	case c.Interval < 0:
+		return fmt.Errorf("--interval: %s must not be negative", c.Interval)
+	case c.Timeout < 0:
+		return fmt.Errorf("--timeout: %s must not be negative", c.Timeout)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // silence is the reason for the condition dead after a timeout.
-const silence = "no answer in time"
+const silence = "timed out waiting for a response"
 
 // explain returns the condition of a node after a failed request or connection, and the cause in an operator's words.
 func explain(err error) (condition, string) {
@@ -31,24 +31,24 @@ func explain(err error) (condition, string) {
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
 		return dead, silence
 	case errors.As(err, &otherName):
-		return untrusted, fmt.Sprintf("its certificate is for %s and not for %s", namesOf(otherName.Certificate), otherName.Host)
+		return untrusted, fmt.Sprintf("its certificate is valid for %s, not for %s", namesOf(otherName.Certificate), otherName.Host)
 	case errors.As(err, &otherAuthority):
-		return untrusted, "its certificate is of another authority than those in --ca-file"
+		return untrusted, "its certificate is not signed by a CA in --ca-file"
 	case errors.As(err, &unusable) && unusable.Reason == x509.Expired:
-		return untrusted, fmt.Sprintf("its certificate is not valid now, only from %s to %s",
+		return untrusted, fmt.Sprintf("its certificate has expired or is not yet valid (valid from %s to %s)",
 			unusable.Cert.NotBefore.UTC().Format(time.RFC3339), unusable.Cert.NotAfter.UTC().Format(time.RFC3339))
 	case errors.As(err, &untrustedCertificate):
 		return untrusted, err.Error()
 	case errors.As(err, &noTLS), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return dead, "it does not speak TLS there"
+		return dead, "the port does not use TLS"
 	case errors.As(err, &noName):
-		return dead, fmt.Sprintf("its name cannot be resolved: %s", noName.Err)
+		return dead, fmt.Sprintf("failed to resolve its host name: %s", noName.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return closed, "connection refused: nothing listens there"
+		return closed, "connection refused: nothing is listening on the port"
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.EOF):
-		return closed, "it has closed the connection"
+		return closed, "connection closed by the backend"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return dead, "there is no route to it"
+		return dead, "no route to host"
 	}
 	return dead, err.Error()
 }
@@ -59,7 +59,7 @@ func namesOf(cert *x509.Certificate) string {
 		names = append(names, ip.String())
 	}
 	if len(names) == 0 {
-		return "no name"
+		return "no host names"
 	}
 	return strings.Join(names, ", ")
 }

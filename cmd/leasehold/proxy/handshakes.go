@@ -134,7 +134,7 @@ func (s *backends) handshakeEnded(b *backend, succeeded bool) {
 	}
 	b.mu.Unlock()
 	if tell {
-		s.config.Logger.Warn("clients' TLS handshakes with this backend fail, so other backends are preferred; it may be overloaded, or have a certificate that they reject: run leasehold status",
+		s.config.Logger.Warn("client TLS handshakes with this backend are failing, so other backends are preferred; it may be overloaded, or clients may reject its certificate: run leasehold status",
 			"backend", b.forward)
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 var (
@@ -85,7 +87,7 @@ func (s *backends) away() (lines []string) {
 	for _, b := range s.all {
 		b.mu.Lock()
 		if b.condition != ready {
-			lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s is %s: %s", b.address, b.condition, b.why)))
+			lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s is %s: %s", b.address, b.condition, printable.Line(b.why))))
 		}
 		b.mu.Unlock()
 	}

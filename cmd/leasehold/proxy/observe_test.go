@@ -35,11 +35,11 @@ func TestWhyABackendDoesNotAnswerIsLogged(t *testing.T) {
 		tls     *tls.Config
 		says    []string
 	}{
-		"refused":         {closed, &tls.Config{RootCAs: known}, []string{"backend is not answering", "nothing listens there"}},
-		"silent":          {silent.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not answering", silence}},
-		"no TLS":          {plain.Listener.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not answering", "does not speak TLS"}},
+		"refused":         {closed, &tls.Config{RootCAs: known}, []string{"backend is not responding", "nothing is listening"}},
+		"silent":          {silent.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not responding", silence}},
+		"no TLS":          {plain.Listener.Addr().String(), &tls.Config{RootCAs: known}, []string{"backend is not responding", "does not use TLS"}},
 		"other name":      {good.address(), &tls.Config{RootCAs: known, ServerName: "lb.example.org"}, []string{"backend is not trusted", "127.0.0.1", "not for lb.example.org"}},
-		"other authority": {good.address(), &tls.Config{RootCAs: x509.NewCertPool()}, []string{"backend is not trusted", "another authority"}},
+		"other authority": {good.address(), &tls.Config{RootCAs: x509.NewCertPool()}, []string{"backend is not trusted", "not signed by a CA"}},
 		"not ready":       {draining.address(), &tls.Config{RootCAs: known}, []string{"backend is not ready", "503", "no quorum"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,4 +109,10 @@ func TestHealthAndMetricsTellWhichBackendsAreUp(t *testing.T) {
 		code, _ := get(attempt[0], attempt[1])
 		assert.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed}, code, "%s", attempt)
 	}
+}
+
+func TestReadyzEscapesWhatABackendResponded(t *testing.T) {
+	s := newBackends(Config{Backends: []string{"a:1"}}.withDefaults())
+	s.report(s.all[0], unready, "500: \x1b[2J\u009b\nb:1 is ready")
+	assert.Equal(t, []string{`a:1 is not ready: 500: \x1b[2J\u009b\nb:1 is ready`}, s.away())
 }

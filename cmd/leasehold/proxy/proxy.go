@@ -57,11 +57,11 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 				return nil
 			}
 			if temporary(err) {
-				p.config.Logger.Warn("accept failed", "error", err)
+				p.config.Logger.Warn("failed to accept a connection", "error", err)
 				pause(ctx, 50*time.Millisecond)
 				continue
 			}
-			return fmt.Errorf("accept: %w", err)
+			return fmt.Errorf("failed to accept a connection: %w", err)
 		}
 		open, cut := context.WithCancel(ctx)
 		context.AfterFunc(open, func() { conn.Close() })

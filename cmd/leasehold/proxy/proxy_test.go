@@ -308,12 +308,14 @@ func TestNewRefusesWhatCannotBalance(t *testing.T) {
 	three := []string{"a:1", "b:1", "c:1"}
 	for says, config := range map[string]Config{
 		"at least one backend":   {},
-		`"localhost" is not`:     {Backends: []string{"localhost"}},
+		`address "localhost"`:    {Backends: []string{"localhost"}},
 		"2 ports for 3 backends": {Backends: three, ForwardPorts: []string{"1", "2"}},
 		`"a:2" is not a port`:    {Backends: three, ForwardPorts: []string{"a:2"}},
 		`"0" is not a port`:      {Backends: three, ForwardPorts: []string{"0"}},
 		"--max-connections: -1":  {Backends: three, MaxConnections: -1},
 		"--election-timeout: -":  {Backends: three, ElectionTimeout: -time.Second},
+		"--interval: -":          {Backends: three, Interval: -time.Second},
+		"--timeout: -":           {Backends: three, Timeout: -time.Second},
 	} {
 		_, err := New(config)
 		assert.ErrorContains(t, err, says)
