@@ -46,7 +46,7 @@ func caseKeys() (keys []string) {
 func (s Suite) cases() (api, etcd []suiteCase, err error) {
 	for _, key := range s.Rows {
 		if !slices.Contains(caseKeys(), key) {
-			return nil, nil, fmt.Errorf("--rows: %q is none of %s", key, strings.Join(caseKeys(), ", "))
+			return nil, nil, fmt.Errorf("--rows: unknown row %q; must be one of %s", key, strings.Join(caseKeys(), ", "))
 		}
 	}
 	for _, c := range allCases {
@@ -61,7 +61,7 @@ func (s Suite) cases() (api, etcd []suiteCase, err error) {
 		case len(s.Etcd.Endpoints) > 0 || s.EtcdBinary != "":
 			etcd = append(etcd, c)
 		case named:
-			return nil, nil, fmt.Errorf("--rows: %s needs --etcd-endpoints or --etcd-binary", c.key)
+			return nil, nil, fmt.Errorf("--rows: %s requires --etcd-endpoints or --etcd-binary", c.key)
 		}
 	}
 	return api, etcd, nil

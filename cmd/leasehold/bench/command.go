@@ -2,7 +2,6 @@ package bench
 
 import (
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -26,9 +25,22 @@ func Command() *cobra.Command {
 		output string
 	)
 	command := &cobra.Command{
-		Use:   "bench --mode MODE (--kubeconfig FILE | --url URL ... --token TOKEN | --etcd-endpoints URLS)",
-		Short: "Measure a server of the coordination API or of etcd's protocol, or an echo server as a baseline",
-		Args:  cobra.NoArgs,
+		Use:   "bench (--kubeconfig FILE | --url URL | --etcd-endpoints URLS)",
+		Short: "Benchmark a Leasehold cluster, kube-apiserver or etcd",
+		Long: `Send load to a running server, and print its throughput, latency and CPU usage. The benchmark writes Leases and can overload the
+server, so there is no default kubeconfig.
+
+The modes renew, create, get, list and watch use the Lease API at --kubeconfig or --url. The modes etcd-renew and etcd-list use the etcd
+API at --etcd-endpoints. The mode echo needs no server: it measures a built-in echo server as a baseline.
+
+To run all modes against a temporary local cluster, use "leasehold bench suite".`,
+		Example: `  # Renew Leases in the development cluster as fast as possible
+  leasehold bench --kubeconfig .leasehold/kubeconfig
+
+  # Read 500 Leases per second from one node
+  leasehold bench --kubeconfig admin.kubeconfig --context node-2 \
+    --mode get --rate 500`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			target, err := server.target()
 			if err != nil {
@@ -41,7 +53,7 @@ func Command() *cobra.Command {
 				return err
 			}
 			if output == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(m)
+				return printJSON(cmd.OutOrStdout(), m)
 			}
 			if m.Errors > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "first of %d errors: %s\n", m.Errors, printable.Lines(m.FirstError))
@@ -53,23 +65,24 @@ func Command() *cobra.Command {
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&spec.Mode, "mode", "renew", "one of "+strings.Join(Modes, ", "))
-	flags.BoolVar(&spec.Protobuf, "protobuf", false, "protobuf instead of JSON")
-	flags.IntVar(&spec.Workers, "workers", 64, "concurrent operations")
-	flags.IntVar(&spec.Connections, "connections", 0, "connections that the workers share (default one each, up to 256; for etcd one an endpoint); HTTP/1.1 opens more as needed")
-	flags.Float64Var(&spec.Rate, "rate", 0, "operations a second, started at fixed times (default: as fast as they end)")
-	flags.DurationVar(&spec.Warmup, "warmup", time.Second, "time not measured at the start")
-	flags.DurationVar(&spec.Duration, "duration", 10*time.Second, "time measured")
-	flags.IntVar(&spec.Leases, "leases", 1000, "leases to renew, get, list or watch; at least one a worker")
-	flags.IntVar(&spec.Watchers, "watchers", 100, "watches, in mode watch")
-	flags.BoolVar(&spec.WatchByName, "watch-by-name", false, "each watch sees one lease instead of all")
-	flags.StringVarP(&output, "output", "o", "table", "table or json")
-	flags.StringVar(&server.kubeconfig, "kubeconfig", "", "kubeconfig whose contexts node-* are the nodes; without any, its current context")
-	flags.StringArrayVar(&server.urls, "url", nil, "URL of a node; once for each node")
+	flags.StringVar(&spec.Mode, "mode", "renew", "operation to benchmark: "+strings.Join(Modes, ", "))
+	flags.BoolVar(&spec.Protobuf, "protobuf", false, "use protobuf instead of JSON")
+	flags.IntVar(&spec.Workers, "workers", 64, "number of concurrent operations")
+	flags.IntVar(&spec.Connections, "connections", 0, "number of connections that the workers share; HTTP/1.1 opens more as needed (default one per worker, up to 256, or one per etcd endpoint)")
+	flags.Float64Var(&spec.Rate, "rate", 0, "operations per second, started at fixed intervals (default unlimited)")
+	flags.DurationVar(&spec.Warmup, "warmup", time.Second, "warm-up time before the measurement")
+	flags.DurationVar(&spec.Duration, "duration", 10*time.Second, "duration of the measurement")
+	flags.IntVar(&spec.Leases, "leases", 1000, "number of Leases to renew, get, list or watch; at least one per worker")
+	flags.IntVar(&spec.Watchers, "watchers", 100, "number of watches in mode watch")
+	flags.BoolVar(&spec.WatchByName, "watch-by-name", false, "watch a single Lease per watch instead of all Leases")
+	flags.StringVarP(&output, "output", "o", "table", "output format: table or json")
+	flags.StringVar(&server.kubeconfig, "kubeconfig", "", "path to the kubeconfig file; the load goes to its node-* contexts or, if it has none, to its current context")
+	flags.StringVar(&server.context, "context", "", "benchmark only the server of this context in --kubeconfig")
+	flags.StringArrayVar(&server.urls, "url", nil, "URL of a node; repeat for each node")
 	flags.StringVar(&server.token, "token", "", "bearer token for --url")
-	flags.StringVar(&server.caFile, "ca-file", "", "authority of the servers' certificates for --url, PEM")
-	flags.BoolVar(&server.insecure, "insecure-skip-tls-verify", false, "trust any certificate")
-	flags.IntSliceVar(&server.pids, "pids", nil, "the server's processes on this machine, for their CPU and resident memory (Linux)")
+	flags.StringVar(&server.caFile, "ca-file", "", "PEM file with the CA of the server certificates, for --url")
+	flags.BoolVar(&server.insecure, "insecure-skip-tls-verify", false, "do not verify the server certificates, for --url")
+	flags.IntSliceVar(&server.pids, "pids", nil, "IDs of the server's processes on this machine, to measure their CPU and memory (Linux)")
 	addEtcdFlags(command, &server.etcd)
 	command.AddCommand(suiteCommand(), echoServerCommand())
 	return command
@@ -79,33 +92,42 @@ func suiteCommand() *cobra.Command {
 	var suite Suite
 	command := &cobra.Command{
 		Use:   "suite",
-		Short: "Measure rounds of every mode on a development cluster that it starts, and compare with echo, another binary or an etcd",
-		Args:  cobra.NoArgs,
+		Short: "Run all benchmarks against a temporary local cluster",
+		Long: `Start a temporary cluster of three nodes, run each benchmark for several rounds, and print the medians.
+
+The results are compared with a built-in echo server, and optionally with another leasehold binary or with etcd. To measure an existing
+server, use "leasehold bench".`,
+		Example: `  # Run a short version of the suite
+  leasehold bench suite --rounds 1 --duration 2s
+
+  # Compare renewals and lists with another release
+  leasehold bench suite --against old/leasehold --rows renew,list`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return suite.Run(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	flags := command.Flags()
-	flags.IntVar(&suite.Rounds, "rounds", 5, "rounds; the table shows medians")
-	flags.DurationVar(&suite.Warmup, "warmup", time.Second, "time not measured at the start of each case")
-	flags.DurationVar(&suite.Duration, "duration", 10*time.Second, "time measured for each case")
-	flags.IntVar(&suite.BasePort, "base-port", 9443, "base port of the cluster")
-	flags.BoolVar(&suite.Large, "large", false, "also renew among 100,000 leases and, with an etcd, list as many")
-	flags.StringSliceVar(&suite.Rows, "rows", nil, "measure only these of "+strings.Join(caseKeys(), ", "))
-	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to measure in turn; its cluster's base port is 10 higher")
-	flags.IntSliceVar(&suite.EtcdPIDs, "etcd-pids", nil, "etcd's processes on this machine, for their CPU and resident memory (Linux)")
-	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary of which to start three members without TLS, 20 and 30 above the base port, and measure them in turn")
+	flags.IntVar(&suite.Rounds, "rounds", 5, "number of rounds; the table shows medians")
+	flags.DurationVar(&suite.Warmup, "warmup", time.Second, "warm-up time before each benchmark")
+	flags.DurationVar(&suite.Duration, "duration", 10*time.Second, "duration of each benchmark")
+	flags.IntVar(&suite.BasePort, "base-port", 9443, "first port of the temporary cluster")
+	flags.BoolVar(&suite.Large, "large", false, "also benchmark renewals with 100,000 Leases and, with etcd, lists of that size")
+	flags.StringSliceVar(&suite.Rows, "rows", nil, "run only these benchmarks: "+strings.Join(caseKeys(), ", "))
+	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to compare with; its cluster uses --base-port plus 10")
+	flags.IntSliceVar(&suite.EtcdPIDs, "etcd-pids", nil, "IDs of etcd's processes on this machine, to measure their CPU and memory (Linux)")
+	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary to compare with; starts three members without TLS, on --base-port plus 20 and plus 30")
 	addEtcdFlags(command, &suite.Etcd)
 	return command
 }
 
 func addEtcdFlags(command *cobra.Command, etcd *Etcd) {
 	flags := command.Flags()
-	flags.StringSliceVar(&etcd.Endpoints, "etcd-endpoints", nil, "URLs of the members of an etcd, or of Leasehold's etcd ports")
-	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "authority of the certificates of --etcd-endpoints, PEM")
-	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "client certificate for --etcd-endpoints, PEM")
-	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "key of --etcd-certfile, PEM")
-	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "prefix of the keys if the server refuses "+ownPrefix+", as Leasehold does")
+	flags.StringSliceVar(&etcd.Endpoints, "etcd-endpoints", nil, "comma-separated URLs of etcd members or of Leasehold's etcd ports")
+	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "PEM file with the CA of the --etcd-endpoints certificates")
+	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "PEM client certificate for --etcd-endpoints")
+	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "PEM private key for --etcd-certfile")
+	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "key prefix to use if the server rejects "+ownPrefix+", as Leasehold does")
 }
 
 func echoServerCommand() *cobra.Command {
@@ -121,19 +143,23 @@ func echoServerCommand() *cobra.Command {
 
 // serverFlags say which server to measure.
 type serverFlags struct {
-	kubeconfig, token, caFile string
-	urls                      []string
-	insecure                  bool
-	etcd                      Etcd
-	pids                      []int
+	kubeconfig, context string
+	token, caFile       string
+	urls                []string
+	insecure            bool
+	etcd                Etcd
+	pids                []int
 }
 
 func (f serverFlags) target() (Target, error) {
 	if f.kubeconfig != "" {
 		if len(f.urls) > 0 {
-			return Target{}, errors.New("--url and --kubeconfig exclude each other")
+			return Target{}, errors.New("--url and --kubeconfig cannot be used together")
 		}
-		return targetIn(f.kubeconfig)
+		return targetIn(f.kubeconfig, f.context)
+	}
+	if f.context != "" {
+		return Target{}, errors.New("--context requires --kubeconfig: bench has no default kubeconfig")
 	}
 	target := Target{URLs: f.urls, Token: f.token, TLS: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: f.insecure}}
 	if f.caFile != "" {

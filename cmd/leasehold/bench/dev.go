@@ -39,7 +39,7 @@ func startCluster(ctx context.Context, binary string, basePort int, log io.Write
 	if c.stop, err = startDev(ctx, dev, log); err != nil {
 		return nil, fmt.Errorf("%s dev: %w", binary, err) // the directory stays: its logs tell why
 	}
-	c.Target, err = targetIn(filepath.Join(dir, "kubeconfig"))
+	c.Target, err = targetIn(filepath.Join(dir, "kubeconfig"), "")
 	if err == nil && runtime.GOOS == "linux" {
 		c.PIDs, err = c.pids() // /proc answers at once, while a request for metrics waits behind the load
 	}
@@ -89,11 +89,18 @@ func (c *devCluster) pids() ([]int, error) {
 	return pids, nil
 }
 
-// targetIn returns the nodes of a kubeconfig, or its current context if it names no nodes.
-func targetIn(path string) (Target, error) {
+// targetIn returns the named context of a kubeconfig. For "" it returns the nodes, or the current context if there are none.
+func targetIn(path, name string) (Target, error) {
 	config, err := kubeconfig.Load(path)
 	if err != nil {
 		return Target{}, err
+	}
+	if name != "" {
+		chosen, err := config.Context(name)
+		if err != nil {
+			return Target{}, err
+		}
+		return targetOf([]kubeconfig.Context{chosen}), nil
 	}
 	contexts, err := config.NodesOfOneCluster()
 	if err != nil {
@@ -131,7 +138,7 @@ func (t Target) serving(ctx context.Context, warnings io.Writer) Target {
 		if serves[i] {
 			left = append(left, at)
 		} else {
-			fmt.Fprintf(warnings, "warning: %q is not ready and gets no load\n", at.URL)
+			fmt.Fprintf(warnings, "warning: %q is not ready and will receive no requests\n", at.URL)
 		}
 	}
 	return targetOf(left)

@@ -24,7 +24,7 @@ func TestANodeThatIsDownGetsNoLoad(t *testing.T) {
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	require.NoError(t, os.WriteFile(file, data, 0o600))
-	target, err := targetIn(file)
+	target, err := targetIn(file, "")
 	require.NoError(t, err)
 	var warnings strings.Builder
 	assert.Equal(t, []string{up.URL}, target.serving(t.Context(), &warnings).URLs)

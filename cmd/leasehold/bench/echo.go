@@ -116,7 +116,7 @@ func startEcho(ctx context.Context) (target Target, stop func() error, err error
 		return Target{}, nil, err
 	}
 	if err := child.Start(); err != nil {
-		return Target{}, nil, fmt.Errorf("start the echo server: %w", err)
+		return Target{}, nil, fmt.Errorf("failed to start the echo server: %w", err)
 	}
 	stop = func() error { return errors.Join(stdin.Close(), child.Wait()) }
 
@@ -130,7 +130,7 @@ func startEcho(ctx context.Context) (target Target, stop func() error, err error
 		err = errors.New("no certificate")
 	}
 	if err != nil {
-		return Target{}, nil, errors.Join(fmt.Errorf("greeting of the echo server: %w", err), stop())
+		return Target{}, nil, errors.Join(fmt.Errorf("failed to read the echo server's address and certificate: %w", err), stop())
 	}
 	return Target{
 		URLs: []string{"https://" + hello.Address},

@@ -113,11 +113,11 @@ func appendLease(dst []byte, lease *coordination.Lease) []byte {
 func (protobufEncoding) version(answer []byte) (string, error) {
 	body, ok := bytes.CutPrefix(answer, protobufMagic)
 	if !ok {
-		return "", errors.New("answer is not protobuf")
+		return "", errors.New("the response is not protobuf")
 	}
 	raw, ok := bytesField(body, 2)
 	if !ok {
-		return "", errors.New("answer has no object")
+		return "", errors.New("the response contains no object")
 	}
 	var lease coordination.Lease
 	if err := lease.Unmarshal(raw); err != nil {

@@ -25,7 +25,7 @@ type Etcd struct {
 // dial returns n connections, spread evenly over the endpoints. Each connects when first used.
 func (e Etcd) dial(n int) ([]*grpc.ClientConn, error) {
 	if len(e.Endpoints) == 0 {
-		return nil, errors.New("no etcd: give --etcd-endpoints")
+		return nil, errors.New("--etcd-endpoints is required for the etcd modes")
 	}
 	config, err := e.tlsConfig()
 	if err != nil {
@@ -35,7 +35,7 @@ func (e Etcd) dial(n int) ([]*grpc.ClientConn, error) {
 	urls := make([]*url.URL, len(e.Endpoints))
 	for i, endpoint := range e.Endpoints {
 		if urls[i], err = url.Parse(endpoint); err != nil || schemes[urls[i].Scheme] == nil || urls[i].Port() == "" {
-			return nil, fmt.Errorf("--etcd-endpoints: %q is neither https://HOST:PORT nor http://HOST:PORT", endpoint)
+			return nil, fmt.Errorf("--etcd-endpoints: invalid URL %q; must be https://HOST:PORT or http://HOST:PORT", endpoint)
 		}
 	}
 	connections := make([]*grpc.ClientConn, n)
@@ -60,7 +60,7 @@ func (e Etcd) tlsConfig() (*tls.Config, error) {
 		config.RootCAs = authorities.Pool()
 	}
 	if (e.CertFile == "") != (e.KeyFile == "") {
-		return nil, errors.New("--etcd-certfile and --etcd-keyfile need each other")
+		return nil, errors.New("--etcd-certfile and --etcd-keyfile must be used together")
 	}
 	if e.CertFile != "" {
 		certificate, _, err := trust.ReadPair(e.CertFile, e.KeyFile)

@@ -36,7 +36,7 @@ func startEtcd(ctx context.Context, binary string, basePort int) (*etcdCluster, 
 	}
 	if err != nil {
 		c.stop()
-		return nil, fmt.Errorf("start %s, whose logs stay in %s: %w", binary, dir, err)
+		return nil, fmt.Errorf("failed to start %s (its logs are in %s): %w", binary, dir, err)
 	}
 	return c, nil
 }

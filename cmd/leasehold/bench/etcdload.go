@@ -26,7 +26,7 @@ const (
 	fillWorkers = 256
 )
 
-var errConflict = errors.New("the key has another revision than the transaction expected")
+var errConflict = errors.New("transaction conflict: the key's revision has changed")
 
 // etcdLoad is the workload of the modes etcd-renew and etcd-list. Its Leases have a random namespace and stay until close, so it can
 // run several times.
@@ -64,7 +64,7 @@ func (e *etcdLoad) reach(ctx context.Context) error {
 	defer cancel()
 	for i := range e.connections {
 		if _, err := e.client(i).Range(ctx, &pb.RangeRequest{Key: []byte(ownPrefix)}); err != nil {
-			return fmt.Errorf("read from %s: %w", e.server.Endpoints[i%len(e.server.Endpoints)], err)
+			return fmt.Errorf("failed to read from %s: %w", e.server.Endpoints[i%len(e.server.Endpoints)], err)
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func (e *etcdLoad) close(ctx context.Context) (err error) {
 		connection.Close()
 	}
 	if err != nil {
-		return fmt.Errorf("remove the keys below %s: %w", e.directory, err)
+		return fmt.Errorf("failed to delete the keys under %s: %w", e.directory, err)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (l *leases) prepare(ctx context.Context) error {
 		}
 		s.body = l.encoding.lease(s.body[:0], state, time.Now())
 		if err := l.call(i, http.MethodPost, collectionPath(l.namespace)).send(ctx, s.body, &s.reply); err != nil {
-			return fmt.Errorf("create %s: %w", state.name, err)
+			return fmt.Errorf("failed to create %s: %w", state.name, err)
 		}
 		state.version, err = l.encoding.version(s.reply.Bytes())
 		return err

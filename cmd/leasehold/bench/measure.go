@@ -48,17 +48,17 @@ func (s Spec) speaksEtcd() bool { return strings.HasPrefix(s.Mode, "etcd-") }
 func (s Spec) Validate() error {
 	switch {
 	case !slices.Contains(Modes, s.Mode):
-		return fmt.Errorf("mode %q is none of %s", s.Mode, strings.Join(Modes, ", "))
+		return fmt.Errorf("unknown --mode %q; must be one of %s", s.Mode, strings.Join(Modes, ", "))
 	case s.Workers < 1 || s.Connections < 0 || s.Rate < 0 || s.Warmup < 0:
-		return errors.New("workers must be positive; connections, rate and warm-up not negative")
+		return errors.New("--workers must be positive, and --connections, --rate and --warmup must not be negative")
 	case s.Duration <= 0:
-		return errors.New("duration must be positive")
+		return errors.New("--duration must be positive")
 	case s.Leases < 1:
-		return errors.New("leases must be positive")
+		return errors.New("--leases must be positive")
 	case s.Mode == "watch" && s.Watchers < 1:
-		return errors.New("watchers must be positive")
+		return errors.New("--watchers must be positive")
 	case s.Mode == "watch" && s.Protobuf:
-		return errors.New("watches are measured in JSON")
+		return errors.New("--protobuf is not supported with --mode watch")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func Measure(ctx context.Context, target Target, spec Spec, progress io.Writer) 
 		target = echo
 	}
 	if len(target.URLs) == 0 {
-		return Measurement{}, errors.New("no server: give --url or --kubeconfig")
+		return Measurement{}, errors.New("no server to benchmark: specify --kubeconfig or --url")
 	}
 	clients, err := target.dial(spec.Connections)
 	if err != nil {
@@ -147,7 +147,7 @@ func run(ctx context.Context, target Target, spec Spec, work workload, progress 
 	}
 	defer cpu.close()
 	if err := work.prepare(ctx); err != nil {
-		return Measurement{}, fmt.Errorf("prepare %s: %w", spec.Mode, err)
+		return Measurement{}, fmt.Errorf("failed to prepare mode %s: %w", spec.Mode, err)
 	}
 
 	began := time.Now()

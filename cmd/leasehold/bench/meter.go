@@ -35,7 +35,7 @@ func (m *meter) mark(ctx context.Context) error {
 	for _, node := range m.nodes {
 		seconds, err := node.metric(ctx, "process_cpu_seconds_total")
 		if err != nil {
-			m.unknown = fmt.Errorf("CPU of %s: %w", node.base.Host, err)
+			m.unknown = fmt.Errorf("failed to read the CPU usage of %s: %w", node.base.Host, err)
 		}
 		sum += time.Duration(seconds * float64(time.Second))
 	}
@@ -64,7 +64,7 @@ func (t Target) resident(ctx context.Context) (sizes []int64, err error) {
 	for _, node := range nodes {
 		size, err := node.metric(ctx, "process_resident_memory_bytes")
 		if err != nil {
-			return nil, fmt.Errorf("memory of %s: %w", node.base.Host, err)
+			return nil, fmt.Errorf("failed to read the memory usage of %s: %w", node.base.Host, err)
 		}
 		sizes = append(sizes, int64(size))
 	}

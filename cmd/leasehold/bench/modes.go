@@ -218,7 +218,7 @@ func (c *create) finish(ctx context.Context) (*histogram, error) {
 			return nil, err
 		}
 		if len(left) == last {
-			return nil, fmt.Errorf("remove what was created: %w", failure)
+			return nil, fmt.Errorf("failed to delete the created Leases: %w", failure)
 		}
 		last = len(left)
 	}

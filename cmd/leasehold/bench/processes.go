@@ -20,7 +20,7 @@ func readProcesses(pids []int) (cpu time.Duration, resident int64, err error) {
 			used, pages, err = parseStat(string(stat))
 		}
 		if err != nil {
-			return 0, 0, fmt.Errorf("CPU and memory of process %d: %w", pid, err)
+			return 0, 0, fmt.Errorf("failed to read the CPU and memory usage of process %d: %w", pid, err)
 		}
 		cpu += used
 		resident += pages * int64(os.Getpagesize())

@@ -1,12 +1,24 @@
 package bench
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 	"text/tabwriter"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
+
+// printJSON writes a measurement on one line. Its first error is a server's text.
+func printJSON(out io.Writer, m Measurement) error {
+	data, err := json.Marshal(m)
+	if err == nil {
+		_, err = fmt.Fprintln(out, printable.JSON(data))
+	}
+	return err
+}
 
 // printTable writes measurements as a table. If a row has a yardstick, it also shows rate and CPU relative to that.
 func printTable(out io.Writer, rows []row, yardsticks map[string]Measurement) error {

@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // Suite measures all cases in several rounds, in turn, so that a machine that is slow for a while affects all cases alike.
@@ -55,7 +57,7 @@ func (s Suite) Run(ctx context.Context, out, raw io.Writer) error {
 		err = s.runEtcd(ctx, binary, etcdCases, &tables, raw)
 	}
 	if tables.Len() > 0 {
-		fmt.Fprintf(out, "medians of %d rounds of %s each; CPU and memory are those of all nodes together\n%s", s.Rounds, s.Duration, &tables)
+		fmt.Fprintf(out, "medians of %d rounds of %s each; CPU and memory are totals for all nodes\n%s", s.Rounds, s.Duration, &tables)
 	}
 	return err
 }
@@ -63,7 +65,7 @@ func (s Suite) Run(ctx context.Context, out, raw io.Writer) error {
 // check finds wrong settings before anything starts.
 func (s Suite) check(ctx context.Context) error {
 	if s.Rounds < 1 || s.Duration <= 0 || s.Warmup < 0 {
-		return errors.New("--rounds and --duration must be positive, --warmup not negative")
+		return errors.New("--rounds and --duration must be positive, and --warmup must not be negative")
 	}
 	if s.Against != "" {
 		if _, err := exec.LookPath(s.Against); err != nil {
@@ -72,7 +74,7 @@ func (s Suite) check(ctx context.Context) error {
 	}
 	if s.EtcdBinary != "" {
 		if len(s.Etcd.Endpoints) > 0 || len(s.EtcdPIDs) > 0 {
-			return errors.New("--etcd-binary excludes --etcd-endpoints and --etcd-pids")
+			return errors.New("--etcd-binary cannot be used with --etcd-endpoints or --etcd-pids")
 		}
 		if _, err := exec.LookPath(s.EtcdBinary); err != nil {
 			return fmt.Errorf("--etcd-binary: %w", err)
@@ -196,7 +198,7 @@ func (s Suite) inTurn(cases []suiteCase, sides []string, raw io.Writer, measure 
 				}
 				found[i][side] = append(found[i][side], m)
 				fmt.Fprintf(raw, "  %-24s %-9s %8.0f ops/s  p50 %s  p99 %s  CPU %s/op  %s cores  errors %d %s\n",
-					c.name, sides[side], m.Rate, short(m.P50), short(m.P99), short(m.CPUPerOp), cores(m.cores()), m.Errors, m.FirstError)
+					c.name, sides[side], m.Rate, short(m.P50), short(m.P99), short(m.CPUPerOp), cores(m.cores()), m.Errors, printable.Line(m.FirstError))
 			}
 		}
 	}

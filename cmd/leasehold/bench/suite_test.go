@@ -13,14 +13,14 @@ import (
 
 func TestTheSuiteRefusesWrongSettingsBeforeItStartsACluster(t *testing.T) {
 	for want, suite := range map[string]Suite{
-		`"lists" is none of echo, renew`:   {Rows: []string{"lists"}},
-		"etcd-list needs --etcd-endpoints": {Rows: []string{"etcd-list"}},
-		"--against: ":                      {Against: filepath.Join(t.TempDir(), "missing")},
-		"--etcd-binary: ":                  {EtcdBinary: filepath.Join(t.TempDir(), "missing"), Rows: []string{"etcd-idle"}},
-		"--etcd-binary excludes":           {EtcdBinary: "etcd", EtcdPIDs: []int{1}},
-		"--etcd-pids: ":                    {EtcdPIDs: []int{-1}},
-		"neither https://HOST:PORT":        {Etcd: Etcd{Endpoints: []string{"x"}}},
-		"--warmup not negative":            {Warmup: -1},
+		`"lists"; must be one of echo, renew`: {Rows: []string{"lists"}},
+		"etcd-list requires --etcd-endpoints": {Rows: []string{"etcd-list"}},
+		"--against: ":                         {Against: filepath.Join(t.TempDir(), "missing")},
+		"--etcd-binary: ":                     {EtcdBinary: filepath.Join(t.TempDir(), "missing"), Rows: []string{"etcd-idle"}},
+		"--etcd-binary cannot be used":        {EtcdBinary: "etcd", EtcdPIDs: []int{1}},
+		"--etcd-pids: ":                       {EtcdPIDs: []int{-1}},
+		"must be https://HOST:PORT":           {Etcd: Etcd{Endpoints: []string{"x"}}},
+		"--warmup must not be negative":       {Warmup: -1},
 	} {
 		suite.Rounds, suite.Duration = 1, time.Second
 		assert.ErrorContains(t, suite.Run(t.Context(), io.Discard, io.Discard), want)

@@ -61,14 +61,14 @@ func (w *watch) open(ctx context.Context, i int, version string) error {
 	limit := time.AfterFunc(callTimeout, cancel)
 	response, err := w.call(i, http.MethodGet, path).open(ctx, nil)
 	if !limit.Stop() {
-		return fmt.Errorf("no answer in %s: the server may be at its limit of connections", callTimeout)
+		return fmt.Errorf("no response within %s: the server may have reached its connection limit", callTimeout)
 	}
 	if err != nil {
 		return err
 	}
 	if response.StatusCode != http.StatusOK {
 		response.Body.Close()
-		return &statusError{code: response.StatusCode, body: "watch refused"}
+		return &statusError{code: response.StatusCode, body: "watch rejected"}
 	}
 	w.running.Go(func() error { return w.read(ctx, response.Body) })
 	return nil
@@ -84,7 +84,7 @@ func (w *watch) read(ctx context.Context, events io.ReadCloser) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("watch ended: %w", err)
+			return fmt.Errorf("watch closed: %w", err)
 		}
 		if err := w.note(line, time.Now()); err != nil {
 			return err
@@ -99,7 +99,7 @@ func (w *watch) note(line []byte, now time.Time) error {
 			Type string `json:"type"`
 		}
 		if err := json.Unmarshal(line, &event); err != nil || event.Type == "ERROR" {
-			return fmt.Errorf("watch told: %s", clip(string(line), 300))
+			return fmt.Errorf("unexpected watch event: %s", clip(string(line), 300))
 		}
 		return nil // a bookmark
 	}

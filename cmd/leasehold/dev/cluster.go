@@ -17,7 +17,6 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
-	"github.com/leasehold/leasehold/httpapi/ui"
 )
 
 // stopGrace is longer than a node takes to stop, so a node that has to be killed is faulty.
@@ -28,11 +27,34 @@ func Command() *cobra.Command {
 	var layout Layout
 	var force bool
 	command := &cobra.Command{
-		Use:   "dev --dir DIR --base-port P [--nodes N] [--kubernetes] [-- serve flags]",
-		Short: "Run a cluster for development: real processes on loopback, until interrupted",
+		Use:   "dev [flags] [-- SERVE_FLAGS...]",
+		Short: "Run a local cluster for development and testing",
+		Long: `Run a local cluster to try Leasehold or to test a client. It needs no setup. To create a production cluster, use "leasehold init".
+
+By default, dev starts three nodes on 127.0.0.1:7443-7445 and a load balancer on 127.0.0.1:7493. It creates the directory .leasehold
+for their data, logs, certificates and tokens, and for an administrator's kubeconfig.
+
+When dev prints "ready", use the cluster from a second terminal in the same directory:
+
+  export KUBECONFIG="$PWD/.leasehold/kubeconfig"
+  leasehold status
+  leasehold lock demo -- echo hello
+  kubectl get leases --all-namespaces
+
+Press Ctrl-C to stop the cluster. The next run continues with the same data; delete the directory to start over.
+
+Flags after -- are passed to each node. See "leasehold serve --help".`,
+		Example: `  # Start a cluster of three nodes
+  leasehold dev
+
+  # Start a second cluster, with one node and debug logs
+  leasehold dev --dir second --base-port 8443 --nodes 1 -- --log-level debug
+
+  # Also prepare the ports and files for a local kube-apiserver
+  leasehold dev --kubernetes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
-				return fmt.Errorf("unexpected argument %q: flags for the nodes come after --", args[0])
+				return fmt.Errorf("unexpected argument %q: put flags for the nodes after --", args[0])
 			}
 			return nil
 		},
@@ -42,10 +64,10 @@ func Command() *cobra.Command {
 	}
 	flags := command.Flags()
 	flags.StringVar(&layout.Dir, "dir", ".leasehold", "directory for data, certificates, tokens and logs; kept between runs")
-	flags.IntVar(&layout.BasePort, "base-port", 7443, "port P of the first node; also uses P+1.., P+50 and P+100..")
+	flags.IntVar(&layout.BasePort, "base-port", 7443, "first port P: the nodes use ports from P and from P+100, and the load balancer uses P+50")
 	flags.IntVar(&layout.Nodes, "nodes", 3, "number of nodes")
-	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "serve a kube-apiserver too, as its etcd for Leases on P+199 (a balancer before P+200..) and as an aggregated API; writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
-	flags.BoolVar(&force, "force", false, "replace files in --dir, such as kubeconfig and tokens.csv, even if dev did not write them")
+	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "also serve a local kube-apiserver, as its etcd for Leases (load balancer on P+199, nodes from P+200) or as an aggregated API; writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
+	flags.BoolVar(&force, "force", false, "overwrite files in --dir that dev did not write, such as kubeconfig and tokens.csv")
 	command.AddCommand(devRestartCommand())
 	return command
 }
@@ -78,8 +100,11 @@ func runDev(ctx context.Context, out io.Writer, layout Layout, force bool, extra
 		return err
 	}
 	unlock, err := lockDir(layout.Path("lock"))
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return fmt.Errorf("%s is in use by another leasehold dev: stop it, or choose another --dir and --base-port", layout.Dir)
+	}
 	if err != nil {
-		return fmt.Errorf("%s is in use by another leasehold dev: %w", layout.Dir, err)
+		return fmt.Errorf("failed to lock %s: %w", layout.Dir, err)
 	}
 	defer unlock()
 	if err := layout.checkPorts(); err != nil {
@@ -127,12 +152,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if err := d.awaitAll(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	d.say("ready: %d nodes on https://%s and up, balancer on https://%s", d.layout.Nodes, d.layout.API(1), d.layout.balancer())
-	d.say("try: kubectl --kubeconfig %s get leases --all-namespaces", d.layout.Path("kubeconfig"))
-	d.say("browse: https://%s%s (accept the certificate, and paste the token from: cat %s)", d.layout.balancer(), ui.Path, d.layout.Path("admin.token"))
-	if d.layout.Kubernetes {
-		d.sayKubernetesSteps()
-	}
+	d.sayReady()
 	<-ctx.Done()
 	return nil
 }
@@ -153,7 +173,7 @@ func (d *devCluster) startNode(k int) error {
 		return err
 	}
 	d.say("%s: started, pid %d, log in %s", id, p.pid(), d.layout.Path(id, "log"))
-	go d.reportEnd(p, fmt.Sprintf("start it again with: %s dev restart %d --dir %s", os.Args[0], k, d.layout.Dir))
+	go d.reportEnd(p, fmt.Sprintf("start it again with: %s dev restart %d --dir %s", shellWord(os.Args[0]), k, d.layout.shellPath()))
 	return nil
 }
 
@@ -164,7 +184,7 @@ func (d *devCluster) reportEnd(p *child, advice string) {
 	asked := d.leaving[p]
 	d.mu.Unlock()
 	if !asked {
-		d.say("%s: ended (%s); %s", p.name, p.fate(), advice)
+		d.say("%s: exited (%s); %s", p.name, p.fate(), advice)
 	}
 }
 
@@ -199,7 +219,7 @@ func (d *devCluster) await(ctx context.Context, p *child, logFile string, serves
 	for !serves() {
 		select {
 		case <-p.ended:
-			return fmt.Errorf("%s ended before it was ready (%s); its log ends with:\n%s", p.name, p.fate(), logTail(logFile, 10))
+			return fmt.Errorf("%s exited before it was ready (%s); last lines of its log:\n%s", p.name, p.fate(), logTail(logFile, 10))
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
@@ -258,12 +278,6 @@ func (d *devCluster) stop() error {
 		faults = append(faults, err)
 	}
 	return errors.Join(faults...)
-}
-
-func (d *devCluster) say(format string, args ...any) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	fmt.Fprintf(d.out, format+"\n", args...)
 }
 
 // lockDir holds a lock on a file until unlock is called or the process ends.

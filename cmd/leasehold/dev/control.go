@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -47,7 +49,7 @@ func (d *devCluster) serveControl(ctx context.Context) (closeControl func(), err
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /restart/{k}", func(w http.ResponseWriter, r *http.Request) {
 		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+c.Token)) != 1 {
-			http.Error(w, "wrong token", http.StatusForbidden)
+			http.Error(w, "invalid token", http.StatusForbidden)
 			return
 		}
 		reached, err := d.restart(r.Context(), r.PathValue("k"))
@@ -74,7 +76,7 @@ func (d *devCluster) serveControl(ctx context.Context) (closeControl func(), err
 func (d *devCluster) restart(ctx context.Context, text string) (string, error) {
 	k, err := strconv.Atoi(text)
 	if err != nil || k < 1 || k > d.layout.Nodes {
-		return "", fmt.Errorf("there is no node %q: nodes are 1 to %d", text, d.layout.Nodes)
+		return "", fmt.Errorf("node %q does not exist: the nodes are 1 to %d", text, d.layout.Nodes)
 	}
 	d.restarts[k].Lock()
 	defer d.restarts[k].Unlock()
@@ -84,9 +86,9 @@ func (d *devCluster) restart(ctx context.Context, text string) (string, error) {
 	if err := d.startNode(k); err != nil {
 		return "", err
 	}
-	path, reached := "/readyz", "serves"
+	path, reached := "/readyz", "is ready"
 	if d.running() <= d.layout.Nodes/2 {
-		path, reached = "/livez", "runs, and will serve once a majority does"
+		path, reached = "/livez", "is running, and will be ready once a majority of the nodes is running"
 	}
 	if err := d.awaitNode(ctx, k, path); err != nil {
 		return "", err
@@ -128,11 +130,20 @@ func (d *devCluster) running() int {
 func devRestartCommand() *cobra.Command {
 	var dir string
 	command := &cobra.Command{
-		Use:   "restart K --dir DIR",
-		Short: "Start node K of a running development cluster again (stopping it first if it runs), and wait until it serves if it can",
+		Use:   "restart NUMBER",
+		Short: "Restart a node of a running development cluster",
+		Long: `Restart a node of the cluster that "leasehold dev" is running, for example to test how a client handles a failover.
+
+The node is stopped first if it is running. The command waits until the node is ready or, if fewer than a majority of the nodes are
+running, until it has started.`,
+		Example: `  # Restart node-2
+  leasehold dev restart 2
+
+  # Restart node-1 of the cluster in another directory
+  leasehold dev restart 1 --dir second`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return errors.New("name one node by its number: leasehold dev restart K")
+				return errors.New("specify the number of one node, for example: leasehold dev restart 2")
 			}
 			return nil
 		},
@@ -140,36 +151,36 @@ func devRestartCommand() *cobra.Command {
 			return askRestart(cmd, dir, args[0])
 		},
 	}
-	command.Flags().StringVar(&dir, "dir", ".leasehold", "directory of the cluster")
+	command.Flags().StringVar(&dir, "dir", ".leasehold", "directory of the development cluster")
 	return command
 }
 
 func askRestart(cmd *cobra.Command, dir, k string) error {
 	data, err := os.ReadFile(filepath.Join(dir, "control"))
 	if err != nil {
-		return fmt.Errorf("no leasehold dev runs on %s: %w", dir, err)
+		return fmt.Errorf("no development cluster is running in %s (start one with leasehold dev, or set --dir): %w", dir, err)
 	}
 	var c control
 	if err := json.Unmarshal(data, &c); err != nil {
 		return fmt.Errorf("%s: %w", filepath.Join(dir, "control"), err)
 	}
-	request, err := http.NewRequestWithContext(cmd.Context(), http.MethodPost, "http://"+c.Address+"/restart/"+k, nil)
+	request, err := http.NewRequestWithContext(cmd.Context(), http.MethodPost, "http://"+c.Address+"/restart/"+url.PathEscape(k), nil)
 	if err != nil {
 		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+c.Token)
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return fmt.Errorf("the leasehold dev of %s does not answer: %w", dir, err)
+		return fmt.Errorf("the development cluster in %s is not responding: %w", dir, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err != nil {
-		return fmt.Errorf("the leasehold dev of %s went away: %w", dir, err)
+		return fmt.Errorf("lost the connection to the development cluster in %s: %w", dir, err)
 	}
 	if response.StatusCode != http.StatusOK {
 		return errors.New(strings.TrimSpace(string(body)))
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "node-%s %s\n", k, body)
+	fmt.Fprintln(cmd.OutOrStdout(), printable.Line(fmt.Sprintf("node-%s %s", k, body)))
 	return nil
 }

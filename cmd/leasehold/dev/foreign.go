@@ -17,9 +17,9 @@ func (l Layout) checkFiles(force bool) error {
 		kind, head := filekind.Head(path)
 		switch {
 		case kind == filekind.Directory, kind == filekind.Special:
-			foreign = append(foreign, fmt.Errorf("%s is %s: move it away", path, kind))
+			foreign = append(foreign, fmt.Errorf("%s is %s: move or delete it", path, kind))
 		case kind != filekind.None && !force && !regexp.MustCompile(written).Match(head):
-			foreign = append(foreign, fmt.Errorf("%s is %s, and not from leasehold dev: --force replaces it", path, kind))
+			foreign = append(foreign, fmt.Errorf("%s is %s, not written by leasehold dev: use --force to replace it", path, kind))
 		}
 	}
 	const pid = `^[\d\x00]+\n?$`                            // a power loss may leave zeros
@@ -33,7 +33,7 @@ func (l Layout) checkFiles(force bool) error {
 	for _, name := range []string{"ca", "peer-ca", "admin"} { // dev writes the key first, and would make both anew
 		pair := pki.KeyPairAt(l.Path(name))
 		if !force && filekind.Of(pair.Cert) == filekind.PEM && filekind.Of(pair.Key) == filekind.None {
-			foreign = append(foreign, fmt.Errorf("%s is a certificate without its key: --force replaces it", pair.Cert))
+			foreign = append(foreign, fmt.Errorf("%s is a certificate without its key: use --force to replace it", pair.Cert))
 		}
 	}
 	if l.Kubernetes {

@@ -111,8 +111,8 @@ func (l Layout) kubernetesServeFlags(k int, certs pki.Files) []string {
 }
 
 func (d *devCluster) sayKubernetesSteps() {
-	kubectl := "kubectl --kubeconfig " + d.layout.Path(apiServerKubeconfig)
-	d.say("with your etcd, start: kube-apiserver $(cat %s) --etcd-servers=http://127.0.0.1:2379", d.layout.Path(apiServerFlagsFile))
+	kubectl := "kubectl --kubeconfig " + d.layout.shellPath(apiServerKubeconfig)
+	d.say("with your etcd, start: kube-apiserver $(cat %s) --etcd-servers=http://127.0.0.1:2379", d.layout.shellPath(apiServerFlagsFile))
 	d.say("reach it with: %s get leases --all-namespaces", kubectl)
-	d.say("for the aggregated API: %s apply -f %s", kubectl, d.layout.Path(aggregatedFile))
+	d.say("for the aggregated API: %s apply -f %s", kubectl, d.layout.shellPath(aggregatedFile))
 }

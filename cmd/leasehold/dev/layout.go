@@ -27,14 +27,14 @@ const (
 // Validate returns an error if two listeners would share a port, if a port does not exist, or if Dir is empty.
 func (l Layout) Validate() error {
 	if l.Nodes < 1 || l.Nodes > BalancerOffset {
-		return fmt.Errorf("--nodes: %d is not between 1 and %d", l.Nodes, BalancerOffset)
+		return fmt.Errorf("--nodes: invalid value %d; must be between 1 and %d", l.Nodes, BalancerOffset)
 	}
 	highest := PeerOffset
 	if l.Kubernetes {
 		highest = etcdOffset
 	}
 	if last := l.BasePort + highest + l.Nodes - 1; l.BasePort < 1 || last > 65535 {
-		return fmt.Errorf("--base-port: ports %d to %d do not exist", l.BasePort, last)
+		return fmt.Errorf("--base-port: the cluster needs ports %d to %d, but ports must be between 1 and 65535", l.BasePort, last)
 	}
 	if l.Dir == "" {
 		return errors.New("--dir: is required")
@@ -72,14 +72,14 @@ func (l Layout) checkPorts() error {
 	}
 	for k := 1; k <= l.Nodes; k++ {
 		try(l.API(k), l.ID(k))
-		try(l.Peer(k), "the peers of "+l.ID(k))
+		try(l.Peer(k), "the peer port of "+l.ID(k))
 		if l.Kubernetes {
 			try(l.etcd(k), "the etcd port of "+l.ID(k))
 		}
 	}
-	try(l.balancer(), "the balancer")
+	try(l.balancer(), "the load balancer")
 	if l.Kubernetes {
-		try(l.etcdBalancer(), "the balancer of the etcd ports")
+		try(l.etcdBalancer(), "the etcd load balancer")
 	}
 	if len(taken) > 0 {
 		return fmt.Errorf("choose another --base-port: %w", errors.Join(taken...))

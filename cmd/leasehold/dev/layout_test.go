@@ -48,7 +48,7 @@ func TestDevTellsWhichPortIsTaken(t *testing.T) {
 	require.NoError(t, err)
 
 	err = Layout{Dir: "d", BasePort: number - BalancerOffset, Nodes: 1}.checkPorts()
-	assert.ErrorContains(t, err, listener.Addr().String()+", for the balancer")
+	assert.ErrorContains(t, err, listener.Addr().String()+", for the load balancer")
 	assert.ErrorContains(t, err, "--base-port")
 }
 
@@ -75,7 +75,7 @@ func TestDevKeepsKeysAndTokensBetweenRuns(t *testing.T) {
 
 	l.Nodes = 5
 	_, err = l.prepare(time.Now())
-	assert.ErrorContains(t, err, "was made for 3 nodes")
+	assert.ErrorContains(t, err, "was created for 3 nodes")
 }
 
 func TestDevKubeconfigHasTheBalancerFirstAndEachNode(t *testing.T) {

@@ -43,7 +43,7 @@ func startProcess(name string, args []string, logFile, pidFile string) (*child, 
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", name, err)
+		return nil, fmt.Errorf("failed to start %s: %w", name, err)
 	}
 	p := &child{name: name, cmd: cmd, stdin: stdin, ended: make(chan struct{})}
 	pidError := os.WriteFile(pidFile, []byte(strconv.Itoa(cmd.Process.Pid)+"\n"), 0o600)
@@ -93,7 +93,7 @@ func (p *child) stop(grace time.Duration) error {
 	case <-p.ended:
 	case <-timer.C:
 		p.kill()
-		return fmt.Errorf("%s had to be killed: it did not stop within %s", p.name, grace)
+		return fmt.Errorf("%s was killed because it did not stop within %s", p.name, grace)
 	}
 	if p.err != nil {
 		return fmt.Errorf("%s stopped with %w", p.name, p.err)

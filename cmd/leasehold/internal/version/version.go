@@ -26,16 +26,24 @@ func Command() *cobra.Command {
 	var output string
 	command := &cobra.Command{
 		Use:   "version [-o json]",
-		Short: "Print the versions of this program and of the Kubernetes API that it serves",
-		Args:  cobra.NoArgs,
+		Short: "Print the version of this binary",
+		Long: `Print the version of this binary and of the Kubernetes API that it serves.
+
+The command does not contact a cluster. To check running nodes, use "leasehold status".`,
+		Example: `  # Print the version
+  leasehold version
+
+  # Print it as JSON
+  leasehold version -o json`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if output != "text" && output != "json" {
-				return fmt.Errorf("--output: %q is neither text nor json", output)
+				return fmt.Errorf("--output: invalid value %q; must be text or json", output)
 			}
 			return printVersion(cmd.OutOrStdout(), thisBuild(), output)
 		},
 	}
-	command.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	command.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	return command
 }
 
