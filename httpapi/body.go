@@ -46,7 +46,7 @@ func (q *request) readBody() error {
 	case errors.As(err, &tooLarge):
 		return errBodyTooLarge
 	case err != nil:
-		return badRequest("reading the request body: %v", err)
+		return badRequest("failed to read the request body: %v", err)
 	}
 	q.bodyRead = true
 	return q.affordWrite(bodyWeight(q.body, q.http.Header.Get("Content-Type")))

@@ -147,7 +147,7 @@ func TestManyFaultsMakeAShortAnswer(t *testing.T) {
 			require.NoError(t, json.Unmarshal([]byte(got.body), &status))
 			assert.LessOrEqual(t, len(status.Details.Causes), 101, name)
 			assert.Less(t, len(got.body), 200_000, name)
-			assert.Equal(t, name == "labels", strings.Contains(status.Message, "further faults are not shown"), name)
+			assert.Equal(t, name == "labels", strings.Contains(status.Message, "further errors are not shown"), name)
 		}
 	}
 }

@@ -33,9 +33,9 @@ var (
 	errBodyTooLarge       = errors.New("limit is 3145728")
 	errUnauthorized       = errors.New("Unauthorized")
 	errNoSuchPath         = errors.New("the server could not find the requested resource")
-	errNoRBACAPI          = fmt.Errorf("%w: Leasehold keeps no roles or bindings in its API: %s", errNoSuchPath, rightsRemedy)
+	errNoRBACAPI          = fmt.Errorf("%w: Leasehold does not serve the RBAC API: %s", errNoSuchPath, rightsRemedy)
 	errNoSuchMethod       = errors.New("the server does not allow this method on the requested resource")
-	errLate               = errors.New("the change may or may not have been made: it took longer than a client may wait for it")
+	errLate               = errors.New("the change may or may not have been applied: the request did not complete within its deadline")
 )
 
 // statusOf returns the Status that the client gets for an error.

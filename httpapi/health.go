@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -101,7 +102,7 @@ func oneCheck(checks func() []check) endpoint {
 		}
 		return probe(func(*request) (*response, error) {
 			if err := all[i].err; err != nil {
-				return text(http.StatusInternalServerError, "internal server error: "+err.Error()+"\n"), nil
+				return text(http.StatusInternalServerError, "internal server error: "+printableLine(err.Error())+"\n"), nil
 			}
 			return text(http.StatusOK, "ok"), nil
 		})(t, r, nil)
@@ -119,7 +120,7 @@ func (s *server) health(q *request, name string, checks ...check) *response {
 			lines.WriteString("[+]" + c.name + " excluded: ok\n")
 		case c.err != nil:
 			failed = c.err
-			reason := c.err.Error()
+			reason := printableLine(c.err.Error())
 			if q.stranger { // the reason names other nodes and their addresses
 				reason = "reason withheld"
 			}
@@ -144,4 +145,17 @@ func (s *server) health(q *request, name string, checks ...check) *response {
 		answer.document = []byte(lines.String() + name + " check passed\n")
 	}
 	return answer
+}
+
+// printableLine escapes control characters. A reason can quote a peer or a file name, and curl writes it to a terminal.
+func printableLine(reason string) string {
+	var line strings.Builder
+	for _, r := range reason {
+		if strconv.IsPrint(r) {
+			line.WriteRune(r)
+		} else {
+			line.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return line.String()
 }

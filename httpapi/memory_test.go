@@ -21,7 +21,7 @@ func TestAListThatExpandsTooMuchIsRefusedWithASizeOfPage(t *testing.T) {
 	}
 	refused := d.do(t, "GET", leasesPath, "")
 	assert.Equal(t, http.StatusInternalServerError, refused.StatusCode)
-	assert.Contains(t, refused.body, "pages with limit=3")
+	assert.Contains(t, refused.body, "paginate with limit=3")
 	assert.Equal(t, http.StatusOK, d.do(t, "GET", leasesPath+"?limit=3", "").StatusCode)
 	assert.Equal(t, http.StatusOK, d.do(t, "GET", leasesPath, "", "Accept", "application/vnd.kubernetes.protobuf").StatusCode)
 }

@@ -51,6 +51,14 @@ func TestStoppingNodeSaysSoAndStillServes(t *testing.T) {
 	assert.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)
 }
 
+func TestReadyzEscapesControlCharacters(t *testing.T) {
+	d := openDoor(t)
+	d.store.notReady = errors.New("n2: \x1b[2J\u009b\n[+]quorum ok")
+	for _, path := range []string{"/readyz?verbose", "/readyz/quorum"} {
+		assert.Contains(t, d.do(t, "GET", path, "").body, `n2: \x1b[2J\u009b\n[+]quorum ok`, path)
+	}
+}
+
 // electingStore is not ready for as long as its election lasts.
 type electingStore struct {
 	Store

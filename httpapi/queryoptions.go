@@ -22,7 +22,7 @@ func (q *request) parseQuery() error {
 		return nil
 	}
 	if parameters := strings.Count(q.http.URL.RawQuery, "&") + 1; parameters > maxParameters {
-		return badRequest("too many query parameters: %d, at most %d are read", parameters, maxParameters)
+		return badRequest("too many query parameters: %d, the limit is %d", parameters, maxParameters)
 	}
 	// Like kube-apiserver, use the parameters that can be parsed and ignore the rest.
 	q.query = q.http.URL.Query()

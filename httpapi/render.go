@@ -167,7 +167,7 @@ func (f form) partial(value object.Object) *metav1.PartialObjectMetadata {
 type largeListError struct{ objects, fit int }
 
 func (e *largeListError) Error() string {
-	return fmt.Sprintf("a list of %d objects needs more memory in this form than the node has for it: ask for protobuf, or for pages with limit=%d", e.objects, e.fit)
+	return fmt.Sprintf("a list of %d objects exceeds the node's memory limit in this format: request protobuf, or paginate with limit=%d", e.objects, e.fit)
 }
 
 // expansion returns about how many bytes a list takes in this form, while it is rendered, for each byte of its objects' JSON.

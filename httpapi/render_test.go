@@ -41,7 +41,7 @@ func TestACollectionThatIsTooLargeToShowIsNotDeleted(t *testing.T) {
 	d := openDoor(t, func(c *Config) { c.MaxRenderBytes = 20_000 })
 	createExpanding(t, d)
 	got := d.do(t, "DELETE", leasesPath, "")
-	require.Contains(t, got.body, "pages with limit=3")
+	require.Contains(t, got.body, "paginate with limit=3")
 	assert.Equal(t, 5, d.store.State().Count("leases", "ns", ""))
 }
 

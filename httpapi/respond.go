@@ -94,7 +94,7 @@ func (s *server) refuse(w *writer, q *request, err error) {
 	}
 	contentType, body, err := s.render(q.kind, q.form.plain(), answer)
 	if err != nil {
-		s.logger.Error("rendering a Status failed", "error", err)
+		s.logger.Error("failed to encode a Status", "error", err)
 	}
 	send(w, q, answer, contentType, encoded(body))
 }

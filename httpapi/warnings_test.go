@@ -13,7 +13,7 @@ import (
 func TestWarningsAreToldOnceEachAndInOrder(t *testing.T) {
 	assert.Nil(t, warningHeaders(nil))
 	assert.Equal(t, []string{`299 - "b"`, `299 - "a \"quoted\" \\ é"`}, warningHeaders([]string{"b", `a "quoted" \ é`, "b", ""}))
-	assert.Equal(t, []string{`299 - "z"`}, warningHeaders([]string{"a\nb", "a\x7f", "a\xff", "z"}), "what a header cannot hold")
+	assert.Equal(t, []string{`299 - "z"`}, warningHeaders([]string{"a\nb", "a\x7f", "a\u009b", "a\xff", "z"}), "what a header cannot hold")
 	assert.Equal(t, []string{`299 - "line 2: x"`, `299 - "line 3: y"`},
 		warningHeaders([]string{"yaml: unmarshal errors:\n  line 2: x\n  line 3: y"}), "YAML's problems are told one by one")
 }

@@ -33,7 +33,7 @@ func (c Check) Run(ctx context.Context) (*Report, error) {
 	}
 	chosen := c.chosen()
 	if len(chosen) == 0 {
-		return nil, errors.New("conformance: no case is chosen")
+		return nil, errors.New("conformance: no case is selected")
 	}
 	if c.AtOnce == 0 {
 		c.AtOnce = DefaultAtOnce
@@ -114,7 +114,7 @@ func (c *Corpus) judge(one Case, got []Answer, failure error) outcome {
 	o := outcome{id: one.ID(), answers: got}
 	recorded := c.answers[one.ID()]
 	if failure == nil && len(got) != len(recorded) {
-		failure = fmt.Errorf("%d answers, recorded are %d", len(got), len(recorded))
+		failure = fmt.Errorf("got %d responses, but %d are recorded", len(got), len(recorded))
 	}
 	for i, want := range recorded[:min(len(got), len(recorded))] {
 		instead, name, excepted := c.exception(one.ID(), want.Step)

@@ -159,11 +159,11 @@ func TestACheckOfNothingIsNone(t *testing.T) {
 	corpus := openStory(t)
 	fine := Server{URLs: []string{"https://127.0.0.1:1"}, Token: "admin", UserToken: "user"}
 	_, err := Check{Corpus: corpus, Server: fine, Chosen: func(Case) bool { return false }}.Run(t.Context())
-	require.ErrorContains(t, err, "no case is chosen")
+	require.ErrorContains(t, err, "no case is selected")
 	for fault, server := range map[string]Server{
-		"needs a URL":     {Token: "admin", UserToken: "user"},
-		"is no URL":       {URLs: []string{"127.0.0.1:80"}, Token: "admin", UserToken: "user"},
-		"needs the token": {URLs: fine.URLs, Token: "admin"},
+		"needs a URL":               {Token: "admin", UserToken: "user"},
+		"is not a valid server URL": {URLs: []string{"127.0.0.1:80"}, Token: "admin", UserToken: "user"},
+		"needs the token":           {URLs: fine.URLs, Token: "admin"},
 	} {
 		_, err := Check{Corpus: corpus, Server: server}.Run(t.Context())
 		assert.ErrorContains(t, err, fault)

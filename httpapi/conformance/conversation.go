@@ -116,7 +116,7 @@ func (c *conversation) makeNamespaces(ctx context.Context) error {
 	for _, name := range []string{"ns", "ns2"} {
 		object := fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, c.scope.names[name])
 		if _, err := c.send(ctx, Step{Do: "POST /api/v1/namespaces", JSON: json.RawMessage(object)}); err != nil {
-			return fmt.Errorf("make the namespaces: %w", err)
+			return fmt.Errorf("failed to create the namespaces: %w", err)
 		}
 	}
 	return nil
@@ -210,7 +210,7 @@ func (c *conversation) send(ctx context.Context, step Step) (*response, error) {
 		body, err = unzip(body)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: read the answer: %w", step.Do, err)
+		return nil, fmt.Errorf("%s: failed to read the response: %w", step.Do, err)
 	}
 	if got.StatusCode == http.StatusGatewayTimeout && got.Header.Get("Retry-After") == "" {
 		return nil, fmt.Errorf("%s: %w: %s", step.Do, errUnknownOutcome, body)

@@ -26,11 +26,11 @@ func (s *Server) Validate() error {
 	for _, address := range s.URLs {
 		parsed, err := url.Parse(address)
 		if err != nil || parsed.Host == "" || parsed.Scheme != "https" && parsed.Scheme != "http" {
-			return fmt.Errorf("conformance: %q is no URL of a server", address)
+			return fmt.Errorf("conformance: %q is not a valid server URL", address)
 		}
 	}
 	if s.Token == "" || s.UserToken == "" {
-		return errors.New("conformance: a server needs the tokens of an administrator and of a user without rights")
+		return errors.New("conformance: a server needs the tokens of an administrator and of a user without permissions")
 	}
 	return nil
 }

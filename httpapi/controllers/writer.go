@@ -108,7 +108,7 @@ func (w *Writer) kindOf(o object.Object) (*decide.Kind, error) {
 	if k := w.kinds[reflect.TypeOf(o)]; k != nil {
 		return k, nil
 	}
-	return nil, fmt.Errorf("%T is of no kind that is stored", o)
+	return nil, fmt.Errorf("unsupported object type %T", o)
 }
 
 func (w *Writer) by() decide.By {

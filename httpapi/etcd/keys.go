@@ -85,7 +85,7 @@ func (k Keyspace) parse(key []byte) (*table, fsm.Key, error) {
 		}
 		return t, fsm.Key{Resource: t.resource, Namespace: namespace, Name: name}, nil
 	}
-	return nil, fsm.Key{}, fmt.Errorf("key %.300q is not below %s: override only resources of coordination.k8s.io, and give kube-apiserver and Leasehold the same --etcd-prefix",
+	return nil, fsm.Key{}, fmt.Errorf("key %.300q is not under %s: override only resources of coordination.k8s.io, and give kube-apiserver and Leasehold the same --etcd-prefix",
 		key, strings.Join(k.Prefixes(), " or "))
 }
 

@@ -26,7 +26,7 @@ type relay struct {
 }
 
 var errCandidates = status.Error(codes.FailedPrecondition,
-	"LeaseCandidates are not part of this move: override only coordination.k8s.io/leases, or run `leasehold move start --lease-candidates`")
+	"LeaseCandidates are not part of this migration: override only coordination.k8s.io/leases, or run `leasehold move start --lease-candidates`")
 
 func (r relay) txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
 	key := request.Compare[0].Key
@@ -83,7 +83,7 @@ func (r relay) narrow(key, end []byte) (_, _ []byte, err error) {
 	case len(spans) == 0:
 		return r.noKey(), nil, nil
 	case len(spans) > 1:
-		return nil, nil, status.Error(codes.Unimplemented, "during a move Leasehold reads one resource at a time")
+		return nil, nil, status.Error(codes.Unimplemented, "during a migration, Leasehold reads one resource at a time")
 	case spans[0].resource == mainetcd.Candidates && !r.move.Candidates:
 		return nil, nil, errCandidates
 	case len(end) == 0:

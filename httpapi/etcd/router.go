@@ -141,7 +141,7 @@ func (r *router) hold(ctx context.Context, state *fsm.State, cause error) error 
 	case move.AwaitPhase(held, r.node, m) == nil:
 		return nil
 	case byGate && refused.Gate != mainetcd.Closed(m.Epoch, cluster.ClusterIDOf(state).Name) && checkQuorum(r.node) == nil:
-		return status.Errorf(codes.FailedPrecondition, "%v, which does not fit Leasehold's record: see `leasehold move status`", refused)
+		return status.Errorf(codes.FailedPrecondition, "%v, which does not match Leasehold's migration state: see `leasehold move status`", refused)
 	}
 	return cluster.ErrUnavailable
 }

@@ -203,7 +203,7 @@ func (s *Server) admit(ctx context.Context) error {
 			return status.Error(codes.Unauthenticated, "the client has no verified certificate")
 		}
 		if !slices.Contains(s.config.ClientNames, name) {
-			return status.Errorf(codes.PermissionDenied, "the certificate's common name %q is not among --etcd-client-names", name)
+			return status.Errorf(codes.PermissionDenied, "the certificate's common name %q is not listed in --etcd-client-names", name)
 		}
 	}
 	return nil

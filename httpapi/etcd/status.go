@@ -42,7 +42,7 @@ func (s *maintenanceService) Status(context.Context, *pb.StatusRequest) (*pb.Sta
 // Alarm lists no alarms. etcdctl endpoint health asks for them.
 func (s *maintenanceService) Alarm(_ context.Context, request *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if request.Action != pb.AlarmRequest_GET {
-		return nil, status.Error(codes.Unimplemented, "Leasehold has none of etcd's alarms: `leasehold status` tells what is wrong")
+		return nil, status.Error(codes.Unimplemented, "Leasehold does not support etcd alarms: run `leasehold status` to check its health")
 	}
 	return &pb.AlarmResponse{Header: header(s.node.State().Revision())}, nil
 }

@@ -17,7 +17,7 @@ const useKubectl = "change Leases with kubectl, through kube-apiserver or Leaseh
 var instead = map[string]string{
 	"Put":           useKubectl,
 	"DeleteRange":   useKubectl,
-	"MemberList":    "run `leasehold cluster members`; in place of --cluster, name all nodes in --endpoints",
+	"MemberList":    "run `leasehold cluster members`; instead of --cluster, list all nodes in --endpoints",
 	"MemberAdd":     "run `leasehold cluster add`",
 	"MemberRemove":  "run `leasehold cluster remove`",
 	"MemberPromote": "run `leasehold cluster promote`",
@@ -27,9 +27,9 @@ var instead = map[string]string{
 	"Hash":          "`leasehold status` compares the replicas",
 	"HashKV":        "`leasehold status` compares the replicas",
 	"Defragment":    "Leasehold needs no defragmentation; `leasehold status` shows its size",
-	"Downgrade":     "go back by `leasehold snapshot save` and, with the earlier release, `leasehold snapshot restore`",
+	"Downgrade":     "run `leasehold snapshot save`, then `leasehold snapshot restore` with the earlier release",
 
-	"/etcdserverpb.Auth":  "clients are admitted by their certificates; see `leasehold serve --etcd-client-names`",
+	"/etcdserverpb.Auth":  "clients are authenticated by their certificates; see `leasehold serve --etcd-client-names`",
 	"/etcdserverpb.Lease": "etcd's leases, locks and elections are not Kubernetes' Leases, which `leasehold leases` lists",
 }
 

@@ -46,7 +46,7 @@ func (k *Kind) TimesInJSON(text []byte) []byte {
 func members(text []byte, visit func(name string, start, end int) error) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	if open, err := decoder.Token(); err != nil || open != json.Delim('{') {
-		return errors.New("no JSON object")
+		return errors.New("not a JSON object")
 	}
 	var value json.RawMessage
 	for decoder.More() {

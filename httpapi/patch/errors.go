@@ -16,9 +16,9 @@ var (
 	// ErrTooManyOperations: 413.
 	ErrTooManyOperations = errors.New("too many operations")
 	// ErrImpossible: 422 with reason Invalid, empty details and a message without the cause.
-	ErrImpossible = errors.New("patch cannot be done")
+	ErrImpossible = errors.New("patch cannot be applied")
 	// ErrResult: 422 with the single cause "patch" (see Error.Causes) and no kind, group or name in the details.
-	ErrResult = errors.New("patch gives no valid object")
+	ErrResult = errors.New("patch result is not a valid object")
 	// ErrDirective: 500 without a reason.
 	ErrDirective = errors.New("bad strategic patch directive")
 )

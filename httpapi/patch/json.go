@@ -107,7 +107,7 @@ func run(operations jsonpatch.Patch, text []byte) (patched []byte, err error) {
 	limitCopies()
 	defer func() {
 		if fault := recover(); fault != nil {
-			patched, err = nil, fmt.Errorf("operation cannot be done: %v", fault)
+			patched, err = nil, fmt.Errorf("operation cannot be applied: %v", fault)
 		}
 	}()
 	return operations.Apply(text)

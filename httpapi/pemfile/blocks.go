@@ -43,7 +43,7 @@ func Blocks(path string, data []byte) ([]Block, error) {
 	// noSpoilt rejects damaged markers between blocks.
 	noSpoilt := func(from, to int) error {
 		if spoilt := spoiltMarker.FindIndex(text[from:to]); spoilt != nil {
-			return fault(from+spoilt[1], "has no five dashes on each side, as PEM needs them")
+			return fault(from+spoilt[1], "invalid PEM marker: BEGIN and END lines must have five dashes on each side")
 		}
 		return nil
 	}
@@ -57,11 +57,11 @@ func Blocks(path string, data []byte) ([]Block, error) {
 		case open < 0 && commentedOut(text, found[0], found[1]):
 			continue
 		case open >= 0 && (begins || name != kind):
-			return nil, fault(open, "the %s that begins here breaks off before line %d: write the file again", kind, lineAt(found[0]))
+			return nil, fault(open, "the %s that begins here is truncated before line %d: copy or generate the file again", kind, lineAt(found[0]))
 		case open >= 0:
 			decoded := decode(kind, text[done:found[0]])
 			if decoded == nil {
-				return nil, fault(open, "the %s that begins here is damaged: write the file again", kind)
+				return nil, fault(open, "the %s that begins here is corrupt: copy or generate the file again", kind)
 			}
 			all = append(all, Block{decoded, line})
 			open = -1
@@ -70,7 +70,7 @@ func Blocks(path string, data []byte) ([]Block, error) {
 				return nil, err
 			}
 			if !begins {
-				return nil, fault(found[0], "the %s that ends here has no begin: write the file again", name)
+				return nil, fault(found[0], "the %s that ends here has no BEGIN line: copy or generate the file again", name)
 			}
 			open, kind = found[0], name
 			line += bytes.Count(text[counted:open], []byte("\n"))
@@ -79,7 +79,7 @@ func Blocks(path string, data []byte) ([]Block, error) {
 		done = found[1]
 	}
 	if open >= 0 {
-		return nil, fault(open, "the %s that begins here breaks off: write the file again", kind)
+		return nil, fault(open, "the %s that begins here is truncated: copy or generate the file again", kind)
 	}
 	if err := noSpoilt(done, len(text)); err != nil {
 		return nil, err

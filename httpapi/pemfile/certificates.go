@@ -29,11 +29,11 @@ func Certificates(path string, data []byte, beside ...string) ([]Certificate, er
 		case slices.ContainsFunc(beside, func(kind string) bool { return strings.HasSuffix(one.Type, kind) }):
 			continue
 		case one.Type == "TRUSTED CERTIFICATE":
-			return nil, fmt.Errorf("line %d: holds a TRUSTED CERTIFICATE, whose limits of trust would be lost: convert it with `openssl x509`", one.Line)
+			return nil, fmt.Errorf("line %d: contains a TRUSTED CERTIFICATE, whose trust settings would be ignored: convert it with `openssl x509`", one.Line)
 		case one.Type == "PKCS7":
-			return nil, fmt.Errorf("line %d: holds a PKCS7, as Windows exports chains: convert it with `openssl pkcs7 -print_certs`", one.Line)
+			return nil, fmt.Errorf("line %d: contains a PKCS7 bundle, as exported by Windows: convert it with `openssl pkcs7 -print_certs`", one.Line)
 		default:
-			return nil, fmt.Errorf("line %d: holds a %s: only certificates belong there", one.Line, one.Type)
+			return nil, fmt.Errorf("line %d: contains a %s: only certificates are allowed in this file", one.Line, one.Type)
 		}
 		parsed, err := x509.ParseCertificate(one.Bytes)
 		if err != nil {
@@ -44,7 +44,7 @@ func Certificates(path string, data []byte, beside ...string) ([]Certificate, er
 		}
 	}
 	if len(all) == 0 {
-		return nil, errors.New("holds no certificate")
+		return nil, errors.New("contains no certificate")
 	}
 	return all, nil
 }

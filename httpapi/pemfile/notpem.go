@@ -11,7 +11,7 @@ import (
 // notPEM says what a file without a PEM block holds instead, and which command converts it.
 func notPEM(path string, data []byte, unreadable error) error {
 	convert := func(what, command string) error {
-		return fmt.Errorf("holds %s, not PEM: convert it with `openssl %s -in %s -out %s.pem`", what, command, path, path)
+		return fmt.Errorf("contains %s, not PEM: convert it with `openssl %s -in %s -out %s.pem`", what, command, path, path)
 	}
 	var outer asn1.RawValue
 	if _, err := asn1.Unmarshal(data, &outer); err == nil && outer.Tag == asn1.TagSequence && len(outer.Bytes) > 0 {
@@ -28,13 +28,13 @@ func notPEM(path string, data []byte, unreadable error) error {
 	}
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
-		return errors.New("is empty: holds no PEM certificate or key")
+		return errors.New("is empty: expected a PEM certificate or key")
 	case bytes.HasPrefix(bytes.TrimSpace(data), []byte("LS0tLS1CRUdJTi")): // -----BEGIN
-		return errors.New("holds PEM encoded as base64 once more, as in a manifest of a Secret: decode it with `base64 -d`")
+		return errors.New("contains base64-encoded PEM, as in a Secret manifest: decode it with `base64 -d`")
 	case unreadable != nil:
-		return fmt.Errorf("holds no PEM: %w", unreadable)
+		return fmt.Errorf("is not a PEM file: %w", unreadable)
 	}
-	return errors.New("holds no PEM certificate or key")
+	return errors.New("contains no PEM certificate or key")
 }
 
 func isCertificate(der []byte) bool {

@@ -51,7 +51,7 @@ func DocumentsOf(data []byte, isMine func(json []byte) bool) ([]Document, error)
 			}
 		case !begun && this[0] == '%':
 			if !versionDirective.Match(this) {
-				return nil, fmt.Errorf("line %d: the directive %q: only %%YAML 1.1 and 1.2 are known", line, bytes.TrimSpace(this))
+				return nil, fmt.Errorf("line %d: unsupported directive %q: only %%YAML 1.1 and 1.2 are supported", line, bytes.TrimSpace(this))
 			}
 			start, startLine = end, line+1
 		case contentOf(this) < len(this):
@@ -125,7 +125,7 @@ func (r *documents) add(line int, text []byte) error {
 			size = lengthOfJSON(rest[at:])
 		}
 		if isMarkup(rest[at:]) {
-			return fmt.Errorf("line %d: this is a page in HTML or XML: was the file fetched from the address of a page about it?", begin)
+			return fmt.Errorf("line %d: the file contains HTML or XML: download the raw file, not the web page that shows it", begin)
 		}
 		if size == 0 {
 			return r.addYAML(line, begin, text)

@@ -71,21 +71,21 @@ func TestWhatWouldBeLeftOverIsRefused(t *testing.T) {
 		"---\na: 1\n---\nb:\n  c: 1\n  c: 2": `line 6: key "c" already set in map`,
 		"\n" + `{"a":{"b":1,"b":2}}`:         `line 2: duplicate field "a.b"`,
 		"apiVersion: v1\nkind: A\napiVersion: v1\nkind: B": "line 3: key \"apiVersion\" already set in map: put a line --- between two objects; line 4: ",
-		"true: 1\n\"true\": 2":                             `key "true" is given twice`,
+		"true: 1\n\"true\": 2":                             `duplicate key "true"`,
 		"a: 1\n\tb: 2":                                     "line 2: found a tab character",
 		"a:\n\t- b":                                        "line 2: the line begins with a tab",
 		"a: 1\n%YAML 1.2\n---\nb: 2":                       "line ",
-		"%YAML 2.0\n---\na: 1":                             "line 1: the directive",
-		"%TAG ! !x\n---\na: 1":                             "line 1: the directive",
+		"%YAML 2.0\n---\na: 1":                             "line 1: unsupported directive",
+		"%TAG ! !x\n---\na: 1":                             "line 1: unsupported directive",
 		"a: 1\u2028---\u2028b: 2":                          "line ",
-		"```yaml\na: 1\n```":                               "line 1: a fence of Markdown",
+		"```yaml\na: 1\n```":                               "line 1: unexpected Markdown code fence",
 		"a: 1\nb: @c":                                      "line 2: found character that cannot start any token: put the value in quotes",
 		"a: b: c":                                          "line 1: mapping values are not allowed",
 		"a:\n- b\nc":                                       "line 3: could not find expected ':'",
 		"a:\n  - b\n  c: 1":                                "line 3: did not find expected '-' indicator",
 		"x: 1\n\n\nkind: {{ .Values.kind }}":               "line ",
 		"a: *b":                                            "line 1: unknown anchor",
-		"\n<!DOCTYPE html>\n<html>":                        "line 2: this is a page in HTML",
+		"\n<!DOCTYPE html>\n<html>":                        "line 2: the file contains HTML",
 	} {
 		_, err := Documents([]byte(data))
 		if assert.ErrorContains(t, err, want, "%q", data) {
@@ -170,7 +170,7 @@ func value(depth int) *rapid.Generator[any] {
 func TestAliasesExpandWithinBounds(t *testing.T) {
 	long := "a: &a " + strings.Repeat("x", 1<<20) + "\nb:\n" + strings.Repeat("- *a\n", 900)
 	_, err := Documents([]byte(long))
-	assert.ErrorContains(t, err, "expand to too much")
+	assert.ErrorContains(t, err, "too large after expanding")
 	laughs := "a: &a [x, x, x, x, x, x, x, x, x]\n"
 	for c := 'b'; c < 'm'; c++ {
 		laughs += fmt.Sprintf("%c: &%c [%s]\n", c, c, strings.Repeat(fmt.Sprintf("*%c, ", c-1), 9))
@@ -181,7 +181,7 @@ func TestAliasesExpandWithinBounds(t *testing.T) {
 
 func TestSizeAndNestingAreBounded(t *testing.T) {
 	_, err := new(documents).fromYAML(make([]byte, maxYAML+1))
-	assert.ErrorContains(t, err, "a document of YAML larger than 16 MiB")
+	assert.ErrorContains(t, err, "YAML document is larger than 16 MiB")
 	for _, deep := range []string{"[", `{"a":`, "- ", "{a: "} {
 		_, err := Documents([]byte(strings.Repeat(deep, 100000)))
 		assert.Error(t, err, deep)

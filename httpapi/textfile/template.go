@@ -16,7 +16,7 @@ func Placeholder(value string) string { return placeholder.FindString(value) }
 // directive matches the directives of Go templates, Jinja and ERB, which are not valid YAML.
 var directive = regexp.MustCompile(`\{\{|\{%|<%`)
 
-const unrendered = `this is a template: use what is made of it, such as the output of "helm template"`
+const unrendered = `this is a template: use the rendered file, such as the output of "helm template"`
 
 // directiveNear returns the line of a template's directive in or next to the line fault, where YAML is invalid. It returns 0 if
 // there is none. If fault is 0, its line is not known, and a directive in any line counts.

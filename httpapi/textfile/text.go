@@ -44,12 +44,12 @@ func Text(data []byte) ([]byte, error) {
 		case character == byteOrderMark:
 			// Files that were joined have one at the start of each.
 			if len(text) > 0 && text[len(text)-1] != '\n' {
-				return nil, fmt.Errorf("line %d: a byte order mark within the line: were files joined without a line end between them?", line)
+				return nil, fmt.Errorf("line %d: unexpected byte order mark within the line: if files were concatenated, add a newline between them", line)
 			}
 		case character == 0:
-			return nil, fmt.Errorf("line %d: a NUL byte: the file is no text, or was not written to its end", line)
+			return nil, fmt.Errorf("line %d: unexpected NUL byte: the file is binary or was not written completely", line)
 		case character < 0xA0, character == 0xFFFE, character == 0xFFFF:
-			return nil, fmt.Errorf("line %d: the control character %U: the file is no text", line, character)
+			return nil, fmt.Errorf("line %d: unexpected control character %U: the file must be plain text", line, character)
 		default:
 			text = append(text, data[i:i+size]...)
 		}
@@ -103,7 +103,7 @@ func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 			i += 2
 		}
 		if character == utf8.RuneError {
-			return nil, fmt.Errorf("line %d: half a character of UTF-16: the file is cut off, or was written in two encodings", 1+bytes.Count(text, []byte("\n")))
+			return nil, fmt.Errorf("line %d: incomplete UTF-16 character: the file is truncated or mixes two encodings", 1+bytes.Count(text, []byte("\n")))
 		}
 		text = utf8.AppendRune(text, character)
 	}

@@ -20,7 +20,7 @@ const maxYAML = 16 << 20
 // first document, expand aliases without limit, and drop one of two keys that differ in YAML but not in JSON.
 func (r *documents) fromYAML(text []byte) ([]byte, error) {
 	if len(text) > maxYAML {
-		return nil, fmt.Errorf("a document of YAML larger than %d MiB: make several of it, or write it in JSON", maxYAML>>20)
+		return nil, fmt.Errorf("YAML document is larger than %d MiB: split it into several documents, or use JSON", maxYAML>>20)
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.SetStrict(true)
@@ -33,7 +33,7 @@ func (r *documents) fromYAML(text []byte) ([]byte, error) {
 	}
 	var more any
 	if err := decoder.Decode(&more); err == nil {
-		return nil, errors.New("a second document that no line --- separates from the first")
+		return nil, errors.New("found a second document without a separator: put a line --- between the documents")
 	} else if !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (r *documents) fromYAML(text []byte) ([]byte, error) {
 	return made, err
 }
 
-var errAliases = errors.New("the aliases of the document expand to too much")
+var errAliases = errors.New("the document is too large after expanding its YAML aliases")
 
 // CheckAliases returns an error if the aliases of a YAML file expand to much more than its size. It is for files that another parser
 // reads, and leaves all other faults to that.
@@ -82,7 +82,7 @@ func (r *documents) convert(value any) (any, error) {
 				return nil, err
 			}
 			if _, twice := object[key]; twice {
-				return nil, fmt.Errorf("key %q is given twice", key)
+				return nil, fmt.Errorf("duplicate key %q", key)
 			}
 			r.budget -= len(key)
 			if object[key], err = r.convert(v); err != nil {
@@ -119,7 +119,7 @@ func keyOf(key any) (string, error) {
 			return text, nil
 		}
 	}
-	return "", fmt.Errorf("the key %v is no string", key)
+	return "", fmt.Errorf("the key %v is not a string", key)
 }
 
 var (
@@ -160,9 +160,9 @@ func atLine(first int, text []byte, err error) error {
 func explained(message string, text []byte, line int) string {
 	switch {
 	case message == "did not find expected <document start>":
-		return "this does not belong to what is above it: mend the indentation, or put a line --- between two documents"
+		return "unexpected content after the end of the document: fix the indentation, or put a line --- between two documents"
 	case strings.HasPrefix(message, "invalid map key: "):
-		return "a map or a list stands where a key should be"
+		return "a map or a list cannot be used as a key"
 	case message == `key "apiVersion" already set in map`, message == `key "kind" already set in map`:
 		return message + ": put a line --- between two objects"
 	case message != "found character that cannot start any token":
@@ -173,9 +173,9 @@ func explained(message string, text []byte, line int) string {
 	}
 	switch this := bytes.TrimLeft(text, " "); {
 	case bytes.HasPrefix(this, []byte("\t")):
-		return "the line begins with a tab: YAML takes only blanks there"
+		return "the line begins with a tab: YAML must be indented with spaces"
 	case bytes.HasPrefix(this, []byte("```")):
-		return "a fence of Markdown: copy only what is between the fences"
+		return "unexpected Markdown code fence: copy only the text between the fences"
 	}
 	return message + ": put the value in quotes"
 }

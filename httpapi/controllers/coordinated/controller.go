@@ -97,7 +97,7 @@ func (c *Controller) sync(x *index) uint64 {
 	state := c.store.State()
 	x.sync(state, time.Now(), wallclock.Now())
 	if x.ignored {
-		c.logger.Warn("too many candidates for coordinated leader election: some are passed over until others go",
+		c.logger.Warn("too many candidates for coordinated leader election: some are ignored until others are removed",
 			"most", maxContenders, "most of one lease", maxOfOne)
 	}
 	return state.Revision()

@@ -81,7 +81,7 @@ func (c *Controller) tell(e *election, d *decision, now time.Time) {
 		if one.silent(now) && !one.silenceToldOf {
 			one.silenceToldOf = true
 			c.metrics.pings.WithLabelValues("silent").Inc()
-			c.logger.Debug("a candidate does not answer", "candidate", one.key.Namespace+"/"+one.key.Name)
+			c.logger.Debug("candidate is not responding", "candidate", one.key.Namespace+"/"+one.key.Name)
 		}
 	}
 	if d.trouble == e.trouble {
@@ -92,9 +92,9 @@ func (c *Controller) tell(e *election, d *decision, now time.Time) {
 	switch d.trouble {
 	case disagree:
 		c.metrics.elections.WithLabelValues("trouble", "strategies_disagree").Inc()
-		c.logger.Warn("no election: the candidates of the newest version ask for different strategies, until they agree", "lease", lease)
+		c.logger.Warn("cannot elect a leader until the candidates of the newest version request the same strategy", "lease", lease)
 	case noAnswer:
 		c.metrics.elections.WithLabelValues("trouble", "no_answer").Inc()
-		c.logger.Warn("no election: no candidate answers", "lease", lease, "candidates", len(e.contenders))
+		c.logger.Warn("cannot elect a leader: no candidate is responding", "lease", lease, "candidates", len(e.contenders))
 	}
 }

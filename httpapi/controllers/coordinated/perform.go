@@ -38,19 +38,19 @@ func (c *Controller) perform(ctx context.Context, a action) {
 	lease := a.key.Namespace + "/" + a.key.Name
 	switch {
 	case outcome == "refused":
-		c.logger.Debug("overtaken, which wins", "doing", a.deed.String(), "of", lease)
+		c.logger.Debug("write skipped because of a concurrent change", "doing", a.deed.String(), "of", lease)
 	case outcome == "failed":
-		c.logger.Warn("write failed, and is decided again", "doing", a.deed.String(), "of", lease, "error", err)
+		c.logger.Warn("write failed; will retry", "doing", a.deed.String(), "of", lease, "error", err)
 	case a.deed == ping:
-		c.logger.Debug("asked whether a candidate lives", "candidate", lease)
+		c.logger.Debug("pinged a candidate", "candidate", lease)
 	case a.deed == elect:
 		c.logger.Info("elected", "lease", lease, "holder", a.candidate, "before", a.before, "strategy", a.strategy)
 	case a.deed == prefer:
 		c.logger.Info("asked the holder to yield to a better candidate", "lease", lease, "holder", a.before, "preferred", a.candidate)
 	case a.deed == clearP:
-		c.logger.Info("nobody is preferred to the holder any more", "lease", lease, "holder", a.before)
+		c.logger.Info("cleared the preferred holder", "lease", lease, "holder", a.before)
 	case a.deed == end:
-		c.logger.Info("ended a lease without candidates and without a holder", "lease", lease, "last holder", a.before)
+		c.logger.Info("deleted a lease that has no candidates and no holder", "lease", lease, "last holder", a.before)
 	case a.deed == remove:
 		c.logger.Info("removed a candidate that was not renewed", "candidate", lease, "for", RemoveAfter)
 	}

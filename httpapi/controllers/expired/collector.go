@@ -103,7 +103,7 @@ func (c *Collector) scan(ctx context.Context, seen map[fsm.Key]sighting) {
 				if !last.told {
 					last.told = true
 					seen[version.Key] = last
-					c.logger.Info("would remove a lease that ran out, in a run without --collect-expired-dry-run", describe(lease)...)
+					c.logger.Info("would delete an expired lease, but --collect-expired-dry-run is set", describe(lease)...)
 				}
 				continue
 			}
@@ -123,7 +123,7 @@ func (c *Collector) scan(ctx context.Context, seen map[fsm.Key]sighting) {
 func (c *Collector) ranOut(version *fsm.Object) (*coordinationv1.Lease, Rule) {
 	o, err := media.Stored{Codec: media.Leases, Data: version.Data, Version: version.Revision}.Decode()
 	if err != nil {
-		c.logger.Error("lease cannot be read and stays", "lease", version.Key.Namespace+"/"+version.Key.Name, "error", err)
+		c.logger.Error("failed to decode a lease; not deleting it", "lease", version.Key.Namespace+"/"+version.Key.Name, "error", err)
 		return nil, Rule{}
 	}
 	lease, ok := o.(*coordinationv1.Lease)
@@ -145,16 +145,16 @@ func (c *Collector) remove(ctx context.Context, lease *coordinationv1.Lease) {
 		return // this node has stopped leading; the next leader sees whether the Lease is gone
 	case errors.Is(err, store.ErrRefused):
 		c.metrics.count(lease.Namespace, "overtaken")
-		c.logger.Debug("lease was changed in time and stays", describe(lease)...)
+		c.logger.Debug("lease was updated; not deleting it", describe(lease)...)
 	case err != nil:
 		c.metrics.count(lease.Namespace, "failed")
-		c.logger.Warn("lease that ran out was not removed; it is tried again in a minute", append(describe(lease), "error", err)...)
+		c.logger.Warn("failed to delete an expired lease; will retry in a minute", append(describe(lease), "error", err)...)
 	case len(lease.Finalizers) > 0:
 		c.metrics.count(lease.Namespace, "marked")
-		c.logger.Info("marked a lease that ran out as deleted; it goes when its finalizers have let it", append(describe(lease), "finalizers", lease.Finalizers)...)
+		c.logger.Info("marked an expired lease for deletion; waiting for its finalizers", append(describe(lease), "finalizers", lease.Finalizers)...)
 	default:
 		c.metrics.count(lease.Namespace, "removed")
-		c.logger.Info("removed a lease that ran out", describe(lease)...)
+		c.logger.Info("deleted an expired lease", describe(lease)...)
 	}
 }
 

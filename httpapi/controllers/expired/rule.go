@@ -53,14 +53,14 @@ func ParseRules(pairs map[string]string, dry bool) ([]Rule, error) {
 	var rules []Rule
 	for namespace, text := range pairs {
 		if wrong := validation.IsDNS1123Label(namespace); len(wrong) > 0 {
-			return nil, fmt.Errorf("%q is no name of a namespace: %s", namespace, strings.Join(wrong, "; "))
+			return nil, fmt.Errorf("%q is not a valid namespace name: %s", namespace, strings.Join(wrong, "; "))
 		}
 		age, err := time.ParseDuration(text)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", namespace, err)
 		case age < MinAge:
-			return nil, fmt.Errorf("%s: %s is less than %s", namespace, age, MinAge)
+			return nil, fmt.Errorf("%s: %s is less than the minimum of %s", namespace, age, MinAge)
 		}
 		rules = append(rules, Rule{Namespace: namespace, Age: age, Dry: dry})
 	}

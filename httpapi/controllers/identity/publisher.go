@@ -35,7 +35,7 @@ const (
 )
 
 // errLags means that this node's state does not contain the last write of this process yet.
-var errLags = errors.New("this node's copy lags behind what it has written")
+var errLags = errors.New("this node has not applied its last write yet")
 
 // Store holds this node's state, which may lag.
 type Store interface{ State() *fsm.State }
@@ -108,7 +108,7 @@ func (p *Publisher) publish(ctx context.Context) error {
 	}
 	lease, ok := o.(*coordinationv1.Lease)
 	if !ok {
-		return errors.New("it is no Lease")
+		return errors.New("the object is not a Lease")
 	}
 	if !p.published.IsZero() && version.Revision <= p.over {
 		return errLags
@@ -144,7 +144,7 @@ func (p *Publisher) yields(holder string, revision uint64) bool {
 		return false
 	}
 	if p.rival.holder != holder {
-		p.logger.Warn("another process publishes itself under this node's identity; give each node of a host an --identity of its own", "lease", p.key.Namespace+"/"+p.key.Name, "holder", holder)
+		p.logger.Warn("another process is using this node's identity Lease; set a different --identity for each node on a host", "lease", p.key.Namespace+"/"+p.key.Name, "holder", holder)
 		p.rival.holder = holder
 	}
 	if p.rival.revision != revision {
@@ -172,9 +172,9 @@ func (p *Publisher) missed(started time.Time, err error) {
 		last = started
 	}
 	if p.quiet || time.Since(last) < silence {
-		p.logger.Debug("identity was not published and is tried again", "error", err)
+		p.logger.Debug("failed to publish this node's identity; will retry", "error", err)
 		return
 	}
 	p.quiet = true
-	p.logger.Warn("this node's identity has not been published for a while; the node stays up, and tries on", "seconds", int(time.Since(last).Seconds()), "error", err)
+	p.logger.Warn("this node's identity has not been published for a while; the node keeps running and will retry", "seconds", int(time.Since(last).Seconds()), "error", err)
 }

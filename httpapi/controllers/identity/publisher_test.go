@@ -160,7 +160,7 @@ func TestTwoProcessesUnderOneIdentityDoNotContend(t *testing.T) {
 			require.Equal(t, second, c.holder())
 			time.Sleep(time.Second)
 		}
-		assert.Equal(t, 1, c.said("another process publishes itself under this node's identity"))
+		assert.Equal(t, 1, c.said("another process is using this node's identity"))
 		stopSecond()
 		time.Sleep(time.Minute)
 		assert.Equal(t, first, c.holder())

@@ -94,7 +94,7 @@ func (c *Controller) remove(ctx context.Context, versions []*fsm.Object) {
 		removals.Go(func() error { return c.removeOne(going, version) })
 	}
 	if err := removals.Wait(); err != nil && ctx.Err() == nil {
-		c.logger.Warn("old Events were not removed; the leader will try again", "error", err)
+		c.logger.Warn("failed to delete old Events; will retry", "error", err)
 	}
 }
 

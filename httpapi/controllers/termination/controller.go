@@ -115,14 +115,14 @@ func (c *Controller) end(ctx context.Context, name string) (held bool) {
 	case ctx.Err() != nil:
 		return false
 	case failure != nil:
-		c.logger.Warn("objects in a namespace that is being deleted were not deleted; it is tried again", "namespace", name, "error", failure)
+		c.logger.Warn("failed to delete the objects in a terminating namespace; will retry", "namespace", name, "error", failure)
 		return true
 	case left.more:
 		return false
 	}
 	opened, err := media.Stored{Codec: media.Namespaces, Data: stored.Data, Version: stored.Revision}.Decode()
 	if err != nil {
-		c.logger.Error("namespace cannot be read and stays", "namespace", name, "error", err)
+		c.logger.Error("failed to decode a namespace; not deleting it", "namespace", name, "error", err)
 		return true
 	}
 	n := opened.(*corev1.Namespace)
@@ -130,7 +130,7 @@ func (c *Controller) end(ctx context.Context, name string) (held bool) {
 		return c.release(ctx, n)
 	}
 	if left.tell(&n.Status, wallclock.Now()) && c.wrote(c.writer.Update(ctx, n), n) {
-		c.logger.Info("namespace is not deleted yet: objects in it remain", "namespace", name, "objects", sentence(left.resources, "%s: %d"), "finalizers", sentence(left.finalizers, "%s: %d"))
+		c.logger.Info("namespace is not deleted yet: it still contains objects", "namespace", name, "objects", sentence(left.resources, "%s: %d"), "finalizers", sentence(left.finalizers, "%s: %d"))
 	}
 	return true
 }
@@ -183,7 +183,7 @@ func (c *Controller) release(ctx context.Context, n *corev1.Namespace) (held boo
 // wrote tells whether a write to a namespace was done, and logs an error. A refused write is tried again with the newer version.
 func (c *Controller) wrote(err error, n *corev1.Namespace) bool {
 	if err != nil && !errors.Is(err, store.ErrRefused) && !errors.Is(err, context.Canceled) {
-		c.logger.Warn("namespace that is being deleted was not changed; it is tried again", "namespace", n.Name, "error", err)
+		c.logger.Warn("failed to update a terminating namespace; will retry", "namespace", n.Name, "error", err)
 	}
 	return err == nil
 }

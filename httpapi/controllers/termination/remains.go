@@ -27,7 +27,7 @@ func (c *Controller) remaining(name string) remains {
 		}
 		left.resources[resource.String()]++
 		if o == nil {
-			c.logger.Error("object in a namespace that is being deleted cannot be read and stays", "namespace", name, "resource", resource)
+			c.logger.Error("failed to decode an object in a terminating namespace; not deleting it", "namespace", name, "resource", resource)
 			continue
 		}
 		for _, finalizer := range o.GetFinalizers() {

@@ -25,7 +25,7 @@ const (
 )
 
 // ErrExceeded matches the errors about a limit: 413.
-var ErrExceeded = errors.New("the body is beyond a limit")
+var ErrExceeded = errors.New("the body exceeds a limit")
 
 func exceeded(format string, limit int) error {
 	return fmt.Errorf("%w: %s", ErrExceeded, fmt.Sprintf(format, limit))

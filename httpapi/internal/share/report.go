@@ -37,6 +37,6 @@ func (r *Report) heldBack(limit, user string) {
 	}
 	r.mu.Unlock()
 	if due {
-		r.logger.Warn("a user is held back: it wants more than its share", "user", hclog.Quote(fmt.Sprintf("%.256s", user)), "limit", limit)
+		r.logger.Warn("throttling a user that exceeds its fair share", "user", hclog.Quote(fmt.Sprintf("%.256s", user)), "limit", limit)
 	}
 }

@@ -50,13 +50,13 @@ async function readPast() {
   if (reading.signal.aborted) return;
   mergeTerms(lease.terms, terms.value ?? []);
   past.reports = reports.value ?? [];
-  const noEvents = {403: 'You may not list Events, which reach back an hour.', 404: 'It keeps no Events.'}[reports.reason?.code];
+  const noEvents = {403: 'You may not list Events, which reach back an hour.', 404: 'This node stores no Events.'}[reports.reason?.code];
   const failure = terms.reason ?? (noEvents ? undefined : reports.reason);
   if (failure) {
     past.note = `Earlier holders may be missing: ${failure.message}.`;
     past.retryAt = Date.now() + 5 * second;
   } else {
-    past.note = `A node remembers some minutes of changes. ${noEvents ?? 'Events reach back an hour, if the electors record them.'}`;
+    past.note = `A node keeps a few minutes of history. ${noEvents ?? 'Events reach back an hour, if the electors record them.'}`;
   }
   drawDetail();
 }

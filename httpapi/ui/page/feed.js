@@ -30,7 +30,7 @@ export const isLive = () => Date.now() - confirmed < maxSilence;
 // follow runs until the node answers 401 or 403, and returns that error. It calls onList after each list.
 export async function follow(onList) {
   const path = leasesPath(view.namespace ?? '');
-  feed.notice = 'Asking the node…';
+  feed.notice = 'Connecting to the node…';
   for (let failures = 0; ;) {
     while (document.hidden) await sleep(maxRetryDelay);
     attempt = new AbortController();
@@ -130,7 +130,7 @@ function forget() {
 
 function explain(error) {
   if (attempt.signal.aborted || error.code === 410) return 'Catching up.';
-  return error.code >= 400 ? `The node answers: ${error.message}.` : 'The node does not answer; another one may.';
+  return error.code >= 400 ? `The node responded: ${error.message}.` : 'The node is not responding; try another node.';
 }
 
 function sleep(length) {

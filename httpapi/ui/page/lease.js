@@ -31,8 +31,8 @@ export function nextLease(current, object, source) {
 // judge returns the state of a lease at a time.
 export function judge({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate, transitions}, time) {
   const rank = shortHolder === name && !acquireTime ? ranks.heartbeat : ranks.held;
-  const unheld = transitions ? 'given back' : 'never held';
-  if (!holder) return {kind: 'free', rank: ranks.free, text: renewed ? `given back ${duration(time - renewed)} ago` : unheld};
+  const unheld = transitions ? 'released' : 'never held';
+  if (!holder) return {kind: 'free', rank: ranks.free, text: renewed ? `released ${duration(time - renewed)} ago` : unheld};
   if (!renewed) return {kind: 'held', rank: ranks.held, text: 'never renewed'};
   if (!lasts) return {kind: 'held', rank, text: 'no time limit'};
   const left = renewed + lasts - time;

@@ -33,7 +33,7 @@ function drawBand() {
   const stale = feed.asOf > 0 && !isLive();
   document.body.classList.toggle('stale', stale);
   $('stale').hidden = !stale;
-  if (stale) setText($('why'), `Not live: this is how it was at ${clockTime(feed.asOf)} UTC. ${feed.notice || 'Waiting for the node.'}`);
+  if (stale) setText($('why'), `Not live: showing the state at ${clockTime(feed.asOf)} UTC. ${feed.notice || 'Waiting for the node.'}`);
   document.body.style.setProperty('--band', `${$('stale').offsetHeight}px`);
 }
 

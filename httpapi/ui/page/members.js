@@ -42,8 +42,8 @@ function summarize(members) {
 
 function explain({code, message}) {
   if (code === 401) return {};
-  if (code === 403) return {text: 'To see the members, you need the right to get /leasehold/v1/members.'};
-  return {kind: 'expired', text: code >= 400 ? `This node does not serve: ${message}.` : 'This node does not answer.'};
+  if (code === 403) return {text: 'To see the members, you need permission to get /leasehold/v1/members.'};
+  return {kind: 'expired', text: code >= 400 ? `This node is not ready: ${message}.` : 'This node is not responding.'};
 }
 
 function draw({kind = '', text = ''}, members = []) {

@@ -28,9 +28,9 @@ export function signIn(refusal) {
 }
 
 function explain({code, message}) {
-  if (code === 403) return ['No right to read these leases', `${message}. Enter another token, or a namespace that you may read.`];
+  if (code === 403) return ['No permission to read these leases', `${message}. Enter another token, or a namespace that you may read.`];
   if (hasToken) return ['The node rejects this token', 'It may be incomplete or expired.'];
-  return ['Sign in', 'You need the right to list and watch leases.'];
+  return ['Sign in', 'You need permission to list and watch leases.'];
 }
 
 // takeToken empties the field, and returns false if its content cannot be a token.

@@ -1,7 +1,7 @@
 // The table of leases. Only the rows in sight exist; padding takes the place of the others.
 
 import {addressOf, changeView, view} from './address.js';
-import {$, fromTemplate, setText} from './dom.js';
+import {$, fromTemplate, printable, setText} from './dom.js';
 import {feed} from './feed.js';
 import {applyFilter} from './filter.js';
 import {hasNewHolder, judge, ranks} from './lease.js';
@@ -91,8 +91,8 @@ function drawRow(row, lease, index, isTabStop) {
   link.tabIndex = isTabStop ? 0 : -1;
   setText(link.firstElementChild, `${lease.namespace}/`);
   setText(link.lastElementChild, lease.name);
-  holder.title = lease.holder;
-  holder.dataset.end = /.{0,6}$/su.exec(lease.shortHolder)[0];
+  holder.title = printable(lease.holder);
+  holder.dataset.end = /.{0,6}$/su.exec(printable(lease.shortHolder))[0];
   setText(holder.firstElementChild, lease.shortHolder);
   const end = lease.lasts ? Math.min(feed.asOf, lease.renewed + lease.lasts) : feed.asOf;
   setText(since, lease.holder && lease.acquired ? duration(end - lease.acquired) : '');

@@ -148,7 +148,7 @@ func (c *Client) watchOne(ctx context.Context, create *pb.WatchCreateRequest) (p
 	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv has the cause
 	created, err := stream.Recv()
 	if err == nil && created.Canceled {
-		err = fmt.Errorf("the main etcd has refused the watch: %s", created.CancelReason)
+		err = fmt.Errorf("the main etcd rejected the watch: %s", created.CancelReason)
 	}
 	return stream, err
 }

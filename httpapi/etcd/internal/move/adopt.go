@@ -38,7 +38,7 @@ func (v *Mover) Adopt(ctx context.Context) error {
 	if cause == nil {
 		return ctx.Err()
 	}
-	err := fmt.Errorf("cannot tell whether the Kubernetes cluster is new: %s", status.Convert(cause).Message())
+	err := fmt.Errorf("failed to determine whether the Kubernetes cluster is new: %s", status.Convert(cause).Message())
 	v.Logger.Warn("closing a connection to the etcd port; check the main etcd and --move-etcd-endpoints", "error", err)
 	return err
 }

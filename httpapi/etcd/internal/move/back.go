@@ -21,7 +21,7 @@ const minDistance = 10_000_000
 func (r *round) back(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Relay && gate == r.closed():
-		return r.awaitLeader("a cut is under way")
+		return r.awaitLeader("a cut is in progress")
 	case r.Phase == fsm.Relay && r.leader == nil && r.waited() > 0:
 		return r.awaitLeader("the leader has not reported the pause yet")
 	case r.Phase != fsm.Own && r.misfit(r.place, gate) != "":
@@ -32,9 +32,9 @@ func (r *round) back(ctx context.Context) error {
 		}
 		return nil
 	case Unstarted(r.state):
-		return refuse("Leasehold has no Leases of a Kubernetes cluster")
+		return refuse("nothing to roll back: Leasehold stores no Leases of a Kubernetes cluster")
 	case r.Phase == fsm.Leaving:
-		return r.awaitLeader("the last changes are on their way to the main etcd")
+		return r.awaitLeader("writing the last changes to the main etcd")
 	case gate != "" && r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
 	case gate != "" && gate != r.closed():
@@ -73,17 +73,17 @@ func (r *round) mayGoBack() error {
 		return err
 	}
 	if caches := r.watchCaches(); caches > 0 {
-		return refuse("Leasehold serves %d watch caches, whose informers would hear nothing after the way back: "+
+		return refuse("Leasehold serves %d watch caches, whose informers would receive no events after the rollback: "+
 			"restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
 	if r.revisionsAreNear() {
-		return refuse("Leasehold is at revision %d and the main etcd at %d, so a version could have two meanings: "+
-			"go back with the kube-apiservers stopped, by `leasehold snapshot to-etcd`", r.state.Revision(), r.gate.Now)
+		return refuse("Leasehold is at revision %d and the main etcd at %d, so the same resourceVersion could be used twice: "+
+			"stop the kube-apiservers and roll back with `leasehold snapshot to-etcd`", r.state.Revision(), r.gate.Now)
 	}
 	seen := r.leader
 	switch {
 	case slices.Contains(r.members, Member{ID: r.leaderID, Problem: unconfigured}):
-		return refuse("the leader %s lacks --move-etcd-endpoints: add that, or run `leasehold cluster transfer-leader`", r.leaderID)
+		return refuse("the leader %s lacks --move-etcd-endpoints: add the flag, or run `leasehold cluster transfer-leader`", r.leaderID)
 	case seen == nil:
 		return r.awaitLeader("the leader has not reported yet")
 	case seen.SinceGaveUp < r.waited():
@@ -115,7 +115,7 @@ func (r *round) finish(ctx context.Context) error {
 		}
 		return nil
 	case r.Phase != fsm.Relay || gate == r.closed():
-		return refuse("Leasehold holds the Leases: run `leasehold move back` first")
+		return refuse("Leasehold still stores the Leases: run `leasehold move back` first")
 	case gate == r.ended():
 		return r.awaitLeader("deleting the copy")
 	case gate == r.nextOpen():
@@ -135,7 +135,7 @@ func (r *round) finish(ctx context.Context) error {
 
 func (r *round) mayFinish() error {
 	if !r.copied() {
-		return r.awaitLeader("the leader does not watch the main etcd yet")
+		return r.awaitLeader("the leader is not watching the main etcd yet")
 	}
 	if r.leader.SinceRelayed < r.waited() {
 		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without the override", cmp.Or(named(r.servers(), relayed), "without an identity Lease"))

@@ -65,7 +65,7 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 		return Status{}, nil
 	}
 	if command == nil && request.Command != "status" {
-		return Status{}, refuse("%.100q is no command of a move", request.Command)
+		return Status{}, refuse("unknown move command %.100q", request.Command)
 	}
 	s, err := v.survey(ctx)
 	switch {
@@ -117,7 +117,7 @@ func (v *Mover) enlist(ctx context.Context, p *place) error {
 }
 
 func (r *round) foreignGate(command string) error {
-	return refuse("the gate in the main etcd is %q, which this cluster (%s) has not written. If the Leasehold that wrote it is gone for good, %s",
+	return refuse("the gate in the main etcd is %q, which this cluster (%s) has not written. If the Leasehold that wrote it is permanently gone, %s",
 		r.gate.Gate, cmp.Or(r.cluster, "without an ID yet"), r.replaceGate(r.gate.Gate, command))
 }
 
@@ -137,7 +137,7 @@ func (r *round) awaitLeader(what string) error {
 
 func (r *round) checkMembers() error {
 	if unable := r.unable(); unable != "" && !r.Force {
-		return refuse("%s. Mend that, or give --force", unable)
+		return refuse("%s. Fix that, or use --force", unable)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ const (
 	commandCopies, commandBytes = 1000, 256 << 10
 )
 
-var errOutlasted = errors.New("etcd compacted its history before the copy was complete; the copy begins again after a pause")
+var errOutlasted = errors.New("etcd compacted its history before the copy was complete; the copy will restart after a pause")
 
 // copyAndFollow makes the copy equal to etcd, and keeps it so. It does not trust an earlier copy: etcd may have been restored since.
 func (v *Mover) copyAndFollow(ctx context.Context, p *place, gate mainetcd.Found) error {
@@ -179,7 +179,7 @@ func (v *Mover) copyOf(key fsm.Key, kv *mvccpb.KeyValue, record *fsm.Move) *fsm.
 func (v *Mover) decode(kv *mvccpb.KeyValue) (*fsm.Object, error) {
 	switch {
 	case mainetcd.IsSealed(kv):
-		return nil, errors.New("an earlier move has sealed it: run `leasehold move unseal` or `leasehold snapshot to-etcd`")
+		return nil, errors.New("an earlier migration sealed it: run `leasehold move unseal` or `leasehold snapshot to-etcd`")
 	case len(kv.Value) > mainetcd.MaxValue:
 		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(kv.Value), mainetcd.MaxValue)
 	}
@@ -218,7 +218,7 @@ func (v *Mover) checkSkipped(ctx context.Context) (stale bool) {
 func (v *Mover) store(ctx context.Context, p *place, next fsm.Move, copies []*fsm.Object) error {
 	step := "stored in Leasehold"
 	if next.Phase == fsm.Away {
-		step = "of the copy deleted"
+		step = "deleted from the copy"
 	}
 	for from := 0; ; {
 		to, size := from, 0

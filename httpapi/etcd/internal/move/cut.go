@@ -28,11 +28,11 @@ func (r *round) cut(ctx context.Context) error {
 	case r.Phase == fsm.Own && !Unstarted(r.state):
 		return nil
 	case r.Phase == fsm.Leaving:
-		return refuse("the Leases are on their way back: run `leasehold move back` first")
+		return refuse("a rollback is in progress: run `leasehold move back` first")
 	case r.Phase != fsm.Relay || gate == r.ended():
-		return refuse("no move is under way: run `leasehold move start` first")
+		return refuse("no migration is in progress: run `leasehold move start` first")
 	case gate == r.closed():
-		return r.awaitLeader("the gate is closed, and the leader copies the last changes")
+		return r.awaitLeader("the gate is closed, and the leader is copying the last changes")
 	case gate == r.nextOpen():
 		return r.awaitLeader("copying")
 	}
@@ -71,13 +71,13 @@ func (r *round) mayCut() error {
 	seen, behind := r.leader, named(servers, direct, unseen)
 	switch quiet := min(seen.Watched, seen.SinceDirect); {
 	case seen.SinceDirect < r.waited():
-		return refuse("the kube-apiserver %s still writes to the main etcd directly, last %.300q: restart it with the override",
+		return refuse("the kube-apiserver %s still writes to the main etcd directly, most recently %.300q: restart it with the override",
 			cmp.Or(named(r.servers(), direct), "without an identity Lease"), seen.LastDirect)
 	case quiet < r.Quiet:
 		return wait("no direct write to the main etcd for %d of %.0f s", quiet/time.Second, r.Quiet.Seconds())
 	case behind != "":
 		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start it with the override. "+
-			"If it is retired for good, name it with --gone", behind)
+			"If it was permanently removed, name it with --gone", behind)
 	case seen.SinceRelayed > r.Quiet && r.waited() < renewal:
 		return wait("no kube-apiserver has written through Leasehold yet")
 	case seen.SinceRelayed > max(r.Quiet, r.waited()):

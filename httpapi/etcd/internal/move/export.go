@@ -18,7 +18,7 @@ import (
 // maxSlowRounds is how many rounds in a row may be no shorter than the shortest before.
 const maxSlowRounds = 10
 
-var errUnwanted = errors.New("the way back has stopped, because `leasehold move back` no longer asks for it")
+var errUnwanted = errors.New("the rollback was canceled because `leasehold move back` is no longer running")
 
 // goBack writes the Leases to etcd in ever shorter rounds, stops the writes for the last round, and opens the gate. In the phase Own it
 // goes on only while an operator asks for it, whose command repeats all checks. From Leaving on it needs nobody.
@@ -41,9 +41,9 @@ func (v *Mover) goBack(ctx context.Context, p *place) error {
 
 // These errors end a way back before its pause.
 var (
-	errSlow  = errors.New("the Leases change faster than the main etcd takes them")
-	errCache = errors.New("a kube-apiserver has begun to use its watch cache meanwhile")
-	errStray = errors.New("another client has changed Leases in the main etcd meanwhile")
+	errSlow  = errors.New("the Leases change faster than they can be written to the main etcd")
+	errCache = errors.New("a kube-apiserver started using its watch cache during the rollback")
+	errStray = errors.New("another client changed Leases in the main etcd during the rollback")
 )
 
 // isLasting reports whether another attempt at the way back would fail too.
@@ -194,7 +194,7 @@ func (e *exporter) catchUp(ctx context.Context, p *place) error {
 			shortest, slow = took, -1
 		}
 	}
-	return fmt.Errorf("%w: the shortest round of writes took %s, and the pause must begin after one below %s", errSlow, shortest.Round(time.Millisecond), e.ShortRound)
+	return fmt.Errorf("%w: the shortest round of writes took %s, but writes can be paused only after a round shorter than %s", errSlow, shortest.Round(time.Millisecond), e.ShortRound)
 }
 
 // round makes etcd equal to a state. After an error the exporter is useless.

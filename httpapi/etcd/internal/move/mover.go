@@ -277,7 +277,7 @@ func (v *Mover) newest(ctx context.Context) (*place, error) {
 }
 
 // errChanged means that the log refused a record because the store has changed since it was read.
-var errChanged = fmt.Errorf("%w: the store has changed meanwhile", cluster.ErrUnavailable)
+var errChanged = fmt.Errorf("%w: the store was changed concurrently", cluster.ErrUnavailable)
 
 // commit replaces the record and stores copies, unless the store has changed since p. p then describes the new record, apart from p.state.
 func (v *Mover) commit(ctx context.Context, p *place, next fsm.Move, copies []*fsm.Object) error {
@@ -300,7 +300,7 @@ func (v *Mover) commit(ctx context.Context, p *place, next fsm.Move, copies []*f
 		return cluster.ErrUnknownOutcome
 	}
 	if !samePhase(p.Move, next) {
-		v.Logger.Info("the move has entered a phase", "phase", next.Phase, "epoch", next.Epoch)
+		v.Logger.Info("migration phase changed", "phase", next.Phase, "epoch", next.Epoch)
 	}
 	p.Move, p.Revision, p.expect = next, result.Revision, result.Revision
 	return v.Node.WaitRevision(ctx, result.Revision)

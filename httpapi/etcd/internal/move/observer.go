@@ -194,7 +194,7 @@ func (o *observer) measureLag() {
 func (o *observer) alarm(cause, text string) {
 	o.note(func() {
 		if text != "" && o.alarms[cause] != text {
-			o.logger.Error("the move needs an operator", "alarm", text)
+			o.logger.Error("the migration requires operator action", "alarm", text)
 		}
 		if o.alarms[cause] = text; text == "" {
 			delete(o.alarms, cause)
@@ -221,7 +221,7 @@ const (
 func (o *observer) fail(source int, err error) {
 	o.note(func() {
 		if err != nil && o.problems[source] == "" {
-			o.logger.Warn("a step of the move failed", "error", err)
+			o.logger.Warn("a migration step failed", "error", err)
 		}
 		if o.problems[source] = ""; err != nil {
 			o.problems[source] = err.Error()
@@ -299,14 +299,14 @@ func directText(seen *observations, cut bool) string {
 	for _, name := range slices.Sorted(maps.Keys(seen.Writers)) {
 		who += " " + Server{Name: name, Host: seen.Writers[name].Host}.String()
 	}
-	text := fmt.Sprintf("%s writes Leases to the main etcd, last %.300q, so two clients can hold one Lease", who, seen.LastDirect)
+	text := fmt.Sprintf("%s writes Leases to the main etcd, most recently %.300q, so two clients can hold one Lease", who, seen.LastDirect)
 	switch {
 	case seen.Alarms[gateAlarm] != "":
 		return text // it may be the one that is right
 	case !cut:
-		return text + `. If Leasehold was restored, read "After a restore" in docs/move.md first. Otherwise stop it, and give it its override again`
+		return text + `. If Leasehold was restored, read "After a restore" in docs/move.md first. Otherwise stop that kube-apiserver and restore its --etcd-servers-overrides`
 	}
-	return text + ". Stop it, and give it its override again"
+	return text + ". Stop it and restore its --etcd-servers-overrides"
 }
 
 func age(t time.Time) time.Duration {

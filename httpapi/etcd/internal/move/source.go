@@ -75,7 +75,7 @@ func (r *round) checkPrefix(ctx context.Context) error {
 }
 
 func (r *round) wrongEtcd() error {
-	return Refusal(fmt.Sprintf("that etcd has no key below %s or %s, so it is not the cluster's main etcd or its etcd for Leases: "+
+	return Refusal(fmt.Sprintf("that etcd has no key under %s or %s, so it is not the cluster's main etcd or its etcd for Leases: "+
 		"check --move-etcd-endpoints and --etcd-prefix", r.Etcd.Prefix("namespaces"), r.Etcd.Prefix(mainetcd.Leases)))
 }
 

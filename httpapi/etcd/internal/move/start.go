@@ -21,7 +21,7 @@ func (r *round) start(ctx context.Context) error {
 	case r.Phase != fsm.Relay || gate == r.closed():
 		return nil // the move is past this step
 	case gate == r.ended():
-		return refuse("the last move is not finished: run `leasehold move finish` first")
+		return refuse("the previous migration is not finished: run `leasehold move finish` first")
 	case gate == r.open() && r.Request.Candidates && !r.Move.Candidates:
 		r.tell(ctx, wishCandidates)
 		return r.awaitLeader("copying LeaseCandidates")
@@ -44,12 +44,12 @@ func (r *round) start(ctx context.Context) error {
 			return err
 		}
 	}
-	return wait("the copy has begun")
+	return wait("the copy has started")
 }
 
 func (r *round) mayStart(ctx context.Context) error {
 	for _, o := range deletions(r.state, nil) {
-		return refuse("Leasehold has Leases or LeaseCandidates of its own, such as %q, and a move does not merge them: "+
+		return refuse("Leasehold has Leases or LeaseCandidates of its own, such as %q, and a migration does not merge them: "+
 			"if no kube-apiserver uses them, delete them, or start all nodes with empty data directories", o.Key.String())
 	}
 	if unable := r.unable(); unable != "" {

@@ -182,27 +182,27 @@ func (s *survey) next(status *Status) string {
 	inUse := s.Phase == fsm.Own && !Unstarted(s.state)
 	switch {
 	case len(status.Alarms) > 0:
-		return "do what the alarm says"
+		return "follow the instructions in the alarm"
 	case inUse && !configured:
-		return "nothing. To go back, first give each node --move-etcd-endpoints"
+		return "nothing. To roll back, first set --move-etcd-endpoints on each node"
 	case s.Phase == fsm.Away && status.Gate == "":
-		return "nothing; Leasehold can stop. To move again, run `leasehold move start`"
+		return "nothing; Leasehold can be stopped. To migrate again, run `leasehold move start`"
 	case s.unable() != "":
-		return "mend " + s.unable()
+		return "fix " + s.unable()
 	case s.Phase == fsm.Away || status.Gate == string(s.ended()):
 		return "run `leasehold move finish`"
 	case s.Phase == fsm.Leaving || s.Phase == fsm.Relay && status.Gate == string(s.closed()):
-		return "wait: the leader ends the pause by itself"
+		return "wait: the leader will resume requests automatically"
 	case s.Phase == fsm.Relay:
 		return s.nextInRelay(status)
 	case !inUse:
 		return "run `leasehold move start`"
 	case s.Base == 0 && s.revisionsAreNear():
-		return "nothing. To go back, stop the kube-apiservers and use `leasehold snapshot to-etcd`"
+		return "nothing. To roll back, stop the kube-apiservers and use `leasehold snapshot to-etcd`"
 	case s.watchCaches() == 0 && (status.Sealed || s.Base == 0):
-		return "nothing. To go back, run `leasehold move back`"
+		return "nothing. To roll back, run `leasehold move back`"
 	case status.Sealed || s.Base == 0:
-		return "nothing. To go back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
+		return "nothing. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
 	return "run `leasehold move seal FILE`, with the flags or variables that etcdctl needs for the main etcd"
 }
@@ -211,7 +211,7 @@ func (s *survey) nextInRelay(status *Status) string {
 	toRelay, toDirect := named(status.Servers, direct, unseen), named(status.Servers, relayed)
 	switch left := Settle - s.sinceReturn(); {
 	case s.Returned != 0 && left > 0:
-		return fmt.Sprintf("wait %s, until all informers have listed anew; then restart the kube-apiservers one at a time without the override and %s",
+		return fmt.Sprintf("wait %s, until all informers have relisted; then restart the kube-apiservers one at a time without the override and %s",
 			left.Round(time.Second), cacheFlag(s.Candidates))
 	case s.Returned != 0 && toDirect != "":
 		return fmt.Sprintf("restart the kube-apiserver %s without the override and --watch-cache-sizes, one at a time; then run `leasehold move finish`", toDirect)

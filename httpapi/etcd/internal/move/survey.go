@@ -95,9 +95,9 @@ func (v *Mover) reports(ctx context.Context) map[string]report {
 	for id, answer := range v.Node.AskMembers(ctx, askReport) {
 		var theirs report
 		if answer.Err != nil {
-			theirs.Problem = "it does not answer: " + answer.Err.Error()
+			theirs.Problem = "it is not responding: " + answer.Err.Error()
 		} else if err := json.Unmarshal(answer.Body, &theirs); err != nil {
-			theirs.Problem = "its answer cannot be read: " + err.Error()
+			theirs.Problem = "its response is invalid: " + err.Error()
 		}
 		reports[id] = theirs
 	}

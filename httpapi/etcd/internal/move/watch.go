@@ -18,7 +18,7 @@ import (
 
 var (
 	errReopen = errors.New("a new copy is needed")
-	errSilent = errors.New("the watch of the main etcd has fallen silent")
+	errSilent = errors.New("the watch of the main etcd stopped responding")
 )
 
 // watch passes etcd's events after a revision to handle, as many at once as have arrived, until handle is done. It tells the observer
@@ -68,7 +68,7 @@ func receive(ctx context.Context, stream pb.Watch_WatchClient, arrived chan<- []
 		case response.CompactRevision > 0:
 			return errOutlasted
 		case response.Canceled:
-			return fmt.Errorf("the main etcd has ended the watch: %s", response.CancelReason)
+			return fmt.Errorf("the main etcd canceled the watch: %s", response.CancelReason)
 		case len(response.Events) == 0:
 			continue
 		}
