@@ -47,7 +47,7 @@ func callsIn(t *testing.T, script string) (calls [][]string) {
 
 func TestEveryCommandHasExamplesThatParse(t *testing.T) {
 	for _, command := range allCommands(rootCommand()) {
-		own := false
+		own := command.Hidden
 		for _, arguments := range callsIn(t, command.Example) {
 			called, err := parseArguments(arguments)
 			if assert.NoError(t, err, "%q", arguments) && !called.Flags().Changed("help") {

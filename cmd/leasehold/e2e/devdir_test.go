@@ -129,7 +129,7 @@ func TestDevRunsAsManyNodesAsAsked(t *testing.T) {
 	c.stop()
 	out, err := exec.Command(leasehold, "dev", "--dir", c.dir, "--base-port", strconv.Itoa(c.port)).CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), "was made for 5 nodes, not for 3")
+	assert.Contains(t, string(out), "was created for 5 nodes, not 3")
 }
 
 func revision(t *testing.T, lease *coordinationv1.Lease) int {

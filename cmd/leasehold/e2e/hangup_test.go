@@ -30,11 +30,11 @@ func TestHangupsEndNobody(t *testing.T) {
 		require.NoError(t, c.dev.Command.Process.Signal(syscall.SIGHUP))
 		require.Eventually(t, func() bool {
 			return strings.Count(c.file("node-1", "log"), "SIGHUP: reloading certificates") == times+1 &&
-				strings.Count(c.file("balancer", "log"), "authorities are in use") == times+1
+				strings.Count(c.file("balancer", "log"), "reloaded the CA file") == times+1
 		}, patience, 10*time.Millisecond)
 	}
 	require.Equal(t, node, c.pid(1))
-	require.NotContains(t, c.said(), "ended")
+	require.NotContains(t, c.said(), "exited")
 	c.stop()
 }
 

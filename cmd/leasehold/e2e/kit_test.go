@@ -128,7 +128,7 @@ func (c *cluster) kill(k int) {
 
 // nextEnd returns a function that reports whether dev has logged the end of node k since the call of nextEnd.
 func (c *cluster) nextEnd(k int) func() bool {
-	report := fmt.Sprintf("node-%d: ended", k)
+	report := fmt.Sprintf("node-%d: exited", k)
 	before := strings.Count(c.said(), report)
 	return func() bool { return strings.Count(c.said(), report) > before }
 }

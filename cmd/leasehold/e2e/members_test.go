@@ -109,7 +109,7 @@ func TestThreeNodesBecomeFiveBecomeThree(t *testing.T) {
 		ended := c.nextEnd(k)
 		c.ours("cluster", "remove", nodeName(k), "--kubeconfig", c.path("kubeconfig"))
 		require.Eventually(t, ended, patience, 10*time.Millisecond)
-		assert.Contains(t, c.said(), fmt.Sprintf("%s: ended (exit status 0)", nodeName(k)))
+		assert.Contains(t, c.said(), fmt.Sprintf("%s: exited (exit status 0)", nodeName(k)))
 		assert.Contains(t, c.file(nodeName(k), "log"), "this node was removed from the cluster and exits")
 		staying.more(t, rate)
 		added.more(t, rate)

@@ -37,7 +37,7 @@ func TestFilesWithoutEndAreRefused(t *testing.T) {
 	_, err = Load("")
 	assert.ErrorContains(t, err, "huge: larger than")
 	_, err = Load(write(t, filepath.Join(dir, "aliases"), "x: &s %s\nz: [%s]", strings.Repeat("x", 100_000), strings.Repeat("*s,", 100)))
-	assert.ErrorContains(t, err, "aliases of the document")
+	assert.ErrorContains(t, err, "expanding its YAML aliases")
 	_, err = Load(write(t, filepath.Join(dir, "numbers"), "x: [%s]", strings.Repeat("1,", 1<<20)))
 	assert.ErrorContains(t, err, "too many values")
 	for _, named := range [][2]string{

@@ -274,7 +274,7 @@ func bench(t *testing.T, args ...string) string {
 	cmd.Env, cmd.Stderr = []string{"TMPDIR=" + os.TempDir()}, &progress
 	out, err := cmd.Output()
 	require.NoError(t, err, "leasehold bench %s\n%s", args, &progress)
-	require.NotContains(t, progress.String(), "gets no load")
+	require.NotContains(t, progress.String(), "will receive no requests")
 	for line := range strings.Lines(progress.String()) {
 		if strings.Contains(line, " ops/s ") {
 			t.Log(strings.TrimSpace(line))

@@ -162,7 +162,7 @@ func TestTheLeaderOpensASilentWatchAgain(t *testing.T) {
 
 func TestTheWayBackGivesUpIfItsRoundsDoNotShrink(t *testing.T) {
 	w := owning(t, options{shortRound: time.Nanosecond})
-	w.refused("change faster than the main etcd takes them", "back")
+	w.refused("change faster than they can be written to the main etcd", "back")
 	w.writeLease("default/busy", "still served")
 }
 
@@ -241,7 +241,7 @@ func TestAGateThatDoesNotFitStopsTheRelayUntilAnOperatorActs(t *testing.T) {
 	open := w.stored(gateKey)[""]
 	w.put(gateKey, "closed 7 OLD") // as after a restore of etcd
 	assert.Error(t, w.awaitStatus("one of the two stores was restored"))
-	assert.ErrorContains(t, write(t.Context(), w.via, leases+"default/a", leaseValue("default/a", "a")), "does not fit Leasehold's record")
+	assert.ErrorContains(t, write(t.Context(), w.via, leases+"default/a", leaseValue("default/a", "a")), "does not match Leasehold's migration state")
 	for _, command := range []string{"start", "cut", "back", "finish"} {
 		w.refused("etcdctl del "+gateKey, command)
 	}

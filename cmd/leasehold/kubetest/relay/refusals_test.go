@@ -28,8 +28,8 @@ func restored(t *testing.T, revision uint64) *fsm.State {
 func TestStartRefusesAndChangesNothing(t *testing.T) {
 	w := newWorld(t, options{})
 	assert.Contains(t, w.must("status"), "next: run `leasehold move start`")
-	w.refused("no move is under way", "cut")
-	w.refused("Leasehold has no Leases", "back")
+	w.refused("no migration is in progress", "cut")
+	w.refused("Leasehold stores no Leases", "back")
 
 	w.put(leases+"default/secret", "k8s:enc:aescbc:v1:key:")
 	w.refused("must not be encrypted", "start")
@@ -43,7 +43,7 @@ func TestStartRefusesAndChangesNothing(t *testing.T) {
 
 	down := w.Follower()
 	w.kill(down)
-	w.refused("does not answer", "start")
+	w.refused("is not responding", "start")
 	w.restart(down)
 
 	w.delete("/registry/namespaces/default")
@@ -56,7 +56,7 @@ func TestStartRefusesAndChangesNothing(t *testing.T) {
 func TestStartRefusesWhileANodeLacksTheMainEtcd(t *testing.T) {
 	w := newWorld(t, options{unconfigured: 3})
 	w.refused("node-3: it lacks --move-etcd-endpoints", "start")
-	assert.Contains(t, w.must("status"), "next: mend node-3")
+	assert.Contains(t, w.must("status"), "next: fix node-3")
 }
 
 func TestStartRefusesNodesWithDifferentPrefixes(t *testing.T) {
@@ -71,7 +71,7 @@ func TestALeaseOfItsOwnDoesNotMakeLeaseholdTheClustersStore(t *testing.T) {
 	_, err = w.via.Get(t.Context(), leases+"default/a")
 	assert.ErrorContains(t, err, "run `leasehold move start`")
 	w.refused("of its own, such as", "start")
-	w.refused("no move is under way", "cut")
+	w.refused("no migration is in progress", "cut")
 }
 
 func TestCutWaitsForEveryKubeAPIServerAndNode(t *testing.T) {
@@ -89,10 +89,10 @@ func TestCutWaitsForEveryKubeAPIServerAndNode(t *testing.T) {
 	w.refused("still writes through Leasehold", "finish")
 
 	w.kill(w.Follower())
-	w.refused("does not answer", "cut", "--gone", "retired")
+	w.refused("is not responding", "cut", "--gone", "retired")
 	w.must("cut", "--gone", "apiserver-retired", "--force")
 	w.refused("run `leasehold move back` first", "finish")
-	w.refused("does not answer", "back")
+	w.refused("is not responding", "back")
 	w.must("back", "--force")
 }
 
@@ -152,7 +152,7 @@ func TestLeasesThatCameByABackupGoBackLive(t *testing.T) {
 	w.put(gateKey, "closed 1 ANOTHER")
 	w.refused("etcdctl del "+gateKey, "back")
 	w.delete(gateKey)
-	require.NoError(t, w.awaitStatus("next: nothing. To go back, run `leasehold move back`"))
+	require.NoError(t, w.awaitStatus("next: nothing. To roll back, run `leasehold move back`"))
 	w.must("back")
 	w.awaitWrites(c)
 	c.stop()
@@ -167,6 +167,6 @@ func TestLeasesThatCameByABackupGoBackLive(t *testing.T) {
 
 func TestBackRefusesRevisionsThatAreNearEachOther(t *testing.T) {
 	w := newWorld(t, options{seed: restored(t, 5000)})
-	w.refused("a version could have two meanings", "back")
+	w.refused("the same resourceVersion could be used twice", "back")
 	assert.Empty(t, w.stored("/registry/leasehold/"))
 }

@@ -16,6 +16,8 @@ export default {
     await page.evaluate((lease) => { location.hash = new URLSearchParams({ namespace: 'text', lease }); }, markup);
     await tab.sees('#leasename, #now', [markup, 'There is no such lease']);
     assert.equal(await page.locator('img').count(), 0);
+    await hold('text/b', 'a\u202eb');
+    await tab.sees('.holder', /a\\u202eb/);
   }),
 
   'the policy forbids markup from strings': inTab(async (tab, page) => {
@@ -57,7 +59,7 @@ export default {
     await tab.sees('#signinwhy', /"plain-user" cannot list resource "leases"/);
     await page.keyboard.type('team\n');
     await tab.sees('#rows a', ['team/lock']);
-    await tab.sees('#verdict', /you need the right/);
+    await tab.sees('#verdict', /you need permission/);
     await page.click('#rows a');
     await tab.sees('#periods li > :first-child', ['second', 'first']);
     await tab.sees('#reach', /You may not list Events/);

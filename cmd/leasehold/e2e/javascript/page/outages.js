@@ -12,7 +12,7 @@ const outage = (name, recover) => inTab(async (tab, page) => {
   const lists = tab.lists();
   signal(k, name);
   try {
-    await timed(`from ${name} to the band`, () => tab.sees('#why', /^Not live: this is how it was at/));
+    await timed(`from ${name} to the band`, () => tab.sees('#why', /^Not live: showing the state at/));
     if (full) await sleep(seconds * 1000);
     else await page.evaluate((skip) => { const { now } = Date; Date.now = () => now() + skip; }, seconds * 1000);
     await tab.drawn();
