@@ -123,7 +123,7 @@ func (c *Corpus) judge(one Case, got []Answer, failure error) outcome {
 			o.differences = append(o.differences, compareAnswers(want, got[i])...)
 		case len(compareAnswers(want, got[i])) == 0:
 			o.differences = append(o.differences, Difference{Step: want.Step, Request: want.Request,
-				Place: "exception " + name, Want: "an answer of our own", Got: "the recorded one: the exception did not occur"})
+				Place: "exception " + name, Want: "Leasehold's response", Got: "the recorded response: the exception did not occur"})
 		default:
 			instead.Request = want.Request
 			want = instead

@@ -59,8 +59,8 @@ func TestAnExceptionExplainsItsOwnAnswerAlone(t *testing.T) {
 	assert.Equal(t, 1, occurs.Occurred[0].Answers)
 	var text bytes.Buffer
 	require.NoError(t, occurs.Write(&text))
-	assert.Contains(t, text.String(), "exception accepted: 1 answers (a rule)\n")
-	assert.Contains(t, text.String(), "cases: 15 of 16 equal, 1 more but for exceptions\n")
+	assert.Contains(t, text.String(), "exception accepted: 1 responses (a rule)\n")
+	assert.Contains(t, text.String(), "cases: 15 of 16 equal, 1 more with known exceptions\n")
 
 	needless := report(func(*stage) {})
 	require.Len(t, needless.Differences, 1)
@@ -85,11 +85,11 @@ func TestExceptionsThatCanNeverOccurAreRefused(t *testing.T) {
 	beyond := answer
 	beyond.Step = 7
 	for fault, exceptions := range map[string][]Exception{
-		"no recorded answer": {exceptionFor("x", beyond)},
-		"both about":         {exceptionFor("x", answer), exceptionFor("y", answer)},
-		"needs a name":       {exceptionFor("", answer)},
-		"a reason":           {{Name: "x", Rule: "r", Answers: map[string][]Answer{"story/write": {answer}}}},
-		"and answers":        {{Name: "x", Rule: "r", Reason: "r"}},
+		"no recorded response": {exceptionFor("x", beyond)},
+		"both apply to":        {exceptionFor("x", answer), exceptionFor("y", answer)},
+		"needs a name":         {exceptionFor("", answer)},
+		"a reason":             {{Name: "x", Rule: "r", Answers: map[string][]Answer{"story/write": {answer}}}},
+		"and responses":        {{Name: "x", Rule: "r", Reason: "r"}},
 	} {
 		corpus.Exceptions = exceptions
 		assert.ErrorContains(t, corpus.validateExceptions(), fault)
@@ -116,7 +116,7 @@ func TestEveryDifferenceIsALineAndTheTotalsComeLast(t *testing.T) {
 	require.Len(t, lines, 5, text.String())
 	assert.Equal(t, "DIFFERENT story/refused: step 1 (DELETE $(leases)/none): status: want 404, got 410", lines[0])
 	assert.Regexp(t, `^DIFFERENT story/refused: step 1 .*: message message: want [0-9a-f]{12}, got [0-9a-f]{12} for "leases .*missing"$`, lines[1])
-	assert.Equal(t, []string{"messages: 1 of 2 equal", "lesser headers: 0 of 0 equal", "cases: 0 of 1 equal, 0 more but for exceptions"}, lines[2:])
+	assert.Equal(t, []string{"messages: 1 of 2 equal", "secondary headers: 0 of 0 equal", "cases: 0 of 1 equal, 0 more with known exceptions"}, lines[2:])
 }
 
 func TestABusyServerIsAskedAgain(t *testing.T) {

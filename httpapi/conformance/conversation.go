@@ -236,7 +236,7 @@ func (c *conversation) insist(ctx context.Context, send func() (*http.Response, 
 		}
 		_ = got.Body.Close()
 		if err := pause(ctx, time.Duration(seconds)*time.Second); err != nil {
-			return nil, fmt.Errorf("%d to the end: %w", got.StatusCode, err)
+			return nil, fmt.Errorf("stopped retrying after status %d: %w", got.StatusCode, err)
 		}
 		c.again.Add(1)
 	}

@@ -73,9 +73,9 @@ func (c *Corpus) addTopic(files fs.FS, casesFile, answersFile, topic string) err
 		case one.Name == "" || len(one.Steps) == 0:
 			return fmt.Errorf("%s: case %q has no name or no steps", casesFile, one.Name)
 		case again:
-			return fmt.Errorf("%s: case %q is there twice", casesFile, one.Name)
+			return fmt.Errorf("%s: case %q is defined twice", casesFile, one.Name)
 		case !known:
-			return fmt.Errorf("%s: case %q has no recorded answers", casesFile, one.Name)
+			return fmt.Errorf("%s: case %q has no recorded responses", casesFile, one.Name)
 		}
 		c.Cases = append(c.Cases, one)
 		c.answers[one.ID()] = recorded

@@ -14,15 +14,15 @@ func TestCorpusThatDoesNotFitTogetherIsRefused(t *testing.T) {
 	t.Parallel()
 	const oneCase, oneAnswer = "- name: a\n  steps: [{do: GET /}]\n", `{"a":[{"step":1,"status":200}]}`
 	for fault, files := range map[string]map[string]string{
-		"no cases":                {},
-		"no name or no steps":     {"cases/x.yaml": "- name: a\n", "answers/x.json": oneAnswer},
-		"is there twice":          {"cases/x.yaml": oneCase + oneCase, "answers/x.json": oneAnswer},
-		"has no recorded answers": {"cases/x.yaml": oneCase, "answers/x.json": `{}`},
-		"there is no case":        {"cases/x.yaml": oneCase, "answers/x.json": `{"a":[],"b":[]}`},
-		"file does not exist":     {"cases/x.yaml": oneCase},
-		`unknown field "steeps"`:  {"cases/x.yaml": "- name: a\n  steeps: []\n", "answers/x.json": oneAnswer},
-		`unknown field "rules"`:   {"cases/x.yaml": oneCase, "answers/x.json": oneAnswer, "exceptions.yaml": "- rules: a\n"},
-		"more than one JSON":      {"cases/x.yaml": oneCase, "answers/x.json": oneAnswer + oneAnswer},
+		"no cases":               {},
+		"no name or no steps":    {"cases/x.yaml": "- name: a\n", "answers/x.json": oneAnswer},
+		"is defined twice":       {"cases/x.yaml": oneCase + oneCase, "answers/x.json": oneAnswer},
+		"no recorded responses":  {"cases/x.yaml": oneCase, "answers/x.json": `{}`},
+		"there is no case":       {"cases/x.yaml": oneCase, "answers/x.json": `{"a":[],"b":[]}`},
+		"file does not exist":    {"cases/x.yaml": oneCase},
+		`unknown field "steeps"`: {"cases/x.yaml": "- name: a\n  steeps: []\n", "answers/x.json": oneAnswer},
+		`unknown field "rules"`:  {"cases/x.yaml": oneCase, "answers/x.json": oneAnswer, "exceptions.yaml": "- rules: a\n"},
+		"more than one JSON":     {"cases/x.yaml": oneCase, "answers/x.json": oneAnswer + oneAnswer},
 	} {
 		dir := fstest.MapFS{}
 		for name, text := range files {

@@ -46,16 +46,16 @@ func (c *Corpus) validateExceptions() error {
 	seen := make(map[string]string) // case and step to the exception's name
 	for _, exception := range c.Exceptions {
 		if exception.Name == "" || exception.Rule == "" || exception.Reason == "" || len(exception.Answers) == 0 {
-			return fmt.Errorf("exception %q needs a name, a rule, a reason and answers", exception.Name)
+			return fmt.Errorf("exception %q needs a name, a rule, a reason and responses (answers:)", exception.Name)
 		}
 		for id, answers := range exception.Answers {
 			for _, answer := range answers {
 				where := fmt.Sprintf("%s step %d", id, answer.Step)
 				if !c.hasAnswer(id, answer.Step) {
-					return fmt.Errorf("exception %q: there is no recorded answer %s", exception.Name, where)
+					return fmt.Errorf("exception %q: there is no recorded response for %s", exception.Name, where)
 				}
 				if other, twice := seen[where]; twice {
-					return fmt.Errorf("exceptions %q and %q are both about %s", other, exception.Name, where)
+					return fmt.Errorf("exceptions %q and %q both apply to %s", other, exception.Name, where)
 				}
 				seen[where] = exception.Name
 			}

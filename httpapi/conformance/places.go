@@ -84,7 +84,7 @@ func (s *scope) value(name string) (string, error) {
 	step, place, _ := strings.Cut(place, ".")
 	value := at(s.answers[step], place)
 	if value == nil {
-		return "", fmt.Errorf("$(%s) stands for nothing", name)
+		return "", fmt.Errorf("$(%s) is not defined", name)
 	}
 	text := fmt.Sprint(value)
 	if add == 0 {
@@ -101,11 +101,11 @@ func (s *scope) value(name string) (string, error) {
 func repeated(argument string) (string, error) {
 	colon := strings.LastIndex(argument, ":")
 	if colon < 0 {
-		return "", fmt.Errorf("$(repeat:%s) does not say how often", argument)
+		return "", fmt.Errorf("$(repeat:%s) needs a valid count", argument)
 	}
 	times, err := strconv.Atoi(argument[colon+1:])
 	if err != nil || times < 0 {
-		return "", fmt.Errorf("$(repeat:%s) does not say how often", argument)
+		return "", fmt.Errorf("$(repeat:%s) needs a valid count", argument)
 	}
 	return strings.Repeat(argument[:colon], times), nil
 }

@@ -65,13 +65,13 @@ func (r *Report) Write(w io.Writer) error {
 		}
 	}
 	for _, o := range r.Occurred {
-		fmt.Fprintf(out, "exception %s: %d answers (%s)\n", o.Exception.Name, o.Answers, o.Exception.Rule)
+		fmt.Fprintf(out, "exception %s: %d responses (%s)\n", o.Exception.Name, o.Answers, o.Exception.Rule)
 	}
 	if r.Again > 0 {
-		fmt.Fprintf(out, "asked again after 429, 503 or 504: %d times\n", r.Again)
+		fmt.Fprintf(out, "retried after 429, 503 or 504: %d times\n", r.Again)
 	}
 	fmt.Fprintf(out, "messages: %d of %d equal\n", r.Messages.Equal, r.Messages.Total)
-	fmt.Fprintf(out, "lesser headers: %d of %d equal\n", r.Headers.Equal, r.Headers.Total)
-	fmt.Fprintf(out, "cases: %d of %d equal, %d more but for exceptions\n", r.Equal, r.Cases, r.Excepted)
+	fmt.Fprintf(out, "secondary headers: %d of %d equal\n", r.Headers.Equal, r.Headers.Total)
+	fmt.Fprintf(out, "cases: %d of %d equal, %d more with known exceptions\n", r.Equal, r.Cases, r.Excepted)
 	return out.Flush()
 }

@@ -90,7 +90,7 @@ func (c *conversation) authenticate(r *http.Request, as string) error {
 		r.Header.Set("Authorization", "Bearer not-a-known-token")
 	case "nobody":
 	default:
-		return fmt.Errorf("nobody is known as %q", as)
+		return fmt.Errorf("as: unknown user %q", as)
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func (w *watch) collect(ctx context.Context, step Step, patience time.Duration) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err != nil {
-		return nil, fmt.Errorf("the watch %s broke off: %w", step.Collect, w.err)
+		return nil, fmt.Errorf("the watch %s was interrupted: %w", step.Collect, w.err)
 	}
 	got := &response{status: w.status, header: w.header, body: w.body, closed: w.ended && step.Events == 0}
 	if w.isStream() {

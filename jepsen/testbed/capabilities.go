@@ -43,7 +43,7 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 
 // hasFlag reports whether serve has a flag. With two versions, both must have it.
 func (t *Testbed) hasFlag(flag string) bool {
-	return !slices.ContainsFunc(t.helps, func(help string) bool { return !strings.Contains(help, flag+" ") })
+	return !slices.ContainsFunc(t.helps, func(help string) bool { return !slices.Contains(strings.Fields(help), flag) })
 }
 
 // inspectBinaries asks each binary for its version and its flags.

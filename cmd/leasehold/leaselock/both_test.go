@@ -255,7 +255,7 @@ func TestBadArgumentsAreNamedAndWriteNothing(t *testing.T) {
 		from, to resourcelock.Interface
 		cause    string
 	}{
-		{lock("a"), lock("b"), `the old lock has the identity "a" and the new lock "b": give both the same`},
+		{lock("a"), lock("b"), `the old lock has the identity "a" and the new lock "b": both must have the same identity`},
 		{lock(""), lock(""), "the locks have no identity"},
 		{nil, lock("a"), "the old lock is nil"},
 		{lock("a"), (*resourcelock.LeaseLock)(nil), "the new lock is nil"},

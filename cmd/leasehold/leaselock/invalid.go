@@ -37,7 +37,7 @@ func validate(from, to resourcelock.Interface) error {
 	case isNil(to):
 		return errors.New("the new lock is nil")
 	case from.Identity() != to.Identity():
-		return fmt.Errorf("the old lock has the identity %q and the new lock %q: give both the same", from.Identity(), to.Identity())
+		return fmt.Errorf("the old lock has the identity %q and the new lock %q: both must have the same identity", from.Identity(), to.Identity())
 	case from.Identity() == "":
 		return errors.New("the locks have no identity")
 	}

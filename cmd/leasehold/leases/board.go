@@ -39,7 +39,7 @@ const (
 // filter selects Leases. The server applies namespace, name and selector.
 type filter struct {
 	namespace, name, selector, holder string
-	expired                           bool
+	expired, allNamespaces            bool
 }
 
 func (f filter) matches(r row) bool {

@@ -19,9 +19,9 @@ import (
 
 type options struct {
 	filter
-	kube                 *kubeflags.Flags
-	output               string
-	watch, allNamespaces bool
+	kube   *kubeflags.Flags
+	output string
+	watch  bool
 }
 
 // Command returns the command leases.
@@ -69,7 +69,7 @@ default. The exit status is 0 if the Leases could be read, whatever their state.
 	o.kube.Add(command)
 	flags := command.Flags()
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "list only this namespace (default all)")
-	flags.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "list all namespaces, even if --namespace is set")
+	flags.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "list all Leases of all namespaces, also the node heartbeats that are on time")
 	flags.StringVarP(&o.selector, "selector", "l", "", "label selector, as in kubectl")
 	flags.StringVar(&o.holder, "holder", "", "list only Leases whose holder contains this text")
 	flags.BoolVar(&o.expired, "expired", false, "list only expired Leases")
@@ -125,6 +125,9 @@ func (o options) explain(err error) error {
 	text := printable.Line(err.Error())
 	if codeOf(err) == http.StatusForbidden && o.namespace == "" {
 		text += "\nuse -n to select a namespace that you have permission to read"
+	}
+	if codeOf(err) == http.StatusForbidden && o.name == "" {
+		text += "\nif this user may read only its own Lease, give the name: leasehold leases NAME"
 	}
 	return errors.New(text)
 }

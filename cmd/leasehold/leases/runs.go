@@ -14,6 +14,11 @@ func (l *lease) lastRunIsLatest() bool {
 	return l.lastRun != nil && l.lastRun.Started.Time.Equal(l.since)
 }
 
+// lacksResult reports whether r is the Lease of a job whose last holder has gone without a record.
+func (r row) lacksResult() bool {
+	return (r.lastRun != nil || r.once != "") && (r.rank == free || r.rank.isExpired()) && !r.lastRunIsLatest()
+}
+
 // runVerdict returns the first line for a job that is not running.
 func runVerdict(b *board, run lastrun.Run) string {
 	text := fmt.Sprintf("the last run, %s ago on %s, %s", span(b.asOf.Sub(run.Finished.Time)), printable.Line(run.Host), result(run))
@@ -58,7 +63,7 @@ func runs(rows []row) string {
 		switch {
 		case r.since.IsZero() || r.lastRunIsLatest():
 		case r.rank == free:
-			field("Last run", "started %s, and recorded no result", stamp(r.since))
+			field("Last run", "released the Lease at %s, and recorded no result", stamp(r.renewed))
 		case r.rank.isExpired():
 			field("Last run", "started %s on %s, and stopped renewing without a result", stamp(r.since), r.shortHolder)
 		default:

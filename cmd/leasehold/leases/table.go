@@ -52,7 +52,7 @@ func sections(b *board) (head string, rows []row, foot string) {
 	if len(rows) == all {
 		return head, rows, ""
 	}
-	foot = plural(all-len(rows), "heartbeat") + " on time, listed with -n, -l or --holder\n"
+	foot = plural(all-len(rows), "node heartbeat") + ", on time (list with -A)\n"
 	if len(rows) > 0 {
 		foot = "and " + foot
 	}

@@ -62,8 +62,9 @@ a/unlimited     cp-2                   6h     no time limit
 a/released      -                      -      released 2h ago
 a/old           report-01              6h     expired 19d ago
 
-and 1 heartbeat on time, listed with -n, -l or --holder
+and 1 node heartbeat, on time (list with -A)
 `, table(fleet(filter{}), terminal{width: 61, colour: true}))
+	assert.Contains(t, table(fleet(filter{allNamespaces: true}), terminal{}), "node/w-1")
 	assert.Contains(t, table(fleet(filter{}), terminal{}), "data/repair     cassandra-repair-mc7xkmbts-fr9gj   6h     expired 12m ago\n")
 }
 
@@ -167,8 +168,8 @@ func TestAnOldResultNeverPassesForTheLatestRun(t *testing.T) {
 		want           string
 	}{
 		{record, "", -7200, `^healthy: the last run, 60m ago on host\\u009b1, succeeded\n(?s).*Last run: +succeeded\n  Host: +host\\u009b1\n`},
-		{record, "", -600, `^healthy: 1 lease(?s).*Last run: +started 2026-01-02 11:50:00 UTC, and recorded no result\nEarlier run: +succeeded`},
-		{record, "host2", -600, `^EXPIRED(?s).*Last run: +started .* on host2, and stopped renewing without a result\nEarlier run: +succeeded`},
+		{record, "", -600, `^UNKNOWN(?s).*Last run: +released the Lease at 2026-01-02 11:55:00 UTC, and recorded no result\nEarlier run: +succeeded`},
+		{record, "host2", -600, `^UNKNOWN(?s).*Last run: +started .* on host2, and stopped renewing without a result\nEarlier run: +succeeded`},
 		{strings.Replace(record, "exitStatus", "other", 1), "", -7200, `recorded no result\n$`},
 	} {
 		var o object

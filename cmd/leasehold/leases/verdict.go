@@ -26,6 +26,8 @@ func verdict(b *board, rows []row) string {
 		return nothing(b)
 	case b.filter.name != "" && len(rows) == 1 && rows[0].rank == free && rows[0].lastRunIsLatest():
 		return runVerdict(b, *rows[0].lastRun)
+	case b.filter.name != "" && len(rows) == 1 && rows[0].lacksResult():
+		return "UNKNOWN: the last run recorded no result"
 	case count[atRisk] > 0:
 		return risk(b, rows[:count[atRisk]], count[expired])
 	case count[expired] > 0:

@@ -23,21 +23,20 @@ const staticPodHelp = "\n\nOn a control plane host with the static Pod, no conne
 func ClusterCommand(node NodeFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cluster",
-		Short: "List, add, remove and replace the members of a cluster",
+		Short: "List and change the members of a cluster; replace a node",
 		Long: `List and change the members of a cluster. These commands need a user with the role leasehold:operator, such as the one in the
 admin.kubeconfig that "leasehold init" writes.
 
 To replace a dead node, while a majority of the nodes is still running:
 
-  1. Find its ID:        leasehold cluster members
-  2. Remove the member:  leasehold cluster remove ID
-  3. In the directory where you ran "leasehold init", run this command
-     and the steps that it prints:
-                         leasehold init --join HOST
-  4. Wait until "leasehold cluster members" shows the new node as a voter
+  1. Find its ID with "leasehold cluster members".
+  2. In the directory where you ran "leasehold init", run this command
+     and the steps that it prints. HOST can be new or the same:
+       leasehold init --join HOST --replace ID
+  3. Wait until "leasehold cluster members" shows the new node as a voter
      that is 0 behind.
 
-To add a node, begin at step 3. For a static Pod, step 3 is "leasehold kubernetes manifest".
+To add a node, omit --replace. For a static Pod, step 2 is "leasehold cluster remove ID", and then "leasehold kubernetes manifest".
 
 If the host still works and only its data is lost or corrupt, use "leasehold repair" instead. If a majority of the nodes is lost, use
 "leasehold recover" or "leasehold snapshot restore".` + staticPodHelp,
@@ -45,8 +44,7 @@ If the host still works and only its data is lost or corrupt, use "leasehold rep
   leasehold cluster members --kubeconfig admin.kubeconfig
 
   # Replace the dead node n3 with a new node on host4
-  leasehold cluster remove n3 --kubeconfig admin.kubeconfig
-  leasehold init --join host4`,
+  leasehold init --join host4 --replace n3`,
 		Args: cobra.NoArgs,
 	}
 	command.AddCommand(StatusCommand(node), membersCommand(), addCommand(), promoteCommand(), removeCommand(), transferLeaderCommand())
@@ -122,7 +120,7 @@ func removeCommand() *cobra.Command {
 
 Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
 
-To replace the node, run "leasehold init --join HOST" afterwards. If only its data is lost or corrupt, use "leasehold repair" instead.`,
+To replace the node, start with "leasehold init --join HOST --replace ID", which prints all steps. If only its data is lost or corrupt, use "leasehold repair" instead.`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

@@ -38,7 +38,8 @@ func TestCommandsReachOnlyTheClusterOfTheirContext(t *testing.T) {
 	config := api.NewConfig()
 	config.CurrentContext = "node-1"
 	for name, to := range map[string][2]string{
-		"node-1": {other.URL, "production"}, "node-2": {staging.URL, "staging"}, "staging": {staging.URL, "staging"}, "dead": {dead.URL, "staging"},
+		"node-1": {other.URL, "production"}, "node-2": {staging.URL, "staging"}, "staging": {staging.URL, "staging"}, "cluster": {dead.URL, "staging"},
+		"twin": {dead.URL, "production"},
 	} {
 		config.Clusters[name] = &api.Cluster{Server: to[0], InsecureSkipTLSVerify: true}
 		config.AuthInfos[to[1]] = &api.AuthInfo{Token: "secret"}
@@ -61,10 +62,11 @@ func TestCommandsReachOnlyTheClusterOfTheirContext(t *testing.T) {
 	} {
 		assert.ErrorContains(t, run(line, "staging"), "this is staging", line)
 		assert.ErrorContains(t, run(line, "mistyped"), `"mistyped"`, line)
+		assert.Error(t, run(line, "twin"), "%s: a CA and a user do not identify a cluster", line)
 		if line != save {
-			assert.ErrorContains(t, run(line, "dead"), "this is staging", "%s uses another node of the context's cluster", line)
+			assert.ErrorContains(t, run(line, "cluster"), "this is staging", "%s uses another node of the context's cluster", line)
 		}
 	}
-	assert.ErrorContains(t, run(save, "dead"), dead.URL, "a backup is read only from the named server")
+	assert.ErrorContains(t, run(save, "cluster"), dead.URL, "a backup is read only from the named server")
 	assert.Zero(t, production.Load())
 }

@@ -204,13 +204,17 @@ To restore:
 
   1. Stop all nodes of the old cluster permanently, and move the contents
      of their data directories away.
-  2. Run this command once, on the host of the member with the lowest ID,
-     as the user that runs the server.
-  3. Start all members with the same --initial-cluster. The others start
-     with empty data directories, and receive the data from the first.
+  2. For new hosts, run "leasehold init" in a new directory and unpack its
+     bundles, but start no node. Clients then need new kubeconfigs. On the
+     old hosts, give each serve.yaml the same initial-cluster, and no join.
+  3. Run this command once, on the host of the member with the lowest ID,
+     as the user that runs the server. Take data-dir, id and initial-cluster
+     from its serve.yaml: the ports are the peer ports.
+  4. Start all members. The others start with empty data directories, and
+     receive the data from the first.
 
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
-those Leases expire. Open watches expire, so informers list again.`,
+those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.`,
 		Example: `  # Restore a backup on host1, the first of three nodes
   leasehold snapshot restore leases.backup --data-dir /var/lib/leasehold \
     --id n1 --initial-cluster n1=host1:7543,n2=host2:7543,n3=host3:7543`,

@@ -71,8 +71,8 @@ printed until all nodes are ready. If the time runs out first, the last result i
 			if _, good := verdict(nodes); !good {
 				return errors.New("the cluster is unhealthy")
 			}
-			if wait > 0 && !final(nodes, nil) {
-				return errors.New("not all nodes are ready")
+			if wait > 0 {
+				return checkReady(nodes)
 			}
 			return nil
 		},

@@ -43,7 +43,7 @@ func TestTheFirstLineOfTheStatusSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		good  bool
 	}{
 		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true)}, []string{"healthy: all 3 nodes are ready, n1 leads in term 7"}, true},
-		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), gone("n3")}, []string{"SERVING, n1 leads", "not ready: n3", "2 of 3 voters", "one more failure stops the cluster"}, true},
+		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), gone("n3")}, []string{"SERVING, n1 leads", "not ready: n3", "2 of 3 voters", "one more failure would stop the cluster"}, true},
 		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true)}, []string{"SERVING, n1 leads", "no context for 1 of the 3 members"}, true},
 		{[]admin.Node{alone}, []string{"SERVING, n1 leads in term 7", "no context for 2 of the 3 members"}, true},
 		{[]admin.Node{node("n1", "leader", true), node("n2", "follower", true), node("n3", "follower", true), away}, []string{"healthy: all 3 members", "lists nodes that are not members: node-4 (host4:7443)"}, true},

@@ -77,7 +77,7 @@ func statusContexts(config *kubeconfig.Config, name string) ([]kubeconfig.Contex
 		}
 		return all, nil
 	}
-	all, err := config.SameCluster(name)
+	all, err := admin.ClusterOf(config, name)
 	if err == nil && len(all) > 1 && !strings.HasPrefix(name, "node-") {
 		all, err = config.SameCluster(all[1].Name) // a load balancer would count one node twice
 	}

@@ -19,11 +19,12 @@ current-context: other
 clusters: [{name: lb, cluster: {server: "https://lb"}}, {name: a, cluster: {server: "https://a"}}, {name: b, cluster: {server: "https://b"}},
   {name: x, cluster: {server: "https://x"}}]
 users: [{name: u, user: {token: t}}, {name: v, user: {token: t}}]
-contexts: [{name: balanced, context: {cluster: lb, user: u}}, {name: first, context: {cluster: a, user: u}},
+contexts: [{name: cluster, context: {cluster: lb, user: u}}, {name: staging, context: {cluster: x, user: u}},
+  {name: first, context: {cluster: a, user: u}},
   {name: node-2, context: {cluster: a, user: u}}, {name: node-10, context: {cluster: b, user: u}}, {name: other, context: {cluster: x, user: v}}]`), 0o600))
 	config, err := kubeconfig.Load(file)
 	require.NoError(t, err)
-	for name, want := range map[string]string{"balanced": "node-2 node-10", "first": "node-2 node-10", "node-10": "node-2 node-10", "other": "other"} {
+	for name, want := range map[string]string{"cluster": "node-2 node-10", "staging": "staging", "first": "node-2 node-10", "node-10": "node-2 node-10", "other": "other"} {
 		contexts, err := statusContexts(config, name)
 		require.NoError(t, err)
 		var names []string

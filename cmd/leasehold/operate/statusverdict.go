@@ -2,6 +2,7 @@ package operate
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,11 @@ import (
 
 // healthyPrefix begins the verdict on a cluster whose members are all ready.
 const healthyPrefix = "healthy: "
+
+const updateKubeconfig = "update it with `leasehold kubeconfig --user NAME --force`"
+
+// initID matches the IDs that init gives to nodes. The context of n4 is node-4.
+var initID = regexp.MustCompile(`^n\d+$`)
 
 // verdict returns one line that says whether the cluster serves, what is wrong and what to do about it. good is true if clients are
 // served and no two nodes are known to hold different states.
@@ -71,6 +77,9 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 		return differing(known), false
 	case len(s.missing) > 0 && s.unheard == 0 && s.ready == len(known):
 		return fmt.Sprintf(healthyPrefix+"all %d members are ready, %s%s; the kubeconfig also lists nodes that are not members: %s", s.ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
+	case len(s.silent) > 0 && len(s.unlisted) > 0:
+		return fmt.Sprintf("SERVING, %s, but no response from %s, and the kubeconfig has no context for %s: if a node was replaced, %s",
+			leads, strings.Join(s.silent, ", "), strings.Join(s.unlisted, ", "), updateKubeconfig), true
 	case len(s.missing) > 0:
 		return fmt.Sprintf("SERVING, %s, but not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
 	case s.unasked > 0:
@@ -95,6 +104,7 @@ type survey struct {
 
 	ready           int
 	missing, silent []string // nodes that are not ready, and those of them that did not answer
+	unlisted        []string // members that init has named, and for which the kubeconfig has no context
 	barred          []string // nodes that answer, but not to this kubeconfig; whether they are ready is not known
 
 	members, voters, readyVoters int
@@ -134,6 +144,11 @@ func surveyed(nodes, known []admin.Node) survey {
 		i := slices.IndexFunc(known, func(n admin.Node) bool { return n.ID == member.ID })
 		if i < 0 {
 			s.unheard++
+			if initID.MatchString(member.ID) && !slices.ContainsFunc(nodes, func(n admin.Node) bool {
+				return n.ID == member.ID || n.ID == "node-"+member.ID[1:] || !strings.HasPrefix(n.ID, "node-") && n.Error != ""
+			}) {
+				s.unlisted = append(s.unlisted, member.ID)
+			}
 		}
 		if member.Voter {
 			s.voters++
@@ -174,7 +189,7 @@ func (s survey) scarcity() string {
 // spare says what the loss of further nodes would do.
 func spare(more int) string {
 	if more <= 0 {
-		return "one more failure stops the cluster: bring them back first"
+		return "one more failure would stop the cluster"
 	}
 	return fmt.Sprintf("the cluster can tolerate the loss of %d more", more)
 }

@@ -52,3 +52,14 @@ func final(nodes []admin.Node, err error) bool {
 	_, good := verdict(nodes)
 	return good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
 }
+
+// checkReady returns an error unless every member has reported that it is ready. Scripts restart the next node after it.
+func checkReady(nodes []admin.Node) error {
+	if !final(nodes, nil) {
+		return errors.New("not all nodes are ready")
+	}
+	if s := surveyed(nodes, answered(nodes)); s.unheard > 0 {
+		return fmt.Errorf("--wait: cannot check %d of the %d members, because the kubeconfig has no context for them; %s", s.unheard, s.members, updateKubeconfig)
+	}
+	return nil
+}

@@ -82,3 +82,15 @@ func TestStatusOfAClusterThatIsDownHasOneLineForEachNode(t *testing.T) {
 	require.NoError(t, printStatus(&out, []admin.Node{down, down}, "table"))
 	assert.Regexp(t, `^NO RESPONSE.*\n\n(node-1 at https://127.0.0.1:7443: connection refused\n){2}$`, out.String())
 }
+
+func TestAnOutdatedKubeconfigDoesNotHideAMember(t *testing.T) {
+	nodes := readyNodes("n2", "n3", "n4")
+	assert.NoError(t, checkReady(nodes))
+	assert.ErrorContains(t, checkReady(nodes[:2]), "cannot check 1 of the 3 members")
+	removed := admin.Node{Error: "connection refused"}
+	removed.ID = "node-1"
+	nodes[2] = removed
+	assert.ErrorContains(t, checkReady(nodes), "not all nodes are ready")
+	sentence, _ := verdict(nodes)
+	assert.Contains(t, sentence, "no response from node-1, and the kubeconfig has no context for n4")
+}

@@ -381,7 +381,7 @@ func (i *installation) tell(out io.Writer, bundles []*bundle) {
 		}
 	}
 	if i.former != nil {
-		fmt.Fprintf(out, "replaced %s with %s in %s\n", i.former.ID, bundles[0].node.ID, filepath.Join(i.place.dir, siteFile))
+		fmt.Fprintf(out, "recorded %s in place of %s in %s; the steps below change the cluster\n", bundles[0].node.ID, i.former.ID, filepath.Join(i.place.dir, siteFile))
 	}
 	if i.join {
 		fmt.Fprintln(out, copySettings)

@@ -49,8 +49,8 @@ balancer or the first server. Each node also has its own context, such as node-2
   # Renew its certificate
   leasehold kubeconfig --user backup --force
 
-  # Create a kubeconfig for another administrator, valid for 30 days
-  leasehold kubeconfig --user alice --group system:masters --days 30`,
+  # Create a kubeconfig for another administrator, valid for 90 days
+  leasehold kubeconfig --user alice --group system:masters --days 90`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := who.validate(); err != nil {
@@ -99,7 +99,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 				return err
 			}
 			if made, err := certutil.ParseCertsPEM(cert); err == nil && (len(who.locks) > 0 || former.cert != nil) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "the certificate expires on %s; renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
+				fmt.Fprintf(cmd.ErrOrStderr(), "the new certificate expires on %s; before then, renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
 			}
 			if len(who.groups)+len(who.locks) == 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until a binding in the nodes' --rbac-path names it; "+
@@ -115,7 +115,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; the first is used for the current context "+
 		"(default the servers that init recorded or, with --force, the previous ones)")
 	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
-		"(default the previous locks, with --force and without --group)")
+		"(default none; --force keeps the previous ones unless --group is set)")
 	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one with --force, else \"default\")")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
 	place.register(command.Flags(), certificateDays)

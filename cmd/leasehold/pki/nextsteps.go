@@ -88,16 +88,19 @@ func (i *installation) tellRenewalSteps(out io.Writer, bundles []*bundle) {
 // tellRemovalSteps prints how to remove the node that next replaces. Repeating them does not harm next: it has another ID, and mkdir fails.
 func (i *installation) tellRemovalSteps(line func(string, ...any), next siteNode) {
 	id := i.former.ID
-	line("# Remove %s from the cluster, unless you already have. This needs a majority of the nodes. Do not continue while %[1]s is a member.", id)
-	line("leasehold cluster remove %s --kubeconfig %s", id, adminFile)
+	remove := fmt.Sprintf("leasehold cluster remove %s --kubeconfig %s", id, adminFile)
+	line("# Remove %s from the cluster, unless you already have. This needs a majority of the nodes. If it is rejected, stop here.", id)
 	switch {
 	case !next.API.sameHost(i.former.API):
+		line("%s", remove)
 	case i.site.NoPackage:
+		line("%s", remove)
 		line("# If %s is still running, it now exits. Wait for that before you start %s.", id, next.ID)
 	default:
 		aside := packageDataDir + "-" + id
-		line("# %s needs an empty data directory. With the package installed, move any data of %s to %s, which you can delete later:", next.ID, id, aside)
-		line("%s", i.site.on(next, fmt.Sprintf(`sudo mkdir -m 700 %s && sudo systemctl stop leasehold && `+
+		line("# %s needs an empty data directory. With the package installed, the second half moves any data of %s to %s,", next.ID, id, aside)
+		line("# which you can delete later. If you have already removed %s, run only that half.", id)
+		line("%s && %s", remove, i.site.on(next, fmt.Sprintf(`sudo mkdir -m 700 %s && sudo systemctl stop leasehold && `+
 			`sudo find %s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +`, aside, packageDataDir)))
 	}
 }
@@ -152,7 +155,11 @@ func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles [
 		b.tellCopy(line)
 	}
 	for _, b := range bundles {
-		line("%s", i.site.on(b.node, fmt.Sprintf("sudo tar -C /etc -xf %s && rm %[1]s && %s", b.fileName(), start)))
+		unpack := fmt.Sprintf("sudo tar -C /etc -xf %s && rm %[1]s && %s", b.fileName(), start)
+		if i.former != nil && b.node.API.sameHost(i.former.API) { // a node that is still a member keeps its files
+			unpack = fmt.Sprintf("ls -d %s-%s && %s", packageDataDir, i.former.ID, unpack)
+		}
+		line("%s", i.site.on(b.node, unpack))
 	}
 	if i.kubeadm != "" && i.join {
 		line("# Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)

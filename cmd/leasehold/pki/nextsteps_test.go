@@ -88,6 +88,8 @@ func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
 	}
 	assert.DirExists(t, "data-n1/former")
 	assert.DirExists(t, "data/next")
+	assert.Contains(t, steps, "admin.kubeconfig && ssh -t a 'sudo mkdir", "a member that could not be removed is not stopped")
+	assert.Contains(t, steps, "'ls -d /var/lib/leasehold-n1 && sudo tar", "and keeps its configuration")
 }
 
 // runOnHost runs a step of a host that has the package, in the working directory.

@@ -22,7 +22,8 @@ gets the node's current certificates from --dir and the default configuration. T
 
 Add --join unless the cluster is still waiting for its first start.
 
-Use this command for a node that has never started, or that still has its data. If the data is lost, for example because the host was
+Use this command for a node that has never started, or that has lost its configuration but still has its data. Unpacking the bundle
+overwrites serve.yaml and rights/operators.yaml, so use "leasehold pki renew" for a node that needs only certificates. If the data is lost, for example because the host was
 reinstalled, use "leasehold init --join HOST --replace ID" instead.`,
 		Example: `  # Re-create the bundle of n2 before the first start of the cluster
   leasehold pki bundle n2
@@ -80,7 +81,7 @@ func (i *installation) rebundle(id string, stdout, stderr io.Writer) (err error)
 	if err := i.out.write(); err != nil {
 		return err
 	}
-	fmt.Fprintf(stderr, "wrote %s, with the keys of node %s\n%s\n", b.fileName(), id, copySettings)
+	fmt.Fprintf(stderr, "wrote %s, with the keys of node %s\nwarning: unpacking it overwrites serve.yaml and rights/operators.yaml on that host\n%s\n", b.fileName(), id, copySettings)
 	i.tellStartSteps(func(format string, args ...any) { fmt.Fprintf(stdout, format+"\n", args...) }, []*bundle{b})
 	return nil
 }

@@ -94,7 +94,7 @@ func (p *person) keepGroups(former *x509.Certificate, by *Authority, out io.Writ
 		return
 	}
 	p.groups = kept
-	fmt.Fprintf(out, "kept the groups of the previous certificate: %s (use --group to change them)\n", printable.Line(groups))
+	fmt.Fprintf(out, "kept the groups of the previous certificate: %s (use --lock or --group to change them)\n", printable.Line(groups))
 }
 
 // formerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.

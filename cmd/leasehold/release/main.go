@@ -104,7 +104,7 @@ func sourceDate() (time.Time, error) {
 	}
 	seconds, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH: %q is no number of seconds since 1970", text)
+		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH: %q is not a number of seconds since 1970", text)
 	}
 	return time.Unix(int64(seconds), 0).UTC(), nil
 }

@@ -60,7 +60,7 @@ func TestBadInputLeavesTheLastReleaseAlone(t *testing.T) {
 	out := t.TempDir()
 	assert.ErrorContains(t, makeRelease([]string{"linux"}, out), `platform "linux" is none of [linux/amd64`)
 	t.Setenv("SOURCE_DATE_EPOCH", "yesterday")
-	assert.ErrorContains(t, makeRelease(nil, out), `SOURCE_DATE_EPOCH: "yesterday" is no number`)
+	assert.ErrorContains(t, makeRelease(nil, out), `SOURCE_DATE_EPOCH: "yesterday" is not a number`)
 	assert.DirExists(t, out)
 }
 

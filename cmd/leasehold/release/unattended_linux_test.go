@@ -22,7 +22,7 @@ import (
 const prepareSystemd = `
 	rm -rf /usr/lib/systemd/system/*.wants /usr/lib/systemd/system-generators /usr/lib/systemd/system/*.service.d
 	cp -r /in/etc /; mkdir -p /sys /etc/cron.d /etc/default /etc/systemd/system /var/spool/cron/crontabs /var/mail /home /usr/local/bin
-	tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
+	ln -s /run /var/run; tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
 	printf '[Manager]\nDefaultStandardOutput=inherit\n' >/etc/systemd/system.conf
 	mkdir /etc/systemd/system/service.d; printf '[Service]\nStandardOutput=append:/var/log/units\n' >/etc/systemd/system/service.d/log.conf
 	rm -f /usr/sbin/sendmail; printf '#!/bin/sh\ncat >>/var/mail/all\n' >/usr/sbin/sendmail; chmod +x /usr/sbin/sendmail

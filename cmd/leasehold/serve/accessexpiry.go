@@ -84,13 +84,13 @@ type certificateUse struct {
 // use records a request. For each user it logs an expiring certificate, and an expired one, once per clientWarnEvery.
 func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.Time) {
 	name := leaf.Subject.CommonName
-	name = strings.ToValidUTF8(name[:min(len(name), maxClientName)], "")
+	name = printable.Line(strings.ToValidUTF8(name[:min(len(name), maxClientName)], "")) // it becomes a metric's label
 	expired := now.After(leaf.NotAfter)
 	use := certificateUse{now, leaf.NotAfter, expired || expiry.Soon(leaf, now)}
 	if name == "" || !c.record(name, use) {
 		return
 	}
-	fields := []any{"user", printable.Line(name), "expires", leaf.NotAfter.UTC().Format(time.RFC3339), "from", from}
+	fields := []any{"user", name, "expires", leaf.NotAfter.UTC().Format(time.RFC3339), "from", from}
 	if expired {
 		c.logger.Warn("rejected a client certificate that has expired: renew it with `leasehold kubeconfig --user NAME --force`", fields...)
 		return

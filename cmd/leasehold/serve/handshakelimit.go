@@ -15,7 +15,7 @@ const (
 	certificateAtLeast = 256 // bytes
 )
 
-var errCrowded = errors.New("too many clients connect at once")
+var errCrowded = errors.New("too many clients are connecting at the same time")
 
 // greeter is a listener that limits how many TLS handshakes are computed at once. A handshake costs as much CPU time as some
 // renewals do, and needs no credentials. If thousands of clients reconnect at once, or an attacker imitates that, all handshakes

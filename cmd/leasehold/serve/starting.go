@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
@@ -56,7 +57,7 @@ func (d *doorway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				reason += ": " + (*fault).Error()
 			}
 		}
-		_, _ = io.WriteString(w, "not ready: "+reason+"\n")
+		_, _ = io.WriteString(w, "not ready: "+printable.Line(reason)+"\n")
 	}
 }
 

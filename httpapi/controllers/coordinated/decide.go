@@ -74,7 +74,7 @@ type trouble string
 const (
 	noTrouble trouble = ""
 	disagree  trouble = "strategies disagree"
-	noAnswer  trouble = "no candidate answers"
+	noAnswer  trouble = "no candidate is responding"
 )
 
 func (d *decision) wake(at time.Time) {

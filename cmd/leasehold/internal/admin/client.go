@@ -71,9 +71,23 @@ func (c *Client) loadNodes() ([]kubeconfig.Context, error) {
 		return nil, err
 	}
 	if c.Kubeconfig.Context != "" {
-		return config.SameCluster(c.Kubeconfig.Context)
+		return ClusterOf(config, c.Kubeconfig.Context)
 	}
 	return config.NodesOfOneCluster()
+}
+
+// ClusterOf returns a context, followed by the other nodes of its cluster. Clusters can share a CA and a user, so the nodes count only for
+// a context that Leasehold has named, or one that has a node's URL.
+func ClusterOf(config *kubeconfig.Config, name string) ([]kubeconfig.Context, error) {
+	all, err := config.SameCluster(name)
+	if err != nil || len(all) == 1 || name == "cluster" || kubeconfig.IsNode(name) {
+		return all, err
+	}
+	nodes, err := config.SameCluster(all[1].Name)
+	if !slices.ContainsFunc(nodes, func(node kubeconfig.Context) bool { return node.URL == all[0].URL }) {
+		return all[:1], err
+	}
+	return all, nil
 }
 
 // Request sends a request to a node that is ready, or else to one node after the other until one answers, and decodes the answer.

@@ -112,12 +112,13 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
 		"Lease duration: how long others wait after the holder stops renewing, in whole seconds from 15s to 24h")
-	flags.DurationVar(&o.wait, "wait", 0, "give up after this time if the holder keeps renewing, such as 0 or 5m (default never)")
+	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for a holder that is alive, such as 0 or 5m, before exiting with 75 (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
 		"how long to keep the Lease and wait for child processes after the command has exited by itself; then they are terminated")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		"group forwards signals to the command's process group; command forwards them to the command only, and a standby ignores HUP, USR1 and USR2")
-	flags.StringVar(&o.once, "once", "", "skip the command if it was already started with this key, or with one that sorts after it")
+	flags.StringVar(&o.once, "once", "",
+		"run at most once for each key, such as a date, even if the run fails; each key must sort after the previous one")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the context's, else default)")
 	return command

@@ -94,7 +94,7 @@ func digestOf(files []string) (string, error) {
 	hash := sha256.New()
 	for _, file := range files {
 		descriptor := file == "/dev/stdin" || strings.HasPrefix(file, "/dev/fd/") // on macOS, all opens of one share its offset
-		if info, err := os.Stat(file); descriptor || err == nil && !info.Mode().IsRegular() {
+		if info, err := os.Stat(file); descriptor || err == nil && !info.Mode().IsRegular() && file != os.DevNull {
 			return "", fmt.Errorf("%s: %w", file, errPipe)
 		}
 		data, _ := smallfile.ReadUpTo(file, smallfile.BundleLimit) // the error recurs when the file is loaded
@@ -153,7 +153,7 @@ func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
 			failures = 0
 		}
 		if failures%int(warnEvery/reloadPeriod) == 2 && ctx.Err() == nil {
-			w.warn("warning: the kubeconfig has changed but cannot be used, so the previous one stays in use: %v", err)
+			w.warn("warning: did not reload the kubeconfig, because it or a file that it names does not work: %v", err)
 		}
 		if changed {
 			w.tell("reloaded the kubeconfig")

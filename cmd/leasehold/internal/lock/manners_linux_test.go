@@ -183,6 +183,9 @@ func (s *scene) terminal() {
 
 	press("leasehold lock $LEASE --grace-period 1h -- sh -c 'sleep 600 &'\n", "waiting up to")
 	press("\x03", "terminated sleep")
+	s.write("traps", `trap 'exit 130' INT; sleep 600 & until [ $(cat /proc/$!/comm) = sleep ]; do :; done; echo ready; wait`)
+	press("leasehold lock $LEASE --grace-period 1h -- ./traps\n", "ready")
+	press("\x03", "terminated sleep")
 
 	press("$L ./ask &\n", "ready")
 	press("fg\n", "./ask")

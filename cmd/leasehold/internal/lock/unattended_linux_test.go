@@ -21,6 +21,7 @@ import (
 var unattended = map[string]func(*scene){
 	"DescendantsFinishUnderTheLease":          (*scene).gracePeriod,
 	"DescendantsThatStayAreReported":          (*scene).gracePeriodEnds,
+	"OtherSignalsLeaveTheGracePeriodAlone":    (*scene).gracePeriodSignalled,
 	"ASignalEndsTheGracePeriod":               (*scene).gracePeriodInterrupted,
 	"ALostLeaseEndsTheGracePeriod":            (*scene).gracePeriodCutOff,
 	"QuietStillReportsWhyAJobDidNotRun":       (*scene).quiet,
@@ -59,6 +60,21 @@ func (s *scene) gracePeriodInterrupted() {
 	s.signal(syscall.SIGTERM, a.pid())
 	assert.Equal(s.t, 3, a.status())
 	assert.Contains(s.t, a.Output(), fmt.Sprintf("terminated work (PID %d),", s.last("A").pid))
+}
+
+// gracePeriodSignalled sends a SIGQUIT that the command survives, and a SIGHUP after its exit.
+func (s *scene) gracePeriodSignalled() {
+	a := s.lock(`sh -c 'trap "" QUIT; echo ready; until [ -e end ]; do sleep 0.2; done; work A &'`, "--grace-period=1h")
+	a.awaitOutput("ready")
+	s.signal(syscall.SIGQUIT, a.pid())
+	time.Sleep(7 * time.Second) // an earlier exit would count as a reaction to the signal
+	s.write("end", "")
+	a.awaitOutput("waiting up to")
+	s.signal(syscall.SIGHUP, a.pid())
+	s.awaitWorkUntil("A", guard.Now()+time.Second)
+	s.signal(syscall.SIGUSR1, s.last("A").pid)
+	assert.Zero(s.t, a.status())
+	assert.NotContains(s.t, a.Output(), "terminated")
 }
 
 func (s *scene) gracePeriodCutOff() { s.cutOffWith(`sh -c 'work A deaf &'`, "--grace-period=1h") }

@@ -103,9 +103,10 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	ours := holder(current) == w.Identity // an earlier write took effect, and its answer was lost
 	if key := current.Annotations[onceKey]; !ours && w.Once != "" && key >= w.Once {
 		if key == w.Once {
-			return false, fmt.Errorf("%w with --once %q", ErrDone, key)
+			return false, fmt.Errorf("%w with --once %q; to run it again, omit --once", ErrDone, key)
 		}
-		return false, fmt.Errorf("%w: %q sorts after %q; if the stored key is wrong, remove the annotation %s", ErrLaterKey, key, w.Once, onceKey)
+		return false, fmt.Errorf("%w: %q sorts after %q; if the stored key is wrong, remove it with: kubectl -n %s annotate lease %s %s-",
+			ErrLaterKey, key, w.Once, current.Namespace, current.Name, onceKey)
 	}
 	w.observe(current)
 	if w.Now() < w.seen+w.grace {

@@ -18,9 +18,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
+	"k8s.io/utils/ptr"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
@@ -42,6 +44,7 @@ type Cluster struct {
 	changes         chan *coordinationv1.Lease
 	endWatch        context.CancelFunc // nil while no watch runs
 	replacement     atomic.Pointer[Cluster]
+	uid             atomic.Pointer[types.UID] // of the Lease as last seen; nil or empty if it did not exist
 }
 
 type address struct {
@@ -92,7 +95,8 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 	return c, nil
 }
 
-// Replace makes later requests use other addresses or credentials of the same cluster. It changes nothing unless they can read the Lease.
+// Replace makes later requests use other addresses or credentials of the same cluster. It changes nothing unless they reach the same Lease,
+// and may update it.
 func (c *Cluster) Replace(ctx context.Context, contexts []kubeconfig.Context) error {
 	next, err := Connect(contexts, c.namespace, c.name)
 	if err != nil {
@@ -101,13 +105,33 @@ func (c *Cluster) Replace(ctx context.Context, contexts []kubeconfig.Context) er
 	dial.ResolveAll(ctx, contexts)
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if _, err := next.Read(ctx); err != nil {
+	if err := next.probe(ctx, c.uid.Load()); err != nil {
 		next.Close()
 		return err
 	}
 	next.stopWatch()
 	if unused := c.replacement.Swap(next); unused != nil {
 		unused.Close()
+	}
+	return nil
+}
+
+// probe reads the Lease, which must have this UID unless it is nil or empty, and updates it in a dry run.
+func (c *Cluster) probe(ctx context.Context, uid *types.UID) error {
+	lease, err := c.Read(ctx)
+	if err != nil {
+		return err
+	}
+	if known := ptr.Deref(uid, ""); known != "" && known != lease.UID {
+		return errors.New("it reaches a different Lease, so it may be another cluster")
+	}
+	if lease.ResourceVersion == "" {
+		return nil
+	}
+	at := c.addresses[0]
+	_, err = c.send(ctx, at, c.request(at, http.MethodPut).Name(c.name).Param("dryRun", metav1.DryRunAll).Body(lease))
+	if apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) {
+		return err
 	}
 	return nil
 }
@@ -146,6 +170,7 @@ func (c *Cluster) Read(ctx context.Context) (*coordinationv1.Lease, error) {
 		case got := <-answers:
 			if isMissing(got.err) {
 				got.lease, got.err = c.missing(), nil
+				c.uid.Store(nil)
 			}
 			if got.err == nil {
 				c.use(got.from)
@@ -236,6 +261,7 @@ func (c *Cluster) send(ctx context.Context, at address, request *rest.Request) (
 	switch failed, sending := errors.AsType[*url.Error](err); {
 	case err == nil && lease.Name == c.name && lease.ResourceVersion != "":
 		lease.ManagedFields = nil // the server keeps them
+		c.uid.Store(new(lease.UID))
 		return &lease, nil
 	case err == nil:
 		err = errors.New("the response is not the requested Lease")
@@ -307,6 +333,7 @@ func (c *Cluster) deliver(events watch.Interface) {
 		if lease.ManagedFields = nil; event.Type == watch.Deleted {
 			lease = c.missing()
 		}
+		c.uid.Store(new(lease.UID))
 		select {
 		case <-c.changes:
 		default:

@@ -2,6 +2,7 @@ package contend
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -21,8 +23,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/leaseholdtest"
 )
 
-func connect(t *testing.T, user *api.AuthInfo, urls ...string) *Cluster {
-	var contexts []kubeconfig.Context
+func contextsFor(t *testing.T, user *api.AuthInfo, urls ...string) (contexts []kubeconfig.Context) {
 	for _, url := range urls {
 		file := filepath.Join(t.TempDir(), "kubeconfig")
 		require.NoError(t, clientcmd.WriteToFile(api.Config{
@@ -37,7 +38,11 @@ func connect(t *testing.T, user *api.AuthInfo, urls ...string) *Cluster {
 		require.NoError(t, err)
 		contexts = append(contexts, at)
 	}
-	c, err := Connect(contexts, "default", "x")
+	return contexts
+}
+
+func connect(t *testing.T, user *api.AuthInfo, urls ...string) *Cluster {
+	c, err := Connect(contextsFor(t, user, urls...), "default", "x")
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -98,6 +103,27 @@ func TestClusterLeavesAnAddressThatGivesNoAnswerOfTheAPI(t *testing.T) {
 			assert.Equal(t, coordinationv1.LeaseSpec{}, lease.Spec)
 		})
 	}
+}
+
+func TestAReplacementMustReachTheSameLeaseAndBeAbleToUpdateIt(t *testing.T) {
+	config, other := leaseholdtest.Start(t), leaseholdtest.Start(t)
+	user := &api.AuthInfo{Token: config.BearerToken}
+	c := connect(t, user, config.Host)
+	created, err := c.Write(t.Context(), c.missing())
+	require.NoError(t, err)
+	readOnly := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if w.Header().Set("Content-Type", "application/json"); r.Method != http.MethodGet {
+			w.WriteHeader(http.StatusForbidden)
+		} else {
+			_ = json.NewEncoder(w).Encode(created)
+		}
+	}))
+	defer readOnly.Close()
+	assert.True(t, apierrors.IsForbidden(c.Replace(t.Context(), contextsFor(t, user, readOnly.URL))))
+	assert.ErrorContains(t, c.Replace(t.Context(), contextsFor(t, &api.AuthInfo{Token: other.BearerToken}, other.Host)), "a different Lease")
+	require.NoError(t, c.Replace(t.Context(), contextsFor(t, user, config.Host)))
+	_, err = c.Write(t.Context(), created)
+	assert.NoError(t, err, "the dry run has changed nothing")
 }
 
 func TestARefusalCarriesTheServersRemedy(t *testing.T) {

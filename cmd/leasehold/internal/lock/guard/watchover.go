@@ -3,6 +3,7 @@ package guard
 import (
 	"encoding/json"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"runtime"
@@ -17,6 +18,10 @@ import (
 const (
 	// leftoverTime is what a command's descendants get between SIGTERM and SIGKILL when it has ended.
 	leftoverTime = 3 * time.Second
+	// A command that exits within obeyTime of SIGINT, SIGQUIT or SIGABRT has obeyed it. Many survive them: a JVM prints its threads.
+	obeyTime = 5 * time.Second
+	// settleTime keeps processes that exit on the same signal as the command out of the report.
+	settleTime = 100 * time.Millisecond
 	// lingerTime is how long after the command's exit its remaining descendants are reported.
 	lingerTime = time.Second
 	// longestSleep bounds the delay after the machine has slept, during which Go's timers stand still.
@@ -35,9 +40,8 @@ type watcher struct {
 	until        Deadlines
 	policy       Policy
 	started      bool
-	asked        bool // the command has been asked to stop, so there is no grace period
-	groupAsked   bool // so has its group, whose members need no report unless they are killed
-	termed       bool // the group has had a SIGTERM; for many programs a second one means "hurry"
+	askedUntil   time.Duration // an exit before this time was asked for, and has no grace period
+	termed       bool          // the group has had a SIGTERM; for many programs a second one means "hurry"
 	straysTermed bool
 	exited       bool          // the command itself has ended
 	lingerAt     time.Duration // when to report its leftovers; 0 afterwards
@@ -155,18 +159,23 @@ func (w *watcher) start(o order) error {
 	return nil
 }
 
-// forward passes on a signal from the wrapper. One that asks to stop also cuts the grace period short.
+// forward passes on a signal from the wrapper. After the command's exit, one that asks to stop cuts the grace period short, and others
+// are dropped: they would kill descendants without a report.
 func (w *watcher) forward(s syscall.Signal) {
 	switch {
-	case w.exited && Stops(s) && w.working(Now()):
-		w.stopAt = Now()
-	case !w.policy.CommandOnly:
-		w.groupAsked = w.groupAsked || Stops(s)
-		w.signal(-w.group, s)
-	case !w.exited: // or its ID may have been reused
+	case w.exited && Stops(s):
+		w.stopAt = min(w.stopAt, Now())
+	case w.exited:
+	case w.policy.CommandOnly:
 		w.signal(w.group, s)
+	default:
+		w.signal(-w.group, s)
 	}
-	w.asked = w.asked || Stops(s)
+	if s == syscall.SIGTERM {
+		w.askedUntil = math.MaxInt64
+	} else if Stops(s) {
+		w.askedUntil = max(w.askedUntil, Now()+obeyTime)
+	}
 }
 
 // signal takes the pid of kill(2). It also continues the target after a signal that asks it to end, as a shell does.
@@ -210,14 +219,21 @@ func (w *watcher) reap() bool {
 
 func (w *watcher) commandExited(status unix.WaitStatus) {
 	w.exited, w.stopAt, w.outcome.Status = true, Now(), status.ExitStatus()
-	if s := status.Signal(); status.Signaled() {
-		w.outcome.Status, w.outcome.CtrlC = 128+int(s), w.hasTTY && s == syscall.SIGINT
-		if w.hasTTY && (s == syscall.SIGINT || s == syscall.SIGQUIT) { // the terminal has signalled the group
-			w.asked, w.groupAsked = true, true
-		}
+	if status.Signaled() {
+		w.outcome.Status, w.outcome.CtrlC = 128+int(status.Signal()), w.hasTTY && status.Signal() == syscall.SIGINT
 	}
-	if !w.asked && !w.outcome.Ended {
+	// The terminal's signals do not pass the guard, so only the status shows them.
+	typed := w.hasTTY && (w.outcome.Status == 128+int(syscall.SIGINT) || w.outcome.Status == 128+int(syscall.SIGQUIT))
+	switch {
+	case w.outcome.Ended, w.termed:
+	case typed, w.stopAt < w.askedUntil:
+		w.stopAt += settleTime
+	default:
 		w.lingerAt, w.stopAt = w.stopAt+lingerTime, w.stopAt+w.policy.GracePeriod
+		if w.hasTTY && w.tty.foreground() == w.group { // Ctrl-C must reach the wrapper, which reports what it terminates
+			w.hasTTY = false
+			w.tty.give(w.wrapper)
+		}
 	}
 }
 
@@ -262,12 +278,10 @@ func (w *watcher) enforce() time.Duration {
 	w.outcome.Ended = w.outcome.Ended || w.working(now)
 	if !w.straysTermed {
 		w.straysTermed = true
-		if w.groupAsked {
+		if w.termed { // on the user's request, so its members are reported only if they must be killed
 			w.noteTerminated(w.group)
 		} else {
 			w.noteTerminated(0)
-		}
-		if !w.termed {
 			w.signal(-w.group, syscall.SIGTERM)
 		}
 		termStrays(w.group)
@@ -275,18 +289,13 @@ func (w *watcher) enforce() time.Duration {
 	return min(longestSleep/10, w.until.Kill-now) // on macOS no signal tells when a grandchild ends
 }
 
-// linger tells the wrapper what it waits for, and gives it the terminal: a shell's background processes ignore Ctrl-C.
+// linger tells the wrapper once what it waits for.
 func (w *watcher) linger(now time.Duration) {
-	if w.lingerAt == 0 || now < w.lingerAt {
-		w.offerTerminal()
-		return
+	w.offerTerminal()
+	if w.lingerAt != 0 && now >= w.lingerAt {
+		w.lingerAt = 0
+		_ = w.reports.Encode(report{Lingering: w.leftovers(0)}) // fails if the wrapper has gone
 	}
-	if w.hasTTY {
-		w.hasTTY = false
-		w.tty.give(w.wrapper)
-	}
-	w.lingerAt = 0
-	_ = w.reports.Encode(report{Lingering: w.leftovers(0)}) // fails if the wrapper has gone
 }
 
 // noteTerminated adds the running descendants to the outcome, except the members of one process group. After a lost Lease it does
