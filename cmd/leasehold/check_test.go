@@ -261,7 +261,7 @@ func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
 		assert.Contains(t, report, says)
 	}
 	assert.Equal(t, 7, strings.Count("\n"+report, "\nerror: "), report)
-	assert.Equal(t, strings.Count(report, "warning: environment variable"), strings.Count(report, "warning: "), "only the caller's variables may cause warnings")
+	assert.Equal(t, strings.Count(report, "warning: ignoring environment variable"), strings.Count(report, "warning: "), "only the caller's variables may cause warnings")
 }
 
 func TestACheckWarnsOfWhatAStartTakes(t *testing.T) {

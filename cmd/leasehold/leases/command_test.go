@@ -157,7 +157,7 @@ func TestFiltersAddUpAcrossPages(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	for flags, want := range map[string]string{
-		"":                       `RENEWAL\nb/x .*expired.*\na/x .*\n\nand 1 heartbeat`,
+		"":                       `RENEWAL\nb/x .*expired.*\na/x .*\n\nand 1 node heartbeat`,
 		"-n a":                   `^healthy: 2 leases, all renewed on time\n\n.*\nx .*\ny .*\n$`,
 		"-n a -l app=x":          `RENEWAL\nx .*\n$`,
 		"x":                      `RENEWAL\nb/x .*\na/x .*\n$`,

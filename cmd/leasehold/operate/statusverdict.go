@@ -54,6 +54,8 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	}
 	if more := s.unasked - len(s.barred); more > 0 {
 		limits += fmt.Sprintf("; the kubeconfig has no context for %d of the %d members: `leasehold cluster members` lists all of them", more, s.members)
+	} else if len(s.silent) > 0 && len(s.unlisted) > 0 {
+		limits += fmt.Sprintf("; the kubeconfig has no context named after %s: if a node was replaced, %s", strings.Join(s.unlisted, ", "), updateKubeconfig)
 	}
 	switch {
 	case s.leader == "" && s.members == 0:
@@ -77,9 +79,6 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 		return differing(known), false
 	case len(s.missing) > 0 && s.unheard == 0 && s.ready == len(known):
 		return fmt.Sprintf(healthyPrefix+"all %d members are ready, %s%s; the kubeconfig also lists nodes that are not members: %s", s.ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
-	case len(s.silent) > 0 && len(s.unlisted) > 0:
-		return fmt.Sprintf("SERVING, %s, but no response from %s, and the kubeconfig has no context for %s: if a node was replaced, %s",
-			leads, strings.Join(s.silent, ", "), strings.Join(s.unlisted, ", "), updateKubeconfig), true
 	case len(s.missing) > 0:
 		return fmt.Sprintf("SERVING, %s, but not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
 	case s.unasked > 0:
