@@ -34,7 +34,8 @@ func (c *Config) Nodes() ([]Context, error) {
 // SameCluster returns the context of that name, or the current one for "", followed by the other nodes of its cluster.
 //
 // A file may hold several clusters, and a lock that is taken in two of them is no lock. So a context named node-* counts only if it
-// stands in the same file and has the same user, authority and path. One that cannot be read is left out.
+// stands in the same file and has the same user, authority and path. One that cannot be read is left out. If another context
+// could own the nodes as well, they count only for a context that is named cluster or has a node's URL.
 func (c *Config) SameCluster(name string) ([]Context, error) {
 	first, err := c.Context(name)
 	if err != nil {
@@ -43,17 +44,30 @@ func (c *Config) SameCluster(name string) ([]Context, error) {
 	entry := c.merged.Contexts[first.Name]
 	var names []string
 	for name, other := range c.merged.Contexts {
-		if strings.HasPrefix(name, nodePrefix) && other.LocationOfOrigin == entry.LocationOfOrigin && other.AuthInfo == entry.AuthInfo {
+		if name != first.Name && other.LocationOfOrigin == entry.LocationOfOrigin && other.AuthInfo == entry.AuthInfo {
 			names = append(names, name)
 		}
 	}
-	slices.SortFunc(names, byNumber)
 	all := []Context{first}
+	if !slices.ContainsFunc(names, IsNode) {
+		return all, nil
+	}
+	slices.SortFunc(names, byNumber)
+	owner, rival := first.Name == "cluster" || IsNode(first.Name), false
 	for _, name := range names {
-		node, err := c.Context(name)
-		if err == nil && sameAuthorityAndPath(first, node) && !slices.ContainsFunc(all, func(known Context) bool { return known.URL == node.URL }) {
-			all = append(all, node)
+		other, err := c.Context(name)
+		switch {
+		case err != nil, !sameAuthorityAndPath(first, other):
+		case !IsNode(name):
+			rival = rival || other.URL != first.URL
+		case other.URL == first.URL:
+			owner = true
+		case !slices.ContainsFunc(all, func(known Context) bool { return known.URL == other.URL }):
+			all = append(all, other)
 		}
+	}
+	if rival && !owner {
+		return all[:1], nil
 	}
 	return all, nil
 }

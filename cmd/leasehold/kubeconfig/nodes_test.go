@@ -63,3 +63,16 @@ contexts:
 	require.NoError(t, err)
 	assert.Equal(t, "jobs", current.Namespace)
 }
+
+func TestAContextGetsNoNodesThatMayBelongToAnother(t *testing.T) {
+	for rival, want := range map[string]int{"": 2, ", {name: cluster, context: {cluster: lb, user: me}}": 1} {
+		config, err := Load(write(t, filepath.Join(t.TempDir(), "file"), `
+users: [{name: me, user: {token: a}}]
+clusters: [{name: lb, cluster: {server: "https://lb"}}, {name: a, cluster: {server: "https://a"}}, {name: x, cluster: {server: "https://x"}}]
+contexts: [{name: node-1, context: {cluster: a, user: me}}, {name: staging, context: {cluster: x, user: me}}%s]`, rival))
+		require.NoError(t, err)
+		contexts, err := config.SameCluster("staging")
+		require.NoError(t, err)
+		assert.Len(t, contexts, want, rival)
+	}
+}

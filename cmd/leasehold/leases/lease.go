@@ -147,6 +147,8 @@ func (r row) renewal(now time.Time) string {
 		return "released"
 	case r.holder == "" && r.renewed.IsZero():
 		return "never held"
+	case r.holder == "" && r.lastRunIsLatest() && r.lastRun.ExitStatus != 0:
+		return "run FAILED " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.holder == "":
 		return "released " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.touched().IsZero():

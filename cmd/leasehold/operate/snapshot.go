@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -173,6 +175,12 @@ func (f *restoreFlags) restore(cmd *cobra.Command, state *fsm.State, manifest ba
 	if err := admin.CheckMembers(f.initial); err != nil {
 		return fmt.Errorf("--initial-cluster: %w", err)
 	}
+	if _, member := f.initial[f.id]; member {
+		if lowest := slices.Min(slices.Collect(maps.Keys(f.initial))); lowest != f.id {
+			return fmt.Errorf("--id: must be %s, the lowest ID in --initial-cluster; the other members start with empty data directories. "+
+				"If %[1]s was removed or replaced, list the current members instead, here and in every serve.yaml", lowest)
+		}
+	}
 	if f.bump == 0 {
 		return fmt.Errorf("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
 	}
@@ -204,14 +212,16 @@ To restore:
 
   1. Stop all nodes of the old cluster permanently, and move the contents
      of their data directories away.
-  2. For new hosts, run "leasehold init" in a new directory and unpack its
-     bundles, but start no node. Clients then need new kubeconfigs. On the
-     old hosts, give each serve.yaml the same initial-cluster, and no join.
+  2. In every serve.yaml, set initial-cluster to all members of the new
+     cluster, with their peer ports. Update it if you have ever added or
+     replaced a node: pki/cluster.yaml lists the current ones, and a peer
+     port is the API port plus 100.
   3. Run this command once, on the host of the member with the lowest ID,
-     as the user that runs the server. Take data-dir, id and initial-cluster
-     from its serve.yaml: the ports are the peer ports.
+     as the user that runs the server, with the values in its serve.yaml.
   4. Start all members. The others start with empty data directories, and
      receive the data from the first.
+
+To restore on new hosts, replace step 2: run "leasehold init" in a new directory and unpack its bundles. Clients then need new kubeconfigs.
 
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
 those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.`,

@@ -21,6 +21,8 @@ import (
 const (
 	// reloadPeriod leaves a holder whose credentials were revoked time to find the new ones before its first deadline.
 	reloadPeriod = 2 * time.Second
+	// readPatience is how long a credential plugin may take, and the pause before files that failed to load are read again unchanged.
+	readPatience = 30 * time.Second
 	// warnEvery is the time between two warnings about the same problem.
 	warnEvery = day
 	day       = 24 * time.Hour
@@ -35,6 +37,18 @@ type credentials struct {
 	read     func() (contexts []kubeconfig.Context, files []string, err error)
 	files    []string // nil if one of them is a pipe, which can be read only once
 	digest   string   // of files, taken before they were read
+	next     *reading // of changed files; may be nil
+}
+
+// reading is a call of credentials.read. It has a goroutine of its own, because a credential plugin may hang.
+type reading struct {
+	digest string
+	began  time.Time
+	done   chan struct{} // closed after the fields below are set
+
+	contexts []kubeconfig.Context
+	files    []string
+	err      error
 }
 
 // loadCredentials falls back on a pod's service account, as kubectl does, but not if the user named a kubeconfig: that is another
@@ -80,7 +94,7 @@ func kubeconfigReader(path, name string) func() ([]kubeconfig.Context, []string,
 		}
 		files := config.Files(name)
 		contexts, err := config.SameCluster(name)
-		if err == nil {
+		if err == nil && name == "" { // only in the first call
 			name = contexts[0].Name
 		}
 		return contexts, files, err
@@ -109,10 +123,11 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	if err != nil || c.files == nil || digest == c.digest {
 		return false, err
 	}
-	contexts, files, err := c.read()
-	if err != nil {
+	next, err := c.awaitReading(digest)
+	if next == nil {
 		return false, err
 	}
+	contexts := next.contexts
 	// A lock that is taken in two clusters is no lock.
 	if !slices.ContainsFunc(contexts, func(next kubeconfig.Context) bool {
 		return slices.ContainsFunc(c.contexts, func(current kubeconfig.Context) bool { return current.URL == next.URL })
@@ -122,8 +137,36 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	if err := use(contexts); err != nil {
 		return false, err
 	}
-	c.contexts, c.files, c.digest = contexts, files, digest
+	c.contexts, c.files, c.digest, c.next = contexts, next.files, digest, nil
 	return true, nil
+}
+
+// awaitReading reads the files once for each digest. It returns nil if that has failed or is still under way.
+func (c *credentials) awaitReading(digest string) (*reading, error) {
+	r := c.next
+	if r == nil || r.digest != digest {
+		r = &reading{digest: digest, began: time.Now(), done: make(chan struct{})}
+		c.next = r
+		go func() {
+			defer close(r.done)
+			r.contexts, r.files, r.err = c.read()
+		}()
+	}
+	select {
+	case <-r.done:
+	case <-time.After(reloadPeriod / 2):
+		if time.Since(r.began) < readPatience {
+			return nil, nil
+		}
+		return nil, fmt.Errorf("its credential plugin has not returned within %v", readPatience)
+	}
+	if time.Since(r.began) >= readPatience { // a file that it newly names may have changed too
+		c.next = nil
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return r, nil
 }
 
 // expiry returns a warning if the client certificate expires soon, or "". An expired one is named by the request that fails.
@@ -136,8 +179,8 @@ func (c *credentials) expiry(now time.Time) string {
 		cert.Subject.CommonName, duration.HumanDuration(cert.NotAfter.Sub(now)), cert.NotAfter.UTC().Format(time.RFC3339))
 }
 
-// watchCredentials reloads the credentials and repeats the warning about their expiry until ctx ends. It may block on a file, a
-// credential plugin or standard error, so nothing waits for it.
+// watchCredentials reloads the credentials and repeats the warning about their expiry until ctx ends. It may block on a file or
+// standard error, so nothing waits for it.
 func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
 	ticker := time.NewTicker(reloadPeriod)
 	defer ticker.Stop()

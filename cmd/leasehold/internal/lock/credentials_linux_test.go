@@ -97,6 +97,11 @@ func (s *scene) badRenewal() {
 		s.edit(flag, change)
 		s.await("a reload", func() bool { return strings.Count(a.Output(), "reloaded") > reloads })
 	}
+	s.write("hangs", "#!/bin/sh\necho plugin runs >&2; while [ -e hang ]; do sleep 1; done")
+	s.write("hang", "")
+	defer os.Remove(filepath.Join(s.dir, "hang"))
+	s.setUser(flag, api.AuthInfo{Exec: &api.ExecConfig{APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: "Never", Command: filepath.Join(s.dir, "hangs")}})
+	a.awaitOutput("plugin runs")
 	s.setUser(flag, api.AuthInfo{Token: "wrong"})
 	a.awaitOutput("the server rejected the credentials")
 	repair(func(config *api.Config) { // as after kubectl config use-context

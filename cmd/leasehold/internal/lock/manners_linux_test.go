@@ -181,11 +181,13 @@ func (s *scene) terminal() {
 	s.write("go", "")
 	bash.awaitOutput("through")
 
-	press("leasehold lock $LEASE --grace-period 1h -- sh -c 'sleep 600 &'\n", "waiting up to")
-	press("\x03", "terminated sleep")
+	press("for i in 1 2; do leasehold lock $LEASE --grace-period 1h -- sh -c 'sleep 600 &'; echo next$i; done\n", "waiting up to")
+	press("\x03", "outer> ")
+	assert.Contains(s.t, bash.Output(), "terminated sleep")
+	assert.NotContains(s.t, bash.Output(), "next1", "Ctrl-C must end the loop")
 	s.write("traps", `trap 'exit 130' INT; sleep 600 & until [ $(cat /proc/$!/comm) = sleep ]; do :; done; echo ready; wait`)
 	press("leasehold lock $LEASE --grace-period 1h -- ./traps\n", "ready")
-	press("\x03", "terminated sleep")
+	press("\x03", "outer> ")
 
 	press("$L ./ask &\n", "ready")
 	press("fg\n", "./ask")

@@ -70,6 +70,7 @@ type wrapper struct {
 	waited    bool // the contender has reported something
 	// A SIGINT has reached this process, or from the terminal the command alone.
 	interrupted, ctrlC bool
+	terminated         bool // descendants were, so a SIGINT has cut the work short
 }
 
 func (o options) run(credentials *credentials, messages io.Writer) (err error) {
@@ -98,7 +99,7 @@ func (o options) run(credentials *credentials, messages io.Writer) (err error) {
 	err = w.run()
 	stop()
 	w.guard.Close()
-	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) {
+	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) || w.interrupted && w.terminated {
 		guard.EndByInterrupt(!w.interrupted)
 	}
 	return err
@@ -198,8 +199,8 @@ func (w *wrapper) hold(hold contend.Hold) error {
 
 // finish releases the Lease, and only then prints what went wrong. failure is the error of the last renewal.
 func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
-	w.ctrlC = outcome.CtrlC
-	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: len(outcome.Terminated) > 0}
+	w.ctrlC, w.terminated = outcome.CtrlC, len(outcome.Terminated) > 0
+	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated}
 	if result.LeaseLost {
 		result.ExitStatus = statusLost
 	}

@@ -37,7 +37,7 @@ func (s *scene) gracePeriod() {
 	assert.Equal(s.t, "1\n2\n3\n", s.read("copy"))
 
 	a := s.holder(`sh -c 'setsid work A &'`, "--grace-period=1h")
-	a.awaitOutput("waiting up to 1h0m0s (--grace-period) for work (PID ")
+	a.awaitOutput("waiting up to 1h0m0s (--grace-period) for ")
 	s.waiter("B")
 	s.awaitWorkUntil("A", guard.Now()+16*time.Second)
 	s.signal(syscall.SIGUSR1, s.last("A").pid)
@@ -69,6 +69,7 @@ func (s *scene) gracePeriodSignalled() {
 	s.signal(syscall.SIGQUIT, a.pid())
 	time.Sleep(7 * time.Second) // an earlier exit would count as a reaction to the signal
 	s.write("end", "")
+	s.awaitWork("A")
 	a.awaitOutput("waiting up to")
 	s.signal(syscall.SIGHUP, a.pid())
 	s.awaitWorkUntil("A", guard.Now()+time.Second)
@@ -150,7 +151,7 @@ func (s *scene) lastRun() {
 	s.expect(`leasehold lock default/$LEASE --once day-1 -- true; leasehold leases $LEASE`, 0,
 		`(?s)^healthy: the last run, \d+s ago on `+host+`, succeeded\n.*Once key: +day-1\n`)
 	s.expect(`$L --once day-2 -- sh -c 'exit 3'; $L -q --once day-2 -- true; leasehold leases -A $LEASE`, 0,
-		`(?s)^FAILED: .*Host: +`+host+`\n.*Exit status: +3\n$`)
+		`(?s)^FAILED: .*run FAILED \d+s ago\n.*Host: +`+host+`\n.*Exit status: +3\n$`)
 	listed := s.start(s.shell(`leasehold leases $LEASE -o json`))
 	require.Zero(s.t, listed.status())
 	var document struct {

@@ -289,9 +289,8 @@ func (w *watcher) enforce() time.Duration {
 	return min(longestSleep/10, w.until.Kill-now) // on macOS no signal tells when a grandchild ends
 }
 
-// linger tells the wrapper once what it waits for.
+// linger tells the wrapper once what it waits for. Descendants do not get the terminal: Ctrl-C would kill them without a report.
 func (w *watcher) linger(now time.Duration) {
-	w.offerTerminal()
 	if w.lingerAt != 0 && now >= w.lingerAt {
 		w.lingerAt = 0
 		_ = w.reports.Encode(report{Lingering: w.leftovers(0)}) // fails if the wrapper has gone
