@@ -40,9 +40,10 @@ printed until all nodes are ready. If the time runs out first, the last result i
   leasehold cluster status --data-dir /var/lib/leasehold`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkOutput(output); err != nil {
+				return err
+			}
 			switch {
-			case output != "table" && output != "json":
-				return fmt.Errorf("--output: must be table or json, not %q", output)
 			case wait < 0:
 				return fmt.Errorf("--wait: must not be negative, got %s", wait)
 			case wait > 0 && watch:
@@ -80,7 +81,7 @@ printed until all nodes are ready. If the time runs out first, the last result i
 	from.kube.Add(command)
 	command.Flags().StringVar(&from.dataDir, "data-dir", "", "data directory of a node on this host, to query it without a kubeconfig")
 	command.Flags().StringVar(&from.config, "config", "", "configuration file of a node on this host, to query it without a kubeconfig")
-	command.Flags().StringVarP(&output, "output", "o", "table", "output format: table or json")
+	addOutput(command, &output)
 	command.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every two seconds until you press q or Ctrl-C")
 	command.Flags().DurationVar(&wait, "wait", 0, "how long to wait for all nodes to be ready, such as 30s or 2m")
 	return command
