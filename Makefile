@@ -28,10 +28,10 @@ OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
 OLDEST  := bin/kubernetes-1.29.4/bin
 # The lowest supported release of etcd 3.5. A rule below builds it.
 OLDETCD := bin/etcd-3.5.7/etcd
-E2E     := cmd/leasehold/e2e
-KUBE    := cmd/leasehold/kubetest
+E2E     := cmd/leasehold/test/e2e
+KUBE    := cmd/leasehold/test/kubernetes
 RELEASE := cmd/leasehold/release
-CHART   := cmd/leasehold/charttest
+CHART   := cmd/leasehold/test/chart
 LOCK    := cmd/leasehold/leaselock
 # Stamped with the commit, whatever the environment says: a run of the chaos harness tells what it tried.
 BUILD   := $(GO) build -buildvcs=auto
@@ -95,7 +95,7 @@ packages: ## Run the tests of the main module, except the recorded cases
 	$(GOTEST) -p 4 -skip $(HELD) ./...
 
 conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
-	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/conformance
+	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/test/conformance
 
 leaselock: ## Test the module leaselock and the timings of docs/adopting.md, with the oldest client-go and with ours (MOVES under random faults)
 	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)

@@ -2,13 +2,13 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: [/, /cmd/leasehold/charttest, /cmd/leasehold/e2e, /cmd/leasehold/kubetest, /cmd/leasehold/release]
+    directories: [/, /cmd/leasehold/test/chart, /cmd/leasehold/test/e2e, /cmd/leasehold/test/kubernetes, /cmd/leasehold/release]
     schedule: {interval: monthly}
     groups:
       # The Raft libraries are reviewed one at a time: see docs/raft-library.md.
       go: {patterns: ["*"], exclude-patterns: ["github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"]}
   - package-ecosystem: npm
-    directories: [/cmd/leasehold/e2e/javascript, /jepsen/report/browser]
+    directories: [/cmd/leasehold/test/e2e/javascript, /jepsen/report/browser]
     schedule: {interval: monthly}
   - package-ecosystem: github-actions
     directory: /

@@ -185,7 +185,7 @@ func TestPageShowsCompiledCode(t *testing.T) {
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t), -1)
 	require.NotEmpty(t, blocks)
 	var sources string
-	for _, file := range []string{"example_test.go", "../e2e/mover/main.go"} {
+	for _, file := range []string{"example_test.go", "../test/e2e/mover/main.go"} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		sources += string(text)

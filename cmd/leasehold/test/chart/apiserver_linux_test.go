@@ -1,0 +1,120 @@
+package chart
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+)
+
+// apiServer stands in for kube-apiserver: it has Secrets, and reviews that allow the user scheduler everything. A token is the name of a
+// ServiceAccount, which has only the rights that the chart gives it.
+type apiServer struct {
+	authority []byte
+	mu        sync.Mutex // guards the maps
+	secrets   map[string]corev1.Secret
+	rules     map[string][]rbacv1.PolicyRule
+}
+
+func newAPIServer(t *testing.T, hub *host) *apiServer {
+	own := issue(t, certificateSpec{CommonName: "kube", IsCA: true, DNSNames: []string{"kubernetes.default.svc"}, IPAddresses: []net.IP{net.ParseIP(hubAddress)}}, nil)
+	a := &apiServer{authority: own["ca.crt"], secrets: map[string]corev1.Secret{}}
+	mux := http.NewServeMux()
+	handle := func(pattern, verb, resource string, handler http.HandlerFunc) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			if !a.allows(r, verb, resource) {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			handler(w, r)
+		})
+	}
+	const secrets = "/api/v1/namespaces/" + namespace + "/secrets"
+	handle("GET "+secrets+"/{name}", "get", "secrets", a.read)
+	handle("PUT "+secrets+"/{name}", "update", "secrets", a.write)
+	handle("POST "+secrets, "create", "secrets", a.write)
+	handle("POST /apis/authorization.k8s.io/v1/subjectaccessreviews", "create", "subjectaccessreviews", review)
+	server := &httptest.Server{Config: &http.Server{Handler: mux}, TLS: &tls.Config{Certificates: []tls.Certificate{pairIn(t, own)}}}
+	require.NoError(t, hub.do(func() (err error) {
+		server.Listener, err = net.Listen("tcp", hubAddress+":443")
+		return err
+	}))
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return a
+}
+
+func (a *apiServer) grant(t *testing.T, all objects) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	roles := map[string][]rbacv1.PolicyRule{"system:auth-delegator": {{Verbs: []string{"create"}, Resources: []string{"subjectaccessreviews"}}}}
+	for _, role := range ofKind[rbacv1.Role](t, all, "Role") {
+		roles[role.Name] = role.Rules
+	}
+	a.rules = map[string][]rbacv1.PolicyRule{}
+	for _, binding := range append(ofKind[rbacv1.RoleBinding](t, all, "RoleBinding"), ofKind[rbacv1.RoleBinding](t, all, "ClusterRoleBinding")...) {
+		a.rules[binding.Subjects[0].Name] = roles[binding.RoleRef.Name]
+	}
+}
+
+func (a *apiServer) secret(t *testing.T, name string) files {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	require.NotNil(t, a.secrets[name].Data, "no Secret %s", name)
+	return a.secrets[name].Data
+}
+
+func (a *apiServer) put(name string, data files) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.secrets[name] = corev1.Secret{Data: data}
+}
+
+func (a *apiServer) allows(r *http.Request, verb, resource string) bool {
+	return slices.ContainsFunc(a.rules[strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")], func(rule rbacv1.PolicyRule) bool {
+		return slices.Contains(rule.Verbs, verb) && slices.Contains(rule.Resources, resource) &&
+			(rule.ResourceNames == nil || slices.Contains(rule.ResourceNames, r.PathValue("name")))
+	})
+}
+
+func (a *apiServer) read(w http.ResponseWriter, r *http.Request) {
+	secret, ok := a.secrets[r.PathValue("name")]
+	if !ok {
+		w.WriteHeader(http.StatusNotFound)
+		return
+	}
+	_ = json.NewEncoder(w).Encode(secret)
+}
+
+func (a *apiServer) write(w http.ResponseWriter, r *http.Request) {
+	var secret corev1.Secret
+	if err := json.NewDecoder(r.Body).Decode(&secret); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	secret.ResourceVersion = "1"
+	a.secrets[secret.Name] = secret
+}
+
+func review(w http.ResponseWriter, r *http.Request) {
+	var asked authorizationv1.SubjectAccessReview
+	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	asked.Status.Allowed = asked.Spec.User == "scheduler"
+	_ = json.NewEncoder(w).Encode(asked)
+}

@@ -1,0 +1,129 @@
+package chart
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+func TestSelectorsMatchTheNodesAndNoJob(t *testing.T) {
+	for variant, all := range variants(t) {
+		set := only[appsv1.StatefulSet](t, all, "StatefulSet").Spec
+		apart := set.Template.Spec.Affinity.PodAntiAffinity
+		terms := apart.RequiredDuringSchedulingIgnoredDuringExecution
+		for _, preferred := range apart.PreferredDuringSchedulingIgnoredDuringExecution {
+			terms = append(terms, preferred.PodAffinityTerm)
+		}
+		budget := only[policyv1.PodDisruptionBudget](t, all, "PodDisruptionBudget").Spec
+		assert.Equal(t, 1, budget.MaxUnavailable.IntValue())
+		selectors := []map[string]string{set.Selector.MatchLabels, budget.Selector.MatchLabels, terms[0].LabelSelector.MatchLabels}
+		for _, service := range ofKind[corev1.Service](t, all, "Service") {
+			selectors = append(selectors, service.Spec.Selector)
+		}
+		for _, spread := range set.Template.Spec.TopologySpreadConstraints {
+			selectors = append(selectors, spread.LabelSelector.MatchLabels)
+		}
+		for _, selector := range selectors {
+			assert.True(t, selects(selector, set.Template.Labels), variant)
+			for _, pod := range jobPods(t, all) {
+				assert.False(t, selects(selector, pod.Labels), variant)
+			}
+		}
+	}
+}
+
+func TestSelectorsChangeOnlyOnRequestAndThenKeepTwoChartsOfAReleaseApart(t *testing.T) {
+	pods := func(values ...string) appsv1.StatefulSetSpec {
+		return only[appsv1.StatefulSet](t, render(t, values...), "StatefulSet").Spec
+	}
+	installed := pods("fullnameOverride: a")
+	assert.Equal(t, map[string]string{"app.kubernetes.io/name": "leasehold", "app.kubernetes.io/instance": "east", "app.kubernetes.io/component": "node"},
+		installed.Selector.MatchLabels)
+	all := []appsv1.StatefulSetSpec{installed, pods("fullnameOverride: b", "selectByName: true"), pods("fullnameOverride: east", "selectByName: true")}
+	for i, one := range all {
+		for j, other := range all {
+			assert.Equal(t, i == j, selects(one.Selector.MatchLabels, other.Template.Labels), "%d selects %d", i, j)
+		}
+	}
+	peers := ofKind[corev1.Service](t, render(t, "selectByName: true"), "Service")[1]
+	assert.True(t, selects(peers.Spec.Selector, peers.Labels), "the ServiceMonitor finds it by these labels")
+}
+
+func TestPodsOfEveryJobTakeTheirOwnLabelsAndAnnotationsAndOnlyTheNodesOptOuts(t *testing.T) {
+	const values = `
+podLabels: {app: leases, sidecar.istio.io/inject: "false"}
+podAnnotations: {vault.hashicorp.com/agent-inject: "true", linkerd.io/inject: disabled, scrape: "false"}
+jobs: {podLabels: {team: blue, app.kubernetes.io/component: node}, podAnnotations: {owner: ann, scrape: ""}}`
+	all := render(t, values, restoring)
+	assert.Len(t, jobPods(t, all), 3)
+	for _, pod := range jobPods(t, all) {
+		assert.Subset(t, pod.Labels, map[string]string{"team": "blue", "sidecar.istio.io/inject": "false"})
+		assert.NotContains(t, pod.Labels, "app")
+		assert.NotEqual(t, "node", pod.Labels["app.kubernetes.io/component"])
+		assert.Equal(t, map[string]string{"owner": "ann", "linkerd.io/inject": "disabled", "scrape": ""}, pod.Annotations)
+	}
+	nodes := only[appsv1.StatefulSet](t, all, "StatefulSet").Spec.Template
+	assert.NotContains(t, nodes.Labels, "team")
+	assert.Equal(t, "false", nodes.Annotations["scrape"])
+}
+
+func TestArgoCDPrunesNothingThatHelmKeeps(t *testing.T) {
+	kept := map[string]bool{}
+	for _, all := range variants(t) {
+		for _, object := range all {
+			if annotations := object.GetAnnotations(); annotations["helm.sh/resource-policy"] == "keep" {
+				kept[object.GetKind()] = true
+				assert.Equal(t, "Prune=false", annotations["argocd.argoproj.io/sync-options"], object.GetName())
+			}
+		}
+	}
+	assert.Equal(t, map[string]bool{"PersistentVolumeClaim": true, "APIService": true}, kept)
+}
+
+func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
+	pod := func(values ...string) corev1.PodTemplateSpec {
+		return only[appsv1.StatefulSet](t, render(t, values...), "StatefulSet").Spec.Template
+	}
+	assert.NotEqual(t, pod(), pod("config: {log-level: debug}"))
+	assert.Equal(t, pod(), pod("users: {ann: []}", "bootstrap: false"))
+}
+
+func TestAChangedJobHasANewName(t *testing.T) {
+	assert.NotEqual(t, only[batchv1.Job](t, render(t), "Job").Name, only[batchv1.Job](t, render(t, "users: {ann: []}"), "Job").Name)
+}
+
+func TestDefaultImageHasTheProgramsVersion(t *testing.T) {
+	image := only[appsv1.StatefulSet](t, render(t), "StatefulSet").Spec.Template.Spec.Containers[0].Image
+	assert.Contains(t, output(t, leasehold, "version", "-o", "json"), `"`+strings.TrimPrefix(image, "leasehold:")+`"`)
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	for values, want := range map[string]string{
+		"replica: 5":                                    "'replica' not allowed",
+		"replicas: 1":                                   "/replicas",
+		"certificates: {source: vault}":                 "/certificates/source",
+		"certificates: {ipAddresses: [host]}":           "/certificates/ipAddresses/0",
+		"users: {Ann: []}":                              "Ann",
+		"fullnameOverride: a.b":                         "cannot name the objects",
+		"config: {listen: ':1'}":                        "config.listen: the chart sets this flag",
+		"restore: {enabled: true}":                      "needs restore.volume",
+		restoring + "\nbootstrap: false":                "needs bootstrap=true",
+		restoring:                                       "would stop the running nodes",
+		"join: {enabled: true}":                         "set join.frontProxyCA",
+		"join: {apiServices: true}":                     "join.enabled=true",
+		"join: {caBundle: -----BEGIN PRIVATE KEY-----}": "/join/caBundle",
+	} {
+		_, err := renderIn(t, existing{"StatefulSet": "spec: {replicas: 3}"}, values)
+		assert.ErrorContains(t, err, want, values)
+	}
+}
+
+func selects(selector, all map[string]string) bool {
+	return labels.SelectorFromSet(selector).Matches(labels.Set(all))
+}
