@@ -97,7 +97,7 @@ packages: ## Run the tests of the main module, except the recorded cases
 conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
 	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/test/conformance
 
-leaselock: ## Test the module leaselock and the timings of docs/adopting.md, with the oldest client-go and with ours (MOVES under random faults)
+leaselock: ## Test the module leaselock and the timings of docs/develop/leader-election.md, with the oldest client-go and with ours (MOVES under random faults)
 	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
@@ -159,7 +159,7 @@ kubernetes: $(OTHER:%=%/kube-apiserver) $(OLDETCD) ## Run all storage tests, the
 	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) LEASEHOLD_KUBETEST_OLD_ETCD=$(abspath $(OLDETCD)) \
 		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
-kubeadm: ## Run docs/kubeadm.md and docs/kubernetes.md on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package; PARTS; KEEP=DIR; KUBE_BIN=DIR)
+kubeadm: ## Run docs/migrate/kubeadm.md and docs/migrate/live-migration.md on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package; PARTS; KEEP=DIR; KUBE_BIN=DIR)
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \

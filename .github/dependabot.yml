@@ -5,7 +5,7 @@ updates:
     directories: [/, /cmd/leasehold/test/chart, /cmd/leasehold/test/e2e, /cmd/leasehold/test/kubernetes, /cmd/leasehold/release]
     schedule: {interval: monthly}
     groups:
-      # The Raft libraries are reviewed one at a time: see docs/raft-library.md.
+      # The Raft libraries are reviewed one at a time: see docs/internals/raft-library.md.
       go: {patterns: ["*"], exclude-patterns: ["github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"]}
   - package-ecosystem: npm
     directories: [/cmd/leasehold/test/e2e/javascript, /jepsen/report/browser]

@@ -39,7 +39,7 @@ func flagReference(t *testing.T) string {
 
 <!-- Generated from the code by: go test ./cmd/leasehold -run TestFlagReference -update -->
 
-` + "`leasehold serve` also reads its flags from [environment variables and a YAML file](../operations/configure.md#flags-variables-and-yaml).\n")
+` + "`leasehold serve` also reads its flags from [environment variables and a YAML file](configuration.md#flags-variables-and-yaml).\n")
 	describeCommands(&page, rootCommand())
 	return page.String()
 }

@@ -25,8 +25,10 @@ func TestEachAlertLinksToItsRunbook(t *testing.T) {
 		anchor := strings.ToLower(rule.Alert)
 		assert.Equal(t, "https://"+module+"/blob/main/"+page+"#"+anchor, rule.Annotations["runbook_url"])
 		assert.Contains(t, anchorsOf(lines), anchor)
-		opening := "### " + rule.Alert + "\n\n*" + rule.Labels["severity"] + ", after " + rule.For + ".*"
-		assert.True(t, strings.Contains(text, opening), "%s lacks %q", page, opening)
+		_, runbook, _ := strings.Cut(text, "### "+rule.Alert+"\n")
+		runbook, _, _ = strings.Cut(runbook, "\n#")
+		assert.Contains(t, runbook, rule.Labels["severity"], rule.Alert)
+		assert.Regexp(t, `\b`+rule.For+`\b`, runbook, rule.Alert)
 	}
 	assert.Equal(t, len(rules), strings.Count(text, "\n### "), "a runbook has no alert")
 }

@@ -1,26 +1,82 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// TestPagesNameFilesThatExist checks that the files and packages in docs/contributing.md and docs/architecture.md exist.
 func TestPagesNameFilesThatExist(t *testing.T) {
 	named := regexp.MustCompile("`((?:cluster|cmd|docs|fsm|httpapi|jepsen)/[A-Za-z0-9_./-]+)`")
-	for _, page := range []string{"contributing.md", "architecture.md"} {
-		text, err := os.ReadFile(filepath.Join(repository, "docs", page))
+	for path, page := range namesIn(t, markdownPages(t), named) {
+		_, err := os.Stat(filepath.Join(repository, strings.TrimSuffix(path, "/...")))
+		assert.NoError(t, err, page)
+	}
+}
+
+func TestPagesNameTestsThatExist(t *testing.T) {
+	tests := namesIn(t, sourceFiles(t, "_test.go"), regexp.MustCompile(`(?m)^func (Test\w+)\(`))
+	for name, page := range namesIn(t, markdownPages(t), regexp.MustCompile("`(Test[A-Z]\\w+)`")) {
+		assert.NotEmpty(t, tests[name], "%s names %s, which does not exist", page, name)
+	}
+}
+
+func TestSourcesNamePagesThatExist(t *testing.T) {
+	sources := sourceFiles(t, ".go", ".yaml", ".txt", ".cfg", ".conf", "Makefile")
+	for page, source := range namesIn(t, sources, regexp.MustCompile(`\b(docs/[a-z0-9/-]+\.md)`)) {
+		assert.FileExists(t, filepath.Join(repository, page), source)
+	}
+}
+
+// Installed binaries and charts send operators to these pages and sections. TestEachAlertLinksToItsRunbook covers the alerts.
+func TestPagesThatReleasedMessagesNameExist(t *testing.T) {
+	for _, link := range []string{
+		"aggregated-api.md", "kubeadm.md", "kubernetes.md#prepare", "move.md", "operations/backups.md#after-a-rollback",
+		"operations/balancers.md", "operations/helm.md#join-the-cluster", "operations/service.md", "operations/troubleshooting.md#after-a-restore",
+	} {
+		page, anchor, _ := strings.Cut(link, "#")
+		anchors := anchorsOf(proseLines(t, filepath.Join(repository, "docs", page)))
+		assert.Contains(t, append(anchors, ""), anchor, page)
+	}
+}
+
+// namesIn maps what the pattern's first group matches to one of the files in which it does.
+func namesIn(t *testing.T, files []string, pattern *regexp.Regexp) map[string]string {
+	t.Helper()
+	names := make(map[string]string)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
 		require.NoError(t, err)
-		files := named.FindAllStringSubmatch(string(text), -1)
-		require.Greater(t, len(files), 20, page)
-		for _, file := range files {
-			_, err := os.Stat(filepath.Join(repository, file[1]))
-			assert.NoError(t, err, page)
+		for _, found := range pattern.FindAllSubmatch(text, -1) {
+			names[string(found[1])] = file
 		}
 	}
+	require.NotEmpty(t, names, "nothing matches %s", pattern)
+	return names
+}
+
+func markdownPages(t *testing.T) []string { return sourceFiles(t, ".md") }
+
+// sourceFiles returns the repository's files with one of the suffixes, without test data and the output of builds and runs.
+func sourceFiles(t *testing.T, suffixes ...string) (files []string) {
+	t.Helper()
+	require.NoError(t, filepath.WalkDir(repository, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && slices.Contains([]string{".git", ".leasehold", "bin", "dist", "node_modules", "store", "testdata"}, entry.Name()):
+			return filepath.SkipDir
+		case !entry.IsDir() && slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(path, suffix) }):
+			files = append(files, path)
+		}
+		return nil
+	}))
+	return files
 }

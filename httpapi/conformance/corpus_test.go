@@ -36,14 +36,14 @@ func TestCorpusThatDoesNotFitTogetherIsRefused(t *testing.T) {
 // The API page must list the same differences as the check.
 func TestEveryExceptionIsDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/api.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	require.NoError(t, err)
 	for _, open := range []func() (*Corpus, error){Recorded, Gated} {
 		corpus, err := open()
 		require.NoError(t, err)
 		for _, exception := range corpus.Exceptions {
 			row := "| `" + exception.Name + "` | " + exception.Rule + " |"
-			assert.True(t, strings.Contains(string(page), row), "docs/api.md has no row that begins %s", row)
+			assert.True(t, strings.Contains(string(page), row), "docs/reference/api.md has no row that begins %s", row)
 		}
 	}
 }

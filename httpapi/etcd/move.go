@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/move"
 )
 
-// The parts of a live move that a program needs. docs/move.md describes the move.
+// The parts of a live move that a program needs. docs/reference/live-migration.md describes the move.
 type (
 	// Main is the client of a Kubernetes cluster's main etcd.
 	Main = mainetcd.Client

@@ -23,7 +23,7 @@ const holdLimit = 5 * time.Second
 var (
 	errNotStarted = status.Error(codes.FailedPrecondition,
 		"the Leases are in the main etcd, and Leasehold does not relay: run `leasehold move start` before kube-apiserver gets its override. "+
-			"If Leasehold has lost its data, restore a backup, or see \"After a restore\" in docs/move.md")
+			"If Leasehold has lost its data, restore a backup, or see \"After a restore\" in docs/reference/live-migration.md")
 	errNoMain = status.Error(codes.FailedPrecondition, "the Leases are in the main etcd, and this node lacks --move-etcd-endpoints")
 )
 

@@ -86,7 +86,7 @@ func (t *Testbed) writeUsers() error {
 	return errors.Join(errs...)
 }
 
-// frontFlags returns the flags of serve that the Front needs. docs/kubernetes.md prescribes those for a kube-apiserver.
+// frontFlags returns the flags of serve that the Front needs. docs/migrate/live-migration.md prescribes those for a kube-apiserver.
 func (t *Testbed) frontFlags() []string {
 	switch {
 	case t.behindKubernetes():

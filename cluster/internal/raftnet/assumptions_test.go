@@ -18,7 +18,7 @@ func TestRaftLibrariesHaveTheReviewedVersions(t *testing.T) {
 	modules, err := os.ReadFile("../../../go.mod")
 	require.NoError(t, err)
 	for _, module := range []string{"github.com/hashicorp/raft v1.8.0", "github.com/hashicorp/raft-wal v0.4.1"} {
-		assert.Contains(t, string(modules), "\t"+module+"\n", "review docs/raft-library.md before changing this version")
+		assert.Contains(t, string(modules), "\t"+module+"\n", "review docs/internals/raft-library.md before changing this version")
 	}
 }
 

@@ -18,7 +18,7 @@ peer certificate, so "leasehold init" is not needed.
 Save the output as ` + staticpod.ManifestFile + `. Use --init on the first host only; the others join through --hosts. The
 command reads and changes nothing, so it can run anywhere, including in the container image.
 
-For a running cluster, continue with "leasehold move --help". See docs/kubeadm.md for all steps. For an aggregated API, use
+For a running cluster, continue with "leasehold move --help". See docs/migrate/kubeadm.md for all steps. For an aggregated API, use
 "leasehold kubernetes manifests" instead.`,
 		Example: `  # Print the Pod for the first host
   leasehold kubernetes manifest --address 10.0.0.1 --init \

@@ -55,7 +55,7 @@ func TestNoGoroutineOutlivesATestThatLeavesHooksInForce(t *testing.T) {
 }
 
 func TestPageShowsTheExample(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/leaseholdtest.md")
+	page, err := os.ReadFile("../../../docs/develop/test-a-controller.md")
 	require.NoError(t, err)
 	example, err := os.ReadFile("example_test.go")
 	require.NoError(t, err)

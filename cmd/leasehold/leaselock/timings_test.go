@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests hold the section Timings of docs/adopting.md against client-go's elector with a single lock.
+// These tests hold the section Timings of docs/develop/leader-election.md against client-go's elector with a single lock.
 
 // advised returns the rows of the page's table: without ReleaseOnCancel, and with it.
 func advised(t *testing.T) (rows []timings) {
@@ -31,7 +31,7 @@ func page(t *testing.T) string {
 	if _, err := os.Stat("../../../Makefile"); err != nil {
 		t.Skip("the module is not in its repository")
 	}
-	text, err := os.ReadFile("../../../docs/adopting.md")
+	text, err := os.ReadFile("../../../docs/develop/leader-election.md")
 	require.NoError(t, err)
 	return string(text)
 }
@@ -114,7 +114,7 @@ func TestAdvisedTimingsGiveNoOverlapAtAnyPhaseOfACut(t *testing.T) {
 	}
 }
 
-// docs/availability.md has measured these three. The lease duration does not matter to a healthy holder.
+// docs/concepts/high-availability.md has measured these three. The lease duration does not matter to a healthy holder.
 func TestAdvisedTimingsKeepAHolderAsLongAsTheDefaults(t *testing.T) {
 	for _, timings := range advised(t) {
 		timings.lease, timings.release = defaults.lease, false

@@ -34,7 +34,7 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 			line("%s", waitForCluster)
 		}
 	case i.kubeadm != "":
-		line("# Leasehold is not started yet. Continue with Prepare in docs/kubernetes.md.")
+		line("# Leasehold is not started yet. Continue with Prepare in docs/migrate/live-migration.md.")
 	default:
 		line("# Wait until the cluster is healthy:")
 		line("%s", waitForCluster)

@@ -64,14 +64,14 @@ func startSystemd(t *testing.T) (run func(script string, args ...string) string)
 func lockInputs(t *testing.T) string {
 	need(t, "cron", "dpkg", "systemctl", "python3")
 	dir := t.TempDir()
-	sh(t, `chmod 755 "$2"; mkdir "$2/etc"; cp -r /etc/pam.d /etc/security /etc/login.defs "$2/etc"; cp "$3"/leasehold_1.2.3_*.deb "$1/docs/lock.md" "$2"`,
+	sh(t, `chmod 755 "$2"; mkdir "$2/etc"; cp -r /etc/pam.d /etc/security /etc/login.defs "$2/etc"; cp "$3"/leasehold_1.2.3_*.deb "$1/docs/develop/distributed-locks.md" "$2"`,
 		repository, dir, twoVersions(t))
 	return dir
 }
 
-// lockBlocks returns the code blocks of a section of docs/lock.md.
+// lockBlocks returns the code blocks of a section of docs/develop/distributed-locks.md.
 func lockBlocks(t *testing.T, heading string) (blocks []string) {
-	_, section, found := strings.Cut(sh(t, "cat /in/lock.md"), "# "+heading+"\n")
+	_, section, found := strings.Cut(sh(t, "cat /in/distributed-locks.md"), "# "+heading+"\n")
 	require.True(t, found, heading)
 	section, _, _ = strings.Cut(section, "\n##")
 	for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(section, -1) {

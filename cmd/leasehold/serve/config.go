@@ -112,7 +112,7 @@ type Config struct {
 	// ShutdownGrace bounds how long a stopping node waits for requests in progress, and for the transfer of its leadership.
 	ShutdownGrace time.Duration
 
-	// FeatureGates switches on what kube-apiserver has behind gates of the same names. See docs/api.md.
+	// FeatureGates switches on what kube-apiserver has behind gates of the same names. See docs/reference/api.md.
 	FeatureGates featureGates
 
 	// LenientMicroTime accepts times in a spec with 0 to 9 fractional digits. Without it they need exactly 6.

@@ -89,7 +89,7 @@ func metricReference(t *testing.T) string {
 		metricTable("The live move", "These need `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
 		metricTable("Files, clocks, backups and the audit log", "Metrics of backups need `--backup-dir`, those of the audit log `--audit-log-path`.",
 			describeMetrics(t, append(saved.Collectors(), &account{}, &identities{}, &trust.Keeper{}, nodemetrics.NewDisk("data", ""), audit.NewLog(nil, nil))...)) +
-		metricTable("Controllers", "The leader runs [coordinated elections](../coordinated-leader-election.md) and deletes [expired Leases](../operations/configure.md#expired-leases).",
+		metricTable("Controllers", "The leader runs [coordinated elections](../develop/coordinated-leader-election.md) and deletes [expired Leases](configuration.md#expired-leases).",
 			describeMetrics(t, coordinated.NewMetrics(), expired.NewMetrics())) +
 		metricTable("The Raft library", fmt.Sprintf("Each appears when the library writes it, and disappears %.0f minutes after the last write.", nodemetrics.RaftKept.Minutes()), nodemetrics.RaftDocs) +
 		metricTable("The balancer", "`leasehold proxy` serves these at `--metrics-listen`.", describeMetrics(t, &proxy.Proxy{}, version.Collector()))

@@ -24,6 +24,7 @@ var fileExample = regexp.MustCompile("(?ms)^```(yaml|csv)\n(.*?)^```$")
 func TestFilesInTheManualAreAccepted(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join("..", "..", "..", "docs", "operations", "*.md"))
 	require.NoError(t, err)
+	pages = append(pages, filepath.Join("..", "..", "..", "docs", "reference", "configuration.md"))
 	seen := make(map[string]bool)
 	for _, page := range pages {
 		text, err := os.ReadFile(page)

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
-// examples are the scenes that run the blocks of docs/lock.md.
+// examples are the scenes that run the blocks of docs/develop/distributed-locks.md.
 var examples = map[string]func(*scene){
 	"ThePagesService": (*scene).service,
 	"ThePagesCronJob": (*scene).cronJob,
@@ -24,7 +24,7 @@ var examples = map[string]func(*scene){
 
 // example returns the first block below a heading, with the scene's directories in place of the system's.
 func (s *scene) example(heading string) string {
-	page, err := os.ReadFile("../../../../docs/lock.md")
+	page, err := os.ReadFile("../../../../docs/develop/distributed-locks.md")
 	require.NoError(s.t, err)
 	block := regexp.MustCompile("(?ms)^#+ " + heading + "$.*?^```\\w*\n(.*?)^```$").FindSubmatch(page)
 	require.NotNil(s.t, block, heading)

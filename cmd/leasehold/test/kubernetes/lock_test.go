@@ -63,14 +63,14 @@ func (e *etcdMembers) leader(t *testing.T) *process {
 	return nil
 }
 
-// lockInAPod gives a service account the role of docs/lock.md, and puts its files where a kubelet does, in a mount namespace.
+// lockInAPod gives a service account the role of docs/develop/distributed-locks.md, and puts its files where a kubelet does, in a mount namespace.
 func lockInAPod(t *testing.T, server *apiserver, authority string) {
 	unshare := []string{"--user", "--map-root-user", "--mount"}
 	if out, err := try(t, "unshare", append(unshare, "/bin/true")...); err != nil {
 		t.Skipf("no mount namespace: %v %s", err, out)
 	}
 	var role rbacv1.Role
-	block := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(readFile(t, "../../../../docs/lock.md"))
+	block := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(readFile(t, "../../../../docs/develop/distributed-locks.md"))
 	require.NoError(t, yaml.UnmarshalStrict([]byte(block[1]), &role))
 	namespace, name, create := server.namespace(t), metav1.ObjectMeta{Name: role.Name}, metav1.CreateOptions{}
 	_, err := server.RbacV1().Roles(namespace).Create(t.Context(), &role, create)

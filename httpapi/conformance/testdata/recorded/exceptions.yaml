@@ -1,4 +1,4 @@
-# Where Leasehold means to answer otherwise than the recorded server, and what it answers instead. docs/api.md has the same list.
+# Where Leasehold means to answer otherwise than the recorded server, and what it answers instead. docs/reference/api.md has the same list.
 
 - name: namespaces-are-implicit
   rule: an object can be created in a namespace that nobody made

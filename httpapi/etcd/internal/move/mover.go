@@ -1,4 +1,4 @@
-// Package move moves a live cluster's Leases from its main etcd to Leasehold and back. docs/move.md has the states and the reasons.
+// Package move moves a live cluster's Leases from its main etcd to Leasehold and back. docs/reference/live-migration.md has the states and the reasons.
 //
 // Two values decide everything: the record in the log (fsm.Move), and the gate in etcd. The leader acts on them alone, so its successor
 // needs nothing from it. A store takes writes only after the other has stopped, and its last write has been copied. A node that wrongly
@@ -254,7 +254,7 @@ func (v *Mover) misfit(p *place, gate mainetcd.Gate) string {
 		return ""
 	}
 	return fmt.Sprintf("the gate in the main etcd is %q, but cluster %s is in phase %s of epoch %d: one of the two stores was restored, "+
-		"or the gate was deleted. If Leasehold was restored, read \"After a restore\" in docs/move.md first. Otherwise %s",
+		"or the gate was deleted. If Leasehold was restored, read \"After a restore\" in docs/reference/live-migration.md first. Otherwise %s",
 		gate, p.cluster, p.Phase, p.Epoch, v.replaceGate(gate, command))
 }
 

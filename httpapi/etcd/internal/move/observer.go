@@ -304,7 +304,7 @@ func directText(seen *observations, cut bool) string {
 	case seen.Alarms[gateAlarm] != "":
 		return text // it may be the one that is right
 	case !cut:
-		return text + `. If Leasehold was restored, read "After a restore" in docs/move.md first. Otherwise stop that kube-apiserver and restore its --etcd-servers-overrides`
+		return text + `. If Leasehold was restored, read "After a restore" in docs/reference/live-migration.md first. Otherwise stop that kube-apiserver and restore its --etcd-servers-overrides`
 	}
 	return text + ". Stop it and restore its --etcd-servers-overrides"
 }

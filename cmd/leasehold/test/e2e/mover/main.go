@@ -1,4 +1,4 @@
-// Command mover is one replica of a controller-runtime operator that moves its lock, with the code of docs/adopting.md. While it leads,
+// Command mover is one replica of a controller-runtime operator that moves its lock, with the code of docs/develop/leader-election.md. While it leads,
 // it prints its name again and again. The module test/kubernetes runs it.
 package main
 

@@ -18,7 +18,7 @@ type steps func(*testing.T, *operator, *witness)
 
 // TestPackage has parts that build on each other, so the first that fails ends it. Chart needs none of the others.
 func TestPackage(t *testing.T) {
-	o := &operator{cluster: startCluster(t, "up"), manual: readPage(t, "kubernetes.md")}
+	o := &operator{cluster: startCluster(t, "up"), manual: readPage(t, "migrate/live-migration.md")}
 	o.installPackage(t)
 	w := startWitness(t, o.cluster)
 	for _, part := range []struct {

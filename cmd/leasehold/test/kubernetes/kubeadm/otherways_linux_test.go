@@ -12,9 +12,9 @@ import (
 // placeInText matches the end of the text before a block of aggregated-api.md.
 var placeInText = regexp.MustCompile(`[Oo]n (host1|each host)[^.]*:$`)
 
-// byBackup follows the way there of move-by-backup.md, and does by commands what the page leaves to an editor.
+// byBackup follows the way there of offline-migration.md, and does by commands what the page leaves to an editor.
 func byBackup(t *testing.T, o *operator, w *witness) {
-	backup := readPage(t, "move-by-backup.md")
+	backup := readPage(t, "migrate/offline-migration.md")
 	o.run(t, "sed -i /^move-etcd-/d /etc/leasehold/serve.yaml; systemctl start leasehold-etcd-proxy", hosts...)
 	o.run(t, backup.block(t, "trial.backup"), 1)
 	o.run(t, backup.block(t, "not empty"), hosts...)
@@ -32,7 +32,7 @@ func byBackup(t *testing.T, o *operator, w *witness) {
 }
 
 func backByBackup(t *testing.T, o *operator, _ *witness) {
-	backup := readPage(t, "move-by-backup.md")
+	backup := readPage(t, "migrate/offline-migration.md")
 	o.stopAPIServers(t, backup)
 	o.run(t, backup.block(t, "to-etcd back.backup"), 1)
 	o.run(t, backup.block(t, "systemctl disable"), hosts...)
@@ -62,7 +62,7 @@ func (o *operator) startAPIServers(t *testing.T, edit string) {
 func aggregated(t *testing.T, o *operator, _ *witness) {
 	o.run(t, "sed -i '/^etcd-/d; /^move-etcd-/d' /etc/leasehold/serve.yaml", hosts...)
 	follow := func(heading string) {
-		section := readPage(t, "aggregated-api.md").section(t, heading)
+		section := readPage(t, "migrate/aggregated-api.md").section(t, heading)
 		before := action.Split(string(section), -1)
 		for i, block := range section.actions() {
 			place := placeInText.FindStringSubmatch(strings.Join(strings.Fields(before[i]), " "))

@@ -21,7 +21,7 @@ const (
 	process = "pgrep -f '^/leasehold serve'"
 )
 
-// podTest follows docs/kubeadm.md. Its witness and contest begin with Kubernetes.
+// podTest follows docs/migrate/kubeadm.md. Its witness and contest begin with Kubernetes.
 type podTest struct {
 	*operator
 	witness *witness
@@ -34,7 +34,7 @@ type podPart struct {
 }
 
 func startPodTest(t *testing.T, verb string, args ...string) *podTest {
-	p := &podTest{operator: &operator{cluster: startCluster(t, verb, args...), manual: readPage(t, "kubeadm.md")}}
+	p := &podTest{operator: &operator{cluster: startCluster(t, verb, args...), manual: readPage(t, "migrate/kubeadm.md")}}
 	archive := p.shared("leasehold-" + version.Number + ".tar")
 	require.NoError(t, os.RemoveAll(archive))
 	buildImage(t, archive, staticpod.Default().Image)
