@@ -7,15 +7,13 @@ import (
 
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/fleet"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 )
 
 // measure computes the figures of a run. It measures durations only for faults that overlap no other, so that each has one cause.
 func measure(spec *Spec, h *history.History, verdict check.Report) ledger.Figures {
 	f := make(ledger.Figures)
-	if spec.holds() {
-		return f // its figures are the report's table of losses
-	}
 	var failovers []float64
 	for i := range h.Windows {
 		w := &h.Windows[i]
@@ -55,6 +53,21 @@ func measure(spec *Spec, h *history.History, verdict check.Report) ledger.Figure
 		f[ledger.Overlaps] = float64(broken(verdict, "E1", "E2"))
 		byMinority, byMajority := holdersLost(spec, h)
 		f[ledger.HoldersLost], f[ledger.HoldersCut] = float64(byMinority), float64(byMajority)
+	}
+	return f
+}
+
+// measureHolders computes the figures of a run of the workload holders. A run with etcd as the store shows nothing about Leasehold.
+func measureHolders(spec *Spec, h *history.History, verdict check.Report, turns []fleet.Turn) ledger.Figures {
+	if spec.Holders.Store == storeEtcd {
+		return ledger.Figures{}
+	}
+	f := ledger.Figures{ledger.HolderHours: time.Duration(h.End).Hours(), ledger.HoldersLost: float64(broken(verdict, "H1"))}
+	for _, t := range turns {
+		if !t.Outage {
+			f[ledger.FleetHosts] = float64(spec.Holders.Hosts)
+			f[ledger.FleetExpired] += float64(t.Expired)
+		}
 	}
 	return f
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/fleet"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 )
 
@@ -158,4 +159,17 @@ func TestAHolderThatNobodyDisturbedAndLostItsLeaseIsCounted(t *testing.T) {
 	assert.Equal(t, 1.0, f[ledger.HoldersLost])
 	assert.NotContains(t, measure(&Spec{Nodes: 3}, &history.History{Tenures: []history.Event{elected}, Standings: h.Standings}, check.Report{}), ledger.ElectorHours)
 	assert.Equal(t, 300.0, measure(&Spec{Nodes: 3, Workloads: []string{"election"}, Clients: 300}, h, check.Report{})[ledger.Electors])
+}
+
+func TestFiguresOfHoldersCountOnlyWhatLeaseholdPromises(t *testing.T) {
+	h := &history.History{End: at(1800)}
+	verdict := check.Report{Results: []check.Result{{Findings: []check.Finding{
+		{Guarantee: "H1", Verdict: check.Broken}, {Guarantee: "H1", Verdict: check.Invalid},
+	}}}}
+	turns := []fleet.Turn{{Counts: fleet.Counts{Expired: 2}}, {Outage: true, Counts: fleet.Counts{Expired: 400}}}
+
+	assert.Equal(t, ledger.Figures{ledger.HolderHours: 0.5, ledger.HoldersLost: 1}, measureHolders(&Spec{}, h, verdict, nil))
+	assert.Equal(t, ledger.Figures{ledger.HolderHours: 0.5, ledger.HoldersLost: 0, ledger.FleetHosts: 450, ledger.FleetExpired: 2},
+		measureHolders(&Spec{Holders: Holders{Hosts: 450}}, h, check.Report{}, turns))
+	assert.Empty(t, measureHolders(&Spec{Holders: Holders{Store: storeEtcd}}, h, verdict, nil))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/history"
 	"github.com/leasehold/leasehold/jepsen/internal/fleet"
+	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
 	"github.com/leasehold/leasehold/jepsen/report"
 	"github.com/leasehold/leasehold/jepsen/workload"
@@ -76,10 +77,13 @@ func Rejudge(dir string) (Outcome, error) {
 // judgeHistory judges a history with all checkers, and writes the report into the run's folder.
 func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, error) {
 	var verdict check.Report
+	var figures ledger.Figures
 	if spec.holds() {
 		verdict = check.JudgeHolders(h, spec.holdersOptions(f))
+		figures = measureHolders(&spec, h, verdict, f.Fleet)
 	} else {
 		verdict = check.Judge(h, spec.checkOptions(f))
+		figures = measure(&spec, h, verdict)
 	}
 	if spec.Holders.Hosts > 0 {
 		verdict.Results = append(verdict.Results, fleet.Judge(f.Fleet))
@@ -89,7 +93,6 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 		return Outcome{Dir: dir}, err
 	}
 	verdict.Results = append(verdict.Results, logs)
-	figures := measure(&spec, h, verdict)
 	if spec.locks() {
 		more, err := addLocks(&verdict, dir, &spec, h)
 		if err != nil {

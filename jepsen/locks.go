@@ -68,6 +68,6 @@ func addLocks(verdict *check.Report, dir string, spec *Spec, h *history.History)
 	for cause, n := range j.HandOvers {
 		verdict.Counts["hand-overs."+cause] = n
 	}
-	return ledger.Figures{"hand-overs of locks": float64(j.Total), "hand-overs that were not clean": float64(j.Total - j.HandOvers["clean"]),
-		"commands that overlapped": float64(j.Overlaps)}, nil
+	return ledger.Figures{ledger.LockHandOvers: float64(j.Total), "hand-overs that were not clean": float64(j.Total - j.HandOvers["clean"]),
+		ledger.LockOverlaps: float64(j.Overlaps)}, nil
 }

@@ -24,6 +24,11 @@ const (
 	Overlaps       = "times with two holders"
 	HoldersLost    = "holders that lost their lease by a fault of a minority"
 	HoldersCut     = "holders that lost their lease by faults of a majority"
+	HolderHours    = "hours of electors without rivals, under faults and floods"
+	FleetHosts     = "hosts of the largest fleet"
+	FleetExpired   = "Leases of a fleet that expired while a majority ran"
+	LockHandOvers  = "hand-overs of locks"
+	LockOverlaps   = "commands that overlapped"
 	BugsCaught     = "seeded bugs caught"
 	BugsMissed     = "seeded bugs missed"
 	CoreSeeds      = "seeds of the simulator, trials of the core" // consecutive, from the entry's Seed on

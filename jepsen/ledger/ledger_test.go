@@ -173,6 +173,19 @@ func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
 	assert.NotContains(t, page, ledger.LostWrites, "no run measured it")
 }
 
+func TestThePageShowsHoldersFleetsAndLocks(t *testing.T) {
+	page := string(ledger.Render([]ledger.Entry{
+		with(ledger.Run, 1, ledger.Figures{ledger.HolderHours: 1, ledger.FleetHosts: 450, ledger.FleetExpired: 0}),
+		with(ledger.Run, 1, ledger.Figures{ledger.HolderHours: 0.5, ledger.FleetHosts: 300, ledger.FleetExpired: 0}),
+		with(ledger.Run, 1, ledger.Figures{ledger.LockHandOvers: 70, ledger.LockOverlaps: 0}),
+	}))
+	for figure, value := range map[string]string{
+		ledger.HolderHours: "1.5", ledger.FleetHosts: "450", ledger.FleetExpired: "0", ledger.LockHandOvers: "70", ledger.LockOverlaps: "0",
+	} {
+		assert.Contains(t, page, "| "+figure+" | "+value+" |")
+	}
+}
+
 func TestASeedCountsOnce(t *testing.T) {
 	seeds := func(first uint64, n float64) ledger.Entry {
 		e := with(ledger.Sim, first, ledger.Figures{ledger.CoreSeeds: n})
