@@ -362,7 +362,7 @@ func TestANodeWhoseFlagsAreAheadOfARollingMoveSaysWhatHelps(t *testing.T) {
 	ports, final := v.ports("a", "b", "c")
 	require.NoError(t, errors.Join(ports["b"].Close(), ports["c"].Close()))
 	v.open("a", ports["a"], final)
-	v.awaitNotReady("a", "must list where the members run now")
+	v.awaitNotReady("a", "must list their current addresses")
 	v.close("a")
 	v.reopen(map[string]string{"a": final["a"], "b": addresses["b"], "c": addresses["c"]}, "a")
 	v.awaitReady("a")

@@ -78,7 +78,7 @@ func (n *Node) stopRaft() error {
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {
-		return errors.New("raft has not stopped: a store call hangs")
+		return errors.New("raft has not stopped: a disk operation is not returning")
 	}
 	return nil
 }

@@ -139,9 +139,9 @@ func (c *Config) Validate() error {
 		require(present, "node %q is not among the initial members", c.ID)
 	}
 	if lowest := lowestID(c.Initial); c.Seed != nil && lowest == "" {
-		require(false, "a restored state begins a new cluster, so the initial members must be given")
+		require(false, "restored data starts a new cluster, so the initial members are required")
 	} else if c.Seed != nil && lowest != c.ID {
-		require(false, "only %q forms the cluster, so %q cannot begin it with a restored state", lowest, c.ID)
+		require(false, "only %q forms the cluster, so %q cannot start it from restored data", lowest, c.ID)
 	}
 	if c.Transport != nil {
 		local := string(c.Transport.LocalAddr())

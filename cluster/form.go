@@ -174,7 +174,7 @@ func (n *Node) survey(ctx context.Context) (incarnations map[string]string, admi
 			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet; if this persists, start this node with --join to become a member; "+
 				"a new cluster can form only if %s also starts with a new, empty data directory", id, id)
 		case len(a.id.Initial) > 0 && !slices.Equal(a.id.Initial, n.config.initialIDs()):
-			err = fmt.Errorf("%s was started to form a cluster of %s, this node one of %s: give all the same --initial-cluster",
+			err = fmt.Errorf("%s was started with the members %s, but this node with %s: set the same --initial-cluster on all nodes",
 				id, strings.Join(a.id.Initial, ", "), strings.Join(n.config.initialIDs(), ", "))
 		default:
 			incarnations[id] = a.id.Incarnation

@@ -74,10 +74,10 @@ func TestDifferentInitialMembersFormNothing(t *testing.T) {
 	for number, other := range map[int]int{1: 2, 2: 3} {
 		c.Eventually(func() error {
 			err := c.Node(number).Ready()
-			if err == nil || !strings.Contains(err.Error(), "give all the same --initial-cluster") {
+			if err == nil || !strings.Contains(err.Error(), "set the same --initial-cluster on all nodes") {
 				return fmt.Errorf("node-%d: %w", number, err)
 			}
-			assert.ErrorContains(t, err, fmt.Sprintf("node-%d was started to form a cluster of", other))
+			assert.ErrorContains(t, err, fmt.Sprintf("node-%d was started with the members", other))
 			return nil
 		})
 	}

@@ -41,7 +41,7 @@ func TestALivingClusterOutlivesARestoreOfOneOfItsMembers(t *testing.T) {
 	for told := false; !told; {
 		select {
 		case message := <-warned:
-			told = message == "another member begins a new cluster with a restored state"
+			told = message == "another member is starting a new cluster from restored data"
 		case <-v.nodes["b"].Removed():
 			require.FailNow(t, "it gave up its cluster", "%v", v.nodes["b"].RemovedBy())
 		case <-time.After(clustertest.Patience):

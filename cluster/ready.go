@@ -65,7 +65,7 @@ func (n *Node) Serving() <-chan struct{} {
 
 const (
 	nowReady = "ready"
-	notReady = "not ready: clients are sent to other nodes until this one reaches a majority; see that the others run and can be reached"
+	notReady = "not ready: clients are sent to other nodes until this one reaches a majority; check that the other nodes are running and reachable"
 )
 
 // run keeps the readiness up to date until ctx ends, and logs when it changes.

@@ -93,5 +93,5 @@ func (a *addresses) stranded() error {
 	if !a.placement.Relocated || len(a.shown) > 0 {
 		return nil
 	}
-	return errors.New("no member responds, and this node ignores the addresses from before its move: --initial-cluster must list where the members run now")
+	return errors.New("no member responds, and this node has a new address, so it ignores the members' former ones: --initial-cluster must list their current addresses")
 }

@@ -52,7 +52,7 @@ func (n *Node) watchMembership(ctx context.Context) {
 		case err == nil:
 		case errors.Is(err, errFormer): // no reason to end: a majority of this node's cluster may come back
 			if !warned {
-				n.logger.Warn("another member begins a new cluster with a restored state", "reason", err)
+				n.logger.Warn("another member is starting a new cluster from restored data", "reason", err)
 			}
 			warned = true
 		default:

@@ -49,7 +49,7 @@ func newLimits(c *Config) *limits {
 	l := &limits{
 		wait: min(c.QueueWait, c.Deadline/2), maxPaused: int64(c.MaxInFlight),
 		report: share.NewReport(prometheus.CounterOpts{
-			Name: "leasehold_held_back_total", Help: "Requests and watches that were refused or ended because their user wanted more than its share, by limit.",
+			Name: "leasehold_held_back_total", Help: "Requests and watches that were rejected or terminated because their user exceeded its fair share, by limit.",
 		}, c.Logger),
 	}
 	pool := func(config share.Config) *share.Pool { return share.NewPool(config, l.report) }

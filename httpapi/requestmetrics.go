@@ -49,22 +49,22 @@ func newRequestMetrics() *requestMetrics {
 		}, append([]string{"code", "dry_run"}, requestLabels...)),
 		terminated: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "apiserver_request_terminations_total",
-			Help: "Requests that the server ended to protect itself: too many at once (429), or not done in time (504).",
+			Help: "Requests that the server terminated to protect itself: too many at once (429), or timed out (504).",
 		}, append([]string{"code"}, requestLabels...)),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "apiserver_request_duration_seconds",
-			Help:    "Time from a request's arrival to the last byte of its answer, in seconds; watches are left out.",
+			Help:    "Request latency, from arrival to the last byte of the response, in seconds; watches are excluded.",
 			Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
 		}, append([]string{"code", "dry_run"}, requestLabels...)),
 		sli: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "apiserver_request_sli_duration_seconds",
-			Help: "Time from a request's arrival to the last byte of its answer, in seconds, for service level indicators; watches and dry runs are left out.",
+			Help: "Request latency for service level indicators, from arrival to the last byte of the response, in seconds; watches and dry runs are excluded.",
 			// The same as kube-apiserver's: rules select single buckets by their bounds.
 			Buckets: []float64{0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60},
 		}, requestLabels),
 		size: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "apiserver_response_sizes",
-			Help:    "Size of answers in bytes.",
+			Help:    "Size of responses in bytes.",
 			Buckets: prometheus.ExponentialBuckets(1000, 10, 7),
 		}, requestLabels),
 	}

@@ -19,7 +19,7 @@ var ErrMoved error = movedError{}
 type movedError struct{}
 
 func (movedError) Error() string {
-	return "the Leases are in the Kubernetes cluster's etcd during this part of a move: ask kube-apiserver, or see `leasehold move status`"
+	return "the Leases are in the Kubernetes cluster's etcd during this phase of the migration: use kube-apiserver, or see `leasehold move status`"
 }
 
 func (movedError) Unwrap() error { return cluster.ErrUnavailable }

@@ -29,23 +29,23 @@ type runFlags struct {
 func (f *runFlags) add(c *cobra.Command) {
 	s := &f.spec
 	flags := c.Flags()
-	flags.DurationVar(&s.Duration, "time-limit", time.Minute, "how long clients work under faults; healing and judging come after it")
+	flags.DurationVar(&s.Duration, "time-limit", time.Minute, "how long clients run under faults, before the faults are healed and the history is checked")
 	flags.DurationVar(&s.Interval, "interval", 5*time.Second, "how long a fault lasts on average")
 	flags.Float64Var(&s.Overlap, "overlap", 2, "how many faults are active at once, on average")
 	flags.StringVar(&s.Protocol, "protocol", "http", "how clients reach Leases: http (the Lease API) or etcd (the etcd port, with the calls of a kube-apiserver)")
 	flags.IntVar(&s.Nodes, "nodes", 3, "size of the cluster")
-	flags.Float64Var(&s.Rate, "rate", 500, "operations a second over all clients")
+	flags.Float64Var(&s.Rate, "rate", 500, "operations per second across all clients")
 	flags.IntVar(&s.Clients, "clients", 30, "number of concurrent clients")
 	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "electors use client-go's default timing (15 s, 10 s, 2 s) instead of a faster one (9 s, 5 s, 1 s)")
 	flags.Uint64Var(&s.Seed, "seed", 1, "seed of all random choices")
 	flags.StringVar(&s.Mode, "mode", "auto", "where nodes run: root (network namespaces, a disk for each), userns (the same without root and disks), proxy (anywhere), auto (the first of them that this machine allows)")
-	flags.StringVar(&s.Former, "former-bin", "", "the binary of an earlier version of the server, which all nodes begin with: for the fault upgrade")
-	flags.StringVar(&s.Binary, "bin", "", "the server's binary (default leasehold beside this program)")
+	flags.StringVar(&s.Former, "former-bin", "", "server binary of an earlier version that all nodes start with, for the upgrade fault")
+	flags.StringVar(&s.Binary, "bin", "", "server binary (default leasehold in the same directory as jepsen)")
 	flags.StringArrayVar(&s.Flags, "serve-flag", nil, "extra flag for each node, such as --snapshot-bytes=1048576; may be repeated")
 	flags.StringArrayVar(&s.Env, "env", nil, "extra NAME=VALUE in each node's environment; may be repeated")
-	flags.DurationVar(&s.RoundTrip, "round-trip", 0, "round trip between any two nodes, as between distant sites")
+	flags.DurationVar(&s.RoundTrip, "round-trip", 0, "round-trip latency between any two nodes, to simulate distant sites")
 	flags.StringVar(&f.store, "out", "store", "directory that holds a folder for each run")
-	flags.StringVar(&f.ledger, "ledger", "", "ledger.jsonl to which the run is added; its page LEDGER.md is made beside it")
+	flags.StringVar(&f.ledger, "ledger", "", "ledger.jsonl to which the run is added; LEDGER.md is generated in the same directory")
 	flags.BoolVar(&f.keep, "keep-data", false, "keep the nodes' data of a run that passed")
 	flags.BoolVar(&f.debug, "debug", false, "log what the harness does")
 }
@@ -53,9 +53,9 @@ func (f *runFlags) add(c *cobra.Command) {
 // addRemote adds the flags for a cluster that this program does not start.
 func (f *runFlags) addRemote(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringSliceVar(&f.remote.URLs, "url", nil, "drive the cluster at these URLs, one for each node, instead of starting one; its nodes get no faults")
+	flags.StringSliceVar(&f.remote.URLs, "url", nil, "test the cluster at these URLs, one for each node, instead of starting one; no faults are injected into its nodes")
 	flags.StringVar(&f.token, "token-file", "", "file with the bearer token for --url (or JEPSEN_TOKEN)")
-	flags.StringVar(&f.remote.CAFile, "ca-file", "", "authorities of the certificates of --url, PEM (default the system's)")
+	flags.StringVar(&f.remote.CAFile, "ca-file", "", "PEM file with the CAs of the certificates of --url (default the system's CAs)")
 	flags.BoolVar(&f.remote.Insecure, "insecure-skip-tls-verify", false, "accept any certificate from --url")
 }
 
@@ -72,7 +72,7 @@ func (f *runFlags) complete(server string) (err error) {
 		f.spec.Remote = &f.remote
 		f.spec.Nodes = len(f.remote.URLs)
 		if f.spec.Binary != "" || f.spec.Former != "" || f.ledger != "" {
-			return errors.New("--bin, --former-bin and --ledger are for clusters that are started here, not for --url")
+			return errors.New("--bin, --former-bin and --ledger cannot be used with --url")
 		}
 		return nil
 	}
@@ -110,7 +110,7 @@ func beside(name string) (string, error) {
 	}
 	path := filepath.Join(filepath.Dir(self), name)
 	if _, err := os.Stat(path); err != nil {
-		return "", fmt.Errorf("no server binary: %w (make build puts it there; or name one with --bin)", err)
+		return "", fmt.Errorf("no server binary: %w (run make build, or specify one with --bin)", err)
 	}
 	return path, nil
 }

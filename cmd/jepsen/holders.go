@@ -17,13 +17,13 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	h, flags := &f.spec.Holders, c.Flags()
 	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for holders: the electors use this kube-apiserver binary, which keeps its Leases in the nodes; needs --etcd")
 	flags.StringVar(&h.Etcd, "etcd", "", "for holders: the binary of kube-apiserver's main etcd, and of the members of --lease-store etcd")
-	flags.StringVar(&h.Store, "lease-store", "", "for holders: what the nodes behind --kube-apiserver are, leasehold or etcd (default leasehold)")
+	flags.StringVar(&h.Store, "lease-store", "", "for holders: the Lease store behind --kube-apiserver, leasehold or etcd (default leasehold)")
 	flags.StringVar(&h.HAProxy, "haproxy", "", "for holders with --lease-store etcd: kube-apiserver reaches the members through this HAProxy binary, with health checks")
 	flags.IntVar(&h.Hosts, "hosts", 0, "for holders: also run this many hosts, each with its own certificate, connection and 40 s Lease, on other CPUs than the servers")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
 	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for holders: the percentage of packets that a lossy node loses (default 10 to 30, drawn for each fault)")
-	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the most that the fault flood-creates stores; each node needs several times as much memory")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the maximum size that the flood-creates fault stores; each node needs several times as much memory")
 }
 
 // completeHolders sets the defaults of the workload holders, and finds its programs.
@@ -59,7 +59,7 @@ func (f *runFlags) completeHolders(c *cobra.Command) (err error) {
 func floodCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    jepsen.FloodCommand,
-		Short:  "Be the flooding user of a run",
+		Short:  "Run the flooding client of a run",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -75,7 +75,7 @@ func floodCommand() *cobra.Command {
 func fleetCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    jepsen.FleetCommand,
-		Short:  "Be the hosts of a run",
+		Short:  "Run the simulated hosts of a run",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

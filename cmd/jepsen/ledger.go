@@ -17,7 +17,7 @@ func ledgerCommand() *cobra.Command {
 	var dir, store string
 	command := &cobra.Command{
 		Use:   "ledger",
-		Short: "Generate the ledger's page, or verify the ledger",
+		Short: "Generate LEDGER.md, or verify the ledger",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !verify && force {
@@ -34,9 +34,9 @@ func ledgerCommand() *cobra.Command {
 			return nil
 		},
 	}
-	command.Flags().BoolVar(&verify, "verify", false, "check that the lines are valid, the page is current and the histories in the store are unchanged")
+	command.Flags().BoolVar(&verify, "verify", false, "check that the lines are valid, LEDGER.md is current and the histories in the store are unchanged")
 	command.Flags().BoolVar(&force, "force", false, "replace LEDGER.md even if jepsen did not generate it")
-	command.Flags().StringVar(&dir, "dir", "jepsen", "where ledger.jsonl and LEDGER.md are")
+	command.Flags().StringVar(&dir, "dir", "jepsen", "directory that contains ledger.jsonl and LEDGER.md")
 	command.Flags().StringVar(&store, "store", "store", "directory that holds a folder for each run")
 	return command
 }

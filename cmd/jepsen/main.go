@@ -59,10 +59,10 @@ func exitCode(err error) int {
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "jepsen",
-		Short: "Break a cluster of Leases, and judge what its clients saw",
-		Long: `Break a cluster of Leases, and judge what its clients saw.
+		Short: "Inject faults into a Leasehold cluster, and check what its clients saw",
+		Long: `Inject faults into a Leasehold cluster, and check what its clients saw.
 
-Exit codes: 0 pass, 1 a guarantee was broken, 2 unknown, 3 the run shows nothing, 4 the command could not do its work.`,
+Exit codes: 0 pass, 1 a guarantee was violated, 2 unknown, 3 the run is invalid and proves nothing, 4 the command failed.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

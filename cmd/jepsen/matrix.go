@@ -20,7 +20,7 @@ func matrixCommand() *cobra.Command {
 	m := jepsen.Matrix{}
 	command := &cobra.Command{
 		Use:   "matrix",
-		Short: "Run workloads times faults, alone and in pairs, on clusters of several sizes, until the budget is used up",
+		Short: "Run combinations of workloads, faults, pairs of faults and cluster sizes for a given time",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.complete("leasehold"); err != nil {
@@ -43,12 +43,12 @@ func matrixCommand() *cobra.Command {
 	}
 	f.add(command)
 	flags := command.Flags()
-	flags.DurationVar(&m.Budget, "budget", 2*time.Hour, "how long to go on")
-	flags.BoolVar(&keepGoing, "keep-going", false, "go on after a run that broke a guarantee or could not be judged")
-	flags.StringSliceVar(&m.Workloads, "workload", jepsen.Workloads(), "workloads to take in turn")
-	flags.StringSliceVar(&m.Singles, "nemesis", nil, "kinds of faults to take in turn (default all)")
-	flags.StringSliceVar(&m.Pairs, "pair", nil, "pairs to take in turn, as kind+kind (default the usual ones)")
-	flags.IntSliceVar(&m.Sizes, "sizes", []int{3, 5}, "sizes of clusters to take in turn")
+	flags.DurationVar(&m.Budget, "budget", 2*time.Hour, "how long to keep starting runs")
+	flags.BoolVar(&keepGoing, "keep-going", false, "continue after a run that violated a guarantee or could not be checked")
+	flags.StringSliceVar(&m.Workloads, "workload", jepsen.Workloads(), "workloads to cycle through")
+	flags.StringSliceVar(&m.Singles, "nemesis", nil, "kinds of faults to cycle through (default all)")
+	flags.StringSliceVar(&m.Pairs, "pair", nil, "pairs of faults to cycle through, as kind+kind (default a built-in list)")
+	flags.IntSliceVar(&m.Sizes, "sizes", []int{3, 5}, "cluster sizes to cycle through")
 	return command
 }
 

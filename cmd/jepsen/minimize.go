@@ -14,7 +14,7 @@ func minimizeCommand() *cobra.Command {
 	var tries int
 	command := &cobra.Command{
 		Use:   "minimize FOLDER",
-		Short: "Repeat a run that broke a guarantee with fewer and fewer faults and clients",
+		Short: "Reduce a run that violated a guarantee to fewer faults and clients",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spec, err := jepsen.ReadSpec(args[0])
@@ -38,7 +38,7 @@ func minimizeCommand() *cobra.Command {
 			return printOutcome(cmd, m.Outcome)
 		},
 	}
-	command.Flags().IntVar(&tries, "tries", 3, "how often a smaller run is tried before it counts as one that breaks nothing")
+	command.Flags().IntVar(&tries, "tries", 3, "number of attempts before a smaller run counts as passing")
 	command.Flags().StringVar(&f.token, "token-file", "", "file with the bearer token, if the run was of a cluster at --url (or JEPSEN_TOKEN)")
 	command.Flags().StringVar(&f.store, "out", "store", "directory that holds a folder for each run")
 	return command

@@ -19,7 +19,7 @@ func runCommand() *cobra.Command {
 	var f runFlags
 	command := &cobra.Command{
 		Use:   "run",
-		Short: "Run a cluster under faults and judge it",
+		Short: "Run a cluster under faults and check its history",
 		Example: `  jepsen run --workload mixed --nemesis kill,partition,pause --time-limit 60s
   jepsen run --workload register --pair pause-leader+partition-one-way --seed 7
   jepsen run --protocol etcd --nemesis kill,partition,pause

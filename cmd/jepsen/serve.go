@@ -24,6 +24,6 @@ func serveCommand() *cobra.Command {
 			})
 		},
 	}
-	command.Flags().StringVar(&listen, "listen", "127.0.0.1:8750", "host:port; without authentication, so better loopback")
+	command.Flags().StringVar(&listen, "listen", "127.0.0.1:8750", "host:port to listen on; there is no authentication, so use a loopback address")
 	return command
 }

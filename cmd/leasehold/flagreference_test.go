@@ -35,10 +35,11 @@ func TestFlagReference(t *testing.T) {
 func flagReference(t *testing.T) string {
 	t.Helper()
 	var page strings.Builder
-	page.WriteString(`# Flags
+	page.WriteString(`# Commands and flags
 
 <!-- Generated from the code by: go test ./cmd/leasehold -run TestFlagReference -update -->
 
+This page lists every command of the leasehold binary, with its flags. For explanations and examples, run a command with --help.
 ` + "`leasehold serve` also reads its flags from [environment variables and a YAML file](configuration.md#flags-variables-and-yaml).\n")
 	describeCommands(&page, rootCommand())
 	return page.String()
@@ -55,7 +56,7 @@ func describeCommands(page *strings.Builder, parent *cobra.Command) {
 			fmt.Fprintf(page, "\n    %s %s\n", parent.CommandPath(), command.Use)
 		}
 		if command.HasAvailableLocalFlags() {
-			page.WriteString("\n| flag | default | meaning |\n|---|---|---|\n")
+			page.WriteString("\n| Flag | Default | Description |\n|---|---|---|\n")
 		}
 		command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			if flag.Hidden {
@@ -69,7 +70,7 @@ func describeCommands(page *strings.Builder, parent *cobra.Command) {
 			fmt.Fprintf(page, "| %s | %s | %s |\n", name, cellEscaper.Replace(value), cellEscaper.Replace(meaning))
 		})
 		if command.HasAvailableInheritedFlags() {
-			fmt.Fprintf(page, "\nThe flags of `%s` apply too.\n", parent.CommandPath())
+			fmt.Fprintf(page, "\nThe flags of `%s` also apply.\n", parent.CommandPath())
 		}
 		describeCommands(page, command)
 	}

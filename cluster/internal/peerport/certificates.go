@@ -62,7 +62,7 @@ func (m mutualTLS) Client(ctx context.Context, raw net.Conn, offered []string, v
 	})
 	err := conn.HandshakeContext(ctx)
 	if err != nil && strings.Contains(err.Error(), "no application protocol") { // crypto/tls has no error value for it
-		err = fmt.Errorf("%w: is that the node's --peer-listen, and not its API?", err)
+		err = fmt.Errorf("%w: check that this is the node's peer port (--peer-listen), not its API port", err)
 	}
 	return conn, err
 }

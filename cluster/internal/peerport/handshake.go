@@ -29,7 +29,7 @@ type Handshaker interface {
 func (p *Port) verifyCaller(protocol string, names []string) (string, error) {
 	switch protocol {
 	case "":
-		return "", errors.New("peer asks for no protocol")
+		return "", errors.New("the peer did not request a protocol")
 	case protocolJoin:
 		return "", accepts(names, "")
 	}

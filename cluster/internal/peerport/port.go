@@ -179,7 +179,7 @@ func (p *Port) dialAt(ctx context.Context, left int, address, id, protocol strin
 	}
 	conn, err = p.config.Handshaker.Client(ctx, raw, append([]string{protocol}, marks...), func(negotiated string, presented []string) error {
 		if negotiated != protocol {
-			return fmt.Errorf("peer does not speak %s", protocol)
+			return fmt.Errorf("the peer does not support the protocol %s", protocol)
 		}
 		names = presented
 		return accepts(names, id)
@@ -200,14 +200,14 @@ func (p *Port) listen() {
 			return
 		}
 	}
-	refused := quietlog.NewRefusals(p.config.Logger, "refused peer connection")
+	refused := quietlog.NewRefusals(p.config.Logger, "rejected a peer connection")
 	for {
 		raw, err := p.config.Listener.Accept()
 		if err != nil {
 			if p.ctx.Err() != nil {
 				return
 			}
-			p.config.Logger.Error("accept peer connection", "error", err)
+			p.config.Logger.Error("failed to accept a peer connection", "error", err)
 			select {
 			case <-time.After(100 * time.Millisecond): // such as too many open files: passes, but not at once
 			case <-p.ctx.Done():
@@ -260,7 +260,7 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 		case p.join <- joinConn{conn, names}:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("this node accepts no %s connections now: %w", protocol, ctx.Err())
+			return fmt.Errorf("this node is not accepting %s connections: %w", protocol, ctx.Err())
 		}
 	}
 	consumer := p.raft
@@ -273,6 +273,6 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 	case consumer <- peerConn{conn, id}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("this node accepts no %s connections now: %w", protocol, ctx.Err())
+		return fmt.Errorf("this node is not accepting %s connections: %w", protocol, ctx.Err())
 	}
 }

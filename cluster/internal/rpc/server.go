@@ -76,7 +76,7 @@ func (s *Server) serve(conn net.Conn) {
 	reader := bufio.NewReaderSize(conn, 64<<10)
 	peer, err := s.greet(conn, reader)
 	if err != nil {
-		s.logger.Debug("refused a connection", "from", conn.RemoteAddr(), "error", err)
+		s.logger.Debug("rejected a connection", "from", conn.RemoteAddr(), "error", err)
 		return
 	}
 	w := newWire()

@@ -13,21 +13,21 @@ import (
 
 var (
 	upMetric = prometheus.NewDesc("leasehold_proxy_backend_up",
-		"Whether the node says that it is ready, and so gets connections.", []string{"backend"}, nil)
+		"Whether the node reports that it is ready, and so receives connections.", []string{"backend"}, nil)
 	successMetric = prometheus.NewDesc("leasehold_proxy_backend_last_success_timestamp_seconds",
-		"When the node last said that it is ready; 0 for never.", []string{"backend"}, nil)
+		"When the node last reported that it is ready, in seconds since 1970; 0 if it never has.", []string{"backend"}, nil)
 	openMetric = prometheus.NewDesc("leasehold_proxy_connections",
 		"Client connections that are open to the node.", []string{"backend"}, nil)
 	takenMetric = prometheus.NewDesc("leasehold_proxy_connections_total",
-		"Client connections to the node so far.", []string{"backend"}, nil)
+		"Client connections forwarded to the node.", []string{"backend"}, nil)
 	handshakesMetric = prometheus.NewDesc("leasehold_proxy_handshakes_failed_total",
-		"Client connections to the node that ended before their TLS handshake had succeeded.", []string{"backend"}, nil)
+		"Client connections to the node that closed before their TLS handshake succeeded.", []string{"backend"}, nil)
 	failedMetric = prometheus.NewDesc("leasehold_proxy_connections_failed_total",
 		"Client connections that were closed because no node was ready.", nil, nil)
 	limitMetric = prometheus.NewDesc("leasehold_proxy_connections_limit",
-		"Client connections that the balancer takes: --max-connections, or less by the limit on open files.", nil, nil)
+		"Maximum client connections: --max-connections, or fewer if the open file limit is too low.", nil, nil)
 	fullMetric = prometheus.NewDesc("leasehold_proxy_connections_over_limit_total",
-		"Client connections that found the balancer full.", nil, nil)
+		"Client connections that arrived while the load balancer was at its limit.", nil, nil)
 	evictedMetric = prometheus.NewDesc("leasehold_proxy_connections_evicted_total",
 		"Client connections that were closed to make room for new ones.", nil, nil)
 )

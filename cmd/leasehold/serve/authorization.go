@@ -92,7 +92,7 @@ func parseKubeconfig(file reload.File) (*rest.Config, error) {
 const failureTold = time.Minute
 
 var reviewsTotal = prometheus.NewDesc("leasehold_authorization_reviews_total",
-	"Questions about rights that the cache could not answer, by result: answered by the cluster of --authorization-kubeconfig, or failed (503).",
+	"SubjectAccessReviews for the cluster in --authorization-kubeconfig after a cache miss, by result: answered or failed (503).",
 	[]string{"result"}, nil)
 
 // reviews records how the cluster of --authorization-kubeconfig answers.

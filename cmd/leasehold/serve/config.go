@@ -166,7 +166,7 @@ func NodeFlags() *pflag.FlagSet {
 // register binds every field to a flag and sets the defaults.
 func (c *Config) register(flags *pflag.FlagSet) {
 	c.flags = flags
-	flags.StringVar(&c.ID, "id", "", "ID of this node, as in --initial-cluster and its peer certificate (required)")
+	flags.StringVar(&c.ID, "id", "", "ID of this node, as in its peer certificate and, unless it uses --join, in --initial-cluster (required)")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",

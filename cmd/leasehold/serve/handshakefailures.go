@@ -31,7 +31,7 @@ type handshakes struct {
 
 func newHandshakes(logger hclog.Logger) *handshakes {
 	failures := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "leasehold_tls_handshake_failures_total", Help: "Failed TLS handshakes, by port: api or etcd. Clients that only hang up do not count.",
+		Name: "leasehold_tls_handshake_failures_total", Help: "Failed TLS handshakes, by port: api or etcd. Clients that only disconnect are not counted.",
 	}, []string{"port"})
 	failures.WithLabelValues("api") // Prometheus misses the first failures of a series that does not begin at 0
 	failures.WithLabelValues("etcd")

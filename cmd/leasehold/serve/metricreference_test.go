@@ -81,23 +81,24 @@ func metricReference(t *testing.T) string {
 	saved := backups.New(nil, nil, backups.Config{}, nil)
 
 	return "# Metrics\n\n<!-- Generated from the code by: " + writeMetricPage + " -->\n\n" +
-		"[Monitoring](../operations/monitoring.md#metrics) shows how to scrape them. Nodes and the balancer also serve\n" +
-		"Prometheus' standard `process_*` and `go_*`. A metric with labels may be absent until its first event.\n" +
-		metricTable("The node and its log", "A gauge that says \"whether\" is 0 or 1.", describeMetrics(t, node)) +
-		metricTable("Requests, objects and watches", "Names without the prefix `leasehold_` are kube-apiserver's.", describeMetrics(t, api)) +
-		metricTable("The etcd port", "These need `--etcd-listen`.", describeMetrics(t, etcdPort)) +
-		metricTable("The live move", "These need `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
-		metricTable("Files, clocks, backups and the audit log", "Metrics of backups need `--backup-dir`, those of the audit log `--audit-log-path`.",
+		"This page lists the Prometheus metrics of a node and of the load balancer. [Monitoring](../operations/monitoring.md#metrics) shows\n" +
+		"how to scrape them. Both also serve the standard `process_*` and `go_*` metrics. A metric with labels may be absent until its\n" +
+		"first event.\n" +
+		metricTable("The node and its log", "A gauge whose description starts with \"Whether\" is 1 for yes and 0 for no.", describeMetrics(t, node)) +
+		metricTable("Requests, objects and watches", "Metrics without the prefix `leasehold_` have the same names as in kube-apiserver.", describeMetrics(t, api)) +
+		metricTable("The etcd port", "These metrics require `--etcd-listen`.", describeMetrics(t, etcdPort)) +
+		metricTable("Live migration", "These metrics require `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
+		metricTable("Files, clocks, backups and the audit log", "The backup metrics require `--backup-dir`, and the audit metrics require `--audit-log-path`.",
 			describeMetrics(t, append(saved.Collectors(), &account{}, &identities{}, &trust.Keeper{}, nodemetrics.NewDisk("data", ""), audit.NewLog(nil, nil))...)) +
 		metricTable("Controllers", "The leader runs [coordinated elections](../develop/coordinated-leader-election.md) and deletes [expired Leases](configuration.md#expired-leases).",
 			describeMetrics(t, coordinated.NewMetrics(), expired.NewMetrics())) +
-		metricTable("The Raft library", fmt.Sprintf("Each appears when the library writes it, and disappears %.0f minutes after the last write.", nodemetrics.RaftKept.Minutes()), nodemetrics.RaftDocs) +
-		metricTable("The balancer", "`leasehold proxy` serves these at `--metrics-listen`.", describeMetrics(t, &proxy.Proxy{}, version.Collector()))
+		metricTable("The Raft library", fmt.Sprintf("Each metric appears when the library first updates it, and disappears %.0f minutes after the last update.", nodemetrics.RaftKept.Minutes()), nodemetrics.RaftDocs) +
+		metricTable("The load balancer", "`leasehold proxy` serves these metrics at `--metrics-listen`.", describeMetrics(t, &proxy.Proxy{}, version.Collector()))
 }
 
 func metricTable(heading, introduction string, docs map[string]nodemetrics.Doc) string {
 	var table strings.Builder
-	fmt.Fprintf(&table, "\n## %s\n\n%s\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n", heading, introduction)
+	fmt.Fprintf(&table, "\n## %s\n\n%s\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n", heading, introduction)
 	for _, name := range slices.Sorted(maps.Keys(docs)) {
 		if doc := docs[name]; !strings.HasPrefix(name, "go_") && !strings.HasPrefix(name, "process_") {
 			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, doc.Kind, strings.ReplaceAll(doc.Labels, ",", ", "), doc.Help)

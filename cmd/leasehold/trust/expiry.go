@@ -65,9 +65,9 @@ var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
 		"Days until the first certificate in a file that is in use expires; negative after that.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
-		"Changes of certificate files that could not be used.", []string{"certificate"}, nil)
+		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",
-		"1 if the certificate's files are invalid and their previous contents stay in use.", []string{"certificate"}, nil)
+		"1 if the certificate's files are invalid and their previous contents are still in use.", []string{"certificate"}, nil)
 )
 
 // Describe implements prometheus.Collector.

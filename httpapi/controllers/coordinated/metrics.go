@@ -29,8 +29,8 @@ func NewMetrics() *Metrics {
 		pings: vector("pings_total", "Pings of candidates by outcome: sent, refused after a conflict, or failed. A sent ping later counts as answered or silent too.", "outcome"),
 		removed: vector("candidates_removed_total", "Deletions of expired candidates by outcome: done, refused after a renewal, or failed.",
 			"outcome"),
-		leases: gauge("leases", "Leases that this node elects holders of; 0 where it does not lead."),
-		known:  gauge("candidates", "Candidates that this node knows; 0 where it does not lead."),
+		leases: gauge("leases", "Leases whose holders this node elects; 0 unless it is the leader."),
+		known:  gauge("candidates", "LeaseCandidates known to this node; 0 unless it is the leader."),
 	}
 	// A trouble is counted once, and Prometheus sees no increase in a series that begins at 1.
 	m.elections.WithLabelValues("trouble", "no_answer")

@@ -27,8 +27,8 @@ func NewMeters() *Meters {
 		}),
 		batch:   prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_log_store_entries", Help: "Entries written to the log with one sync.", Buckets: powers}),
 		entries: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_entry_commands", Help: "Commands that the leader batched into one log entry.", Buckets: powers}),
-		again:   prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_session_retries_total", Help: "Commands retried in the same session because no answer came."}),
-		failed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_snapshot_failures_total", Help: "Snapshots, own or received, that could not be written to the disk."}),
+		again:   prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_session_retries_total", Help: "Commands retried in the same session because no response arrived."}),
+		failed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_snapshot_failures_total", Help: "Snapshots, local or received from the leader, that could not be written to disk."}),
 	}
 }
 

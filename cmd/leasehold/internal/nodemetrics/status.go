@@ -31,12 +31,12 @@ func nodeGauges() []nodeGauge {
 	return []nodeGauge{
 		{"leasehold_ready", "Whether this node is ready: a read barrier succeeded recently.", func(s *cluster.Status) float64 { return truth(s.Ready) }},
 		{"leasehold_has_leader", "Whether this node knows a leader.", func(s *cluster.Status) float64 { return truth(s.Leader != "") }},
-		{"leasehold_is_leader", "Whether this node leads.", func(s *cluster.Status) float64 { return truth(s.Role == "leader") }},
+		{"leasehold_is_leader", "Whether this node is the leader.", func(s *cluster.Status) float64 { return truth(s.Role == "leader") }},
 		{"leasehold_is_voter", "Whether this node is a member with a vote.", func(s *cluster.Status) float64 { return truth(slices.Contains(voterIDs(s), s.ID)) }},
 		{"leasehold_members", "Members of the cluster as this node knows it, non-voters included.", func(s *cluster.Status) float64 { return float64(len(s.Members)) }},
 		{"leasehold_voters", "Members with a vote, as this node knows them.", func(s *cluster.Status) float64 { return float64(len(voterIDs(s))) }},
 		{"leasehold_revision", "Revision of the last change applied here.", func(s *cluster.Status) float64 { return float64(s.Revision) }},
-		{"leasehold_oldest_revision", "Lowest revision that a watch can begin from; history goes from here to leasehold_revision.", func(s *cluster.Status) float64 { return float64(s.Oldest) }},
+		{"leasehold_oldest_revision", "Oldest revision that a watch can start from; the history ranges from here to leasehold_revision.", func(s *cluster.Status) float64 { return float64(s.Oldest) }},
 		{"leasehold_objects", "Objects stored.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
 		{"leasehold_raft_term", "Raft's current term.", func(s *cluster.Status) float64 { return float64(s.Term) }},
 		{"leasehold_raft_commit_index", "Last log index known to be committed.", func(s *cluster.Status) float64 { return float64(s.CommitIndex) }},
@@ -93,7 +93,7 @@ func Quota(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.
 			Name: "leasehold_stored_bytes", Help: "Size of the stored objects of all kinds, as the quota counts it.",
 		}, func() float64 { return float64(node.State().Bytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node refuses creates and growth.",
+			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node rejects creates and growing updates.",
 		}, func() float64 { return float64(quotaBytes) }),
 	}
 }

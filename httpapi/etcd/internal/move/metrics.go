@@ -7,9 +7,9 @@ import (
 )
 
 var (
-	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "1 for the phase of the move that this node is in: Own, Relay, Leaving or Away.", []string{"phase"}, nil)
+	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "1 for the migration phase that this node is in: Own, Relay, Leaving or Away.", []string{"phase"}, nil)
 	alarmMetric = prometheus.NewDesc("leasehold_move_alarm",
-		"1 on the leader while an alarm of the move is on, by cause: direct-write, gate or skipped-value.", []string{"cause"}, nil)
+		"1 on the leader while a migration alarm is active, by cause: direct-write, gate or skipped-value.", []string{"cause"}, nil)
 	renewalMetric = prometheus.NewDesc("leasehold_kube_apiserver_lease_age_seconds",
 		"Time since a kube-apiserver last renewed its identity Lease. Only the leader reports it.", []string{"host", "lease"}, nil)
 )

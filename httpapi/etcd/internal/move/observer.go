@@ -94,7 +94,7 @@ type phaseNotes struct {
 func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
 	return &observer{logger: logger, quiet: quiet, direct: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "leasehold_move_direct_writes_total",
-		Help: "Writes of Leases to the main etcd that this node saw as the leader after the cut. Each came from a kube-apiserver without its override.",
+		Help: "Writes of Leases to the main etcd that this node saw as the leader after the cutover. Each came from a kube-apiserver without its override.",
 	})}
 }
 

@@ -156,7 +156,7 @@ var (
 	openMetric = prometheus.NewDesc("leasehold_connections",
 		"Open connections to the API port that count towards the limit: those of authenticated clients.", nil, nil)
 	limitMetric = prometheus.NewDesc("leasehold_connections_limit",
-		"The most connections that the API port keeps open, by the node's memory and its limit on open files. It keeps fewer if its heap is full.", nil, nil)
+		"Maximum connections to the API port, derived from the node's memory and open file limit. The node keeps fewer if its heap is full.", nil, nil)
 	refusedMetric = prometheus.NewDesc("leasehold_connections_over_limit_total",
 		"Requests whose connection was closed after the response, because the node was at its limit.", nil, nil)
 	replacedMetric = prometheus.NewDesc("leasehold_connections_evicted_total",

@@ -221,7 +221,7 @@ func TestOnlyTheStoreOfTheLeasesServesThemOrIsBackedUp(t *testing.T) {
 	w.must("start")
 	assert.NoError(t, port())
 	assert.Equal(t, []int{503, 503, 503, 503, 503}, codes())
-	assert.ErrorContains(t, backup(), "during this part of a move")
+	assert.ErrorContains(t, backup(), "during this phase of the migration")
 
 	open := w.stored(gateKey)[""]
 	w.must("finish")     // abandons the move
