@@ -139,7 +139,6 @@ bin/kubernetes-%/bin/kube-apiserver:
 gain: ## Measure the main etcd's load, and a stall of it, before and after a move of the Leases to Leasehold (NODES)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GOTEST) -count=1 -v -timeout 30m -run '^TestGain$$' .
 
-compare: ROUNDS = 3
 compare: ## Measure Leasehold, alone and behind a kube-apiserver, beside kube-apiserver with etcd and etcd alone (ROUNDS, SECONDS)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_ROUNDS=$(ROUNDS) LEASEHOLD_KUBETEST_SECONDS=$(SECONDS) $(GOTEST) -count=1 -v -timeout 2h -run '^TestCompare$$' .
 

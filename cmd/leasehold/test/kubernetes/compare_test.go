@@ -66,7 +66,7 @@ func (c *comparison) describe(t *testing.T) {
 	require.NoError(t, err)
 	fmt.Fprintf(&c.page, "\nLeasehold %s, kube-apiserver %s, etcd %s. Servers and client share %d cores (%s), and the data are on %s.\n",
 		versionOf(t, "leasehold"), versionOf(t, "kube-apiserver"), versionOf(t, "etcd"), runtime.NumCPU(), processor, strings.Fields(string(disk))[1])
-	fmt.Fprintf(&c.page, "Medians of %d rounds of %s, and of %s when idle. CPU and memory are those of all servers, without the client.\n",
+	fmt.Fprintf(&c.page, "Medians and ranges of %d rounds of %s, and of %s when idle. CPU and memory are those of all servers, without the client.\n",
 		c.rounds, c.window, c.idleWindow)
 }
 
@@ -88,10 +88,11 @@ func (c *comparison) withKubeAPIServer(t *testing.T) {
 		start func(*testing.T) *setup
 	}{
 		{"Leasehold alone", startAlone},
-		{"kube-apiserver with etcd", func(t *testing.T) *setup { return startBehindAPIServer(t, toEtcd) }},
-		{"kube-apiserver with Leasehold", func(t *testing.T) *setup { return startBehindAPIServer(t, toLeasehold) }},
+		{"kube-apiserver with etcd", func(t *testing.T) *setup { return startBehindAPIServer(t, toEtcd, true) }},
+		{"kube-apiserver with Leasehold", func(t *testing.T) *setup { return startBehindAPIServer(t, toLeasehold, true) }},
+		{"kube-apiserver with etcd without TLS", func(t *testing.T) *setup { return startBehindAPIServer(t, toEtcd, false) }},
 	}
-	var found [3][][]reading // by setup and round
+	var found [4][][]reading // by setup and round
 	for round := range c.rounds {
 		for turn := range setups {
 			i := (round + turn) % len(setups)
@@ -99,11 +100,41 @@ func (c *comparison) withKubeAPIServer(t *testing.T) {
 			require.Len(t, found[i], round+1, "%s was not measured", setups[i].name)
 		}
 	}
-	fmt.Fprintf(&c.page, "\n| | A: %s | B: %s | C: %s | A / B | C / B |\n|---|---:|---:|---:|---:|---:|\n", setups[0].name, setups[1].name, setups[2].name)
+	fmt.Fprintf(&c.page, "\n| | A: %s | B: %s | C: %s | D: %s | A / B | C / B | A / D |\n|---|---:|---:|---:|---:|---:|---:|---:|\n",
+		setups[0].name, setups[1].name, setups[2].name, setups[3].name)
 	for row, r := range found[0][0] {
-		alone, etcd, adopted := medianOf(found[0], row), medianOf(found[1], row), medianOf(found[2], row)
-		fmt.Fprintf(&c.page, "| %s | "+strings.Repeat(r.format+" | ", 3)+"%.3f | %.3f |\n", r.name, alone, etcd, adopted, alone/etcd, adopted/etcd)
+		var of [4]series
+		for i := range of {
+			for _, readings := range found[i] {
+				of[i] = append(of[i], readings[row].value)
+			}
+		}
+		c.row(r.name, of[0].spread(r.format), of[1].spread(r.format), of[2].spread(r.format), of[3].spread(r.format),
+			of[0].ratio(of[1]), of[2].ratio(of[1]), of[0].ratio(of[3]))
 	}
+}
+
+func (c *comparison) row(cells ...string) {
+	fmt.Fprintf(&c.page, "| %s |\n", strings.Join(cells, " | "))
+}
+
+// series has one value for each round.
+type series []float64
+
+// spread returns the median and the range. Like leasehold bench, it takes the lower one of two middle values.
+func (s series) spread(format string) string {
+	sorted := slices.Sorted(slices.Values(s))
+	number, _, _ := strings.Cut(format, " ")
+	return fmt.Sprintf(format+" ("+number+" to "+number+")", sorted[(len(s)-1)/2], sorted[0], sorted[len(s)-1])
+}
+
+// ratio divides within each round, since the machine's speed changes between rounds.
+func (s series) ratio(other series) string {
+	ratios := make(series, len(s))
+	for round := range s {
+		ratios[round] = s[round] / other[round]
+	}
+	return ratios.spread("%.2f")
 }
 
 type reading struct {
@@ -113,19 +144,21 @@ type reading struct {
 
 // measure begins with the steady load, so that every setup has made the same number of renewals when its memory is read.
 func (c *comparison) measure(t *testing.T, s *setup) []reading {
-	steady := s.renew(t, 2*time.Second, c.window, "--workers=64", "--rate=500")
+	steady := s.renew(t, 2*time.Second, c.window, "--protobuf", "--workers=64", "--rate=500")
 	time.Sleep(comparedWarmup)
 	began, used := time.Now(), s.cpuSeconds(t)
 	time.Sleep(c.idleWindow)
 	idle := (s.cpuSeconds(t) - used) / time.Since(began).Seconds()
-	lone := s.renew(t, comparedWarmup, c.window, "--workers=1", "--connections=3") // to each node in turn, whichever leads
-	busy := s.renew(t, comparedWarmup, c.window, "--workers=64")
+	lone := s.renew(t, comparedWarmup, c.window, "--protobuf", "--workers=1", "--connections=3") // to each node in turn, whichever leads
+	busy := s.renew(t, comparedWarmup, c.window, "--protobuf", "--workers=64")
+	inJSON := s.renew(t, comparedWarmup, c.window, "--workers=64")
 	s.checkStore(t)
 
 	readings := []reading{
 		{"64 workers: renewals a second", "%.0f", busy.Rate},
 		{"64 workers: p99", "%.1f ms", busy.P99 / 1e6},
 		{"64 workers: CPU of a renewal", "%.0f µs", busy.CPUPerOperation / 1e3},
+		{"64 workers in JSON: renewals a second", "%.0f", inJSON.Rate},
 		{"one worker: p50", "%.2f ms", lone.P50 / 1e6},
 		{"500 a second: renewals a second reached", "%.0f", steady.Rate},
 		{"500 a second: p50", "%.2f ms", steady.P50 / 1e6},
@@ -137,16 +170,6 @@ func (c *comparison) measure(t *testing.T, s *setup) []reading {
 		t.Logf("%s: "+r.format, r.name, r.value)
 	}
 	return readings
-}
-
-// medianOf returns the median of a row. Like leasehold bench, it takes the lower one of two.
-func medianOf(rounds [][]reading, row int) float64 {
-	var values []float64
-	for _, readings := range rounds {
-		values = append(values, readings[row].value)
-	}
-	slices.Sort(values)
-	return values[(len(values)-1)/2]
 }
 
 // setup is the running servers of one column.
@@ -169,7 +192,7 @@ func startAlone(t *testing.T) *setup {
 }
 
 // startBehindAPIServer counts the main etcd on both routes, since kube-apiserver needs it for all other objects.
-func startBehindAPIServer(t *testing.T, r route) *setup {
+func startBehindAPIServer(t *testing.T, r route, etcdTLS bool) *setup {
 	l, s, leasesInEtcd := newLeasehold(t), &setup{}, 0
 	p := &controlPlane{leasehold: l, etcd: newEtcdMembers(t, l)}
 	l.start(t)
@@ -179,7 +202,11 @@ func startBehindAPIServer(t *testing.T, r route) *setup {
 	} else {
 		s.pids = []int{l.pid(t, nodeID(1)), l.pid(t, nodeID(2)), l.pid(t, nodeID(3)), l.pid(t, "etcd-balancer")}
 	}
-	p.etcd.start(t, "--peer-auto-tls")
+	if p.etcd.plain = !etcdTLS; etcdTLS {
+		p.etcd.start(t, "--peer-auto-tls")
+	} else {
+		p.etcd.start(t)
+	}
 	t.Cleanup(func() { p.etcd.signal(t, syscall.SIGKILL) }) // after SIGTERM, a leader waits for a successor
 	kube := newAPIServer(t, l.path("kube-apiserver.kubeconfig"), p.etcd.endpoints())
 	kube.start(t, append(p.flags(t, r), "--etcd-compaction-interval=5m")) // its default
@@ -221,12 +248,12 @@ type benchResult struct {
 	FirstError                                  string
 }
 
-// renew renews the Leases in protobuf, as kubelets do.
+// renew renews the Leases. Kubelets use protobuf, and clients in other languages JSON.
 func (s *setup) renew(t *testing.T, warmup, window time.Duration, flags ...string) (result benchResult) {
 	for _, pid := range s.pids {
 		flags = append(flags, fmt.Sprint("--pids=", pid))
 	}
-	out := bench(t, append(flags, "--mode=renew", "--protobuf", "--output=json", "--kubeconfig", s.kubeconfig,
+	out, _ := bench(t, append(flags, "--mode=renew", "--output=json", "--kubeconfig", s.kubeconfig,
 		"--leases", strconv.Itoa(comparedLeases), "--warmup", warmup.String(), "--duration", window.String())...)
 	require.NoError(t, json.Unmarshal([]byte(out), &result))
 	require.Zero(t, result.Errors, "failed requests, the first: %s", result.FirstError)
@@ -254,21 +281,39 @@ func (c *comparison) withEtcd(t *testing.T) {
 	c.suiteRow(t, "etcd-list-large", c.window, "CPU/op", "memory before", "memory at peak")
 }
 
-// suiteRow copies figures from the suite's table, whose columns are case, figure, Leasehold, etcd and ratio.
+// suiteRound matches the line that the suite prints for one side of a round.
+var suiteRound = regexp.MustCompile(`(Leasehold|etcd) +(\d+) ops/s  p50 (\S+)  p99 (\S+)  CPU (\S+)/op  (\S+) cores`)
+
+// suiteRow adds figures of the suite's rounds. Those of memory are only in its table of medians.
 func (c *comparison) suiteRow(t *testing.T, row string, window time.Duration, figures ...string) {
-	out := bench(t, "suite", "--etcd-binary", programs["etcd"], "--rows", row, "--base-port", strconv.Itoa(devtest.Ports(t)),
+	table, rounds := bench(t, "suite", "--etcd-binary", programs["etcd"], "--rows", row, "--base-port", strconv.Itoa(devtest.Ports(t)),
 		"--rounds", strconv.Itoa(c.rounds), "--warmup", comparedWarmup.String(), "--duration", window.String())
-	require.NotContains(t, out, "errors", "the table has this figure only if requests have failed")
-	units := strings.NewReplacer("us", " µs", "ms", " ms", "s", " s", "MB", " MB")
+	require.NotContains(t, table, "errors", "the table has this figure only if requests have failed")
 	for _, name := range figures {
-		cells := regexp.MustCompile(`(?m)  ` + name + ` +(\d\S*) +(\d\S*) +(\d\S*) *$`).FindStringSubmatch(out)
-		require.NotNil(t, cells, "no %s of both servers in:\n%s", name, out)
-		fmt.Fprintf(&c.page, "| `%s` | %s | %s |\n", row, name, units.Replace(strings.Join(cells[1:], " | ")))
+		column := slices.Index([]string{"ops/s", "p50", "p99", "CPU/op", "cores"}, name)
+		if column < 0 {
+			cells := regexp.MustCompile(`(?m)  ` + name + ` +(\d+)MB +(\d+)MB +(\S+) *$`).FindStringSubmatch(table)
+			require.NotNil(t, cells, "no %s of both servers in:\n%s", name, table)
+			c.row("`"+row+"`", name, cells[1]+" MB", cells[2]+" MB", cells[3])
+			continue
+		}
+		of, format := map[string]series{}, "%g"
+		for _, line := range suiteRound.FindAllStringSubmatch(rounds, -1) {
+			value, err := strconv.ParseFloat(line[2+column], 64)
+			if err != nil {
+				duration, err := time.ParseDuration(line[2+column])
+				require.NoError(t, err)
+				value, format = duration.Seconds()*1e3, "%.3g ms"
+			}
+			of[line[1]] = append(of[line[1]], value)
+		}
+		require.Len(t, of["Leasehold"], c.rounds, rounds)
+		c.row("`"+row+"`", name, of["Leasehold"].spread(format), of["etcd"].spread(format), of["Leasehold"].ratio(of["etcd"]))
 	}
 }
 
-// bench runs leasehold bench without a time limit, and returns its standard output. It logs the suite's rounds.
-func bench(t *testing.T, args ...string) string {
+// bench runs leasehold bench without a time limit, and returns its standard output and error. It logs the suite's rounds.
+func bench(t *testing.T, args ...string) (string, string) {
 	var progress strings.Builder
 	cmd := exec.Command(programs["leasehold"], append([]string{"bench"}, args...)...)
 	cmd.Env, cmd.Stderr = []string{"TMPDIR=" + os.TempDir()}, &progress
@@ -280,5 +325,5 @@ func bench(t *testing.T, args ...string) string {
 			t.Log(strings.TrimSpace(line))
 		}
 	}
-	return string(out)
+	return string(out), progress.String()
 }

@@ -31,8 +31,29 @@ const (
 // footprint is the mean memory of a node, in bytes. The kernel can drop what is resident but not anonymous.
 type footprint struct{ resident, anonymous float64 }
 
-// memoryUnderRenewals measures each store once, with kube-apiserver's transactions at full speed.
+// memoryUnderRenewals measures each store with kube-apiserver's transactions at full speed.
 func (c *comparison) memoryUnderRenewals(t *testing.T) {
+	var resident, anonymous [2][2]series // by time and store
+	for range c.rounds {
+		for store, times := range memoryOfBothStores(t) {
+			for when, f := range times {
+				resident[when][store] = append(resident[when][store], f.resident/1e6)
+				anonymous[when][store] = append(anonymous[when][store], f.anonymous/1e6)
+			}
+		}
+	}
+	fmt.Fprint(&c.page, "\n| memory of one node | | Leasehold | etcd | ratio |\n|---|---|---:|---:|---:|\n")
+	row := func(when, kind string, of [2]series) {
+		c.row(when, kind, of[0].spread("%.0f MB"), of[1].spread("%.0f MB"), of[0].ratio(of[1]))
+	}
+	for i, when := range []string{"100,000 Leases, just created", "after 300,000 renewals"} {
+		row(when, "resident", resident[i])
+		row("", "anonymous", anonymous[i])
+	}
+}
+
+// memoryOfBothStores returns the results of createAndRenew for Leasehold and for etcd.
+func memoryOfBothStores(t *testing.T) [2][2]footprint {
 	var own, etcd [2]footprint
 	t.Run("Leasehold", func(t *testing.T) {
 		l := newLeasehold(t)
@@ -56,14 +77,7 @@ func (c *comparison) memoryUnderRenewals(t *testing.T) {
 		t.Cleanup(func() { e.signal(t, syscall.SIGKILL) })
 		etcd = createAndRenew(t, e.Client, e.members[0].cmd.Process.Pid, e.members[1].cmd.Process.Pid, e.members[2].cmd.Process.Pid)
 	})
-	fmt.Fprint(&c.page, "\n| memory of one node | | Leasehold | etcd | ratio |\n|---|---|---:|---:|---:|\n")
-	row := func(when, kind string, own, etcd float64) {
-		fmt.Fprintf(&c.page, "| %s | %s | %.0f MB | %.0f MB | %.2f |\n", when, kind, own/1e6, etcd/1e6, own/etcd)
-	}
-	for i, when := range []string{"100,000 Leases, just created", "after 300,000 renewals"} {
-		row(when, "resident", own[i].resident, etcd[i].resident)
-		row("", "anonymous", own[i].anonymous, etcd[i].anonymous)
-	}
+	return [2][2]footprint{own, etcd}
 }
 
 // createAndRenew returns the memory after the creation of the Leases, and after their renewals.

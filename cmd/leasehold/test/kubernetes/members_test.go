@@ -23,6 +23,7 @@ import (
 // etcdMembers is a main etcd of three members that serve TLS and require kube-apiserver's certificate.
 type etcdMembers struct {
 	*clientv3.Client
+	plain   bool // clients use no TLS
 	program string
 	members []*process
 	port    int
@@ -42,7 +43,7 @@ func newEtcdMembers(t *testing.T, l *leasehold) *etcdMembers {
 }
 
 func (e *etcdMembers) start(t *testing.T, flags ...string) {
-	clients, peers, metrics := e.urls("https", 0), e.urls("http", memberPeerOffset), e.urls("http", memberMetricsOffset)
+	clients, peers, metrics := e.clientURLs(), e.urls("http", memberPeerOffset), e.urls("http", memberMetricsOffset)
 	if slices.Contains(flags, "--peer-auto-tls") {
 		peers = e.urls("https", memberPeerOffset)
 	}
@@ -69,7 +70,14 @@ func (e *etcdMembers) start(t *testing.T, flags ...string) {
 	t.Cleanup(func() { e.Close() })
 }
 
-func (e *etcdMembers) endpoints() string { return strings.Join(e.urls("https", 0), ",") }
+func (e *etcdMembers) clientURLs() []string {
+	if e.plain {
+		return e.urls("http", 0) // etcd and its client then ignore their certificates
+	}
+	return e.urls("https", 0)
+}
+
+func (e *etcdMembers) endpoints() string { return strings.Join(e.clientURLs(), ",") }
 
 // clientFlags returns the flags with which leasehold reaches the members, each name after a prefix.
 func (e *etcdMembers) clientFlags(prefix string) []string {
