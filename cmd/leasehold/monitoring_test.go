@@ -27,8 +27,10 @@ func TestEachAlertLinksToItsRunbook(t *testing.T) {
 		assert.Contains(t, anchorsOf(lines), anchor)
 		_, runbook, _ := strings.Cut(text, "### "+rule.Alert+"\n")
 		runbook, _, _ = strings.Cut(runbook, "\n#")
-		assert.Contains(t, runbook, rule.Labels["severity"], rule.Alert)
-		assert.Regexp(t, `\b`+rule.For+`\b`, runbook, rule.Alert)
+		assert.Contains(t, runbook, "Severity: "+rule.Labels["severity"]+". Fires after "+rule.For+".", rule.Alert)
+		for _, part := range []string{"Meaning", "Impact", "Diagnosis", "Action"} {
+			assert.Contains(t, runbook, "**"+part+":**", rule.Alert)
+		}
 	}
 	assert.Equal(t, len(rules), strings.Count(text, "\n### "), "a runbook has no alert")
 }
@@ -56,12 +58,16 @@ func TestEachAlertHasACaseThatFiresAndOneThatIsSilent(t *testing.T) {
 	}
 }
 
-func TestAlertsAndPanelsUseMetricsOfTheReference(t *testing.T) {
+func TestAlertsPanelsAndRunbooksUseMetricsOfTheReference(t *testing.T) {
 	reference, err := os.ReadFile(filepath.Join(repository, "docs", "reference", "metrics.md"))
 	require.NoError(t, err)
 	metric := regexp.MustCompile(`\b(leasehold|apiserver)_\w+`)
-	for _, file := range []string{"rules.yaml", "dashboard.json"} {
-		names := metric.FindAllString(string(monitoringFile(t, file)), -1)
+	for _, file := range []string{
+		"deploy/monitoring/rules.yaml", "deploy/monitoring/dashboard.json", "operations/alerts.md", "operations/monitoring.md",
+	} {
+		text, err := os.ReadFile(filepath.Join(repository, "docs", file))
+		require.NoError(t, err)
+		names := metric.FindAllString(string(text), -1)
 		require.NotEmpty(t, names, file)
 		for _, name := range names {
 			assert.True(t, strings.Contains(string(reference), "| `"+strings.TrimSuffix(name, "_bucket")+"` |"), "%s: no metric %s", file, name)

@@ -1,5 +1,5 @@
-# Prometheus' alerts for Leasehold. Nodes have the job "leasehold", balancers "leasehold-balancer". The targets of one cluster share the
-# label cluster, and namespace if they have one. After a change, run: promtool test rules rules_test.yaml
+# Prometheus alerting rules for Leasehold. Nodes have the job "leasehold", and load balancers "leasehold-balancer". The targets of one
+# cluster share the label cluster, and namespace if they have one. After a change, run: promtool test rules rules_test.yaml
 groups:
   - name: leasehold-members
     rules:
@@ -22,7 +22,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: All nodes of a cluster have left service discovery.
-          description: 'Prometheus has no target of cluster {{ $labels.cluster }} any more.'
+          description: 'Prometheus has lost all targets of cluster {{ $labels.cluster }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdclustervanished
 
       - alert: LeaseholdNotScraped
@@ -31,7 +31,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Prometheus has no target with the job leasehold.
-          description: 'No alert about a node can fire.'
+          description: 'No Leasehold node is monitored, so no alert about a node can fire.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdnotscraped
 
       # Only ready nodes count: one that is cut off may know an old list of members.
@@ -55,7 +55,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster has more members than Prometheus has targets.
-          description: 'Service discovery lacks {{ $value }} of the members of cluster {{ $labels.cluster }}.'
+          description: 'Service discovery is missing {{ $value }} of the members of cluster {{ $labels.cluster }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmembermissing
 
       - alert: LeaseholdNodeDown
@@ -125,8 +125,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A node's authorization reviews fail.
-          description: '{{ $value | humanizePercentage }} of the reviews of {{ $labels.instance }} fail.'
+          summary: A node's SubjectAccessReviews fail.
+          description: '{{ $value | humanizePercentage }} of the SubjectAccessReviews from {{ $labels.instance }} fail.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdreviewsfailing
 
       - alert: LeaseholdEtcdHandshakesFailing
@@ -175,7 +175,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Writes of Leases are slow.
+          summary: Lease write latency is high.
           description: '1% of the writes to cluster {{ $labels.cluster }} take more than {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdwritesslow
 
@@ -184,7 +184,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Watches get changes late.
+          summary: Watches are lagging.
           description: 'Watches on {{ $labels.instance }} of cluster {{ $labels.cluster }} lag by more than a second.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdwatcheslate
 
@@ -214,8 +214,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The stored objects take more than 80% of the quota.
-          description: 'Cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota. Above it, no Lease can be created.'
+          summary: More than 80% of the storage quota is used.
+          description: 'Cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota. At 100%, no Lease can be created.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdquotanearlyused
 
       - alert: LeaseholdDiskLow
@@ -244,7 +244,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A node cannot write snapshots.
-          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} cannot write snapshots, so its log grows until the disk is full.'
+          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} cannot write snapshots, so its Raft log grows until the disk is full.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdsnapshotfailing
 
       - alert: LeaseholdDiskSlow
@@ -252,8 +252,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Syncs of the log are slow.
-          description: '1% of the syncs of {{ $labels.instance }} of cluster {{ $labels.cluster }} take more than {{ $value | humanizeDuration }}.'
+          summary: The fsync latency of the Raft log is high.
+          description: '1% of the fsyncs on {{ $labels.instance }} of cluster {{ $labels.cluster }} take more than {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholddiskslow
 
       - alert: LeaseholdBackupFailing
@@ -288,7 +288,7 @@ groups:
 
   - name: leasehold-configuration
     rules:
-      # An hour leaves time for a tool that renews 30 days before the end.
+      # An hour leaves time for a tool that renews certificates 30 days before they expire.
       - alert: LeaseholdCertificateExpiring
         expr: leasehold_certificate_days_left{job="leasehold"} < 30
         for: 60m
@@ -349,8 +349,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The keys of a token issuer cannot be read.
-          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} has not read the keys of {{ $labels.issuer }}.'
+          summary: The signing keys of an OIDC issuer cannot be fetched.
+          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} has not fetched the keys of {{ $labels.issuer }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdtokenissuernotready
 
       - alert: LeaseholdClocksDiffer
@@ -379,5 +379,5 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A load balancer has no ready node.
-          description: 'Load balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} closes all client connections.'
+          description: 'Load balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} has no ready node for new client connections.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdbalancerhasnonode

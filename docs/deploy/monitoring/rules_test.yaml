@@ -1,9 +1,9 @@
 # Run with: promtool test rules rules_test.yaml
-# Each check lists all that fires of one alert at one time. a, b and c are clusters; a1 is a node of a. "1x4" is five samples of 1.
+# Each check lists the firing series of one alert at one time. a, b and c are clusters, and a1 is a node of a. "1x4" is five samples of 1.
 rule_files: [rules.yaml]
 evaluation_interval: 1m
 tests:
-  - name: LeaseholdUnavailable fires without a majority, and when no node answers
+  - name: LeaseholdUnavailable fires without a majority, and when no node responds
     interval: 1m
     input_series:
       - {series: 'up{job="leasehold", cluster="a", instance="a1"}', values: '1x20'}
@@ -252,7 +252,7 @@ tests:
         eval_time: 7m
         exp_samples: [{labels: '{cluster="a"}', value: 1}]
 
-  - name: LeaseholdReviewsFailing names the node, and ignores one that asks nobody
+  - name: LeaseholdReviewsFailing names the node, and ignores one that sends no reviews
     interval: 1m
     input_series:
       - {series: 'leasehold_authorization_reviews_total{job="leasehold", cluster="a", instance="a1", result="answered"}', values: '0+90x20'}
@@ -356,7 +356,7 @@ tests:
         eval_time: 19m
         exp_samples: []
 
-  - name: LeaseholdConnectionsNearLimit fires before connections wait
+  - name: LeaseholdConnectionsNearLimit fires before the limit is reached
     interval: 1m
     input_series:
       - {series: 'process_open_fds{job="leasehold", cluster="a", instance="a1"}', values: '700x4 760x12 700x3'}
@@ -374,7 +374,7 @@ tests:
         eval_time: 19m
         exp_samples: []
 
-  - name: LeaseholdCoordinatedElectionStuck fires for a single trouble
+  - name: LeaseholdCoordinatedElectionStuck fires for a single failed election
     interval: 1m
     input_series:
       - {series: 'leasehold_coordinated_elections_total{job="leasehold", cluster="a", instance="a1", decision="trouble", outcome="no_answer"}', values: '0x4 1x25'}
@@ -390,7 +390,7 @@ tests:
         eval_time: 25m
         exp_samples: []
 
-  - name: LeaseholdQuotaNearlyUsed goes by the node with the lowest quota
+  - name: LeaseholdQuotaNearlyUsed uses the node with the lowest quota
     interval: 1m
     input_series:
       - {series: 'leasehold_stored_bytes{job="leasehold", cluster="a", instance="a1"}', values: '70x4 90x9 10x5'}
@@ -428,7 +428,7 @@ tests:
         eval_time: 19m
         exp_samples: []
 
-  - name: LeaseholdDiskAlmostFull ignores the disk of backups
+  - name: LeaseholdDiskAlmostFull ignores the backup disk
     interval: 1m
     input_series:
       - {series: 'leasehold_disk_available_bytes{job="leasehold", cluster="a", instance="a1", directory="data"}', values: '140000000x4 130000000x3 140000000x3'}
@@ -660,7 +660,7 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{cluster="a"}', value: 1}]
 
-  - name: LeaseholdBalancerDown fires until it answers
+  - name: LeaseholdBalancerDown fires until the load balancer responds
     interval: 1m
     input_series:
       - {series: 'up{cluster="a", instance="a1", job="leasehold-balancer"}', values: '1x4 0x4 1x3'}
