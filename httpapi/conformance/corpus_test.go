@@ -42,8 +42,8 @@ func TestEveryExceptionIsDocumented(t *testing.T) {
 		corpus, err := open()
 		require.NoError(t, err)
 		for _, exception := range corpus.Exceptions {
-			row := "| `" + exception.Name + "` | " + exception.Rule + " |"
-			assert.True(t, strings.Contains(string(page), row), "docs/reference/api.md has no row that begins %s", row)
+			row := "| `" + exception.Name + "` | " + exception.Rule + " | " + exception.Reason + " |"
+			assert.True(t, strings.Contains(string(page), row), "docs/reference/api.md lacks the row %s", row)
 		}
 	}
 }

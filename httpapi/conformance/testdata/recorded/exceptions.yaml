@@ -1,8 +1,8 @@
-# Where Leasehold means to answer otherwise than the recorded server, and what it answers instead. docs/reference/api.md has the same list.
+# Where Leasehold intentionally differs from the recorded server, and how it responds instead. docs/reference/api.md has the same list.
 
 - name: namespaces-are-implicit
-  rule: an object can be created in a namespace that nobody made
-  reason: electors come without a namespace of their own, and should not depend on somebody who makes it first
+  rule: An object can be created in a namespace that does not exist.
+  reason: A client should not have to wait for someone to create its namespace.
   answers:
     namespaces/create-lease-in-missing-namespace:
     - step: 1
@@ -45,8 +45,8 @@
       soft: *usual
 
 - name: cascades-end-at-once
-  rule: a delete under the policy Orphan or Foreground is answered with the marked object, and the object is gone
-  reason: there is no garbage collector to wait for, and nobody would ever take its finalizer away
+  rule: An Orphan or Foreground delete returns the object marked for deletion, and removes it immediately.
+  reason: There is no garbage collector that would remove the finalizer.
   answers:
     delete/propagation-orphan:
     - &gone
