@@ -42,7 +42,7 @@ func chart(t *testing.T, o *operator, _ *witness) {
 	local(t, "cp", "-r", filepath.Join(repository, "docs/deploy/chart"), o.shared("docs/deploy"))
 
 	const own = "export KUBECONFIG=chart.conf\n" // the page changes the context's namespace
-	o.run(t, own+readPage(t, "operations/helm.md").section(t, "Install").block(t, "helm install"), 1)
+	o.run(t, own+readChartInstallation(t), 1)
 	o.run(t, own+`kubectl rollout restart statefulset/leasehold
 kubectl rollout status statefulset/leasehold --timeout 5m
 kubectl exec leasehold-0 -- /leasehold status`, 1)

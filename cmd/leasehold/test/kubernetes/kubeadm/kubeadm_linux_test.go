@@ -18,7 +18,8 @@ type steps func(*testing.T, *operator, *witness)
 
 // TestPackage has parts that build on each other, so the first that fails ends it. Chart needs none of the others.
 func TestPackage(t *testing.T) {
-	o := &operator{cluster: startCluster(t, "up"), manual: readPage(t, "migrate/live-migration.md")}
+	guide := readPackageGuide(t)
+	o := &operator{cluster: startCluster(t, "up"), variables: guide.variables, restartBlock: guide.restart}
 	o.installPackage(t)
 	w := startWitness(t, o.cluster)
 	for _, part := range []struct {
@@ -38,7 +39,7 @@ func TestPackage(t *testing.T) {
 		{"HostsUseTheBalancer", letHostsUseTheBalancer},
 		{"ThereAgain", there},
 		{"BackAgain", back},
-		{"Remove", func(t *testing.T, o *operator, _ *witness) { o.follow(t, "Remove Leasehold") }},
+		{"Remove", func(t *testing.T, o *operator, _ *witness) { o.follow(t, guide.remove) }},
 		{"Chart", chart},
 		{"ByBackup", unlessShort(byBackup)},
 		{"BackByBackup", unlessShort(backByBackup)},
@@ -88,12 +89,12 @@ func restartWithoutLeasehold(t *testing.T, o *operator, w *witness) {
 }
 
 func prepare(t *testing.T, o *operator, _ *witness) {
-	o.follow(t, "Prepare")
+	o.follow(t, readPackageGuide(t).prepare)
 	o.await(t, 1, "kubectl get --raw /readyz") // the balancer's stand-in for a reload is a restart
 }
 
 func there(t *testing.T, o *operator, w *witness) {
-	l := w.observe(t, o, func() { o.follow(t, "Move the Leases") })
+	l := w.observe(t, o, func() { o.follow(t, readPackageGuide(t).migrate) })
 	assert.Empty(t, l.failed)
 	assert.Empty(t, l.conflicts)
 	o.assertOverrides(t, "coordination.k8s.io/leases#https://127.0.0.1:7642,/events#https://localhost:2379")
@@ -107,7 +108,7 @@ func (o *operator) awaitHeartbeatInLeasehold(t *testing.T) {
 }
 
 func back(t *testing.T, o *operator, w *witness) {
-	l := w.observe(t, o, func() { o.follow(t, "Go back") })
+	l := w.observe(t, o, func() { o.follow(t, readPackageGuide(t).rollBack) })
 	assert.Empty(t, l.failed)
 	for holder, conflicts := range l.conflicts {
 		assert.Equal(t, 1, conflicts, "%s: only its version from Leasehold is refused", holder)

@@ -29,16 +29,16 @@ func renewCertificates(t *testing.T, o *operator, w *witness) {
 	const serials = "for file in /etc/leasehold/{server,peer,etcd/server,etcd/apiserver-etcd-client}.crt; do openssl x509 -noout -serial -in $file; done"
 	before := strings.Fields(o.on(t, 2, serials))
 	l := w.observe(t, o, func() {
-		section := o.manual.section(t, "Renew certificates")
-		o.run(t, section.block(t, "kubeadm certs renew"), hosts...)
-		o.runPrinted(t, o.on(t, 1, section.block(t, "pki renew")))
+		guide := readPackageGuide(t)
+		o.run(t, guide.renewKubeadm, hosts...)
+		o.runPrinted(t, o.on(t, 1, guide.renewLeasehold))
 		for _, serial := range before {
 			assert.NotContains(t, o.on(t, 2, serials), serial)
 		}
 		for _, host := range hosts { // the proxy and kube-apiserver must accept the new certificates
 			o.await(t, host, `test "$( (openssl s_client -alpn h2 -connect 127.0.0.1:7643 < /dev/null 2> /dev/null || :) | openssl x509 -noout -serial)" = \
 				$(openssl x509 -noout -serial -in /etc/leasehold/etcd/server.crt)`)
-			o.on(t, host, o.variables()+"ETCDCTL_ENDPOINTS=https://127.0.0.1:7642 etcdctl endpoint health")
+			o.on(t, host, o.variables+"ETCDCTL_ENDPOINTS=https://127.0.0.1:7642 etcdctl endpoint health")
 		}
 	})
 	assert.Empty(t, l.failed)
@@ -50,7 +50,7 @@ func addHost(t *testing.T, o *operator, w *witness) {
 	o.do(t, "add", "4")
 	o.on(t, 4, installDeb)
 	w.endure(t, o, func() {
-		steps := o.on(t, 1, o.manual.section(t, "Add a control plane host").block(t, "init --join"))
+		steps := o.on(t, 1, readPackageGuide(t).addHost)
 		require.Contains(t, steps, "Now run kubeadm join")
 		o.runPrinted(t, steps)
 		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = "healthy: all 4 nodes"* ]]`)

@@ -12,11 +12,13 @@ import (
 )
 
 var (
-	// action matches a block of commands with its indentation, or the words that ask for a roll.
-	action  = regexp.MustCompile("(?ms)^( *)```sh\n(.*?)^ *```$|\\[Roll\\]\\([a-z.]*#roll\\)")
-	exports = regexp.MustCompile(`(?m)^ *export ETCDCTL_.*\n`)
+	// action matches a block of commands with its indentation, or the link that asks for a rolling restart.
+	action = regexp.MustCompile("(?ms)^( *)```sh\n(.*?)^ *```$|\\[Do a rolling restart\\]\\([a-z.-]*#rolling-restart\\)")
 	// places maps the comment with which a block begins to its hosts.
-	places = map[string][]int{"# on host1": {1}, "# on host4": {4}, "# on host2 and host3": {2, 3}, "# on each host": hosts, "# on the API's balancer": {balancerHost}}
+	places = map[string][]int{
+		"# on host1": {1}, "# on host4": {4}, "# on host2 and host3": {2, 3}, "# on each host": hosts,
+		"# on the API server's load balancer": {balancerHost},
+	}
 )
 
 // page is a page below docs.
@@ -55,10 +57,48 @@ func (p page) block(t *testing.T, words string) string {
 	return found[0]
 }
 
-// operator follows a page of the documentation.
+// procedure is the steps of a section, in order.
+type procedure []step
+
+// step is a block of commands and the hosts that its first line names. The zero value is a rolling restart.
+type step struct {
+	block string
+	hosts []int
+}
+
+// procedure checks the number of steps, since a new subheading or a reworded link would silently drop some.
+func (p page) procedure(t *testing.T, heading string, steps int) (all procedure) {
+	for _, block := range p.section(t, heading).actions() {
+		place, _, _ := strings.Cut(block, "\n")
+		if block != "" {
+			require.Contains(t, places, place, "%s: the first line of a block must say where it runs", heading)
+		}
+		all = append(all, step{block, places[place]})
+	}
+	require.Len(t, all, steps, "blocks and rolling restarts in %q", heading)
+	return all
+}
+
+// commandLines counts the command lines on all hosts, apart from kubeadm's own.
+func (p procedure) commandLines() (count int) {
+	for _, step := range p {
+		_, commands, _ := strings.Cut(strings.ReplaceAll(step.block, "\\\n", ""), "\n")
+		for line := range strings.Lines(commands) {
+			if !strings.HasPrefix(line, "kubeadm ") {
+				count += len(step.hosts)
+			}
+		}
+	}
+	return count
+}
+
+// operator follows the documentation.
 type operator struct {
 	*cluster
-	manual page
+	// variables holds the exports that the guide asks to keep in the shell.
+	variables string
+	// restartBlock restarts one host's kube-apiserver.
+	restartBlock string
 	// restarts holds when each host's kube-apiserver was restarted.
 	restarts []restart
 }
@@ -68,19 +108,15 @@ type restart struct {
 	began, end time.Time
 }
 
-// follow runs each block of a section on the hosts that its first line names, and rolls where the text says so.
-func (o *operator) follow(t *testing.T, heading string) {
+// follow runs each step on its hosts.
+func (o *operator) follow(t *testing.T, steps procedure) {
 	t.Helper()
-	actions := o.manual.section(t, heading).actions()
-	require.NotEmpty(t, actions, heading)
-	for _, block := range actions {
-		if block == "" {
+	for _, step := range steps {
+		if step.block == "" {
 			o.roll(t)
-			continue
+		} else {
+			o.run(t, step.block, step.hosts...)
 		}
-		place, _, _ := strings.Cut(block, "\n")
-		require.Contains(t, places, place, "the first line of a block must say where it runs")
-		o.run(t, block, places[place]...)
 	}
 }
 
@@ -90,13 +126,9 @@ func (o *operator) run(t *testing.T, block string, hosts ...int) {
 	t.Logf("%s\n%s", time.Now().Format(time.TimeOnly), strings.TrimSpace(block))
 	for _, host := range hosts {
 		began := time.Now()
-		out := o.on(t, host, o.variables()+block)
+		out := o.on(t, host, o.variables+block)
 		t.Logf("host%d, %v\n%s", host, time.Since(began).Round(time.Second), lastLines(out, 12))
 	}
-}
-
-func (o *operator) variables() string {
-	return strings.Join(exports.FindAllString(string(o.manual), -1), "")
 }
 
 // roll restarts the kube-apiservers, those beside a leader last.
@@ -119,7 +151,7 @@ func (o *operator) roll(t *testing.T) {
 func (o *operator) restart(t *testing.T, host int) {
 	const process = "pgrep -x kube-apiserver"
 	before, began := o.on(t, host, process), time.Now()
-	o.on(t, host, o.manual.section(t, "Roll").block(t, "kubeadm upgrade node"))
+	o.on(t, host, o.restartBlock)
 	o.restarts = append(o.restarts, restart{host, began, time.Now()})
 	t.Logf("%s rolled host%d in %v", time.Now().Format(time.TimeOnly), host, time.Since(began).Round(time.Second))
 	require.NotEqual(t, before, o.on(t, host, process), "the old kube-apiserver still runs")

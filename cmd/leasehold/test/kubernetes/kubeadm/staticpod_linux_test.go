@@ -3,8 +3,6 @@ package kubeadm
 import (
 	"fmt"
 	"os"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,6 +22,7 @@ const (
 // podTest follows docs/migrate/kubeadm.md. Its witness and contest begin with Kubernetes.
 type podTest struct {
 	*operator
+	guide   podGuide
 	witness *witness
 	contest *contest
 }
@@ -34,11 +33,12 @@ type podPart struct {
 }
 
 func startPodTest(t *testing.T, verb string, args ...string) *podTest {
-	p := &podTest{operator: &operator{cluster: startCluster(t, verb, args...), manual: readPage(t, "migrate/kubeadm.md")}}
+	guide := readPodGuide(t)
+	p := &podTest{operator: &operator{cluster: startCluster(t, verb, args...), restartBlock: guide.restart}, guide: guide}
 	archive := p.shared("leasehold-" + version.Number + ".tar")
 	require.NoError(t, os.RemoveAll(archive))
 	buildImage(t, archive, staticpod.Default().Image)
-	p.run(t, p.manual.block(t, "images import"), hosts...)
+	p.run(t, p.guide.loadImage, hosts...)
 	return p
 }
 
@@ -95,29 +95,10 @@ func unlessShortPart(run func(*testing.T)) func(*testing.T) {
 	}
 }
 
-// commandLines counts the command lines of sections on all hosts, apart from kubeadm's own.
-func (p *podTest) commandLines(t *testing.T, headings ...string) (count int) {
-	for _, heading := range headings {
-		for _, block := range p.manual.section(t, heading).actions() {
-			place, commands, _ := strings.Cut(strings.ReplaceAll(block, "\\\n", ""), "\n")
-			for line := range strings.Lines(commands) {
-				if !strings.HasPrefix(line, "kubeadm ") {
-					count += len(places[place])
-				}
-			}
-		}
-	}
-	return count
-}
-
 func (p *podTest) initCluster(t *testing.T) {
-	const heading, editOfTheFlag = "Create a new cluster", 1
-	assert.LessOrEqual(t, p.commandLines(t, heading)+editOfTheFlag, 4)
-	p.follow(t, heading)
-	flag := regexp.MustCompile(`name: etcd-servers-overrides\s+value: (\S+)`).FindStringSubmatch(string(p.manual.section(t, heading)))
-	require.NotNil(t, flag, "the page has no ClusterConfiguration")
-	p.do(t, "init", flag[1])
-	p.follow(t, "Install the command")
+	p.follow(t, p.guide.create)
+	p.do(t, "init", p.guide.override)
+	p.follow(t, p.guide.installCLI)
 }
 
 func (p *podTest) join(t *testing.T) {
@@ -158,7 +139,7 @@ func (p *podTest) renewCertificates(t *testing.T) {
 		echo $want`
 	before, running := p.on(t, 1, served), p.on(t, 1, process)
 	l := p.witness.observe(t, p.operator, func() {
-		p.follow(t, "Renew certificates")
+		p.follow(t, p.guide.renew)
 		for _, host := range hosts {
 			p.await(t, host, served)
 		}
@@ -176,14 +157,11 @@ func (p *podTest) renewCertificates(t *testing.T) {
 
 // upgradeLeasehold uses the same program under another tag.
 func (p *podTest) upgradeLeasehold(t *testing.T) {
-	block := p.manual.section(t, "Upgrade Leasehold").block(t, "image:")
-	next := regexp.MustCompile(`(?m)^IMAGE=(\S+)`).FindStringSubmatch(block)
-	require.NotNil(t, next)
 	p.witness.endure(t, p.operator, func() {
 		for _, host := range hosts {
 			before := p.on(t, host, process)
-			p.on(t, host, fmt.Sprintf("ctr -n k8s.io images tag --force %s %s", staticpod.Default().Image, next[1]))
-			p.run(t, block, host)
+			p.on(t, host, fmt.Sprintf("ctr -n k8s.io images tag --force %s %s", staticpod.Default().Image, p.guide.nextImage))
+			p.run(t, p.guide.upgrade, host)
 			assert.NotEqual(t, before, p.on(t, host, process), "the old Pod still runs")
 			p.on(t, host, nodeReady)
 		}
@@ -193,13 +171,13 @@ func (p *podTest) upgradeLeasehold(t *testing.T) {
 
 func (p *podTest) addAndRetireHost(t *testing.T) {
 	p.do(t, "add", "4")
-	p.run(t, p.manual.block(t, "images import"), 4)
+	p.run(t, p.guide.loadImage, 4)
 	p.witness.endure(t, p.operator, func() {
-		p.follow(t, "Add a control plane host")
+		p.follow(t, p.guide.addHost)
 		p.do(t, "join", "4")
 		p.awaitHealthy(t, 4)
 		p.contest.check(t, 4)
-		p.follow(t, "Retire a control plane host")
+		p.follow(t, p.guide.removeHost)
 		p.awaitHealthy(t, 3)
 	})
 }
@@ -220,7 +198,7 @@ func (p *podTest) lostDirectory(t *testing.T) {
 		p.contest.check(t, 2, 3)
 		p.on(t, 1, leaseholdMember.dropPackets("-D"))
 		p.await(t, 1, "grep -l 'leasehold cluster remove\\|leasehold repair' /var/log/pods/kube-system_leasehold-*/leasehold/*.log")
-		p.follow(t, "Replace a lost data directory")
+		p.follow(t, p.guide.replaceDirectory)
 		p.awaitHealthy(t, 3)
 	})
 }
@@ -233,17 +211,15 @@ func (p *podTest) lostQuorum(t *testing.T) {
 	for _, host := range hosts[1:] {
 		p.on(t, host, "rm -r /var/lib/leasehold; kill -KILL $("+process+")")
 	}
-	p.follow(t, "Recover from a lost quorum")
+	p.follow(t, p.guide.recoverQuorum)
 	p.witness.settle(t)
 	p.awaitHealthy(t, 3)
 }
 
 func (p *podTest) migrate(t *testing.T) {
-	const heading = "Migrate a running cluster"
-	assert.LessOrEqual(t, p.commandLines(t, "Install the command", heading, "Roll"), 15)
 	l := p.witness.observe(t, p.operator, func() {
-		p.follow(t, "Install the command")
-		p.follow(t, heading)
+		p.follow(t, p.guide.installCLI)
+		p.follow(t, p.guide.migrate)
 	})
 	assert.Empty(t, l.failed)
 	assert.Empty(t, l.conflicts)
@@ -270,8 +246,8 @@ func (p *podTest) upgradeKubernetes(t *testing.T) {
 
 func (p *podTest) rollBack(t *testing.T) {
 	l := p.witness.observe(t, p.operator, func() {
-		p.follow(t, "Roll back to etcd")
-		p.follow(t, "Remove Leasehold")
+		p.follow(t, p.guide.rollBack)
+		p.follow(t, p.guide.remove)
 	})
 	assert.Empty(t, l.failed)
 	for holder, conflicts := range l.conflicts {

@@ -1,0 +1,120 @@
+package kubeadm
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestPagesHaveTheStepsThatTheTestsRun needs no cluster. It covers the other tests because they read pages only through this file.
+func TestPagesHaveTheStepsThatTheTestsRun(t *testing.T) {
+	t.Run("StaticPod", func(t *testing.T) {
+		guide := readPodGuide(t)
+		assert.Equal(t, podOverride, guide.override)
+		const editOfTheFlag = 1
+		assert.LessOrEqual(t, guide.create.commandLines()+editOfTheFlag, 4, "a new cluster must stay simple")
+		restart := procedure{{guide.restart, hosts}}
+		assert.LessOrEqual(t, guide.installCLI.commandLines()+guide.migrate.commandLines()+restart.commandLines(), 15, "a migration must stay simple")
+	})
+	t.Run("Package", func(t *testing.T) { readPackageGuide(t) })
+	t.Run("Offline", func(t *testing.T) { readOfflineGuide(t) })
+	t.Run("Aggregated", func(t *testing.T) { readAggregatedGuide(t) })
+	t.Run("Chart", func(t *testing.T) { readChartInstallation(t) })
+}
+
+type podGuide struct {
+	restart, loadImage, upgrade string
+	nextImage                   string // the image to which upgrade changes
+	override                    string // the flag's value in the configuration of a new cluster
+
+	create, installCLI, migrate, renew, addHost, removeHost, replaceDirectory, recoverQuorum, rollBack, remove procedure
+}
+
+func readPodGuide(t *testing.T) podGuide {
+	p := readPage(t, "migrate/kubeadm.md")
+	upgrade := p.section(t, "Upgrade Leasehold").block(t, "image:")
+	return podGuide{
+		restart:          p.section(t, "Rolling restart").block(t, "kubeadm upgrade node"),
+		loadImage:        p.block(t, "images import"),
+		upgrade:          upgrade,
+		nextImage:        capture(t, upgrade, `(?m)^IMAGE=(\S+)`),
+		override:         capture(t, string(p.section(t, "Create a new cluster")), `name: etcd-servers-overrides\s+value: (\S+)`),
+		create:           p.procedure(t, "Create a new cluster", 2),
+		installCLI:       p.procedure(t, "Install the CLI", 1),
+		migrate:          p.procedure(t, "Migrate a running cluster", 5),
+		renew:            p.procedure(t, "Renew certificates", 1),
+		addHost:          p.procedure(t, "Add a control plane host", 1),
+		removeHost:       p.procedure(t, "Remove a control plane host", 3),
+		replaceDirectory: p.procedure(t, "Replace a lost data directory", 1),
+		recoverQuorum:    p.procedure(t, "Recover from a lost quorum", 4),
+		rollBack:         p.procedure(t, "Roll back to etcd", 5),
+		remove:           p.procedure(t, "Remove Leasehold", 1),
+	}
+}
+
+type packageGuide struct {
+	variables, restart, renewKubeadm, renewLeasehold, addHost string
+
+	prepare, migrate, rollBack, remove procedure
+}
+
+func readPackageGuide(t *testing.T) packageGuide {
+	p, back := readPage(t, "migrate/live-migration.md"), readPage(t, "migrate/roll-back.md")
+	return packageGuide{
+		variables:      capture(t, string(p.section(t, "Prepare")), `(?m)((?:^ *export ETCDCTL_.*\n)+)`),
+		restart:        p.section(t, "Rolling restart").block(t, "kubeadm upgrade node"),
+		renewKubeadm:   p.section(t, "Renew certificates").block(t, "kubeadm certs renew"),
+		renewLeasehold: p.section(t, "Renew certificates").block(t, "pki renew"),
+		addHost:        p.section(t, "Add a control plane host").block(t, "init --join"),
+		prepare:        p.procedure(t, "Prepare", 5),
+		migrate:        p.procedure(t, "Migrate the Leases", 4),
+		rollBack:       back.procedure(t, "Roll back the systemd package", 5),
+		remove:         back.procedure(t, "Remove the package setup", 1),
+	}
+}
+
+// offlineGuide has single blocks, since the page leaves the steps between them to an editor.
+type offlineGuide struct {
+	checkEtcd, checkEmpty, stopAPIServer, copyLeases, status, checkPorts, deleteOld, copyBack, stopLeasehold, deleteData string
+}
+
+func readOfflineGuide(t *testing.T) offlineGuide {
+	p := readPage(t, "migrate/offline-migration.md")
+	return offlineGuide{
+		checkEtcd:     p.block(t, "trial.backup"),
+		checkEmpty:    p.block(t, "not empty"),
+		stopAPIServer: p.block(t, "crictl ps"),
+		copyLeases:    p.block(t, "snapshot restore"),
+		status:        p.block(t, "leasehold status"),
+		checkPorts:    p.block(t, "endpoint health"),
+		deleteOld:     strings.Replace(p.block(t, "etcdctl del"), " --watch", "", 1),
+		copyBack:      p.block(t, "to-etcd back.backup"),
+		stopLeasehold: p.block(t, "systemctl disable"),
+		deleteData:    p.block(t, "find /var/lib/leasehold"),
+	}
+}
+
+type aggregatedGuide struct{ prepare, migrate, rollBack procedure }
+
+func readAggregatedGuide(t *testing.T) aggregatedGuide {
+	p := readPage(t, "migrate/aggregated-api.md")
+	return aggregatedGuide{
+		prepare:  p.procedure(t, "Prepare", 4),
+		migrate:  p.procedure(t, "Migrate the Leases", 9),
+		rollBack: p.procedure(t, "Rollback: go back to etcd", 7),
+	}
+}
+
+func readChartInstallation(t *testing.T) string {
+	return readPage(t, "operations/helm.md").section(t, "Install").block(t, "helm install")
+}
+
+// capture returns what the pattern's first group matches.
+func capture(t *testing.T, text, pattern string) string {
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	require.NotNil(t, found, "nothing matches %s", pattern)
+	return found[1]
+}
