@@ -63,7 +63,7 @@ func pythonScript(t *testing.T, file string) script {
 	t.Helper()
 	return script{
 		command: []string{python(t), filepath.Join("python", file)},
-		env:     []string{"TZ=AAA-5:45", "PYTHONDONTWRITEBYTECODE=1"},
+		env:     []string{"TZ=AAA-5:45", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + filepath.Join(repository(t), "docs", "examples")},
 	}
 }
 

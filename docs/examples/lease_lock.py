@@ -1,4 +1,4 @@
-"""A lock for this client's leader election that is a Lease. The client comes with one that is a ConfigMap only."""
+"""A Lease lock for the leader election of the Kubernetes Python client, which includes only a ConfigMap lock."""
 
 import datetime
 import json
@@ -10,11 +10,12 @@ from kubernetes.leaderelection.leaderelectionrecord import LeaderElectionRecord
 
 
 class LeaseLock:
-    """What the election asks of a lock: name, namespace and identity; get, create and update.
+    """Implements the lock that the election needs: name, namespace, identity, get, create and update.
 
-    The election sets no limit to a request, and an error that is no ApiException would end it without a word. So the lock
-    waits for no answer longer than patience, in seconds, and turns errors of the connection into refusals. Its API must
-    send nothing again by itself (retries=False), for that would multiply the patience.
+    api is a CoordinationV1Api. Set retries=False in its Configuration, because retries would multiply the timeout.
+    patience is the timeout in seconds for connecting and for reading a response. The election sets none itself.
+
+    Connection errors become an ApiException, because any other exception stops the election without calling onstopped_leading.
     """
 
     def __init__(self, api, name, namespace, identity, patience):
@@ -26,7 +27,7 @@ class LeaseLock:
         self.current = None  # the Lease as it was when it was last read or written
 
     def get(self, name, namespace):
-        """Returns whether there is a lock, and its record; or else the exception, for the election looks into its body."""
+        """Returns True and the record, or False and the exception, whose body the election inspects."""
         try:
             self.current = self.ask(self.api.read_namespaced_lease, name, namespace)
         except ApiException as refusal:
@@ -40,7 +41,7 @@ class LeaseLock:
         return self.write(self.api.create_namespaced_lease, namespace, lease)
 
     def update(self, name, namespace, updated_record):
-        """Writes over the version that get has read, and over no other."""
+        """Updates the Lease, unless it has changed since get read it."""
         held = self.current.spec
         transitions = (held.lease_transitions or 0) + (held.holder_identity != updated_record.holder_identity)
         lease = client.V1Lease(metadata=self.current.metadata, spec=self.spec(updated_record, transitions))
@@ -71,10 +72,10 @@ class LeaseLock:
 
 
 def local(time):
-    """Writes a time as the election does: str() of the machine's own time, without a zone."""
+    """Formats a time as the election does: local time, without a zone."""
     return time and str(time.astimezone().replace(tzinfo=None))
 
 
 def micro(text):
-    """Turns a time of the election into what a Lease takes. Left to itself, the client would write no zone, and no fraction of a whole second."""
+    """Formats a time of the election for a Lease, which requires a zone and six fractional digits."""
     return datetime.datetime.fromisoformat(text).astimezone(datetime.timezone.utc).isoformat(timespec="microseconds")
