@@ -3,8 +3,10 @@
 package leaselock_test
 
 import (
+	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,11 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests hold the section Timings of docs/develop/leader-election.md against client-go's elector with a single lock.
+// These tests check docs/develop/timings.md against client-go's elector with a single lock.
 
 // advised returns the rows of the page's table: without ReleaseOnCancel, and with it.
 func advised(t *testing.T) (rows []timings) {
-	for _, row := range regexp.MustCompile(`(?m)^\| (off|on) \| (\d+) s \| (\d+) s \| (\d+) s \| (\d+) s \|`).FindAllStringSubmatch(page(t), -1) {
+	text := page(t, "timings.md")
+	for _, row := range regexp.MustCompile(`(?m)^\| (off|on) \| (\d+) s \| (\d+) s \| (\d+) s \| (\d+) s \|`).FindAllStringSubmatch(text, -1) {
 		seconds := func(column int) time.Duration {
 			d, _ := time.ParseDuration(row[column] + "s")
 			return d
@@ -27,11 +30,11 @@ func advised(t *testing.T) (rows []timings) {
 	return rows
 }
 
-func page(t *testing.T) string {
+func page(t *testing.T, name string) string {
 	if _, err := os.Stat("../../../Makefile"); err != nil {
 		t.Skip("the module is not in its repository")
 	}
-	text, err := os.ReadFile("../../../docs/develop/leader-election.md")
+	text, err := os.ReadFile("../../../docs/develop/" + name)
 	require.NoError(t, err)
 	return string(text)
 }
@@ -181,8 +184,20 @@ func TestReleaseAfterAFailedRenewalOverlapsWithAnyTimings(t *testing.T) {
 	assert.Empty(t, overlaps(both))
 }
 
+func TestExampleProgramUsesTheAdvisedTimings(t *testing.T) {
+	want := advised(t)[0]
+	_, program, _ := strings.Cut(page(t, "leader-election.md"), "```go\npackage main\n")
+	program, _, _ = strings.Cut(program, "```")
+	for field, d := range map[string]time.Duration{
+		"LeaseDuration:": want.lease, "RenewDeadline:": want.renew, "RetryPeriod:": want.retry, "Timeout =": want.timeout,
+	} {
+		assert.Regexp(t, fmt.Sprintf(`%s +%d \* time.Second`, field, d/time.Second), program)
+	}
+	assert.NotContains(t, program, "ReleaseOnCancel")
+}
+
 func TestPageShowsCompiledCode(t *testing.T) {
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t), -1)
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t, "leader-election.md")+page(t, "migrate-a-controller.md"), -1)
 	require.NotEmpty(t, blocks)
 	var sources string
 	for _, file := range []string{"example_test.go", "../test/e2e/mover/main.go"} {
@@ -192,6 +207,8 @@ func TestPageShowsCompiledCode(t *testing.T) {
 	}
 	unindented := func(code string) string { return regexp.MustCompile(`(?m)^\t+`).ReplaceAllString(code, "") }
 	for _, block := range blocks {
-		assert.Contains(t, unindented(sources), unindented(block[1]))
+		if !strings.HasPrefix(block[1], "package main\n") { // package e2e builds and runs that one
+			assert.Contains(t, unindented(sources), unindented(block[1]))
+		}
 	}
 }

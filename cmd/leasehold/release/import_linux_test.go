@@ -22,7 +22,7 @@ func TestImportingLeaselockChangesNoVersion(t *testing.T) {
 	require.Contains(t, before, "k8s.io/client-go v0.34.1")
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "move.go"), []byte("package main\n\nimport _ \""+leaselock+"\"\n"), 0o644))
-	inModule(t, dir, codeBlocks(t, "develop/leader-election.md", "## Move a controller", "sh")[0])
+	inModule(t, dir, codeBlocks(t, "develop/migrate-a-controller.md", "## Add the leaselock module", "sh")[0])
 
 	assert.Equal(t, before, inModule(t, dir, versions))
 	inModule(t, dir, "go build -o /dev/null . && go test -mod=mod "+leaselock)
@@ -31,12 +31,12 @@ func TestImportingLeaselockChangesNoVersion(t *testing.T) {
 func TestSeparateTestModuleLeavesAnOlderControllerAlone(t *testing.T) {
 	dir := oldController(t)
 	before := inModule(t, dir, "cat go.mod go.sum")
-	steps := codeBlocks(t, "develop/test-a-controller.md", "## A separate test module", "sh")
+	steps := codeBlocks(t, "develop/test-a-controller.md", "## Create a separate test module", "sh")
 	require.Len(t, steps, 3)
 	tests := filepath.Join(dir, "leasetest")
 
 	inModule(t, dir, steps[0])
-	example := codeBlocks(t, "develop/test-a-controller.md", "## A separate test module", "go")[0]
+	example := codeBlocks(t, "develop/test-a-controller.md", "## Create a separate test module", "go")[0]
 	require.NoError(t, os.WriteFile(filepath.Join(tests, "binary_test.go"), []byte(example), 0o644))
 	assert.Regexp(t, `(?m)^ok\s`, inModule(t, tests, steps[1]))
 

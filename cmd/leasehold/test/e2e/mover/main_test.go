@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
 
-// docs/develop/leader-election.md says which timeout a manager's lock has. client-go names it in each request.
+// docs/develop/timings.md says which timeout a manager's lock has. client-go names it in each request.
 func TestManagerReplacesTheTimeoutUnlessItIsGivenALock(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	timeout := func(choose func(*manager.Options, *rest.Config)) string {
