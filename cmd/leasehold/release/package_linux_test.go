@@ -134,31 +134,35 @@ const oneMachine = `
 	scp() { install -D -m 600 "$1" "/home/${2%:}/$1"; }
 	ssh() { (host=$2; cd "/home/$host"; eval "$3"); }
 	sudo() { "$@"; }
-	systemctl() { test "$2" = --now; command systemctl "$1" "$3"; mkdir -p /srv; cp -a /etc/leasehold "/srv/$host"; }
+	systemctl() { test "$2" = --now; shift 2; command systemctl enable "$@"; mkdir -p /srv; cp -a /etc/leasehold "/srv/$host"; }
 `
 
-// commandsOf returns the first block of commands in a section of docs/operations/install.md.
-func commandsOf(t *testing.T, heading string) string {
-	found := regexp.MustCompile("(?s)\n## " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(sh(t, "cat /in/install.md"))
-	require.NotNil(t, found, heading)
-	return found[1]
+// commandsOf returns the commands of docs/operations/install.md between a heading and the next one.
+func commandsOf(t *testing.T, heading string) (commands string) {
+	section := regexp.MustCompile("(?s)\n##+ " + heading + "\n(.*?)\n##+ ").FindStringSubmatch(sh(t, "cat /in/install.md"))
+	require.NotNil(t, section, heading)
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section[1], -1) {
+		commands += block[1]
+	}
+	require.NotEmpty(t, commands, heading)
+	return commands
 }
 
 // configure runs the manual's commands, which must be those that init prints. Then it gives each node its own address and files.
 func configure(t *testing.T) {
 	const directories = "stat -c '%U:%G %a' / /etc /etc/leasehold /etc/leasehold/rights /etc/leasehold-proxy"
-	before, commands := sh(t, directories), commandsOf(t, "Three nodes")
-	first, others, _ := strings.Cut(commands, "\n")
-	assert.Equal(t, 7, strings.Count(commands, "\n"))
-	assert.Contains(t, sh(t, "cd $(mktemp -d); "+first), others)
-	sh(t, "umask 077"+oneMachine+commands)
+	before := sh(t, directories)
+	generate, start := commandsOf(t, "Generate certificates and configuration"), commandsOf(t, "Start the nodes")
+	assert.Contains(t, sh(t, "cd $(mktemp -d); "+generate), start)
+	sh(t, "umask 077"+oneMachine+generate+start)
 	assert.Equal(t, before, sh(t, directories))
 	assert.Equal(t, "leasehold 600\nroot 644", sh(t, "stat -c '%U %a' /etc/leasehold/peer.key /etc/leasehold/serve.yaml"))
 	sh(t, `
 		cp -a /srv/host1/. /etc/leasehold
 		sed -i 's/0\.0\.0\.0/127.0.0.1/' /etc/leasehold/serve.yaml
 		chmod 755 /srv
-		systemctl enable leasehold-proxy leasehold-etcd-proxy
+		echo 127.0.0.3 leases.example.org >>/etc/hosts
+		systemctl enable leasehold-etcd-proxy
 		for i in 2 3; do
 			install -d -o leasehold /srv/data$i
 			sed -i "s|0\.0\.0\.0|127.0.0.$i|; s|/etc/leasehold|/srv/host$i|; s|/var/lib/leasehold|/srv/data$i|" /srv/host$i/serve.yaml
@@ -166,7 +170,9 @@ func configure(t *testing.T) {
 }
 
 func checkClient(t *testing.T) {
-	assert.Contains(t, sh(t, commandsOf(t, "A client")), "holding the lock")
+	assert.Contains(t, sh(t, commandsOf(t, "Check the cluster")), "all 3 nodes are ready")
+	sh(t, "leasehold snapshot save --force through.backup --kubeconfig admin.kubeconfig --context cluster") // only through the load balancer
+	assert.Contains(t, sh(t, commandsOf(t, "Create a client")), "holding the lock")
 	assert.Contains(t, sh(t, "! leasehold lock other --kubeconfig scheduler.kubeconfig -- true"), "forbidden")
 	sh(t, `leasehold kubeconfig --user local --lock local --server https://127.0.0.1:7493
 		leasehold lock local --kubeconfig local.kubeconfig -- true`)

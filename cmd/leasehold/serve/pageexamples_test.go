@@ -65,6 +65,8 @@ func acceptExample(t *testing.T, language, text string) (kind string, err error)
 		return "Prometheus", nil // another program's
 	case strings.HasPrefix(text, "projected:"):
 		return "volume", yaml.UnmarshalStrict([]byte(text), &corev1.VolumeSource{})
+	case strings.HasPrefix(text, "initContainers:"):
+		return "pod", yaml.UnmarshalStrict([]byte(text), &corev1.PodSpec{})
 	default:
 		kind = "flags"
 		var config Config

@@ -1,4 +1,4 @@
-# docs/operations/helm.md has the procedures.
+# See docs/operations/helm.md for how to install and operate the chart.
 
 image:
   # No image is published: build it, and push it to your registry.
@@ -8,9 +8,9 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Beginning of all objects' names, and of the nodes' IDs. Default: the release's name, with -leasehold unless it has that word.
+# Prefix of all object names and node IDs. Default: the release's name, followed by -leasehold unless it contains that word.
 fullnameOverride: ""
-# Put that name into the selectors. A parent chart that has this chart twice needs it. Choose before the first install: Kubernetes does
+# Include that name in the selectors. Needed if a parent chart includes this chart twice. Choose before the first install: Kubernetes does
 # not let an upgrade change a selector.
 selectByName: false
 clusterDomain: cluster.local
@@ -20,34 +20,35 @@ replicas: 3
 # Whether the first three pods form a new cluster if their volumes are empty. With false, every pod with an empty volume joins the others.
 bootstrap: true
 
-# Further flags of `leasehold serve`, as in serve.yaml. A change restarts the pods one by one.
+# Additional flags of `leasehold serve`, as in serve.yaml. A change restarts the pods one by one.
 config:
-  # Time for the Service to drop a pod that stops.
+  # Gives the Service time to remove a terminating pod from its endpoints.
   shutdown-delay: 5s
 
 # Users and their groups. Each gets a client certificate in the Secret NAME-user-USER.
 users:
   admin: [system:masters]
-# Roles, ClusterRoles and bindings that hold within Leasehold (--rbac-path).
+# RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path).
 rights: []
 
 certificates:
-  # job: `leasehold pki secrets` runs at each install and upgrade, and by the schedule. cert-manager: it must be installed.
+  # job: `leasehold pki secrets` runs at each install and upgrade, and on the schedule below. cert-manager: install it first.
   # Choose before the first install.
   source: job
   schedule: "17 3 * * *"
   # Both sources renew a certificate when a third of this is left. Below 93, lower the thresholds of the alerts on certificates too.
   days: 365
-  # Further DNS names and IP addresses at which clients reach the Service.
+  # Additional DNS names and IP addresses at which clients reach the Service.
   dnsNames: []
   ipAddresses: []
 
+# The Service leaves open connections with a frozen pod. See "Add a load balancer" in docs/operations/helm.md.
 service:
   type: ClusterIP
   port: 7443
   annotations: {}
 
-# Kubernetes does not let an upgrade change these. Every write waits for a sync of the volume, so prefer local SSDs.
+# Kubernetes does not let an upgrade change these. Every write waits for an fsync, so prefer local SSDs.
 persistence:
   # The default quota is at most a fifth of this.
   size: 2Gi
@@ -65,19 +66,19 @@ restore:
 serviceMonitor:
   enabled: false
   interval: 30s
-  # What the serviceMonitorSelector of your Prometheus asks for.
+  # Labels that match the serviceMonitorSelector of your Prometheus.
   labels: {}
   relabelings: []
 
 # Store the Leases of the cluster that the pods run in. THE CLUSTER THEN CANNOT RECOVER BY ITSELF from the loss of a majority of
 # the pods. Read "Join the cluster" in docs/operations/helm.md first.
 join:
-  # Step 1: the nodes trust kube-apiserver, and ask it about rights.
+  # Step 1: the nodes trust kube-apiserver, and delegate authorization to it.
   enabled: false
   # Step 2: kube-apiserver forwards coordination.k8s.io to the nodes.
   apiServices: false
   leaseCandidates: true
-  # Helm reads the next three from the cluster; `helm template` needs them given.
+  # Helm reads the next three from the cluster; set them yourself for `helm template`.
   # kube-apiserver's --requestheader-client-ca-file (PEM) and --requestheader-allowed-names:
   frontProxyCA: ""
   frontProxyNames: []
@@ -89,7 +90,7 @@ antiAffinity:
   required: true
   topologyKey: kubernetes.io/hostname
 nodeAffinity: {}
-# One without a labelSelector gets that of the nodes' pods.
+# A constraint without a labelSelector selects the nodes' pods.
 topologySpreadConstraints: []
 podAnnotations: {}
 podLabels: {}
@@ -97,20 +98,20 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# For the jobs' pods. Of the nodes' podAnnotations and podLabels they get only those with the value "false" or "disabled", which keep a
-# mesh's proxy out. A job does not end while one runs in its pod.
+# For the jobs' pods. Of the nodes' podAnnotations and podLabels they get only those with the value "false" or "disabled", which disable
+# a service mesh's sidecar. A job never completes while such a sidecar runs in its pod.
 jobs:
   podAnnotations: {}
   podLabels: {}
 
-# The rest holds for the jobs too.
+# The remaining values apply to the jobs too.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 # Set no CPU limit: the others replace a leader that is throttled for half a second.
 resources:
   requests: {cpu: 250m, memory: 256Mi}
-# Where the cluster assigns IDs, set the three numbers to null.
+# If the cluster assigns user and group IDs, set the three numbers to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
