@@ -70,11 +70,10 @@ func (r *reader) elect() {
 
 // reader follows the manual in a directory of its own. It changes only ports.
 type reader struct {
-	t       *testing.T
-	dir     string
-	places  *strings.Replacer
-	exports string   // each command has a shell of its own
-	stops   []func() // one for each node
+	t      *testing.T
+	dir    string
+	places *strings.Replacer
+	stops  []func() // one for each node
 }
 
 // follow starts three nodes by the manual's init and the steps that it prints. They run until the end of the test.
@@ -103,7 +102,7 @@ func (r *reader) runPrinted(command string) {
 }
 
 func (r *reader) command(text string) *exec.Cmd {
-	cmd := exec.Command("sh", "-c", r.exports+r.places.Replace(text))
+	cmd := exec.Command("sh", "-c", r.places.Replace(text))
 	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "PATH="+filepath.Dir(leasehold)+":"+os.Getenv("PATH"))
 	return cmd
 }

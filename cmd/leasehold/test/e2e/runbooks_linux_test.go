@@ -1,0 +1,170 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+)
+
+func TestRunbookAddsAndRemovesANodeAndTransfersLeadership(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.follow("members.md", "List the members")
+	o.follow("members.md", "Add a node")
+	o.assertServes(lease, 1, 2, 3, 4)
+
+	o.follow("members.md", "Remove a node")
+	o.assertServes(lease, 1, 2, 3)
+	assert.NotContains(t, o.run("cat admin.kubeconfig pki/cluster.yaml"), "host4")
+
+	o.run("leasehold cluster transfer-leader n1 --kubeconfig admin.kubeconfig")
+	o.follow("members.md", "Transfer leadership")
+	assert.Contains(t, o.run("leasehold status --kubeconfig admin.kubeconfig --wait 1m"), "n2 leads")
+}
+
+func TestRunbookRepairsANodeAndReplacesADeadOne(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.run("ssh -t host3 sudo systemctl stop leasehold")
+	o.corrupt(3)
+	o.follow("members.md", "Repair a node")
+	o.follow("members.md", "List the members")
+	o.assertServes(lease, 1, 2, 3)
+
+	o.crash(3)
+	o.follow("members.md", "Replace a dead node")
+	o.assertServes(lease, 1, 2, 4)
+	assert.NotContains(t, o.run("cat admin.kubeconfig scheduler.kubeconfig"), "host3")
+}
+
+func TestRunbookRecoversFromALostQuorum(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.run("leasehold lock other --kubeconfig admin.kubeconfig --context node-3 -- true") // so n3 has all earlier writes
+	o.crash(1, 2)
+	o.follow("backups.md", "Recover from a lost quorum")
+	o.assertServes(lease, 3, 4, 5)
+	assert.NotRegexp(t, "host[12]", o.run("cat admin.kubeconfig scheduler.kubeconfig"))
+	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig --context node-5 -- true")
+}
+
+func TestRunbookSavesSchedulesAndRestoresBackups(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.follow("backups.md", "Save a backup")
+	o.follow("backups.md", "Scheduled backups")
+	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig --context node-1 -- true") // the restore undoes this
+	o.follow("backups.md", "Restore a backup")
+	o.assertServes(lease, 1, 2, 3)
+}
+
+// The node that has joined has no initial-cluster, and that of the others names a node that is gone.
+func TestRunbookRestoresABackupAfterANodeWasReplacedOnItsHost(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.crash(3)
+	o.runPrinted("leasehold init --join host3 --replace n3")
+	o.follow("backups.md", "Save a backup")
+	o.edit = strings.NewReplacer("n3=", "n4=")
+	o.follow("backups.md", "Restore a backup")
+	o.assertServes(lease, 1, 2, 3)
+}
+
+func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
+	formerCAs := []string{o.run("cat pki/ca.crt"), o.run("cat pki/peer-ca.crt")}
+	for commands := range o.steps("certificates.md", "Rotate the CAs") {
+		if !strings.HasPrefix(commands, "leasehold kubeconfig --user admin --group") { // the page's next block checks that the nodes are ready for it
+			o.assertServes(lease, 1, 2, 3)
+		}
+	}
+
+	everything := o.run(`cat pki/*.crt pki/*/*.crt "$HOSTS"/*/etc/*/*.crt`) + string(o.through(1, "scheduler.kubeconfig").CAData)
+	for _, ca := range formerCAs {
+		assert.NotContains(t, everything, ca)
+	}
+	former.CAData = o.through(1, "scheduler.kubeconfig").CAData
+	for k := 1; k <= 3; k++ {
+		former.Host = fmt.Sprintf("https://%s:%d", hostAddress(k), o.port)
+		assert.Eventually(t, func() bool {
+			_, err := o.getLease(former)
+			return apierrors.IsUnauthorized(err)
+		}, patience, 100*time.Millisecond, "host%d rejects a client of the old CA", k)
+	}
+
+	o.runPrinted("leasehold pki renew")
+	o.runPrinted("leasehold init --join host4")
+	o.assertServes(lease, 1, 2, 3, 4)
+}
+
+func TestRunbookRenewsCertificates(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
+	o.follow("certificates.md", "Renew certificates")
+	o.follow("certificates.md", "Renew one node or change its names")
+	assert.NotEqual(t, former.CertData, o.through(1, "scheduler.kubeconfig").CertData)
+
+	config, err := rest.TLSConfigFor(former)
+	require.NoError(t, err)
+	for k, name := range map[int]string{1: "locks.example.org", 2: hostAddress(0), 3: hostAddress(0)} {
+		files := filepath.Join(o.dir, "pki", fmt.Sprint("n", k), "server")
+		renewed, err := tls.LoadX509KeyPair(files+".crt", files+".key")
+		require.NoError(t, err)
+		config.ServerName = name
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			connection, err := tls.Dial("tcp", fmt.Sprintf("%s:%d", hostAddress(k), o.port), config)
+			require.NoError(c, err)
+			defer connection.Close()
+			assert.True(c, renewed.Leaf.Equal(connection.ConnectionState().PeerCertificates[0]))
+		}, patience, 100*time.Millisecond, "host%d serves its new certificate", k)
+	}
+	o.assertServes(lease, 1, 2, 3)
+}
+
+func TestRunbookCreatesCertificatesWithoutInit(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t)
+	o.follow("certificates.md", "Create certificates")
+	for _, name := range []string{"pki/peer-ca.key", "pki/n1/server.crt", "pki/users/alice.crt", "alice.kubeconfig"} {
+		assert.FileExists(t, filepath.Join(o.dir, name))
+	}
+}
+
+// assertServes checks that the hosts' load balancers are healthy, and that a client reads the unchanged Lease through each.
+func (o *operator) assertServes(lease *coordinationv1.Lease, hosts ...int) {
+	o.t.Helper()
+	o.assertBalanced(hosts...)
+	for _, k := range hosts {
+		assert.Equal(o.t, lease, o.lease(k), "through host%d", k)
+	}
+}
+
+// lease reads the Lease scheduler with its user's current kubeconfig, through the load balancer of host k.
+func (o *operator) lease(k int) *coordinationv1.Lease {
+	o.t.Helper()
+	lease, err := o.getLease(o.through(k, "scheduler.kubeconfig"))
+	require.NoError(o.t, err)
+	return lease
+}
+
+func (o *operator) getLease(config *rest.Config) (*coordinationv1.Lease, error) {
+	return clientset(o.t, config).CoordinationV1().Leases("default").Get(o.t.Context(), "scheduler", metav1.GetOptions{})
+}
