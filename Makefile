@@ -97,7 +97,7 @@ packages: ## Run the tests of the main module, except the recorded cases
 conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
 	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/test/conformance
 
-leaselock: ## Test the module leaselock and the timings of docs/develop/leader-election.md, with the oldest client-go and with ours (MOVES under random faults)
+leaselock: ## Test the module leaselock and the timings of docs/develop/timings.md, with the oldest client-go and with ours (MOVES under random faults)
 	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
@@ -148,6 +148,7 @@ lock-table: ## Measure leasehold lock beside etcdctl lock, on three nodes with T
 kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd
 	cd $(KUBE) && $(GOTEST) -short -parallel 8 ./storage
 	cd $(KUBE) && $(GOTEST) -parallel 8 ./relay
+	cd $(KUBE) && $(GOTEST) -run '^TestPages' ./kubeadm
 
 bin/etcd-%/etcd:
 	$(KUBE)/build-etcd.sh $* $@
@@ -158,7 +159,7 @@ kubernetes: $(OTHER:%=%/kube-apiserver) $(OLDETCD) ## Run all storage tests, the
 	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) LEASEHOLD_KUBETEST_OLD_ETCD=$(abspath $(OLDETCD)) \
 		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
-kubeadm: ## Run docs/migrate/kubeadm.md and docs/migrate/live-migration.md on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package; PARTS; KEEP=DIR; KUBE_BIN=DIR)
+kubeadm: ## Run the guides in docs/migrate on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package; PARTS; KEEP=DIR; KUBE_BIN=DIR)
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \

@@ -26,7 +26,7 @@ import (
 //
 //	go test ./cmd/leasehold -run TestWriteRelease -write-release v1.2.3
 //
-// in a checkout of the release's commit (docs/reference/compatibility.md). It takes two minutes, because it waits until the cluster has
+// in a checkout of the release's commit (docs/internals/contributing.md). It takes two minutes, because it waits until the cluster has
 // dropped some history.
 var writeRelease = flag.String("write-release", "", "write the files of this release below "+released)
 

@@ -1,4 +1,4 @@
-# A configuration of Prometheus for one cluster. Paths are relative to this file. Make the client certificate with
+# A Prometheus configuration for one cluster. Paths are relative to this file. Create the client certificate with
 #   leasehold pki user --user prometheus --group system:monitoring
 global:
   scrape_interval: 15s
@@ -7,8 +7,8 @@ global:
 rule_files: [rules.yaml]
 
 scrape_configs:
-  # List every node, not the balancer. A further cluster with another authority needs an entry of its own: give that another job_name,
-  # the same label job, and another label cluster.
+  # List every node, not the load balancer. A second cluster with a different CA needs its own entry, with a different job_name, the
+  # same job label, and a different cluster label.
   - job_name: leasehold
     scheme: https
     tls_config: {ca_file: ca.crt, cert_file: prometheus.crt, key_file: prometheus.key}

@@ -26,7 +26,7 @@ func TestFirstHour(t *testing.T) {
 	t.Parallel()
 	r := follow(t)
 	r.run("rm scheduler.kubeconfig") // the printed steps have made it
-	client := documented(t, manual+"install.md", "## A client")
+	client := documented(t, manual+"install.md", "## Create a client")
 	for _, command := range client {
 		r.run(command)
 	}
@@ -41,7 +41,7 @@ func TestFirstHour(t *testing.T) {
 	r.stops[0]()
 	assert.Contains(t, r.run(lock), "holding the lock", "without the first node")
 
-	role := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section(t, manual+"access.md", "## The rights for one lock"))[1]
+	role := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section(t, manual+"access.md", "## Grant access to one lock"))[1]
 	for _, node := range []string{"leasehold-n2", "leasehold-n3"} {
 		require.NoError(t, os.WriteFile(filepath.Join(r.dir, node, "rights", "ended.yaml"), []byte(strings.Replace(role, "prod", "default", 1)), 0o600))
 	}
@@ -82,7 +82,7 @@ func follow(t *testing.T) *reader {
 	port := devtest.Ports(t)
 	address := devtest.Loopback
 	r := &reader{t: t, dir: t.TempDir(), places: strings.NewReplacer(address(7443), address(port), address(7444), address(port+1), address(7445), address(port+2))}
-	r.runPrinted(documented(t, manual+"install.md", "## Without the package")[0])
+	r.runPrinted(documented(t, manual+"install.md", "## Install without the package")[0])
 	require.Len(t, r.stops, 3)
 	return r
 }
