@@ -69,7 +69,7 @@ To replace a failed node, on a new host or on the same one, find its ID with "le
   leasehold init --join HOST --replace ID
 
 Then run the printed commands. They remove the old member, start a node with a new ID, and update the load balancers and admin.kubeconfig.
-A majority of the nodes must be running; otherwise see "leasehold snapshot restore".
+A majority of the nodes must be running; otherwise see "leasehold recover".
 
 To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, use "leasehold pki init".`,
 		Example: `  # Create a cluster on three hosts that have the package

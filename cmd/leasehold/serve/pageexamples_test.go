@@ -70,7 +70,7 @@ func acceptExample(t *testing.T, language, text string) (kind string, err error)
 	default:
 		kind = "flags"
 		var config Config
-		if config, err = parse(t, nil, nil, text); err == nil {
+		if config, err = parse(t, nil, nil, text); err == nil && config.DataDir != "" { // otherwise only some lines of a file
 			err = config.Validate()
 		}
 	}

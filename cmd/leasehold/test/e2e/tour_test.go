@@ -12,31 +12,32 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
-// tourBlock matches a block of the README's tour: "sh tour:start" is a command that keeps running, "sh tour" is for the second terminal.
-var tourBlock = regexp.MustCompile("(?ms)^```sh tour(:start)?\n(.*?)^```$")
+// tourBlock matches commands of the README's quick start, and their output. "sh tour:start" keeps running, and "sh tour" is for the
+// second terminal.
+var tourBlock = regexp.MustCompile("(?ms)^```sh tour(:start)?\n(.*?)^```\n\n```text\n(.*?)^```$")
 
-// TestReadmeTour runs the commands of the README's tour with another port, in a directory that looks like a new checkout.
+// TestReadmeTour runs the README's quick start with another port, in a directory that looks like a new checkout.
 func TestReadmeTour(t *testing.T) {
 	t.Parallel()
 	needKubectl(t)
 	readme, err := os.ReadFile(filepath.Join(repository(t), "README.md"))
 	require.NoError(t, err)
-	var start, second string
+	var start, second, shown string
 	for _, block := range tourBlock.FindAllStringSubmatch(string(readme), -1) {
 		if block[1] != "" {
 			start += block[2]
 		} else {
 			second += block[2]
 		}
+		shown += block[3]
 	}
-	require.Contains(t, start, "--base-port 7443", "the tour's port")
-	start = strings.ReplaceAll(start, "7443", strconv.Itoa(devtest.Ports(t)))
+	require.Equal(t, "make run\n", start)
+	start = "make run PORT=" + strconv.Itoa(devtest.Ports(t))
 	clone := repositoryAnew(t)
 
 	first := shell(t, clone, start)
@@ -59,11 +60,16 @@ func TestReadmeTour(t *testing.T) {
 	out, err := shell(t, clone, second).CombinedOutput()
 	require.NoError(t, err, "%s\n%s", out, said())
 	t.Logf("the second terminal:\n%s", out)
-	for _, line := range []string{"demo created", "holderIdentity: me", "demo patched", "demo   you", `"demo" deleted`} {
-		assert.Contains(t, string(out), line)
+	plain := func(text string) string { return strings.Join(strings.Fields(digits.ReplaceAllString(text, "0")), " ") }
+	rest := plain(said() + string(out))
+	for line := range strings.Lines(shown) {
+		_, after, found := strings.Cut(rest, plain(strings.TrimSuffix(line, "...\n")))
+		require.True(t, found, "the README shows %q, which does not follow in the output", line)
+		rest = after
 	}
-	assert.Regexp(t, `(?ms)^first works, token \d+$.*^second works, token \d+$`, string(out))
 }
+
+var digits = regexp.MustCompile(`\d+`)
 
 // shell returns bash in a process group of its own. It stops at the first command that fails.
 func shell(t *testing.T, dir, script string) *exec.Cmd {
