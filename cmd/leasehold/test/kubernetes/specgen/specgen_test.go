@@ -14,13 +14,12 @@ import (
 func TestEmbeddedDescriptionsAreCurrent(t *testing.T) {
 	want, err := generate()
 	require.NoError(t, err)
-	root := filepath.Join("..", "openapi")
 	var names []string
-	require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(embedded, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		name, err := filepath.Rel(root, path)
+		name, err := filepath.Rel(embedded, path)
 		require.NoError(t, err)
 		names = append(names, filepath.ToSlash(name))
 		content, err := os.ReadFile(path)

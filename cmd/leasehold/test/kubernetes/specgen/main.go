@@ -2,12 +2,9 @@
 // for each group and version. Run it by go generate in httpapi/discovery after changing routes.go, after adding a
 // resource, or after a new k8s.io/api.
 //
-// openapi-gen makes the schemas from the types' comments, and kube-apiserver's builders make the rest. This happens here and not at
-// a server's start, so that every node has the same bytes, and so that the server does not depend on these builders.
+// The schemas are kube-apiserver's own, and its builders make the rest. This happens here and not at a server's start, so that every
+// node has the same bytes, and so that the server depends on neither.
 package main
-
-//go:generate go tool openapi-gen --go-header-file=/dev/null --report-filename=/dev/null --output-dir=. --output-pkg=main --output-file=zz_generated.openapi.go k8s.io/api/authentication/v1 k8s.io/api/authorization/v1 k8s.io/api/coordination/v1 k8s.io/api/coordination/v1beta1 k8s.io/api/coordination/v1alpha2 k8s.io/api/core/v1 k8s.io/api/events/v1 k8s.io/apimachinery/pkg/apis/meta/v1 k8s.io/apimachinery/pkg/runtime k8s.io/apimachinery/pkg/version
-//go:generate go run ./prune zz_generated.openapi.go k8s.io/api/core/v1 Event EventList Namespace NamespaceList
 
 import (
 	"bytes"
@@ -20,15 +17,21 @@ import (
 	"k8s.io/kube-openapi/pkg/handler3"
 )
 
+// embedded is the directory of the descriptions, seen from this one.
+const embedded = "../../../../../httpapi/discovery/openapi"
+
 func main() {
-	if err := write("openapi"); err != nil {
+	if err := write(embedded); err != nil {
 		fmt.Fprintln(os.Stderr, "specgen:", err)
 		os.Exit(1)
 	}
 }
 
-// write replaces everything in dir.
+// write replaces everything in dir, which must exist.
 func write(dir string) error {
+	if _, err := os.Stat(dir); err != nil {
+		return fmt.Errorf("run go generate in httpapi/discovery: %w", err)
+	}
 	files, err := generate()
 	if err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 	"k8s.io/kube-openapi/pkg/spec3"
 	"k8s.io/kube-openapi/pkg/util"
 	"k8s.io/kube-openapi/pkg/validation/spec"
+	"k8s.io/kubernetes/pkg/generated/openapi"
 
 	"github.com/leasehold/leasehold/httpapi/discovery"
 )
@@ -40,7 +41,7 @@ func specV2(routes []common.Route) (*spec.Swagger, error) {
 	names := newNames()
 	swagger, err := builder.BuildOpenAPISpecFromRoutes([]common.RouteContainer{container(routes)}, &common.Config{
 		Info:                           info(),
-		GetDefinitions:                 GetOpenAPIDefinitions,
+		GetDefinitions:                 openapi.GetOpenAPIDefinitions,
 		GetDefinitionName:              names.definition,
 		GetOperationIDAndTagsFromRoute: operation,
 		CommonResponses:                map[int]spec.Response{401: {ResponseProps: spec.ResponseProps{Description: "Unauthorized"}}},
@@ -61,7 +62,7 @@ func specV3(routes []common.Route) (*spec3.OpenAPI, error) {
 	names := newNames()
 	return builder3.BuildOpenAPISpecFromRoutes([]common.RouteContainer{container(routes)}, &common.OpenAPIV3Config{
 		Info:                           info(),
-		GetDefinitions:                 GetOpenAPIDefinitions,
+		GetDefinitions:                 openapi.GetOpenAPIDefinitions,
 		GetDefinitionName:              names.definition,
 		GetOperationIDAndTagsFromRoute: operation,
 		CommonResponses:                map[int]*spec3.Response{401: {ResponseProps: spec3.ResponseProps{Description: "Unauthorized"}}},
