@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
 
@@ -215,7 +216,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
 	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this many bytes of Raft log")
 	flags.Int64Var(&c.TrailingBytes, "trailing-bytes", 64<<20, "bytes of Raft log to keep after a snapshot, for slow followers")
-	flags.DurationVar(&c.ElectionTimeout, "election-timeout", 500*time.Millisecond,
+	flags.DurationVar(&c.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout,
 		"how long a follower waits without contact from the leader before it starts an election; "+
 			"sets Raft's heartbeat, election and lease timeouts")
 	flags.StringVar(&c.BackupDir, "backup-dir", "", "directory for scheduled backups (default no backups)")

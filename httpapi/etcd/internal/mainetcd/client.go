@@ -35,7 +35,7 @@ func Resources(candidates bool) []string {
 	return []string{Leases}
 }
 
-// MaxValue is the size of the largest value that moves, in bytes: the limit of package store.
+// MaxValue is the size of the largest value that moves, in bytes: the limit of package store, to which a test ties it.
 const MaxValue = 3 << 19
 
 const (
