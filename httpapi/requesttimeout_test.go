@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"crypto/tls"
 	"io"
 	"net/http"
@@ -86,13 +87,18 @@ func (d *door) hasRoom(t *testing.T) {
 func TestAWatchLastsLongerThanARequestMay(t *testing.T) {
 	for name, h2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
 		t.Run(name, func(t *testing.T) {
-			d, _ := openHasty(t, h2)
-			watch, err := d.request(t, "GET", leasesPath+"?watch=true&timeoutSeconds=1", nil)
+			d, patient := openHasty(t, h2)
+			watch, err := d.request(t, "GET", leasesPath+"?watch=true&timeoutSeconds=60", nil)
 			require.NoError(t, err)
 			defer watch.Body.Close()
 			require.Equal(t, h2, watch.ProtoMajor == 2)
-			_, err = io.ReadAll(watch.Body)
-			require.NoError(t, err, "it ends at its own time, not cut off")
+
+			time.Sleep(2 * d.server.Config.WriteTimeout) // the limit began before the response did, so it has passed after this
+			require.Equal(t, http.StatusCreated, patient.do(t, "POST", leasesPath, `{"metadata":{"name":"late"}}`).StatusCode)
+			event, err := bufio.NewReader(watch.Body).ReadString('\n')
+			require.NoError(t, err)
+			assert.Contains(t, event, `"type":"ADDED"`)
+			assert.Contains(t, event, `"name":"late"`)
 		})
 	}
 }

@@ -50,6 +50,9 @@ func TestVersionIsFoundInAnAnswer(t *testing.T) {
 
 func TestCreateHasNoVersion(t *testing.T) {
 	body := jsonEncoding{}.lease(nil, &leaseState{namespace: "ns", name: "a"}, renewedAt)
+	var sent coordination.Lease
+	require.NoError(t, json.Unmarshal(body, &sent))
+	assert.Equal(t, "a", sent.Name)
 	assert.NotContains(t, string(body), "resourceVersion")
 }
 
