@@ -29,18 +29,24 @@ const (
 	apiChangedFile = "api-changed.txt"
 )
 
+// apiAddedFile lists the exported names that no release has yet, one on each line, as exportedNames spells them. An exported name can
+// never be removed, so each is added here on purpose. TestWriteRelease empties the file.
+const apiAddedFile = "testdata/api-added.txt"
+
 func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
 	t.Parallel()
 	source := readGoSource(t, repository)
 	today := source.importable()
-	kept := map[string]bool{}
+	kept, releasedNames := map[string]bool{}, map[string]bool{}
 
 	for _, file := range releasedFiles(t, apiFile) {
 		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) {
 			archive, err := txtar.ParseFile(file)
 			require.NoError(t, err)
 			changes := map[string]string{}
-			for _, before := range source.readDeclarations(archive) {
+			packages := source.readDeclarations(archive)
+			maps.Copy(releasedNames, exportedNames(packages))
+			for _, before := range packages {
 				kept[before.Path()] = true
 				maps.Copy(changes, incompatible(before, source.load(before.Path())))
 			}
@@ -63,6 +69,22 @@ func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
 	t.Run("new packages are internal", func(t *testing.T) {
 		for _, p := range today {
 			assert.True(t, kept[p.Path()], "no release has %s: a new package belongs below internal/", p.Path())
+		}
+	})
+	t.Run("new names are listed", func(t *testing.T) {
+		if len(releasedNames) == 0 {
+			t.Skip("-run has left out the releases")
+		}
+		text, err := os.ReadFile(apiAddedFile)
+		require.NoError(t, err)
+		added := exportedNames(source.readDeclarations(declare(today)))
+		maps.DeleteFunc(added, func(name string, _ bool) bool { return releasedNames[name] })
+		for _, name := range strings.Fields(string(text)) {
+			assert.True(t, added[name], "%s lists %s, which is gone, released or listed twice", apiAddedFile, name)
+			delete(added, name)
+		}
+		for _, name := range slices.Sorted(maps.Keys(added)) {
+			t.Errorf("no release has %s: unexport it, move it below internal/, or list it in %s", name, apiAddedFile)
 		}
 	})
 	t.Run("the next release keeps all of it", func(t *testing.T) {

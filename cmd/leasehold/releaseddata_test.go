@@ -27,7 +27,7 @@ import (
 // released has a directory for each release, written by that release (releasedwrite_test.go):
 //
 //	COMMIT        the commit that it was built from
-//	node-K/data   the data directory of each node of a cluster
+//	data.tar.gz   node-K/data, the data directory of each node of a cluster
 //	answers.json  answers of the cluster before it was stopped
 //	members.json  the role of each member
 //	backup        the output of leasehold snapshot save; v0.1.0 had none
@@ -53,13 +53,11 @@ func TestDataOfEveryReleaseAreServed(t *testing.T) {
 	for _, release := range releases(t) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Parallel()
-			nodes, err := filepath.Glob(filepath.Join(release, "node-*"))
+			dir := devtest.ReleasedData(t, release)
+			nodes, err := filepath.Glob(filepath.Join(dir, "node-*"))
 			require.NoError(t, err)
 			require.NotEmpty(t, nodes)
-			c := &devRun{t: t, server: server, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: len(nodes)}}
-			for _, node := range nodes {
-				require.NoError(t, os.CopyFS(c.layout.Path(filepath.Base(node)), os.DirFS(node)))
-			}
+			c := &devRun{t: t, server: server, layout: dev.Layout{Dir: dir, BasePort: devtest.Ports(t), Nodes: len(nodes)}}
 			c.start()
 			assert.Equal(t, readRoles(t, release), c.roles())
 			c.requireAnswers(release)

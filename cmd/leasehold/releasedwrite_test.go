@@ -1,10 +1,14 @@
 package main
 
 import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -60,11 +64,52 @@ func TestWriteRelease(t *testing.T) {
 	c.record(dir, oldest)
 	c.run("snapshot", "save", filepath.Join(dir, "backup"), "--kubeconfig", kubeconfig)
 	c.stop()
-	for k := 1; k <= 3; k++ {
-		data := filepath.Join(c.layout.ID(k), "data")
-		require.NoError(t, os.CopyFS(filepath.Join(dir, data), os.DirFS(c.layout.Path(data))))
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, devtest.DataArchive), packData(t, c.layout.Dir), 0o644))
 	writeInterface(t, dir)
+	require.NoError(t, os.WriteFile(apiAddedFile, nil, 0o644)) // the release has these names
+}
+
+// packData returns an archive of the data directories in dir, without that of the removed node-4. It depends only on the names and
+// contents of the files.
+func packData(t *testing.T, dir string) []byte {
+	t.Helper()
+	var packed bytes.Buffer
+	zipped := gzip.NewWriter(&packed)
+	archive, files := tar.NewWriter(zipped), os.DirFS(dir)
+	nodes, err := fs.Glob(files, "node-[1-3]/data")
+	require.NoError(t, err)
+	for _, node := range nodes {
+		require.NoError(t, fs.WalkDir(files, node, func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			content, err := fs.ReadFile(files, name)
+			require.NoError(t, err)
+			require.NoError(t, archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(content))}))
+			_, err = archive.Write(content)
+			return err
+		}))
+	}
+	require.NoError(t, archive.Close())
+	require.NoError(t, zipped.Close())
+	return packed.Bytes()
+}
+
+func TestPackedDataAreThoseOfTheReleasedArchive(t *testing.T) {
+	release := filepath.Join(released, "v0.2.0-dev.20fcdfd")
+	want, err := os.ReadFile(filepath.Join(release, devtest.DataArchive))
+	require.NoError(t, err)
+	got := packData(t, devtest.ReleasedData(t, release))
+	require.True(t, bytes.Equal(gunzip(t, want), gunzip(t, got))) // another version of Go may compress differently
+}
+
+func gunzip(t *testing.T, zipped []byte) []byte {
+	t.Helper()
+	reader, err := gzip.NewReader(bytes.NewReader(zipped))
+	require.NoError(t, err)
+	content, err := io.ReadAll(reader)
+	require.NoError(t, err)
+	return content
 }
 
 // change is a request that writes.

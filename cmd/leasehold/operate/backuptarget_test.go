@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
@@ -29,7 +30,7 @@ func fileWith(t *testing.T, name, content string) string {
 
 // etcdSnapshot returns a bbolt database with room for a SHA-256 after it.
 func etcdSnapshot(t *testing.T) string {
-	return contentOf(t, released+"/v0.1.0/node-1/data/raft.db") + strings.Repeat("s", 32)
+	return contentOf(t, devtest.ReleasedData(t, released+"/v0.1.0")+"/node-1/data/raft.db") + strings.Repeat("s", 32)
 }
 
 func TestASaveRefusesAFileOfAnotherKindBeforeAnyWork(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -226,8 +227,7 @@ func TestRepairOfAnEmptyDirectoryKeepsToItsCluster(t *testing.T) {
 
 // Undamaged data may still be the wrong ones: from before a restore, or of another cluster.
 func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
-	dir := t.TempDir()
-	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(released, "v0.2.0-dev.20fcdfd", "node-2", "data"))))
+	dir := filepath.Join(devtest.ReleasedData(t, released+"/v0.2.0-dev.20fcdfd"), "node-2", "data")
 	own, err := os.ReadFile(filepath.Join(dir, "incarnation"))
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{

@@ -9,10 +9,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 func TestAFileIsKnownByItsContent(t *testing.T) {
-	pages, err := os.ReadFile("../../testdata/released/v0.1.0/node-1/data/raft.db")
+	pages, err := os.ReadFile(devtest.ReleasedData(t, "../../testdata/released/v0.1.0") + "/node-1/data/raft.db")
 	require.NoError(t, err)
 	for want, content := range map[Kind]string{
 		None:         "",
