@@ -58,6 +58,7 @@ var recordings = []substitution{
 	{regexp.MustCompile(`(?m)^(---|\+\+\+) .*$`), "$1 FILE"},
 	{regexp.MustCompile(`(?m)^diff .*$`), "diff FILE FILE"},
 	{regexp.MustCompile(`(?m)^I\d{4} .*\n`), ""}, // what kubectl logs for itself
+	{regexp.MustCompile(`(?mi)^warning: version difference between client .*$`), ""},
 	{regexp.MustCompile(`(?m)^([EW])\d{4} [\d:.]+ +\d+ `), "$1 "},
 	{regexp.MustCompile(`[ \t]+`), " "},
 	{regexp.MustCompile(`(?m) +$`), ""},

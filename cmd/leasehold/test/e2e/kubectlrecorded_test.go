@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,7 +68,9 @@ func (k kubectl) expect(command recorded) printed {
 	if command.Name == "annotate" && k.minor < 28 {
 		want.Out = strings.Replace(want.Out, "annotated", "annotate", 1)
 	}
-	want.Err = strings.Replace(want.Err, fmt.Sprintf("client (1.%d)", recordedMinor), fmt.Sprintf("client (%s)", k), 1)
+	if k.minor >= 34 && command.Args[0] == "delete" {
+		want.Out = regexp.MustCompile(`(?m)^lease\S+ "\S+" deleted`).ReplaceAllString(want.Out, "$0 from "+recordedNamespace+" namespace")
+	}
 	return want
 }
 

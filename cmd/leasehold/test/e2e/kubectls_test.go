@@ -24,8 +24,9 @@ type kubectl struct {
 
 func (k kubectl) String() string { return fmt.Sprintf("1.%d", k.minor) }
 
-// kubectls returns $KUBECTL if that is set, or else the kubectl in the PATH and those beside it with a version in their names, such as
-// kubectl.1.27. It returns one of each version, oldest first. Without kubectl the test is skipped.
+// kubectls returns $KUBECTL if that is set. Otherwise it returns those that .ci/clients has put in bin/kubectl-*, the kubectl in the
+// PATH, and those beside it with a version in their names, such as kubectl.1.27. It returns one of each version, oldest first. Without
+// kubectl the test is skipped.
 func kubectls(t *testing.T) []kubectl {
 	t.Helper()
 	needKubectl(t)
@@ -38,7 +39,11 @@ func kubectls(t *testing.T) []kubectl {
 		// If there are several, the one in the PATH may be a wrapper that runs the version that fits the server.
 		beside, err := filepath.Glob(filepath.Join(filepath.Dir(first), "kubectl.1.[0-9][0-9]"))
 		require.NoError(t, err)
-		paths = append(beside, first)
+		bin, err := filepath.Abs("../../../../bin") // scripts run kubectl in other directories
+		require.NoError(t, err)
+		fixed, err := filepath.Glob(filepath.Join(bin, "kubectl-*", "bin", "kubectl"))
+		require.NoError(t, err)
+		paths = slices.Concat(fixed, beside, []string{first})
 	}
 	byVersion := map[int]kubectl{}
 	for _, path := range paths {

@@ -67,16 +67,19 @@ func pythonScript(t *testing.T, file string) script {
 	}
 }
 
-// python returns an interpreter that has the client: the system's own, or the one on the PATH.
+// pythonClient is the version of the package kubernetes whose behaviour the scripts assert. Debian 12 has it.
+const pythonClient = "22.6.0"
+
+// python returns an interpreter that has this version: the system's own, or the one on the PATH.
 func python(t *testing.T) string {
 	t.Helper()
 	for _, interpreter := range []string{"/usr/bin/python3", "python3"} {
 		version, err := exec.Command(interpreter, "-c", "import kubernetes; print(kubernetes.__version__)").Output()
-		if err == nil {
-			t.Logf("kubernetes %s in %s", bytes.TrimSpace(version), interpreter)
+		if err == nil && string(bytes.TrimSpace(version)) == pythonClient {
+			t.Logf("kubernetes %s in %s", pythonClient, interpreter)
 			return interpreter
 		}
 	}
-	lackClient(t, "no python3 has the package kubernetes")
+	lackClient(t, "no python3 has the package kubernetes "+pythonClient)
 	return ""
 }
