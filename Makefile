@@ -28,11 +28,14 @@ OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
 OLDEST  := bin/kubernetes-1.29.4/bin
 # The lowest supported release of etcd 3.5. A rule below builds it.
 OLDETCD := bin/etcd-3.5.7/etcd
+# The kubectl of the Kubernetes version in go.mod, which conda-forge may not have yet. A rule below builds it.
+CURRENT := bin/kubectl-source/bin/kubectl
 E2E     := cmd/leasehold/test/e2e
 KUBE    := cmd/leasehold/test/kubernetes
 RELEASE := cmd/leasehold/release
 CHART   := cmd/leasehold/test/chart
 LOCK    := cmd/leasehold/leaselock
+MODULES := . $(E2E) $(KUBE) $(RELEASE) $(CHART) $(LOCK)
 # Stamped with the commit, whatever the environment says: a run of the chaos harness tells what it tried.
 BUILD   := $(GO) build -buildvcs=auto
 # The tag of what only the chaos harness may use. -tags replaces those of GOFLAGS.
@@ -53,7 +56,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-kubernetes kubeadm fleet
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes kubeadm fleet
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -110,7 +113,7 @@ race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C c
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
 	@unformatted=$$(gofmt -l .); test -z "$$unformatted" || { echo "gofmt wants to change:"; echo "$$unformatted"; exit 1; }
-	set -e; staticcheck=$$($(GO) tool -n staticcheck); for module in . $(E2E) $(KUBE) $(RELEASE) $(CHART) $(LOCK); do \
+	set -e; staticcheck=$$($(GO) tool -n staticcheck); for module in $(MODULES); do \
 		(cd $$module && echo "lint $$module" && $(GO) vet ./... && $$staticcheck $(CHECKS) ./...); \
 	done
 	$(GO) vet -tags $(SEEDED) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
@@ -118,10 +121,14 @@ lint: ## Check format, vet and staticcheck in every module, the direction of imp
 	$(GOTEST) -count=1 -run '^TestLayout' ./cmd/leasehold
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yaml
 
+darwin: export GOGC = 400
+darwin: ## Check that every module and its tests compile for macOS; make nightly-darwin also vets them
+	$(GO) run ./cmd/leasehold/internal/typecheck darwin/arm64 $(MODULES)
+
 vulncheck: ## Ask Go's vulnerability database about the code that the programs can reach
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/leasehold ./cmd/jepsen ./cmd/leasehold/leaseholdtest
 
-clients: ## Install the clients, browser, Prometheus and package tools that tests use (as root)
+clients: ## Install the clients, browser, Prometheus and package tools that tests use (as root; needs micromamba)
 	.ci/clients
 
 e2e: ## Test real processes with real clients (tests of a client that is not installed skip)
@@ -145,10 +152,11 @@ compare: ## Measure Leasehold, alone and behind a kube-apiserver, beside kube-ap
 lock-table: ## Measure leasehold lock beside etcdctl lock, on three nodes with TLS each: a clean hand-over, and faults
 	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GOTEST) -count=1 -v -timeout 30m -run '^TestLockTable$$' .
 
-kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd
+kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd; compare the OpenAPI descriptions with their generator's
 	cd $(KUBE) && $(GOTEST) -short -parallel 8 ./storage
 	cd $(KUBE) && $(GOTEST) -parallel 8 ./relay
 	cd $(KUBE) && $(GOTEST) -run '^TestPages' ./kubeadm
+	cd $(KUBE) && $(GOTEST) -count=1 ./specgen
 
 bin/etcd-%/etcd:
 	$(KUBE)/build-etcd.sh $* $@
@@ -229,7 +237,12 @@ nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm 
 nightly-race: ## Run all tests of the main module three times under the race detector
 	$(GOTEST) $(RACE) -count=3 -timeout 60m ./...
 
-nightly-e2e: ## Run the long forms of make e2e: 20 kills, every kubectl, the whole page, long floods
+$(CURRENT): $(KUBE)/go.mod
+	cd $(KUBE) && version=$$($(GO) list -m -f '{{.Version}}' k8s.io/kubernetes) && at=k8s.io/component-base/version && \
+		$(GO) build -o $(CURDIR)/$@ -ldflags "-s -w -X $$at.gitVersion=$$version -X $$at.gitMajor=1 -X $$at.gitMinor=$$(echo $$version | cut -d . -f 2)" \
+		k8s.io/kubernetes/cmd/kubectl
+
+nightly-e2e: $(CURRENT) ## Run the long forms of make e2e: 20 kills, every kubectl and one built from source, the whole page, long floods
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
 
 nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
@@ -245,6 +258,12 @@ nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, two simul
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions
 	$(MAKE) fuzz FUZZTIME=200000x
+
+# vet needs only the types of what it compiles.
+nightly-darwin: ## Vet every module for macOS
+	set -e; for module in $(MODULES); do \
+		(cd $$module && echo "vet $$module" && GOOS=darwin GOARCH=arm64 $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...); \
+	done
 
 nightly-kubernetes: ## Run make kubernetes, with the oldest tested version too if micromamba is installed
 	$(MAKE) kubernetes $$(command -v micromamba > /dev/null && echo OTHER=$(or $(OTHER),$(OLDEST)))

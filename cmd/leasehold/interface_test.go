@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -122,6 +123,9 @@ func TestRoutesAndMetricsOfEveryReleaseStay(t *testing.T) {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			now := c.metrics()
 			for _, line := range lines {
+				if runtime.GOOS != "linux" && strings.HasPrefix(line, "leasehold_disk_") {
+					continue // only Linux has them
+				}
 				parts := strings.Fields(line)
 				for label := range strings.SplitSeq(parts[2], ",") {
 					assert.Contains(t, now[parts[0]+" "+parts[1]], label, "%s of %s", parts[0], release)

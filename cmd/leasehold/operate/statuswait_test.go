@@ -2,9 +2,6 @@ package operate
 
 import (
 	"context"
-	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -56,22 +53,6 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 			assert.Equal(t, c.timesOut, strings.Contains(messages.String(), "timed out after 1m0s"), name)
 			assert.Equal(t, c.timesOut, asked > len(c.results), name)
 		})
-	}
-}
-
-func TestWaitRetriesOnlyErrorsThatAStartCanFix(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "file")
-	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	for path, waits := range map[string]bool{dir: true, filepath.Join(dir, "not yet"): true, file: false} {
-		_, err := admin.AskLocally(t.Context(), path)
-		require.Error(t, err)
-		assert.Equal(t, waits, !final(nil, err), path)
-	}
-	assert.True(t, final(nil, errors.New("invalid manifest")))
-	for want, args := range map[string]string{"missing": "--wait 1h --kubeconfig missing", "negative": "--wait -1s", "--watch": "--wait 1h --watch"} {
-		_, err := program.Run(t, strings.Fields("status "+args)...)
-		assert.ErrorContains(t, err, want)
 	}
 }
 

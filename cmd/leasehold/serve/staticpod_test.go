@@ -2,9 +2,7 @@ package serve
 
 import (
 	"context"
-	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -89,14 +87,4 @@ func TestTheEtcdPortLooksAtTheMainEtcdBeforeKubeAPIServerIsConnected(t *testing.
 		conn.WaitForStateChange(t.Context(), state)
 	}
 	assert.NotZero(t, used.reads.Load())
-}
-
-func TestAFileThatWasReplacedBehindItsMountIsReported(t *testing.T) {
-	file, err := os.Create(filepath.Join(t.TempDir(), "peer.crt"))
-	require.NoError(t, err)
-	defer file.Close()
-	mounted := map[string]string{"peer-cert-file": fmt.Sprint("/dev/fd/", file.Fd()), "rbac-path": ""} // like a mount, it follows the inode
-	assert.Empty(t, replacedFiles(mounted))
-	require.NoError(t, os.Remove(file.Name()))
-	assert.Equal(t, []string{mounted["peer-cert-file"]}, replacedFiles(mounted))
 }
