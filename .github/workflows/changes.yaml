@@ -1,4 +1,4 @@
-# What every change must pass: the steps of .ci/run, on six machines, and make test on macOS.
+# What every change must pass: the steps of .ci/run, on six machines.
 name: changes
 on:
   push:
@@ -22,21 +22,3 @@ jobs:
     uses: ./.github/workflows/steps.yaml
     with:
       steps: ${{ matrix.steps }}
-  macos:
-    name: make test on macOS
-    runs-on: macos-15
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # tests build earlier releases
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          check-latest: true
-          cache-dependency-path: |
-            go.sum
-            cmd/leasehold/leaselock/go.sum
-            cmd/leasehold/test/e2e/go.sum
-      - run: make test

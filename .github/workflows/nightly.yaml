@@ -29,3 +29,21 @@ jobs:
     with:
       steps: kubeadm
       runner: ${{ vars.KUBEADM_RUNNER }}
+  macos:
+    name: make test on macOS
+    runs-on: macos-15
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache-dependency-path: |
+            go.sum
+            cmd/leasehold/leaselock/go.sum
+            cmd/leasehold/test/e2e/go.sum
+      - run: make test
