@@ -169,7 +169,7 @@ func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles [
 		line("# Add the new hosts to move-etcd-endpoints in the serve.yaml of the other nodes.")
 	}
 	if i.site.proxiesBalance() {
-		line("# Each host runs a load balancer on port %d. Point %s at the hosts of the cluster.", i.site.Balancers[0].port, i.site.Balancers[0].host)
+		line("# Each host runs a load balancer on port %d. Point %s at a virtual IP address that fails over between the hosts.", i.site.Balancers[0].port, i.site.Balancers[0].host)
 	} else if len(i.site.Balancers) > 0 {
 		line("# Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", i.site.Balancers[0].host)
 	}
