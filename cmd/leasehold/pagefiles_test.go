@@ -38,8 +38,9 @@ func TestSourcesNamePagesThatExist(t *testing.T) {
 // Installed binaries and charts send operators to these pages and sections. TestEachAlertLinksToItsRunbook covers the alerts.
 func TestPagesThatReleasedMessagesNameExist(t *testing.T) {
 	for _, link := range []string{
-		"aggregated-api.md", "kubeadm.md", "kubernetes.md#prepare", "move.md", "operations/backups.md#after-a-rollback",
-		"operations/balancers.md", "operations/helm.md#join-the-cluster", "operations/service.md", "operations/troubleshooting.md#after-a-restore",
+		"aggregated-api.md", "kubeadm.md", "kubernetes.md#prepare", "move.md#after-a-restore", "operations/backups.md#after-a-rollback",
+		"operations/balancers.md", "operations/helm.md#add-a-load-balancer", "operations/helm.md#join-the-cluster", "operations/service.md",
+		"operations/troubleshooting.md#after-a-restore", "migrate/live-migration.md#prepare", "reference/live-migration.md#after-a-restore",
 	} {
 		page, anchor, _ := strings.Cut(link, "#")
 		anchors := anchorsOf(proseLines(t, filepath.Join(repository, "docs", page)))
@@ -71,7 +72,8 @@ func sourceFiles(t *testing.T, suffixes ...string) (files []string) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && slices.Contains([]string{".git", ".leasehold", "bin", "dist", "node_modules", "store", "testdata"}, entry.Name()):
+		case entry.IsDir() && slices.Contains([]string{".git", ".leasehold", "node_modules", "testdata"}, entry.Name()),
+			entry.IsDir() && filepath.Dir(path) == filepath.Clean(repository) && slices.Contains([]string{"bin", "dist", "store"}, entry.Name()):
 			return filepath.SkipDir
 		case !entry.IsDir() && slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(path, suffix) }):
 			files = append(files, path)
