@@ -178,7 +178,7 @@ func place(n admin.Node) string {
 func (s survey) scarcity() string {
 	switch s.voters {
 	case 1:
-		return ", but a single voter cannot tolerate a failure: add two more nodes"
+		return ", but a single voter cannot tolerate a failure: add voters until there are three"
 	case 2:
 		return ", but 2 voters cannot tolerate a failure: add another node"
 	}

@@ -24,7 +24,7 @@ const (
 	adminFile  = "admin.kubeconfig"
 	kubeadmPKI = "/etc/kubernetes/pki"
 
-	copySettings = "if you changed serve.yaml or the RBAC files in rights/ on the other nodes, make the same changes on this host before it starts"
+	copySettings = "if you changed serve.yaml or the RBAC files in rights/ on the other nodes, make the same changes on the new host before its node starts"
 )
 
 // installation is one run of init.

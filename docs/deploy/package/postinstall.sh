@@ -18,7 +18,7 @@ if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 	for unit in leasehold leasehold-proxy leasehold-etcd-proxy; do
 		if systemctl --quiet is-active $unit.service; then
-			echo "$unit still runs the previous version. Run 'systemctl restart $unit' on one host after the other."
+			echo "$unit still runs the previous version. Run 'systemctl restart $unit' on one host at a time, and wait for 'leasehold status --wait 2m' in between."
 		fi
 	done
 fi

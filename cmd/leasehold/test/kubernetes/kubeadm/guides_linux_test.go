@@ -104,7 +104,7 @@ func readAggregatedGuide(t *testing.T) aggregatedGuide {
 	return aggregatedGuide{
 		prepare:  p.procedure(t, "Prepare", 4),
 		migrate:  p.procedure(t, "Migrate the Leases", 9),
-		rollBack: p.procedure(t, "Rollback: go back to etcd", 7),
+		rollBack: p.procedure(t, "Roll back to etcd", 7),
 	}
 }
 
