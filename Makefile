@@ -1,4 +1,4 @@
-# Everything here works with Go and make alone, except what asks for kubectl or a C compiler and says so.
+# make build, run and test need only Linux, Go and make. docs/internals/testing.md says what the other targets need.
 
 GO      ?= go
 # As in a release. Without this tag the linker keeps every exported method.
@@ -187,7 +187,7 @@ sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the m
 	bin/jepsen sim --seeds 1000 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
-jepsen: build ## Break a cluster for five minutes and judge it; the pictures are under store/ (jepsen/README.md)
+jepsen: build ## Test a cluster under faults for four minutes; the reports are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
 holders: build ## Judge that electors keep their Leases through each fault of one node, a failed DNS server and each flood (FAULTS; LIMIT=1h for more passes)
