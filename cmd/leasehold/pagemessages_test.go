@@ -27,6 +27,7 @@ var foreignMessages = []string{
 	// kubectl, client-go, controller-runtime, etcd's client and Raft.
 	"did you specify the right host or port?", "the server doesn't have a resource type", "You must be logged in to the server (Unauthorized)",
 	"the server has asked for the client to provide credentials", "the server rejected our request for an unknown reason",
+	`leases.coordination.k8s.io "backup" not found`,
 	"leader election lost", "mvcc: database space exceeded", "Election timeout reached, restarting election",
 	// v0.3.1.
 	"bad configuration:", "data is damaged or lost, and this node must not go on from it",
@@ -62,7 +63,7 @@ func quotedMessages(page string) (messages []string) {
 	for _, block := range regexp.MustCompile("(?m)^#+ .*\n\n```text\n([^`]+)\n```").FindAllStringSubmatch(page, -1) {
 		messages = append(messages, strings.Split(block[1], "\n")...)
 	}
-	command := regexp.MustCompile(`^(leasehold|kubectl|sudo|crictl|df|findmnt|iostat|nc|tail|-u|--log-level) `)
+	command := regexp.MustCompile(`^(leasehold|kubectl|sudo|crictl|df|findmnt|iostat|kill|nc|tail|-u|--log-level) `)
 	for _, span := range regexp.MustCompile("`([^`\n]+)`").FindAllStringSubmatch(page, -1) {
 		if strings.Contains(span[1], " ") && !command.MatchString(span[1]) {
 			messages = append(messages, span[1])
