@@ -67,6 +67,12 @@ func (n *Node) AdmitAtLevel(ctx context.Context, id string, level uint64) error 
 	return err
 }
 
+// AdmitNonvoter has this leader admit a data directory that asks to join as a non-voter.
+func (n *Node) AdmitNonvoter(ctx context.Context, id, incarnation string) error {
+	_, err := n.changeMembers(ctx, memberRequest{Op: memberJoin, ID: id, Incarnation: incarnation, Level: fsm.LevelNewest, Nonvoter: true})
+	return err
+}
+
 // AskWhetherMember returns the verdict that this node would act on.
 func (n *Node) AskWhetherMember(ctx context.Context) error { return n.askWhetherMember(ctx) }
 

@@ -213,6 +213,81 @@ func TestANodeThatJoinsBehindItsRemovalIsRecordedAgain(t *testing.T) {
 	})
 }
 
+// forgetfulConn fails instead of passing on the response to the first change of a member. It calls meanwhile before that.
+type forgetfulConn struct {
+	net.Conn
+	sent      *atomic.Bool
+	meanwhile *atomic.Pointer[func()]
+}
+
+func (c forgetfulConn) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), `"op":"remove"`) || strings.Contains(string(p), `"op":"promote"`) {
+		c.sent.Store(true)
+	}
+	return c.Conn.Write(p)
+}
+
+func (c forgetfulConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.sent.Load() && strings.Contains(string(p[:n]), `"members"`) {
+		if meanwhile := c.meanwhile.Swap(nil); meanwhile != nil {
+			(*meanwhile)()
+			return 0, net.ErrClosed
+		}
+	}
+	return n, err
+}
+
+func TestARepeatedRequestSparesTheNodeThatHasTakenTheID(t *testing.T) {
+	remove := func(ctx context.Context, n *cluster.Node) error {
+		_, err := n.RemoveMember(ctx, "node-4", false)
+		return err
+	}
+	promote := func(ctx context.Context, n *cluster.Node) error {
+		_, err := n.PromoteMember(ctx, "node-4")
+		return err
+	}
+	for name, test := range map[string]struct {
+		joined  bool
+		request func(context.Context, *cluster.Node) error
+		result  error
+	}{
+		"removal":                    {true, remove, nil},
+		"promotion":                  {true, promote, cluster.ErrNotMember},
+		"removal of an announcement": {false, remove, cluster.ErrRefused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var meanwhile atomic.Pointer[func()]
+				c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+					dial := config.Dial
+					config.Dial = func(ctx context.Context, id string) (net.Conn, error) {
+						conn, err := dial(ctx, id)
+						return forgetfulConn{conn, new(atomic.Bool), &meanwhile}, err
+					}
+				}})
+				defer c.Close()
+				c.WaitReady()
+				ctx, leader := patient(t), c.Node(c.Leader())
+				_, err := leader.AddMember(ctx, "node-4", "", true)
+				require.NoError(t, err)
+				if test.joined {
+					require.NoError(t, leader.AdmitNonvoter(ctx, "node-4", "former"))
+				}
+				meanwhile.Store(new(func() {
+					_ = remove(ctx, leader) // unless the request has done so
+					assert.NoError(t, leader.AdmitNonvoter(ctx, "node-4", "replacement"))
+				}))
+
+				assert.ErrorIs(t, test.request(ctx, c.Node(c.Follower())), test.result)
+				member := memberOf(t, leader, "node-4")
+				assert.Equal(t, "replacement", member.Incarnation)
+				assert.Equal(t, "by command", member.Promotion)
+			})
+		})
+	}
+}
+
 // ErrWiped ends the node that asks. The other members may have removed its former directory meanwhile.
 func TestALeaderThatIsCutOffTellsNoNodeThatItWasWiped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -30,6 +30,9 @@ type memberRequest struct {
 	Level       uint64 `json:"level,omitempty"`       // join: the highest feature level that the joining node knows; level: the one to reach
 	Nonvoter    bool   `json:"nonvoter,omitempty"`
 	Force       bool   `json:"force,omitempty"`
+	// remove, promote: the incarnation that the request is for, "" for a node that has not joined. Versions up to v0.3.1 neither send
+	// nor check it.
+	Target *string `json:"target,omitempty"`
 }
 
 const (
@@ -47,6 +50,7 @@ type memberAnswer struct {
 	Members   []MemberStatus    `json:"members,omitempty"`
 	Addresses map[string]string `json:"addresses,omitempty"` // join: where the members are
 	Admission uint64            `json:"admission,omitempty"` // join: see admission.go
+	Target    *string           `json:"target,omitempty"`    // list with an ID: that member's incarnation
 	Refusal   string            `json:"refusal,omitempty"`
 	Code      string            `json:"code,omitempty"`
 }
@@ -62,6 +66,12 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	term := n.life.now().term
 	if term == nil {
 		return memberAnswer{}, fmt.Errorf("%w: %w", errNotApplied, errNotLeader)
+	}
+	if request.Op == memberList && request.ID != "" {
+		if _, err := n.readIndex(ctx, n.config.ID); err != nil { // a deposed leader may not know of a replacement
+			return memberAnswer{}, fmt.Errorf("%w: %w", errNotApplied, err)
+		}
+		return memberAnswer{Target: new(n.joinedAs(request.ID))}, nil
 	}
 	if request.Op == memberList {
 		return memberAnswer{Members: n.listMembers(term.number)}, nil
@@ -79,6 +89,9 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 	defer context.AfterFunc(term.ctx, cancel)()
 	if err := n.reconfiguration.wait(ctx); err != nil {
 		return memberAnswer{}, fmt.Errorf("%w: an earlier membership change is not committed yet: %w", errNotApplied, err)
+	}
+	if err := n.checkTarget(request); err != nil {
+		return memberAnswer{}, fmt.Errorf("%s member %s: %w", request.Op, request.ID, err)
 	}
 
 	var admission uint64
@@ -103,6 +116,24 @@ func (n *Node) changeMembers(ctx context.Context, request memberRequest) (member
 		return memberAnswer{}, fmt.Errorf("%s member %s: %w", request.Op, request.ID, err)
 	}
 	return memberAnswer{Members: n.listMembers(term.number), Addresses: n.addresses.known(), Admission: admission}, nil
+}
+
+// joinedAs returns the incarnation with which a member has joined, "" if none has.
+func (n *Node) joinedAs(id string) string {
+	recorded, _ := n.machine.Incarnation(id)
+	configuredAs, _ := n.configuredAs(id)
+	return cmp.Or(recorded, configuredAs)
+}
+
+// checkTarget returns an error if another node has taken the ID since the request was first sent.
+func (n *Node) checkTarget(request memberRequest) error {
+	switch joined := n.joinedAs(request.ID); {
+	case request.Target == nil, joined == *request.Target:
+		return nil
+	case *request.Target == "":
+		return fmt.Errorf("%w: it joined while this request was in progress; repeat the request if it still applies", ErrRefused)
+	}
+	return ErrNotMember
 }
 
 func (n *Node) announceMember(ctx context.Context, request memberRequest) error {

@@ -26,15 +26,25 @@ func (n *Node) AddMember(ctx context.Context, id, address string, nonvoter bool)
 
 // PromoteMember lets a non-voter vote: at once if it has caught up, else once it has.
 func (n *Node) PromoteMember(ctx context.Context, id string) ([]MemberStatus, error) {
-	answer, err := n.requestMembers(ctx, memberRequest{Op: memberPromote, ID: id})
-	return answer.Members, err
+	return n.changeMember(ctx, memberRequest{Op: memberPromote, ID: id})
 }
 
 // RemoveMember removes a member from the cluster. Before that its clients get time to leave, and a leader hands over.
 // The removal is refused if the voters that answer would be no majority afterwards, unless force is set. It is always
 // refused for the last voter.
 func (n *Node) RemoveMember(ctx context.Context, id string, force bool) ([]MemberStatus, error) {
-	answer, err := n.requestMembers(ctx, memberRequest{Op: memberRemove, ID: id, Force: force})
+	return n.changeMember(ctx, memberRequest{Op: memberRemove, ID: id, Force: force})
+}
+
+// changeMember ties a request to the incarnation that has the ID now. A retry, or a copy that the network has delayed, may reach the
+// leader after a replacement has joined under that ID.
+func (n *Node) changeMember(ctx context.Context, request memberRequest) ([]MemberStatus, error) {
+	current, err := n.requestMembers(ctx, memberRequest{Op: memberList, ID: request.ID})
+	if err != nil {
+		return nil, err
+	}
+	request.Target = current.Target
+	answer, err := n.requestMembers(ctx, request)
 	return answer.Members, err
 }
 

@@ -186,8 +186,7 @@ func (t *trial) instancesWith(match func(*instance) bool) []*instance {
 	return slices.DeleteFunc(all, func(i *instance) bool { return !match(i) })
 }
 
-// member reports whether an instance is a member or is to become one. A removal whose outcome was unknown may take effect late,
-// and then hits the replacement.
+// member reports whether an instance is a member or is to become one. The removal of a stray (see strayJoined) may hit it instead.
 func (i *instance) member() bool {
 	return !i.foreign && !i.leaving.Load() && !i.oracle.removed(i.server())
 }

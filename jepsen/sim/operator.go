@@ -208,6 +208,16 @@ func (t *trial) requestRemoval(id string) error {
 	})
 }
 
+// removedOnRequest returns an error if the cluster has removed a member that the operator did not mean.
+func (t *trial) removedOnRequest() error {
+	for _, i := range t.instancesWith(func(i *instance) bool { return !i.foreign && !i.leaving.Load() }) {
+		if t.oracle.removed(i.server()) && !t.strayJoined(i.nodeID) {
+			return fmt.Errorf("applies the removal of %s, which nobody requested", i.name)
+		}
+	}
+	return nil
+}
+
 // forgotten reports whether the cluster no longer lists the ID of an instance.
 func (t *trial) forgotten(i *instance) (gone bool) {
 	_ = t.call(t.anyNode(), time.Second, func(ctx context.Context, p *process) error {

@@ -33,6 +33,9 @@ func (m siteMachine) ApplyBatch(entries []*raft.Log) []any {
 			m.node.reachByApply(entry)
 			m.node.check(m.node.oracle.durable(entry))
 			m.node.check(m.node.oracle.applied(entry))
+			if entry.Type == raft.LogConfiguration {
+				m.node.check(m.node.trial.removedOnRequest())
+			}
 		}
 	}
 	return m.BatchingFSM.ApplyBatch(entries)
