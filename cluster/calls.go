@@ -31,7 +31,9 @@ const (
 // links makes this node's calls to its peers.
 type links struct{ *rpc.Client }
 
-func newLinks(n *Node) *links { return &links{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call)} }
+func newLinks(n *Node) *links {
+	return &links{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call, n.timing.Call/2)}
+}
 
 // readIndex asks the leader for a read index.
 func (l *links) readIndex(ctx context.Context, leader string) (uint64, error) {

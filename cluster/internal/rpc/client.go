@@ -15,6 +15,7 @@ type Client struct {
 	ctx    context.Context // ends when the node stops
 	caller Caller
 	young  time.Duration
+	recent time.Duration
 
 	mu     sync.Mutex // guards what follows
 	peers  map[string]*link
@@ -42,11 +43,13 @@ type link struct {
 	calls map[uint64]func([]byte, error)
 	last  uint64
 	over  bool
+	heard time.Time // of the last response
 }
 
-// NewClient returns a client whose connections end with ctx. Hung spares a connection for the time young after its dialing began.
-func NewClient(ctx context.Context, caller Caller, young time.Duration) *Client {
-	return &Client{ctx: ctx, caller: caller, young: young, peers: make(map[string]*link)}
+// NewClient returns a client whose connections end with ctx. Hung spares a connection for the time young after its dialing began, and
+// for the time recent after each response.
+func NewClient(ctx context.Context, caller Caller, young, recent time.Duration) *Client {
+	return &Client{ctx: ctx, caller: caller, young: young, recent: recent, peers: make(map[string]*link)}
 }
 
 // Call sends a question to a peer. done is called once with the payload of the reply, or with an error that wraps
@@ -164,6 +167,7 @@ func (c *Client) serve(k *link) error {
 		k.mu.Lock()
 		done := k.calls[f.call]
 		delete(k.calls, f.call)
+		k.heard = time.Now()
 		k.mu.Unlock()
 		if done == nil {
 			continue
@@ -195,18 +199,24 @@ func (c *Client) greet(conn net.Conn, reader *bufio.Reader, peer string) error {
 	return conn.SetDeadline(time.Time{})
 }
 
-// Hung closes the connection to a peer that does not answer, so that the next call opens another. It spares a young connection: opening
-// takes three round trips, and another one would be no faster.
+// Hung closes the connection to a peer that does not answer, so that the next call opens another. It spares a connection that is young or
+// still delivers responses: another one would be no faster, and takes three round trips to open.
 func (c *Client) Hung(peer string) {
 	c.mu.Lock()
 	k := c.peers[peer]
-	if k == nil || time.Since(k.dialed) < c.young {
+	if k == nil || time.Since(k.dialed) < c.young || k.silence() < c.recent {
 		c.mu.Unlock()
 		return
 	}
 	delete(c.peers, peer)
 	c.mu.Unlock()
 	k.wire.close()
+}
+
+func (k *link) silence() time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return time.Since(k.heard)
 }
 
 // Close ends all connections and waits for them. Calls in flight fail.

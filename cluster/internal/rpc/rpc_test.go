@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
@@ -83,7 +84,7 @@ func connect(t *testing.T, name string) (*Client, *callee) {
 		defer close(done)
 		server.Run(ctx)
 	}()
-	client := NewClient(ctx, caller{name, called}, 0)
+	client := NewClient(ctx, caller{name, called}, 0, 0)
 	t.Cleanup(func() {
 		cancel()
 		_ = listener.Close()
@@ -126,6 +127,24 @@ func TestACallOnAConnectionThatEndsIsUncertainOnceItHasLeft(t *testing.T) {
 	_, err := client.Ask(t.Context(), "b", echo)
 	require.NoError(t, err)
 	assert.Len(t, called.greeted, 2, "the next call opens another connection")
+}
+
+func TestASlowCallDoesNotCloseAConnectionThatDeliversResponses(t *testing.T) {
+	client, called := connect(t, "a")
+	client.recent = time.Hour
+	ask := func() {
+		_, err := client.Ask(t.Context(), "b", echo)
+		require.NoError(t, err)
+	}
+	ask()
+	client.Hung("b")
+	ask()
+	assert.Len(t, called.greeted, 1)
+
+	client.recent = time.Nanosecond
+	client.Hung("b")
+	ask()
+	assert.Len(t, called.greeted, 2, "a silent connection is replaced")
 }
 
 func TestNothingIsAskedOfAPeerThatRefusesTheConnection(t *testing.T) {
