@@ -61,7 +61,7 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	case kindQuestion:
 		s.tasks.Go(func() { s.question(payload, reply) })
 	case kindLeave:
-		s.tasks.Go(func() { s.leave(reply) })
+		s.tasks.Go(func() { s.leave(string(payload), reply) })
 	default:
 		reply.Reject(unknownKind(kind))
 	}
@@ -113,7 +113,11 @@ func (s *server) member(payload []byte, reply rpc.Reply) {
 }
 
 // leave lets this node's clients leave before the leader removes it.
-func (s *server) leave(reply rpc.Reply) {
+func (s *server) leave(incarnation string, reply rpc.Reply) {
+	if incarnation != "" && incarnation != s.node.config.Incarnation { // the call has waited for a connection
+		reply.Reject(errOtherDirectory.Error())
+		return
+	}
 	ctx, cancel := context.WithTimeout(s.node.ctx, leaveTimeout)
 	defer cancel()
 	if s.node.config.Leave != nil {

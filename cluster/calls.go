@@ -21,7 +21,7 @@ const (
 	kindReadIndex byte = 4  // asks the leader for a read index: nothing; index (8 bytes)
 	kindTransfer  byte = 5  // asks the leader to resign in favour of another voter: its ID, or nothing for any; nothing
 	kindMember    byte = 6  // asks the leader about the members, or to change them: memberRequest; memberAnswer
-	kindLeave     byte = 7  // tells a member that it is about to be removed; nothing, once its clients have left
+	kindLeave     byte = 7  // tells a member that it is about to be removed: its incarnation, if known; nothing, once its clients have left
 	kindHash      byte = 8  // asks what the state was at a mark: index (8 bytes); hash (8 bytes)
 	kindQuestion  byte = 9  // asks the program around a member: question; answer
 	kindSyncTime  byte = 10 // asks a member that is ready how long its syncs take on average: nothing; nanoseconds (8 bytes)

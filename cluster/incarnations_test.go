@@ -288,6 +288,51 @@ func TestARepeatedRequestSparesTheNodeThatHasTakenTheID(t *testing.T) {
 	}
 }
 
+// The leader's call waits for a connection to a host that is down, and gets one once the replacement runs there.
+func TestOnlyTheRemovedDirectorySendsItsClientsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var down atomic.Value // the ID of the host
+		up, told := make(chan struct{}), make(chan string, 3)
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			dial, incarnation := config.Dial, config.Incarnation
+			config.ElectionTimeout = time.Second // the connection is still young when the leader stops waiting
+			config.Leave = func(context.Context) { told <- incarnation }
+			config.Dial = func(ctx context.Context, id string) (net.Conn, error) {
+				if down.Load() == id {
+					select {
+					case <-up:
+					case <-ctx.Done():
+					}
+				}
+				return dial(ctx, id)
+			}
+		}})
+		defer c.Close()
+		c.WaitReady()
+		ctx, leader, number := patient(t), c.Node(c.Leader()), c.Follower()
+		id := fmt.Sprint("node-", number)
+		c.Crash(number)
+		time.Sleep(5 * time.Second)
+		down.Store(id)
+		_, err := leader.RemoveMember(ctx, id, false)
+		require.NoError(t, err)
+
+		c.Wipe(number)
+		c.Start(number)
+		replacement := "incarnation of " + id + ", life 1"
+		require.NoError(t, leader.AdmitNonvoter(ctx, id, replacement))
+		time.Sleep(500 * time.Millisecond)
+		close(up)
+		time.Sleep(2 * time.Second)
+		require.Empty(t, told)
+
+		_, err = leader.RemoveMember(ctx, id, false)
+		require.NoError(t, err)
+		require.Len(t, told, 1)
+		assert.Equal(t, replacement, <-told)
+	})
+}
+
 // ErrWiped ends the node that asks. The other members may have removed its former directory meanwhile.
 func TestALeaderThatIsCutOffTellsNoNodeThatItWasWiped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -259,7 +259,7 @@ func (n *Node) removeMember(ctx context.Context, term uint64, request memberRequ
 			patience = levelTimeout // the member is down, or this node has only just become leader
 		}
 		leaving, cancel := context.WithTimeout(ctx, patience)
-		_, _ = n.links.Ask(leaving, id, kindLeave) // the member is removed even if its clients have not left
+		_, _ = n.links.Ask(leaving, id, kindLeave, []byte(n.joinedAs(id))) // the member is removed even if its clients have not left
 		cancel()
 		r := n.core()
 		if err := n.reconfigured(ctx, r.RemoveServer(raft.ServerID(id), anyIndex, enqueueTimeout)); err != nil {
