@@ -17,6 +17,8 @@ const (
 	maxFlights = 2
 	// pause is the wait before a group is sent again to a leader that just refused or dropped it, unless the leader changes.
 	pause = 10 * time.Millisecond
+	// slowLimit is how many times Config.HungAfter a group may wait on a connection that is alive.
+	slowLimit = 4
 	// impatience replaces Config.HungAfter with the seeded fault DoubleApply.
 	impatience = 50 * time.Millisecond
 )
@@ -69,8 +71,10 @@ func (r *Proposer) expire(to leaderview.View, now time.Time) {
 		case seeded.DoubleApply && f.view.Leader != r.config.ID && now.Sub(f.sent) > impatience:
 			r.requeue(f, true)
 		case f.view.Leader != r.config.ID && now.Sub(f.sent) > r.config.HungAfter:
-			r.config.Hung(f.view.Leader)
-			r.requeue(f, true)
+			// On a slow connection, a copy would only queue behind the original.
+			if !r.config.Hung(f.view.Leader) || now.Sub(f.sent) > slowLimit*r.config.HungAfter {
+				r.requeue(f, true)
+			}
 		}
 	}
 }

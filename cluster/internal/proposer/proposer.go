@@ -34,8 +34,8 @@ type Config struct {
 	// Send sends encoded commands to a leader. It calls done once, possibly before it returns, with a result for each
 	// command or an error. Only rpc.ErrNotApplied proves that the commands reached no log.
 	Send func(leader string, commands []byte, count int, done func([]fsm.Result, error))
-	// Hung is called when a leader has not answered for HungAfter. The group is then sent again.
-	Hung      func(leader string)
+	// Hung is called when a leader has not answered for HungAfter. The group is then sent again, unless the connection is alive.
+	Hung      func(leader string) (alive bool)
 	HungAfter time.Duration
 	// Again is called with the number of commands that are queued to be sent again.
 	Again func(commands int)

@@ -26,3 +26,31 @@ func TestAnswersThatThisNodeHasNotReachedAreBounded(t *testing.T) {
 	}
 	require.ErrorIs(t, r.add(&proposal{done: make(chan struct{})}), rpc.ErrOverloaded)
 }
+
+func TestALateGroupIsSentAgainUnlessItsConnectionIsAlive(t *testing.T) {
+	for name, test := range map[string]struct {
+		alive bool
+		after time.Duration
+		again int
+	}{
+		"silent":             {false, 2 * time.Second, 1},
+		"alive":              {true, 2 * time.Second, 0},
+		"alive for too long": {true, (slowLimit + 1) * time.Second, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			again := 0
+			r := New(Config{
+				Machine: fsm.New(fsm.Options{}), MaxWaitingCommands: 1, MaxWaiting: 1 << 20, MaxEntry: 1 << 20,
+				HungAfter: time.Second, Hung: func(string) bool { return test.alive }, Again: func(commands int) { again += commands },
+			})
+			r.session.open = true
+			require.NoError(t, r.add(&proposal{command: fsm.Command{Op: fsm.OpCreate}, done: make(chan struct{})}))
+			leader, sent := leaderview.View{Leader: "leader"}, time.Now()
+			f := r.group(leader, sent)
+			r.encode(f)
+			r.flights[f] = struct{}{}
+			r.expire(leader, sent.Add(test.after))
+			require.Equal(t, test.again, again)
+		})
+	}
+}

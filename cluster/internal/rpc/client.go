@@ -200,17 +200,20 @@ func (c *Client) greet(conn net.Conn, reader *bufio.Reader, peer string) error {
 }
 
 // Hung closes the connection to a peer that does not answer, so that the next call opens another. It spares a connection that is young or
-// still delivers responses: another one would be no faster, and takes three round trips to open.
-func (c *Client) Hung(peer string) {
+// still delivers responses: another one would be no faster, and takes three round trips to open. It reports whether the connection is
+// slow but alive, so that a response may still come.
+func (c *Client) Hung(peer string) (alive bool) {
 	c.mu.Lock()
 	k := c.peers[peer]
-	if k == nil || time.Since(k.dialed) < c.young || k.silence() < c.recent {
+	alive = k != nil && k.silence() < c.recent
+	if k == nil || alive || time.Since(k.dialed) < c.young {
 		c.mu.Unlock()
-		return
+		return alive
 	}
 	delete(c.peers, peer)
 	c.mu.Unlock()
 	k.wire.close()
+	return false
 }
 
 func (k *link) silence() time.Duration {

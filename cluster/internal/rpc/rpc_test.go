@@ -137,12 +137,12 @@ func TestASlowCallDoesNotCloseAConnectionThatDeliversResponses(t *testing.T) {
 		require.NoError(t, err)
 	}
 	ask()
-	client.Hung("b")
+	assert.True(t, client.Hung("b"))
 	ask()
 	assert.Len(t, called.greeted, 1)
 
 	client.recent = time.Nanosecond
-	client.Hung("b")
+	assert.False(t, client.Hung("b"))
 	ask()
 	assert.Len(t, called.greeted, 2, "a silent connection is replaced")
 }
