@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -70,6 +71,20 @@ func (n *Node) AdmitAtLevel(ctx context.Context, id string, level uint64) error 
 // AdmitNonvoter has this leader admit a data directory that asks to join as a non-voter.
 func (n *Node) AdmitNonvoter(ctx context.Context, id, incarnation string) error {
 	_, err := n.changeMembers(ctx, memberRequest{Op: memberJoin, ID: id, Incarnation: incarnation, Level: fsm.LevelNewest, Nonvoter: true})
+	return err
+}
+
+// HangUp closes this node's connection for calls to a peer, once that is old and silent enough.
+func (n *Node) HangUp(peer string) {
+	time.Sleep(2 * n.timing.Call)
+	for n.links.Hung(peer) {
+		time.Sleep(pause)
+	}
+}
+
+// TellToLeave makes the call with which a leader up to v0.3.1 announces a member's removal.
+func (n *Node) TellToLeave(ctx context.Context, id string) error {
+	_, err := n.links.Ask(ctx, id, kindLeave)
 	return err
 }
 

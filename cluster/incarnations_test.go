@@ -326,6 +326,8 @@ func TestOnlyTheRemovedDirectorySendsItsClientsAway(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		require.Empty(t, told)
 
+		require.NoError(t, leader.TellToLeave(ctx, id))
+		require.Equal(t, replacement, <-told, "an older leader names no incarnation")
 		_, err = leader.RemoveMember(ctx, id, false)
 		require.NoError(t, err)
 		require.Len(t, told, 1)

@@ -1,6 +1,10 @@
 package cluster_test
 
 import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -56,4 +60,42 @@ func TestALeaderSendsAnEntryBeforeItsDiskHasItAndCommitsItAfter(t *testing.T) {
 			require.NoError(t, <-answered)
 		})
 	}
+}
+
+// The follower's second connection answers its reads, while its first writes still wait for the first one.
+func TestWritesDoNotWaitForAnAbandonedDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stalling atomic.Value // the ID of the node whose next dial hangs
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			dial, self := config.Dial, config.ID
+			config.Dial = func(ctx context.Context, id string) (net.Conn, error) {
+				if stalling.CompareAndSwap(self, "") {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return dial(ctx, id)
+			}
+		}})
+		defer c.Close()
+		c.WaitReady()
+		node := c.Node(c.Follower())
+		_, err := node.Propose(patient(t), create("before", "value"))
+		require.NoError(t, err)
+		stalling.Store(node.Status().ID)
+		node.HangUp(c.Node(c.Leader()).Status().ID)
+
+		var callers sync.WaitGroup
+		for i := range 40 {
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			defer cancel()
+			callers.Go(func() { _ = node.Barrier(ctx) })
+			callers.Go(func() {
+				_, err := node.Propose(ctx, create(fmt.Sprint("lease-", i), "value"))
+				assert.NoError(t, err)
+			})
+			time.Sleep(100 * time.Millisecond)
+		}
+		callers.Wait()
+		assert.Empty(t, stalling.Load(), "a dial did hang")
+	})
 }
