@@ -31,6 +31,7 @@ const (
 // links makes this node's calls to its peers.
 type links struct{ *rpc.Client }
 
+// newLinks keeps a connection young for longer than the proposer takes to notice a late group (see rpc.Client.Hung).
 func newLinks(n *Node) *links {
 	return &links{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call, n.timing.Call/2)}
 }

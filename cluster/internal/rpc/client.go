@@ -200,8 +200,8 @@ func (c *Client) greet(conn net.Conn, reader *bufio.Reader, peer string) error {
 }
 
 // Hung closes the connection to a peer that does not answer, so that the next call opens another. It spares a connection that is young or
-// still delivers responses: another one would be no faster, and takes three round trips to open. It reports whether a late response
-// may still come. A young connection says nothing about that, because the call may be waiting on its predecessor.
+// still delivers responses: on a slow path another one would be no faster, and takes three round trips to open. It reports whether a late
+// response may still come. A young connection says nothing about that, because the call may be waiting on its predecessor.
 func (c *Client) Hung(peer string) (alive bool) {
 	c.mu.Lock()
 	k := c.peers[peer]
