@@ -312,7 +312,8 @@ func (t *trial) rollBack(voters []*instance) {
 
 // slowAllDisks kills the leader while all fsyncs are equally slow.
 func (t *trial) slowAllDisks() {
-	const slowest, limit = 400 * ms, 8 * time.Second
+	// An election takes up to 5 s, and each split vote 3.5 s more. Raft's timers are random, so the limit allows three in a row.
+	const slowest, limit = 400 * ms, 16 * time.Second
 	fsync := spread(t.rand.Float64(), 100*ms, slowest-2*t.plan.Sync)
 	t.fsync.Store(int64(fsync))
 	defer t.fsync.Store(0)
