@@ -48,9 +48,12 @@ LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --over
 HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 # One processor: the timers of a synctest bubble share one context of the race detector, which crashes if two fire at once
 # (golang/go#78156). The detector compares the order of accesses, so it needs no second processor to find a race.
-RACE    := -race -cpu 1 -p 3
+RACE    := -race -cpu 1 -p 3 -parallel 2
 # These tests run none of the product in their own process, so the race detector would watch only the test.
-OUTSIDE := '^Test((Gated)?ThreeNodes|Lock|ReleasesHoldNothingOfTheSeededFaults|GoAPIOfEveryReleaseCompiles)$$'
+OUTSIDE := (Gated)?ThreeNodes|Lock|ReleasesHoldNothingOfTheSeededFaults|GoAPIOfEveryReleaseCompiles
+# These tests of make test pass many or large inputs, one at a time. Only make nightly-race repeats them under the race detector.
+SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked
+SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
@@ -108,7 +111,7 @@ seeded: ## Test that each seeded fault breaks what it says, in binaries for the 
 	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
-	$(GOTEST) $(RACE) -timeout 30m -skip $(OUTSIDE) ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
+	$(GOTEST) $(RACE) -timeout 30m -skip '^Test($(OUTSIDE)|$(SERIAL))$$' ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
 
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
