@@ -14,20 +14,29 @@ import (
 // waitEvery is the pause between two attempts of --wait.
 const waitEvery = 500 * time.Millisecond
 
+// promotionTime is how long --wait gives a non-voter that is ready to become a voter. The leader checks twice per election timeout. A
+// node's status does not say whether it is meant to stay a non-voter.
+const promotionTime = 3 * time.Second
+
 // awaitStatus asks until the result is final or limit has passed, and returns the last result. An attempt that is under way at the limit
 // completes, so that the result describes the nodes and not the timeout.
 func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limit time.Duration) ([]admin.Node, error) {
 	deadline := time.Now().Add(limit)
+	var ready time.Time // when the result was first final
 	for {
 		nodes, err := ask(ctx)
 		if ctx.Err() != nil {
 			return nil, errInterruptedWait
 		}
-		if limit == 0 || final(nodes, err) {
-			return nodes, err
-		}
 		left := time.Until(deadline)
-		if left <= 0 {
+		if limit == 0 || final(nodes, err) {
+			if ready.IsZero() {
+				ready = time.Now()
+			}
+			if left <= 0 || !hasNonvoter(nodes) || time.Since(ready) >= promotionTime {
+				return nodes, err
+			}
+		} else if left <= 0 {
 			fmt.Fprintf(messages, "leasehold: timed out after %s waiting for all nodes to be ready\n", limit)
 			return nodes, err
 		}
@@ -51,6 +60,15 @@ func final(nodes []admin.Node, err error) bool {
 	}
 	_, good := verdict(nodes)
 	return good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
+}
+
+func hasNonvoter(nodes []admin.Node) bool {
+	known := answered(nodes)
+	if len(known) == 0 {
+		return false
+	}
+	s := surveyed(nodes, known)
+	return s.voters < s.members
 }
 
 // checkReady returns an error unless every member has reported that it is ready. Scripts restart the next node after it.

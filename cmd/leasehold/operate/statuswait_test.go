@@ -56,6 +56,27 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 	}
 }
 
+func TestWaitGivesANonvoterTimeForItsPromotion(t *testing.T) {
+	promoted, joined := readyNodes("n1", "n2", "n3"), readyNodes("n1", "n2", "n3")
+	joined[0].Members[2].Voter = false // the nodes share the list
+	for name, later := range map[string][]admin.Node{"promoted": promoted, "stays a non-voter": joined} {
+		synctest.Test(t, func(t *testing.T) {
+			var messages strings.Builder
+			start := time.Now()
+			nodes, err := awaitStatus(t.Context(), &messages, func(context.Context) ([]admin.Node, error) {
+				if time.Since(start) < time.Second {
+					return joined, nil
+				}
+				return later, nil
+			}, time.Minute)
+			require.NoError(t, err, name)
+			assert.Equal(t, later, nodes, name)
+			assert.Empty(t, messages.String(), name)
+			assert.Less(t, time.Since(start), time.Minute, name)
+		})
+	}
+}
+
 func TestStatusOfAClusterThatIsDownHasOneLineForEachNode(t *testing.T) {
 	var down admin.Node
 	down.ID, down.URL, down.Error = "node-1", "https://127.0.0.1:7443", "dial tcp 127.0.0.1:7443: connect: connection refused"
