@@ -156,7 +156,7 @@ func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
 		entry(ledger.Run, check.Invalid, 5), with(ledger.SelfTest, 1, ledger.Figures{ledger.BugsCaught: 10}), with(ledger.Sim, 1, nil), unknown}))
 	for _, line := range []string{
 		"`c0c0c0c0c0c0`",
-		"| runs that passed, and make up the rows below | 5 |",
+		"| runs that passed | 5 |",
 		"| runs that failed or could not be decided | 1 |",
 		"| runs that could not be done or showed too little | 1 |",
 		"| operations checked with real processes, refused ones included | 1,235 |",
@@ -230,4 +230,10 @@ func TestAChangeToTheCoreEmptiesThePageOfACheckout(t *testing.T) {
 	require.ErrorContains(t, err, "LEDGER.md does not match")
 	require.NoError(t, ledger.WritePage(path))
 	assert.Contains(t, page(), "| operations checked with real processes, refused ones included | 0 |")
+}
+
+func TestLossesOfFailedRunsCount(t *testing.T) {
+	passed, failed := entry(ledger.Run, check.Pass, 1), entry(ledger.Run, check.Broken, 1)
+	passed.Figures[ledger.HoldersLost], failed.Figures[ledger.HoldersLost] = 0, 2
+	assert.Contains(t, string(ledger.Render([]ledger.Entry{passed, failed})), "| "+ledger.HoldersLost+" | 2 |")
 }
