@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
+	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -49,7 +50,7 @@ func (n *Node) follow(ctx context.Context, r *raft.Raft) {
 // publishLeader publishes the leader that Raft knows now.
 func (n *Node) publishLeader(r *raft.Raft) {
 	former, _ := n.leaders.View()
-	_, leader := r.LeaderWithID()
+	leader := raftnet.Leader(r)
 	switch {
 	case !n.leaders.Set(string(leader)), string(leader) == n.config.ID:
 	case leader != "":

@@ -284,3 +284,37 @@ func TestOnlyOneTransferRunsAtATime(t *testing.T) {
 		assert.Equal(t, term+1, node.Summary().Term)
 	})
 }
+
+// lostVotes is the transport of a node whose requests for votes are lost.
+type lostVotes struct{ *raft.NetworkTransport }
+
+func (lostVotes) RequestVote(raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse) error {
+	return errors.New("lost")
+}
+
+// A node that names a leader never asks whether it was removed, and sends its requests there.
+func TestTheLoserOfATransferForgetsAWinnerThatFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
+			config.ElectionTimeout = time.Second
+			if config.ID == "node-3" {
+				config.Transport = lostVotes{config.Transport.(*raft.NetworkTransport)}
+			}
+		}})
+		defer c.Close()
+		c.WaitReady()
+		time.Sleep(10 * time.Second) // the nodes' own first commands are over
+		former, winner, loser := c.Node(c.Leader()), 3-c.Leader(), c.Node(3)
+		require.NoError(t, former.Campaign("node-3"))
+		require.NoError(t, former.Campaign(fmt.Sprint("node-", winner)))
+		time.Sleep(500 * time.Millisecond)
+		_, known := loser.Raft().LeaderWithID()
+		require.EqualValues(t, fmt.Sprint("node-", winner), known)
+		require.Equal(t, "candidate", loser.Summary().Role)
+
+		c.Crash(winner)
+		c.Isolate(3)
+		time.Sleep(10 * time.Second)
+		assert.Empty(t, loser.Summary().Leader)
+	})
+}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -24,6 +28,7 @@ const (
 	cloneOfAll    accident = "clones of all members started"
 	secondCluster accident = "node of a second cluster started in a member's place"
 	contest       accident = "several transfers requested at once"
+	rivalry       accident = "two voters asked to lead the same term"
 	rollback      accident = "members rolled back to older images"
 	slowDisks     accident = "leader lost while all disks are slow"
 	narrowCatchUp accident = "follower caught up over a narrow link"
@@ -31,13 +36,13 @@ const (
 
 // A trial ends after one of finalAccidents. A repetition makes an accident likelier.
 var (
-	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest}
+	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry}
 	finalAccidents = []accident{rollback, rollback, rollback, rollback, slowDisks, slowDisks, slowDisks, narrowCatchUp}
 )
 
 // suffer causes an accident, lets the operator repair it, and demands that the cluster serves again.
 func (t *trial) suffer(kind accident) {
-	if kind == cloneOfOne || kind == contest || slices.Contains(finalAccidents, kind) { // these need all members to respond
+	if kind == cloneOfOne || kind == contest || kind == rivalry || slices.Contains(finalAccidents, kind) { // these need all members to respond
 		t.endOutage()
 		t.settle()
 	} else if len(t.absent) == 0 {
@@ -73,6 +78,8 @@ func (t *trial) suffer(kind accident) {
 		t.mixClusters(victim)
 	case contest:
 		t.transferToAll(voters)
+	case rivalry:
+		t.askTwoToLead(voters)
 	case slowDisks:
 		t.slowAllDisks()
 	case narrowCatchUp:
@@ -253,6 +260,32 @@ func (t *trial) transferToAll(voters []*instance) {
 		requests.Go(func() { t.transfer(t.anyNode(), i.name, patience) })
 	}
 	requests.Wait()
+}
+
+// askTwoToLead gives two followers a request to take over at once, as two transfers do if the first is delayed. The loser hears from
+// the winner but gets none of its entries, and the winner fails before the loser's round of the election has ended.
+func (t *trial) askTwoToLead(voters []*instance) {
+	rivals := slices.DeleteFunc(voters, func(i *instance) bool { return i.name == t.oracle.lastLeader() })
+	rivals = rivals[:min(2, len(rivals))]
+	for _, i := range rivals {
+		i.lagging.Store(true)
+		if w := t.node(i.name).wire.Load(); w != nil {
+			req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+			w.deliver(raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)})
+		}
+	}
+	t.withoutFaults(cmp.Or(t.limits.ElectionTimeout, cluster.DefaultElectionTimeout) * 3 / 4)
+	winner := t.node(t.oracle.lastLeader()).instance
+	t.hold(winner)
+	defer winner.release()
+	for _, i := range rivals {
+		i.lagging.Store(false)
+		_ = t.call(i.name, time.Second, func(_ context.Context, p *process) error {
+			t.node(i.name).reachIf(slices.Contains(rivals, winner) && p.node.Summary().Role == "candidate", loserOutlivedWinner)
+			return nil
+		})
+	}
+	t.awaitMajority(patience)
 }
 
 // rollBack restores some voters from older images. They forget votes and acknowledgements, so writes may be lost and the trial's

@@ -35,6 +35,7 @@ type trialNode struct {
 	appending   atomic.Bool
 	unwritten   chan []*raft.Log // appends of Raft, in order, until the disk has them; two at most
 	progress    progress
+	wire        atomic.Pointer[wire]
 }
 
 // open opens the node of a process on the product's peer port.
@@ -67,7 +68,8 @@ func (t *trial) open(p *process, config cluster.Config) error {
 		Vary: t.constant, Wrap: n.wrap, StoreCall: n.storeCall, SyncSegment: n.syncSegment, RaftLogger: config.Logger.Named("raft"),
 		Dial: n.dial, Handshaker: plainHandshake(i.nodeID),
 		WrapPeers: func(c *cluster.Config) {
-			c.Transport, c.Dial, c.JoinDial = newWire(n, c.Transport), n.withSites("call", c.Dial), n.withSites("join", c.JoinDial)
+			n.wire.Store(newWire(n, c.Transport))
+			c.Transport, c.Dial, c.JoinDial = n.wire.Load(), n.withSites("call", c.Dial), n.withSites("join", c.JoinDial)
 			if t.tamper != nil {
 				t.tamper(c)
 			}

@@ -155,3 +155,28 @@ func TestRaftStoresATermBeforeItUsesIt(t *testing.T) {
 		assert.EqualValues(t, 7, term, "reportedStore skipped a new term")
 	})
 }
+
+// The node is asked to take over, loses the election, and hears from the winner, which then fails.
+func TestACandidateVotesAlthoughRaftStillKnowsAFailedLeader(t *testing.T) {
+	for name, candidate := range map[string]raft.ServerID{"for a voter": "b", "for a voter whose promotion it has missed": "c"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, new(observedStore))
+				require.NoError(t, p.peer.TimeoutNow("a", "a", &raft.TimeoutNowRequest{RPCHeader: headerOf("b")}, new(raft.TimeoutNowResponse)))
+				require.NoError(t, p.peer.AppendEntries("a", "a", &raft.AppendEntriesRequest{RPCHeader: headerOf("winner"), Term: 2}, new(raft.AppendEntriesResponse)))
+				p.transport.Mute(true) // so that its own calls fail at once
+				time.Sleep(10 * p.transport.ElectionTimeout)
+				_, known := p.node.LeaderWithID()
+				require.EqualValues(t, "winner", known, "the library now forgets that leader")
+				assert.Empty(t, Leader(p.node))
+
+				var preVote raft.RequestPreVoteResponse
+				require.NoError(t, p.peer.RequestPreVote("a", "a", &raft.RequestPreVoteRequest{RPCHeader: headerOf(candidate), Term: 3, LastLogIndex: 2, LastLogTerm: 2}, &preVote))
+				assert.True(t, preVote.Granted)
+				var vote raft.RequestVoteResponse
+				require.NoError(t, p.peer.RequestVote("a", "a", &raft.RequestVoteRequest{RPCHeader: headerOf(candidate), Term: 3, LastLogIndex: 2, LastLogTerm: 2}, &vote))
+				assert.True(t, vote.Granted)
+			})
+		})
+	}
+}

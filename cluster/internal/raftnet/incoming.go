@@ -143,7 +143,7 @@ func (t *Transport) eligible(candidate []byte) []byte {
 		return candidate
 	}
 	voters := Voters(r)
-	if _, leader := r.LeaderWithID(); leader != "" || len(voters) == 0 || slices.Contains(voters, raft.ServerID(candidate)) {
+	if Leader(r) != "" || len(voters) == 0 || slices.Contains(voters, raft.ServerID(candidate)) {
 		return candidate
 	}
 	return []byte(voters[0])
@@ -152,13 +152,18 @@ func (t *Transport) eligible(candidate []byte) []byte {
 // silentLeader returns this follower's leader if it has not heard from it for an election timeout. It may then vote for another node
 // (Ongaro's dissertation, 4.2.3). The library rejects candidates until its own timer fires, up to two timeouts later, which costs a round
 // if this node's log is too short to win. Its exceptions are a pre-vote from the leader's address and a vote for a transfer.
+//
+// It also returns any leader that the library has recorded for a candidate (see Leader). Otherwise that node would never vote again.
 func (t *Transport) silentLeader() raft.ServerAddress {
 	r := t.raft.Load()
-	if r == nil || r.State() != raft.Follower || time.Since(r.LastContact()) < t.ElectionTimeout {
+	if r == nil {
 		return ""
 	}
-	leader, _ := r.LeaderWithID()
-	return leader
+	leader, _ := r.LeaderWithID() // before the state: a candidate may win meanwhile
+	if state := r.State(); state == raft.Candidate || state == raft.Follower && time.Since(r.LastContact()) >= t.ElectionTimeout {
+		return leader
+	}
+	return ""
 }
 
 // logEndMark separates a candidate's ID from the end of its log.

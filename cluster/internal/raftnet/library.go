@@ -13,6 +13,16 @@ func Done(future raft.Future) <-chan error {
 	return done
 }
 
+// Leader returns the leader that this node knows, or "". A candidate knows none. The library records the sender of a snapshot, and
+// during a transfer that of an append, without making a candidate its follower (raft.go, installSnapshot and appendEntries). If that
+// leader then fails, the library never forgets it.
+func Leader(r *raft.Raft) raft.ServerID {
+	if _, leader := r.LeaderWithID(); r.State() != raft.Candidate {
+		return leader
+	}
+	return ""
+}
+
 // Voters returns the voters in Raft's newest configuration, committed or not.
 func Voters(r *raft.Raft) []raft.ServerID {
 	servers := r.GetConfiguration().Configuration().Servers
