@@ -1,15 +1,21 @@
 package raftnet
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-var errElecting = errors.New("an election is in progress")
+var (
+	errElecting   = errors.New("an election is in progress")
+	errNotVoter   = errors.New("this node is not a voter")
+	errLogChanged = errors.New("this node's log has changed since its pre-vote")
+)
 
 // busyTerm is the term of a pre-vote request that only says "I am storing a term or a vote". Older versions reject it as stale.
 const busyTerm = 0
@@ -21,12 +27,12 @@ const busyTerm = 0
 // Each report restarts a candidate's timer, and no node starts an election within one timeout of a report. A node whose disk hangs is
 // muted, which ends its reports.
 //
-// This affects only timers and pre-votes, on which safety does not depend.
+// Those reports affect only timers and pre-votes, on which safety does not depend.
 type election struct {
-	mu       sync.Mutex // guards all below, and Raft's reloadable settings; never held across a wait
-	busy     time.Time  // of the last report, this node's own included
-	round    *raft.RequestPreVoteRequest
-	granted  int // pre-votes of peers in round
+	mu       sync.Mutex                  // guards all below, and Raft's reloadable settings; never held across a wait
+	busy     time.Time                   // of the last report, this node's own included
+	round    *raft.RequestPreVoteRequest // the last that a peer has granted
+	granted  int                         // pre-votes of peers in round
 	restarts int
 }
 
@@ -73,8 +79,11 @@ func (t *Transport) noteBusy() {
 	t.restartRound(0)
 }
 
-// RequestPreVote fails while an election is in progress.
+// RequestPreVote fails while an election is in progress, or if this node is not a voter.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if err := t.checkVoter(); err != nil {
+		return err
+	}
 	if t.Electing() {
 		return errElecting
 	}
@@ -107,12 +116,44 @@ func (t *Transport) wonPreVote(round *raft.RequestPreVoteRequest) bool {
 
 // RequestVote asks a second time if the voter's writes may have outlasted networkTimeout. Raft repeats a vote that it has stored.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if err := cmp.Or(t.checkVoter(), t.checkRound(req)); err != nil {
+		return err
+	}
 	ask := func() error { return t.inner.RequestVote(id, raft.ServerAddress(id), req, resp) }
 	err := t.sendFresh(ask)
 	if err != nil && t.Electing() && t.raft.Load().State() == raft.Candidate && t.inTerm(req.Term) == nil {
 		return t.sendFresh(ask)
 	}
 	return err
+}
+
+// checkVoter returns an error unless this node is a voter in its newest configuration. The library checks that only when a follower's
+// timer fires. A candidate that receives its own removal, or a non-voter that is asked to lead, would stand and could win (see eligible).
+func (t *Transport) checkVoter() error {
+	if r := t.raft.Load(); r != nil && !slices.Contains(Voters(r), t.self) {
+		return errNotVoter
+	}
+	return nil
+}
+
+// checkRound returns an error if this node's log has changed between its pre-vote and its request for votes. The library computes the
+// quorum before the pre-vote (raft.go, runCandidate). A candidate can then receive new voters (see Leader), and win with too few votes.
+func (t *Transport) checkRound(req *raft.RequestVoteRequest) error {
+	t.election.mu.Lock()
+	defer t.election.mu.Unlock()
+	if pre := t.election.round; pre != nil && (pre.LastLogIndex != req.LastLogIndex || pre.LastLogTerm != req.LastLogTerm) {
+		return errLogChanged
+	}
+	return nil
+}
+
+// beforeTimeoutNow forgets the last pre-vote if its round is over, because the election of a transfer has none.
+func (t *Transport) beforeTimeoutNow() {
+	t.election.mu.Lock() // before the state is read, so that the pre-vote of a round that begins now is kept
+	defer t.election.mu.Unlock()
+	if t.raft.Load().State() != raft.Candidate {
+		t.election.round = nil
+	}
 }
 
 // Stable returns the store in which Raft must keep its term and vote, so that slow writes are reported.

@@ -1,7 +1,6 @@
 package raftnet
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -79,10 +78,11 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 		}
 		call.Command = &marked
 	case *raft.TimeoutNowRequest:
-		if !slices.Contains(Voters(t.raft.Load()), t.self) { // the library would stand, and could win (see eligible)
-			call.Respond(new(raft.TimeoutNowResponse), errors.New("this node is not a voter"))
+		if err := t.checkVoter(); err != nil {
+			call.Respond(new(raft.TimeoutNowResponse), err)
 			return false
 		}
+		t.beforeTimeoutNow()
 	case *raft.InstallSnapshotRequest:
 		if t.holdsEndOf(req) {
 			go skipSnapshot(*call, req.Term)
@@ -153,7 +153,7 @@ func (t *Transport) eligible(candidate []byte) []byte {
 // (Ongaro's dissertation, 4.2.3). The library rejects candidates until its own timer fires, up to two timeouts later, which costs a round
 // if this node's log is too short to win. Its exceptions are a pre-vote from the leader's address and a vote for a transfer.
 //
-// It also returns any leader that the library has recorded for a candidate (see Leader). Otherwise that node would never vote again.
+// It also returns any leader that the library has recorded for a candidate (see Leader). That node would otherwise reject all pre-votes.
 func (t *Transport) silentLeader() raft.ServerAddress {
 	r := t.raft.Load()
 	if r == nil {
