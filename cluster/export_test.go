@@ -20,10 +20,10 @@ func (n *Node) Campaign(id string) error {
 	return n.transport.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &req, &resp)
 }
 
-// AskForVote sends a request for a vote from this node.
+// AskForVote sends a request for a vote from this node, without the checks of its own transport.
 func (n *Node) AskForVote(voter raft.ServerID, req *raft.RequestVoteRequest) (granted bool, err error) {
 	var resp raft.RequestVoteResponse
-	err = n.transport.RequestVote(voter, raft.ServerAddress(voter), req, &resp)
+	err = n.config.Transport.RequestVote(voter, raft.ServerAddress(voter), req, &resp)
 	return resp.Granted, err
 }
 

@@ -51,17 +51,27 @@ func (p pair) grantAll() (votes, preVotes int) {
 }
 
 func TestACandidateThatReceivesNewVotersDoesNotWinWithTheFormerQuorum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t, new(observedStore))
-		preVote := <-p.peer.Consumer()
-		p.askToLead(t)
-		p.configure(t, 1, []raft.ServerID{"a", "b", "c"}, []raft.ServerID{"a", "b", "c", "d"}, []raft.ServerID{"a", "b", "c", "d", "e"})
-		preVote.Respond(&raft.RequestPreVoteResponse{Term: 2, Granted: true}, nil)
-		votes, preVotes := p.grantAll()
-		require.EqualValues(t, 2, p.node.CurrentTerm(), "the library no longer stands with the former quorum")
-		assert.Zero(t, votes)
-		assert.Positive(t, preVotes, "it does not stand again")
-	})
+	for name, early := range map[string]bool{"pre-vote granted before the transfer": true, "pre-vote granted after the appends": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, new(observedStore))
+				preVote, grant := <-p.peer.Consumer(), &raft.RequestPreVoteResponse{Term: 2, Granted: true}
+				if early {
+					preVote.Respond(grant, nil)
+					synctest.Wait() // the transport has counted it, but Raft has not
+				}
+				p.askToLead(t)
+				p.configure(t, 1, []raft.ServerID{"a", "b", "c"}, []raft.ServerID{"a", "b", "c", "d"}, []raft.ServerID{"a", "b", "c", "d", "e"})
+				if !early {
+					preVote.Respond(grant, nil)
+				}
+				votes, preVotes := p.grantAll()
+				require.EqualValues(t, 2, p.node.CurrentTerm(), "the library no longer stands with the former quorum")
+				assert.Zero(t, votes)
+				assert.Positive(t, preVotes, "it does not stand again")
+			})
+		})
+	}
 }
 
 func TestACandidateThatReceivesItsRemovalAsksForNoMoreVotes(t *testing.T) {
