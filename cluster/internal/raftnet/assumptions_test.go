@@ -162,7 +162,7 @@ func TestACandidateVotesAlthoughRaftStillKnowsAFailedLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(t, new(observedStore))
-				require.NoError(t, p.peer.TimeoutNow("a", "a", &raft.TimeoutNowRequest{RPCHeader: headerOf("b")}, new(raft.TimeoutNowResponse)))
+				p.askToLead(t)
 				require.NoError(t, p.peer.AppendEntries("a", "a", &raft.AppendEntriesRequest{RPCHeader: headerOf("winner"), Term: 2}, new(raft.AppendEntriesResponse)))
 				p.transport.Mute(true) // so that its own calls fail at once
 				time.Sleep(10 * p.transport.ElectionTimeout)
