@@ -51,9 +51,11 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 RACE    := -race -cpu 1 -p 3 -parallel 2
 # These tests run none of the product in their own process, so the race detector would watch only the test.
 OUTSIDE := (Gated)?ThreeNodes|Lock|ReleasesHoldNothingOfTheSeededFaults|GoAPIOfEveryReleaseCompiles
+OUTSIDE := $(OUTSIDE)|LinksInPagesLeadSomewhere|(Sources|Pages)Name(Pages|Files|Tests)ThatExist|Layout.*|MakeTestLeavesNothingOut
 # These tests of make test pass many or large inputs, one at a time. Only make nightly-race repeats them under the race detector.
 SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked
 SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
+SERIAL  := $(SERIAL)|AFollowerCatchesUpOverANarrowLink|SlowDisksElectALeader
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
