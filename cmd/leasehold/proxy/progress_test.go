@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +12,9 @@ import (
 
 func TestABalancerIsStuckOnlyIfItsHealthChecksStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newBackends(Config{Backends: []string{"no host:1"}}.withDefaults()) // its checks fail without a connection
+		// The checks fail without a connection. Go's resolver has a global channel, which must not be created in a bubble.
+		unknown := func(context.Context, string) ([]net.IPAddr, error) { return nil, &net.DNSError{Err: "no such host"} }
+		s := newBackends(Config{Backends: []string{"no host:1"}, lookup: unknown}.withDefaults())
 		ctx, stop := context.WithCancel(t.Context())
 		go s.watch(ctx, s.all[0])
 		time.Sleep(time.Minute)
