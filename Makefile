@@ -239,8 +239,10 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm and fleet, also after one has failed
 	$(MAKE) -k $(NIGHTLY)
 
+# TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.
 nightly-race: ## Run all tests of the main module three times under the race detector
-	$(GOTEST) $(RACE) -count=3 -timeout 60m ./...
+	$(GOTEST) $(RACE) -count=3 -timeout 120m -skip '^TestLock$$' ./...
+	$(GOTEST) -race -count=3 -run '^TestLock$$' ./cmd/leasehold/internal/lock
 
 $(CURRENT): $(KUBE)/go.mod
 	cd $(KUBE) && version=$$($(GO) list -m -f '{{.Version}}' k8s.io/kubernetes) && at=k8s.io/component-base/version && \
