@@ -196,13 +196,16 @@ func (f *fleet) settle(ctx context.Context) error {
 
 // spread evens out the hosts of each proxy over the nodes. It closes surplus connections, and the proxy gives their successors to the node
 // that has the fewest.
+//
+// It also disconnects hosts with two connections, which the proxy counts twice. A node that is briefly not ready sends GOAWAY, after which a
+// host's watch stays on the old connection while its renewals use a new one.
 func (f *fleet) spread(ctx context.Context) error {
 	share := len(f.hosts)/len(f.options.URLs)/len(f.options.Nodes) + 1
 	for began := time.Now(); time.Since(began) < settleWithin; {
 		seen, moved := make(map[[2]string]int), 0
 		for _, h := range f.hosts {
 			route := [2]string{h.url, h.lastNode()}
-			if seen[route]++; seen[route] > share+share/50+3 {
+			if seen[route]++; seen[route] > share+share/50+3 || h.open.Load() > 1 {
 				h.disconnect()
 				if moved++; moved%10 == 0 {
 					wait.For(ctx, 10*time.Second/movesPerSecond)

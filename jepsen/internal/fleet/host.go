@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -43,6 +44,7 @@ type host struct {
 	dialer *connrotation.Dialer
 	next   http.RoundTripper
 	tally  *tally
+	open   atomic.Int32 // connections
 
 	mu       sync.Mutex // guards what follows
 	node     string     // that responded last; "" after a request without a response
@@ -157,8 +159,21 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	conn, err := (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext(ctx, network, address)
 	if err != nil {
 		h.opened()
+		return nil, err
 	}
-	return conn, err
+	h.open.Add(1)
+	return &counted{conn, sync.OnceFunc(func() { h.open.Add(-1) })}, nil
+}
+
+// counted is a connection that reports when it is closed.
+type counted struct {
+	net.Conn
+	closed func()
+}
+
+func (c *counted) Close() error {
+	c.closed()
+	return c.Conn.Close()
 }
 
 func (h *host) opened() {
