@@ -247,7 +247,8 @@ func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
 func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
 	t.Parallel()
 	v, older, addresses := rolledBack(t)
-	warning := &sighting{text: "started from an older copy"}
+	// A vote that is refused in an ordinary election can also mention an older copy, as a possible cause.
+	warning := &sighting{text: "started from an older copy of its data directory, or its disk lost writes"}
 	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: warning}) })
 	v.reopen(addresses, "a", "b")
 	v.awaitReady("a", "b", "c")
