@@ -26,6 +26,8 @@ const (
 	// warnEvery is the time between two warnings about the same problem.
 	warnEvery = day
 	day       = 24 * time.Hour
+	// maxCauses limits the warnings about consecutive failed reloads within warnEvery.
+	maxCauses = 10
 
 	// podCA is the file from which client-go reads a pod's CA. It reloads the token by itself.
 	podCA = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
@@ -179,12 +181,37 @@ func (c *credentials) expiry(now time.Time) string {
 		cert.Subject.CommonName, duration.HumanDuration(cert.NotAfter.Sub(now)), cert.NotAfter.UTC().Format(time.RFC3339))
 }
 
+// reloadFailures are the failed reloads since the last success, or since warnEvery last passed.
+type reloadFailures struct {
+	count    int
+	last     string
+	reported []string
+}
+
+// shouldWarn records the result of a reload. The first failure may have found a file half written, so the second is reported. Another cause
+// is reported once it occurs twice in a row, because some messages differ every time, such as those with a source port.
+func (f *reloadFailures) shouldWarn(err error) bool {
+	if err == nil || f.count == int(warnEvery/reloadPeriod) {
+		*f = reloadFailures{}
+	}
+	if err == nil {
+		return false
+	}
+	repeated := err.Error() == f.last
+	f.count, f.last = f.count+1, err.Error()
+	if f.count == 2 || repeated && len(f.reported) < maxCauses && !slices.Contains(f.reported, f.last) {
+		f.reported = append(f.reported, f.last)
+		return true
+	}
+	return false
+}
+
 // watchCredentials reloads the credentials and repeats the warning about their expiry until ctx ends. It may block on a file or
 // standard error, so nothing waits for it.
 func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
 	ticker := time.NewTicker(reloadPeriod)
 	defer ticker.Stop()
-	failures := 0 // in a row; the first may have found a file half written
+	var failures reloadFailures
 	for checked := time.Now(); ; {
 		select {
 		case <-ctx.Done():
@@ -192,10 +219,7 @@ func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
 		case <-ticker.C:
 		}
 		changed, err := c.reload(func(contexts []kubeconfig.Context) error { return w.server.Replace(ctx, contexts) })
-		if failures++; err == nil {
-			failures = 0
-		}
-		if failures%int(warnEvery/reloadPeriod) == 2 && ctx.Err() == nil {
+		if failures.shouldWarn(err) && ctx.Err() == nil {
 			w.warn("warning: did not reload the kubeconfig, because it or a file that it names does not work: %v", err)
 		}
 		if changed {

@@ -102,6 +102,8 @@ func (s *scene) badRenewal() {
 	defer os.Remove(filepath.Join(s.dir, "hang"))
 	s.setUser(flag, api.AuthInfo{Exec: &api.ExecConfig{APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: "Never", Command: filepath.Join(s.dir, "hangs")}})
 	a.awaitOutput("plugin runs")
+	s.setUser(flag, api.AuthInfo{TokenFile: "no-such-token"})
+	a.awaitOutput("no-such-token")
 	s.setUser(flag, api.AuthInfo{Token: "wrong"})
 	a.awaitOutput("the server rejected the credentials")
 	repair(func(config *api.Config) { // as after kubectl config use-context
