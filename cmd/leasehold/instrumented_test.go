@@ -65,3 +65,12 @@ func TestReleasesHoldNothingOfTheSeededFaults(t *testing.T) {
 		assert.True(t, bytes.Contains(instrumented, []byte(mark)), "the instrumented binary does not say %s, then the test shows nothing", mark)
 	}
 }
+
+// A template calls methods by name, so the linker would keep 8 MB of unused ones.
+func TestReleasesExecuteNoTemplate(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a binary")
+	}
+	binary := builtWith(t, "-tags", "grpcnotrace", "-ldflags=-s -w")
+	assert.False(t, bytes.Contains(binary, []byte("text/template.(*state).evalField")))
+}

@@ -1,7 +1,6 @@
 package staticpod
 
 import (
-	"bytes"
 	"cmp"
 	_ "embed"
 	"errors"
@@ -13,9 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"text/template"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
@@ -33,8 +30,13 @@ const (
 // StackedEtcd is the etcd member on the same host. kubeadm makes it listen on the loopback address of the cluster's IP family.
 const StackedEtcd = "https://127.0.0.1:2379,https://[::1]:2379"
 
+// In podTemplate, {{TEXT}} is one YAML scalar with $Variables, and a line @name is replaced by list items. text/template would make the
+// linker keep all unused methods.
+//
 //go:embed pod.yaml.tmpl
 var podTemplate string
+
+var scalar = regexp.MustCompile(`\{\{.*\}\}`)
 
 // Pod is the static Pod of one control plane host. Its paths are the same on the host and in the container.
 type Pod struct {
@@ -74,26 +76,29 @@ func (p Pod) Manifest() ([]byte, error) {
 		{"data", p.DataDir, "DirectoryOrCreate"}, {"backups", p.BackupDir, "DirectoryOrCreate"},
 		{"ca", ca, "File"}, {"cert", cert, "File"}, {"key", key, "File"},
 	}
+	var marker, env, mounts, hostPaths string
 	if p.Init {
+		marker = "    - {{--bootstrap-marker-file=" + markerDir + "/bootstrapped}}\n"
 		volumes = append(volumes, volume{"bootstrap-marker", markerDir, "DirectoryOrCreate"})
 	}
-	var env []corev1.EnvVar
+	for _, v := range volumes {
+		mounts += fmt.Sprintf("    - name: %s\n      mountPath: {{%s}}\n", v.Name, v.Path)
+		if v.Type == "File" {
+			mounts += "      readOnly: true\n"
+		}
+		hostPaths += fmt.Sprintf("  - name: %s\n    hostPath:\n      path: {{%s}}\n      type: %s\n", v.Name, v.Path, v.Type)
+	}
 	for _, pair := range [][2]string{
 		{"shared-ca", "true"}, {"data-dir", p.DataDir}, {"peer-ca-file", ca}, {"peer-cert-file", cert}, {"peer-key-file", key},
 		{"join", p.join()}, {"move-etcd-endpoints", cmp.Or(strings.Join(p.EtcdEndpoints, ","), StackedEtcd)}, {"etcd-prefix", p.EtcdPrefix},
 	} {
-		env = append(env, corev1.EnvVar{Name: setting.Variable(pair[0]), Value: pair[1]})
+		env += fmt.Sprintf("    - name: %s\n      value: {{%s}}\n", setting.Variable(pair[0]), pair[1])
 	}
-	parsed, err := template.New("pod").Funcs(template.FuncMap{"quote": quote}).Parse(podTemplate)
-	if err != nil {
-		return nil, err
-	}
-	var text bytes.Buffer
-	err = parsed.Execute(&text, map[string]any{
-		"Image": p.Image, "Init": p.Init, "API": net.JoinHostPort(p.Address, apiPort), "Peer": net.JoinHostPort(p.Address, peerPort),
-		"CA": ca, "Cert": cert, "Key": key, "MarkerDir": markerDir, "BackupDir": p.BackupDir, "Env": env, "Volumes": volumes,
-	})
-	return text.Bytes(), err
+	lists := strings.NewReplacer("@marker\n", marker, "@env\n", env, "@mounts\n", mounts, "@volumes\n", hostPaths)
+	return fillScalars(lists.Replace(podTemplate), strings.NewReplacer(
+		"$Image", p.Image, "$API", net.JoinHostPort(p.Address, apiPort), "$Peer", net.JoinHostPort(p.Address, peerPort),
+		"$CA", ca, "$Cert", cert, "$Key", key, "$BackupDir", p.BackupDir,
+	))
 }
 
 // join returns the other hosts' peer addresses. A lone host gets its own: a node with --join never bootstraps from an empty directory.
@@ -110,10 +115,15 @@ func (p Pod) join() string {
 	return strings.Join(addresses, ",")
 }
 
-// quote joins texts without spaces into one YAML scalar.
-func quote(parts ...string) (string, error) {
-	text, err := yaml.Marshal(strings.Join(parts, ""))
-	return strings.TrimSuffix(string(text), "\n"), err
+// fillScalars expands and quotes each {{TEXT}}. Validated values contain no brace, dollar sign or space.
+func fillScalars(text string, variables *strings.Replacer) ([]byte, error) {
+	var failed error
+	text = scalar.ReplaceAllStringFunc(text, func(match string) string {
+		quoted, err := yaml.Marshal(variables.Replace(strings.Trim(match, "{}")))
+		failed = cmp.Or(failed, err)
+		return strings.TrimSuffix(string(quoted), "\n")
+	})
+	return []byte(text), failed
 }
 
 // plain matches values that mean the same to YAML, to the kubelet's expansion of $(NAME), and to a flag that takes a list.
