@@ -44,7 +44,7 @@ func (s *server) together(t *testing.T, scenes map[string]func(*scene)) {
 	var all sync.WaitGroup
 	for _, name := range slices.Sorted(maps.Keys(scenes)) {
 		all.Go(func() { t.Run(name, func(t *testing.T) { scenes[name](s.scene(t)) }) })
-		time.Sleep(3 * tick) // spreads the processor time of the starts
+		time.Sleep(10 * tick) // faster starts saturate two slow cores, and requests exceed their timeout
 	}
 	all.Wait()
 }
