@@ -17,7 +17,7 @@ import (
 
 const (
 	// Number is the version of this program. Between releases it is the next version, with the suffix -dev.
-	Number = "v0.3.1"
+	Number = "v0.4.0"
 	// kubernetesVersion is the release of kube-apiserver whose behaviour is imitated.
 	kubernetesVersion = discovery.KubernetesVersion
 )
