@@ -217,6 +217,7 @@ func TestARolledBackMajorityLeavesTheNewerLogIntact(t *testing.T) {
 			v.reopen(addresses, "c")
 			v.awaitNotReady("c", "conflicts with that of a, b: a member was started from an older copy")
 			assert.False(t, older.has("b", "newer"))
+			assert.Equal(t, []string{"a", "b"}, v.nodes["c"].Status().Conflicts)
 
 			v.close("c")
 			state, err := cluster.Salvage(v.dirs["c"], hclog.NewNullLogger())
@@ -367,4 +368,20 @@ func TestANodeWhoseFlagsAreAheadOfARollingMoveSaysWhatHelps(t *testing.T) {
 	v.close("a")
 	v.reopen(map[string]string{"a": final["a"], "b": addresses["b"], "c": addresses["c"]}, "a")
 	v.awaitReady("a")
+}
+
+func TestANodeRestartedWithoutAQuorumReportsItsClusterAndTheEndOfItsLog(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	v.put("a", "acknowledged")
+	before := v.nodes["a"].Status()
+	v.close("a", "b", "c")
+	v.reopen(addresses, "a")
+	after := v.nodes["a"].Status()
+	assert.NotEmpty(t, after.Cluster)
+	assert.Equal(t, before.Cluster, after.Cluster)
+	assert.Zero(t, after.AppliedIndex)
+	assert.GreaterOrEqual(t, after.LogEnd.Index, before.AppliedIndex)
+	assert.Greater(t, after.LogEnd.Term, uint64(1))
 }

@@ -93,15 +93,20 @@ func (n *Node) divergedFrom(id string) error {
 	return nil
 }
 
-// divergence returns an error if any member's does.
-func (n *Node) divergence() error {
+// conflicts returns the members whose history conflicts with this node's.
+func (n *Node) conflicts() []string {
 	n.peers.mu.Lock()
 	ids := slices.Sorted(maps.Keys(n.peers.diverged))
 	n.peers.mu.Unlock()
-	if ids = slices.DeleteFunc(ids, func(id string) bool { return !n.configured(id) }); len(ids) == 0 {
-		return nil
+	return slices.DeleteFunc(ids, func(id string) bool { return !n.configured(id) })
+}
+
+// divergence returns an error if any member's does.
+func (n *Node) divergence() error {
+	if ids := n.conflicts(); len(ids) > 0 {
+		return divergedError(strings.Join(ids, ", "))
 	}
-	return divergedError(strings.Join(ids, ", "))
+	return nil
 }
 
 func divergedError(id string) error {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -35,6 +37,18 @@ type Status struct {
 	Level         uint64        `json:"level"`              // the cluster's feature level
 	NewestLevel   uint64        `json:"newestLevel"`        // the highest feature level that this node knows
 	Members       []Member      `json:"members"`
+
+	// Versions up to v0.4.0 do not report the rest.
+	Cluster    string   `json:"cluster,omitempty"`    // the cluster ID, "" until this node knows it
+	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // zero if this node has no log
+	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
+	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
+}
+
+// LogEnd is the last entry of a log, committed or not. The newer of two logs has the higher term, or else the higher index.
+type LogEnd struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
 }
 
 // Member is one entry of the cluster's configuration.
@@ -96,6 +110,8 @@ func (n *Node) Summary() Status {
 	s.Term = r.CurrentTerm()
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
+	end := logEnd(r)
+	s.Cluster, s.LogEnd, s.Conflicts = n.clusterName(), LogEnd{end.Term, end.Index}, n.conflicts()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {
 		s.LastContact = time.Since(contact)
@@ -108,6 +124,23 @@ func (n *Node) Summary() Status {
 		})
 	}
 	return s
+}
+
+// logEnd returns the last entry of the log, or of the snapshot if that is newer. r may be nil.
+func logEnd(r *raft.Raft) (end lineage.Point) {
+	if r == nil {
+		return end
+	}
+	stats := r.Stats()
+	for _, store := range []string{"last_log", "last_snapshot"} {
+		var p lineage.Point
+		p.Index, _ = strconv.ParseUint(stats[store+"_index"], 10, 64)
+		p.Term, _ = strconv.ParseUint(stats[store+"_term"], 10, 64)
+		if end.Before(p) {
+			end = p
+		}
+	}
+	return end
 }
 
 // MemberStatus is one member as the leader sees it.
