@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
 // server answers the calls of this node's peers.
@@ -115,7 +116,7 @@ func (s *server) member(payload []byte, reply rpc.Reply) {
 // leave lets this node's clients leave before the leader removes it.
 func (s *server) leave(incarnation string, reply rpc.Reply) {
 	if incarnation != "" && incarnation != s.node.config.Incarnation { // the call has waited for a connection
-		reply.Reject(errOtherDirectory.Error())
+		reply.Reject(trust.ErrOtherDirectory.Error())
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.node.ctx, leaveTimeout)

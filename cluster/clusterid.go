@@ -8,24 +8,24 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// clusterKey is the key of the object whose UID is the cluster's ID. The API has no path to it. The object is created
+// backupIDKey is the key of the object whose UID is the backup ID. The API has no path to it. The object is created
 // when the ID is first needed. Every version can read it, so it needs no feature level.
-var clusterKey = fsm.Key{Resource: "cluster", Name: "id"}
+var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
-// ClusterID identifies a cluster. It is the same on all nodes and never changes. A cluster that begins with the state
-// of another one has an ID of its own.
+// ClusterID is a cluster's backup ID, which tells its backups from those of other clusters. It is the same on all nodes and never
+// changes. A cluster that begins with the state of another one has its own. It is not the cluster ID that peers compare, Status.Cluster.
 type ClusterID struct {
 	Name  string // random; "" if none has been needed yet
 	Since uint64 // the revision at which the cluster began with another one's state; 0 if it began empty, or before clusters had IDs
 }
 
-// ClusterID returns the ID of this node's cluster. Errors: those of Propose.
+// ClusterID returns the backup ID of this node's cluster. Errors: those of Propose.
 func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	if id := ClusterIDOf(n.State()); id.Name != "" {
 		return id, nil
 	}
 	// Of several nodes that propose one at the same time, the first is accepted.
-	if _, err := n.Propose(ctx, fsm.Command{Op: fsm.OpCreate, Key: clusterKey, UID: rand.Text()}); err != nil {
+	if _, err := n.Propose(ctx, fsm.Command{Op: fsm.OpCreate, Key: backupIDKey, UID: rand.Text()}); err != nil {
 		return ClusterID{}, fmt.Errorf("create the cluster ID: %w", err)
 	}
 	id := ClusterIDOf(n.State())
@@ -35,9 +35,9 @@ func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	return id, nil
 }
 
-// ClusterIDOf returns the ID of the cluster to which a state belongs.
+// ClusterIDOf returns the backup ID of the cluster to which a state belongs.
 func ClusterIDOf(state *fsm.State) ClusterID {
-	object := state.Get(clusterKey)
+	object := state.Get(backupIDKey)
 	switch {
 	case object == nil:
 		return ClusterID{}
@@ -47,10 +47,10 @@ func ClusterIDOf(state *fsm.State) ClusterID {
 	return ClusterID{Name: object.UID, Since: object.Created}
 }
 
-// Contents returns the state without the cluster's ID and the record of a move: only the objects that clients stored.
-func Contents(state *fsm.State) *fsm.State { return state.Without(clusterKey).WithoutMove() }
+// Contents returns the state without the backup ID and the record of a move: only the objects that clients stored.
+func Contents(state *fsm.State) *fsm.State { return state.Without(backupIDKey).WithoutMove() }
 
-// renamed returns the state with a new cluster ID, for a new cluster that begins with it at revision.
+// renamed returns the state with a new backup ID, for a new cluster that begins with it at revision.
 func renamed(state *fsm.State, revision uint64) *fsm.State {
-	return state.With(&fsm.Object{Key: clusterKey, UID: rand.Text(), Revision: revision, Created: revision, Data: []byte("begun with another cluster's state")})
+	return state.With(&fsm.Object{Key: backupIDKey, UID: rand.Text(), Revision: revision, Created: revision, Data: []byte("begun with another cluster's state")})
 }

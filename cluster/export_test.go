@@ -104,4 +104,4 @@ func (n *Node) RecordedAddresses() map[string]string {
 }
 
 // ExpireSuspension has the effect of a long time without contact.
-func (n *Node) ExpireSuspension() { n.peers.suspended.current.Store(nil) }
+func (n *Node) ExpireSuspension() { n.peers.Suspension.Set(nil) }

@@ -96,13 +96,11 @@ func (n *Node) listenForCluster(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-time.After(2 * TimingOf(n.config.ElectionTimeout).Call):
 	}
-	n.peers.mu.Lock()
-	claimant := n.peers.claimant
-	n.peers.mu.Unlock()
+	claimant := n.peers.Record().Claimant
 	if claimant == "" {
 		return ctx.Err()
 	}
-	if err := n.storePeers(); err != nil {
+	if err := n.peers.store(); err != nil {
 		return err
 	}
 	reason := fmt.Errorf("the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
@@ -28,7 +29,7 @@ type hello struct {
 	Directory   string `json:"directory,omitempty"` // the incarnation by which the sender knows Peer
 	Address     string `json:"address,omitempty"`   // of the sender's peer port
 	Refusal     string `json:"refusal,omitempty"`   // only in the answer: why the connection is refused
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the answer: the refusal is errReplaced
+	Wiped       bool   `json:"wiped,omitempty"`     // only in the answer: the refusal is trust.ErrNotIncarnation
 }
 
 const helloVersion = 1
@@ -38,7 +39,7 @@ func (h hello) introduction() peerport.Introduction {
 }
 
 func (n *Node) hello(peer string) hello {
-	own := n.introduce(peer)
+	own := n.peers.introduce(peer)
 	return hello{
 		Version: helloVersion, ID: n.config.ID, Peer: peer, Address: n.config.Advertise,
 		Cluster: own.Cluster, Incarnation: own.Incarnation, Process: own.Process, Directory: own.Expects,
@@ -84,12 +85,12 @@ func (g greeter) Greeted(peer string, answer []byte) error {
 		return fmt.Errorf("%s rejected the connection: %w", peer, errDoubted)
 	case theirs.Refusal != "":
 		err := fmt.Errorf("%s rejected the connection: %s", peer, theirs.Refusal)
-		g.node.peers.obstacle.set(err, g.node.evidenceLasts())
+		g.node.peers.Obstacle.Set(err)
 		return err
 	case theirs.ID != peer:
 		return fmt.Errorf("%s responded with the ID %s", peer, theirs.ID)
 	}
-	if err := cmp.Or(g.node.checkMember(peer, theirs.introduction()), g.node.divergedFrom(peer)); err != nil {
+	if err := cmp.Or(g.node.peers.acceptCalls(peer, theirs.introduction()), g.node.peers.DivergedFrom(peer)); err != nil {
 		return err
 	}
 	g.node.addresses.show(theirs.ID, theirs.Address)
@@ -112,13 +113,13 @@ func (g greeter) Greet(conn net.Conn, question []byte) (peer string, answer []by
 	case theirs.Peer != g.node.config.ID:
 		refusal = fmt.Errorf("this is node %s, not %s", g.node.config.ID, theirs.Peer)
 	default:
-		refusal = g.node.checkMember(theirs.ID, theirs.introduction())
+		refusal = g.node.peers.acceptCalls(theirs.ID, theirs.introduction())
 		if refusal == nil {
 			refusal = g.node.verifyProcess(g.node.ctx, theirs.ID, theirs.introduction())
 		}
 	}
 	if refusal != nil {
-		own.Refusal, own.Wiped = refusal.Error(), errors.Is(refusal, errReplaced)
+		own.Refusal, own.Wiped = refusal.Error(), errors.Is(refusal, trust.ErrNotIncarnation)
 	} else {
 		g.node.addresses.show(theirs.ID, theirs.Address)
 	}
@@ -126,7 +127,7 @@ func (g greeter) Greet(conn net.Conn, question []byte) (peer string, answer []by
 }
 
 func (g greeter) Admits(peer string) bool {
-	return (!g.node.formed() || g.node.addresses.member(peer)) && g.node.divergedFrom(peer) == nil
+	return (!g.node.formed() || g.node.addresses.member(peer)) && g.node.peers.DivergedFrom(peer) == nil
 }
 
 // named returns the ID that the connection itself proves for its other end, "" if it proves none.

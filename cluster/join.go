@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/quietlog"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -86,8 +87,8 @@ func (n *Node) joinCluster(ctx context.Context) error {
 				if err := n.addresses.keep(n.stores.Stable, answer.Addresses); err != nil {
 					return err
 				}
-				n.learnCluster(answer.Cluster)
-				return cmp.Or(n.storePeers(), n.keepAdmission(answer.Admission))
+				n.peers.LearnCluster(answer.Cluster)
+				return cmp.Or(n.peers.store(), n.keepAdmission(answer.Admission))
 			}
 			if errors.Is(err, ErrWiped) || ctx.Err() != nil {
 				return err
@@ -149,7 +150,7 @@ func (n *Node) loadBinding() error {
 func (n *Node) joinQuestion() joinQuestion {
 	return joinQuestion{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise,
-		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.clusterName(), Committed: n.fullHistory().Tip(),
+		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.peers.clusterID(), Committed: n.fullHistory().Tip(),
 	}
 }
 
@@ -240,7 +241,7 @@ func (n *Node) answerJoining(ctx context.Context, conn net.Conn) error {
 		}
 	}
 	answer.ID, answer.Incarnation, answer.Revision = n.config.ID, n.config.Incarnation, n.State().Revision()
-	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.clusterName(), n.peers.process, n.config.Advertise, n.ledVoters()
+	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.peers.clusterID(), n.peers.process, n.config.Advertise, n.ledVoters()
 	history := n.fullHistory()
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
 	return rpc.WriteHello(conn, encodeJSON(answer))
@@ -258,10 +259,10 @@ func (n *Node) considerJoining(ctx context.Context, conn net.Conn, question join
 	case question.Probe:
 		n.probedBy(ctx, question)
 		return joinAnswer{}, nil
-	case n.otherCluster(question.ID, question.introduction()):
-		return joinAnswer{}, errOtherCluster
-	case n.peers.suspended.err() != nil:
-		return joinAnswer{}, n.peers.suspended.err()
+	case n.peers.otherCluster(question.ID, question.introduction()):
+		return joinAnswer{}, trust.ErrOtherCluster
+	case n.peers.suspended() != nil:
+		return joinAnswer{}, n.peers.suspended()
 	case !question.Only && !n.formed() && n.forming.known()[question.ID] == question.Incarnation:
 		// This node has formed the cluster with the node that asks, and may need its vote before a leader can answer.
 		return joinAnswer{Addresses: n.addresses.known()}, nil

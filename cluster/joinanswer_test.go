@@ -6,12 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
 // A join records a node before Raft's configuration lists it, so the record alone does not make it a member.
 func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
-	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses)}
+	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), life: newLife(false)}
+	n.peers = &peers{Peers: trust.NewPeers(trust.Record{}, 0), node: n}
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})

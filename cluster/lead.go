@@ -107,7 +107,7 @@ func (n *Node) lead(ctx context.Context) error {
 		}
 	}
 	start := lineage.Point{Index: index, Term: entry.Term, Leader: crc32.ChecksumIEEE([]byte(n.peers.process))}
-	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(n.newClusterName()), lineage.TermCommand(start)); err != nil {
+	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.roster())), lineage.TermCommand(start)); err != nil {
 		return err
 	}
 	// A new or restored cluster has the machine's default, which large writes would fill before compact first runs.

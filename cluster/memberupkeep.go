@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -11,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
-	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -85,16 +84,14 @@ func (n *Node) announce(ctx context.Context) {
 		all := n.leaderless() || n.Ready() != nil || n.missesMember()
 		var calls sync.WaitGroup
 		for id := range n.addresses.known() {
-			unmet := n.configured(id) && (n.lastMeeting(id).incarnation != n.incarnationOf(id) || n.divergedFrom(id) != nil)
+			unmet := n.configured(id) && (n.peers.LastContact(id).Incarnation != n.incarnationOf(id) || n.peers.DivergedFrom(id) != nil)
 			if id != n.config.ID && (all || unmet) {
 				calls.Go(func() { n.callMember(ctx, id) })
 			}
 		}
-		n.peers.mu.Lock()
-		for _, rival := range n.peers.rivals {
-			calls.Go(func() { n.callBack(ctx, rival) })
+		for _, rival := range n.rivals.Range {
+			calls.Go(func() { n.callBack(ctx, rival.(joinQuestion)) })
 		}
-		n.peers.mu.Unlock()
 		calls.Wait()
 		select {
 		case <-ctx.Done():
@@ -126,56 +123,8 @@ func (n *Node) callMember(ctx context.Context, id string) {
 		return
 	}
 	n.addresses.hear(id, theirs.Addresses)
-	if n.lastMeeting(id).incarnation == "" { // v0.1.0 cannot be probed
-		n.meet(id, meeting{incarnation: theirs.Incarnation})
-	}
-}
-
-// peersRecord is the part of peers that outlasts a restart.
-type peersRecord struct {
-	Cluster  string            `json:"cluster,omitempty"`
-	Claimant string            `json:"claimant,omitempty"`
-	Diverged map[string]string `json:"diverged,omitempty"` // the evidence goes when logs are compacted
-}
-
-func (n *Node) loadPeers(hasData bool) error {
-	record := peersRecord{Diverged: n.peers.diverged}
-	err := loadJSON(n.stores.Stable, raftstore.KeyPeers, &record)
-	n.storedPeers, n.peers.claimant = encodeJSON(record), record.Claimant
-	if hasData || n.admission.Load() != 0 && n.config.Seed == nil {
-		n.learnCluster(record.Cluster)
-	}
-	return err
-}
-
-// storePeers writes the record if it has changed. Only admit and then keepPeers call it.
-func (n *Node) storePeers() error {
-	cluster := n.clusterName()
-	n.peers.mu.Lock()
-	record := encodeJSON(peersRecord{cluster, n.peers.claimant, n.peers.diverged})
-	n.peers.mu.Unlock()
-	if bytes.Equal(record, n.storedPeers) {
-		return nil
-	}
-	n.storedPeers = record
-	return n.stores.Stable.Set([]byte(raftstore.KeyPeers), record)
-}
-
-// keepPeers stores what this node learns about its peers, until ctx ends.
-func (n *Node) keepPeers(ctx context.Context) {
-	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-n.peers.changed:
-		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
-		}
-		err := n.storePeers()
-		if err == nil && n.formed() && n.config.Advertise != "" {
-			err = n.addresses.keep(n.stores.Stable, n.addresses.known())
-		}
-		if err != nil {
-			n.logger.Warn("failed to store information about the members", "error", err)
-		}
+	if n.peers.LastContact(id).Incarnation == "" { // v0.1.0 cannot be probed
+		n.peers.Meet(id, trust.Contact{Incarnation: theirs.Incarnation})
 	}
 }
 

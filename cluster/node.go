@@ -47,7 +47,7 @@ type Node struct {
 	comparison comparison
 	forming    forming
 	addresses  *addresses
-	peers      peers
+	peers      *peers        // set by resume
 	port       io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
@@ -63,7 +63,7 @@ type Node struct {
 	rosterBefore  datadir.Members
 	appliedBefore lineage.Point
 
-	storedPeers []byte // see storePeers
+	rivals sync.Map // the probes that have suspended this node, by ID
 
 	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
 	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once

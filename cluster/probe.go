@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
 // A copy of a data directory has the right cluster ID and incarnation. To tell it from the original, a node calls back at the address
@@ -18,18 +18,18 @@ import (
 // verifyProcess probes a member when a new process calls in its name. If the member does not respond, the caller is accepted: it may
 // have moved.
 func (n *Node) verifyProcess(ctx context.Context, id string, caller peerport.Introduction) error {
-	if caller.Process != "" && n.core() != nil && n.lastMeeting(id).process != caller.Process {
+	if caller.Process != "" && n.core() != nil && n.peers.LastContact(id).Process != caller.Process {
 		answer, address := n.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case address == "":
-			n.meet(id, meeting{incarnation: caller.Incarnation, process: caller.Process})
+			n.peers.Meet(id, trust.Contact{Incarnation: caller.Incarnation, Process: caller.Process})
 		case answer.Process != caller.Process:
 			return fmt.Errorf("two nodes run with copies of the data directory of %s; the member is the one at %s: stop the other", id, address)
 		}
 	}
-	return n.divergedFrom(id)
+	return n.peers.DivergedFrom(id)
 }
 
 // probe finds a node's data directory at one of the addresses, and compares their histories. It returns the address, "" if none responds.
@@ -43,8 +43,8 @@ func (n *Node) probe(ctx context.Context, id, incarnation string, addresses []st
 	if incarnation == n.incarnationOf(id) {
 		n.addresses.show(id, answer.Address)
 	}
-	n.meet(id, meeting{incarnation, answer.Process, answer.Committed, time.Now()})
-	if n.compareHistory(answer) == lineage.Conflict {
+	n.peers.Meet(id, trust.Contact{Incarnation: incarnation, Process: answer.Process, Committed: answer.Committed, At: time.Now()})
+	if n.peers.compareHistory(answer) {
 		question.CallBack = true
 		n.locate(ctx, id, incarnation, []string{address}, question)
 	}
@@ -82,17 +82,15 @@ func (n *Node) probedBy(ctx context.Context, question joinQuestion) {
 	switch caller := question.introduction(); {
 	case question.Peer != n.config.ID:
 		return
-	case n.otherCluster(question.ID, caller):
-		n.noteClaim(question.ID, caller)
+	case n.peers.otherCluster(question.ID, caller):
+		n.peers.noteClaim(question.ID, caller)
 	case question.CallBack && n.core() != nil:
 		n.callBack(ctx, question)
 	default:
 		return
 	}
-	if n.peers.suspended.err() != nil {
-		n.peers.mu.Lock()
-		defer n.peers.mu.Unlock()
-		n.peers.rivals[question.ID] = question
+	if n.peers.suspended() != nil {
+		n.rivals.Store(question.ID, question)
 	}
 }
 
@@ -102,10 +100,10 @@ func (n *Node) callBack(ctx context.Context, question joinQuestion) {
 	addresses := nonEmpty(append(n.addresses.of(question.ID), question.Address)...)
 	switch answer, address := n.locate(ctx, question.ID, question.Incarnation, addresses, n.joinQuestion()); {
 	case address == "":
-	case n.otherCluster(question.ID, question.introduction()):
-		n.noteClaim(question.ID, question.introduction())
+	case n.peers.otherCluster(question.ID, question.introduction()):
+		n.peers.noteClaim(question.ID, question.introduction())
 	default:
-		n.compareHistory(answer)
+		n.peers.compareHistory(answer)
 	}
 }
 
@@ -129,20 +127,4 @@ func (n *Node) voterNames() (names []string) {
 	}
 	slices.Sort(names)
 	return names
-}
-
-func (n *Node) lastMeeting(id string) meeting {
-	n.peers.mu.Lock()
-	defer n.peers.mu.Unlock()
-	return n.peers.met[id]
-}
-
-func (n *Node) meet(id string, m meeting) {
-	n.peers.mu.Lock()
-	defer n.peers.mu.Unlock()
-	n.peers.met[id] = m
-	if former, diverged := n.peers.diverged[id]; diverged && former != m.incarnation { // it was replaced
-		delete(n.peers.diverged, id)
-		signal(n.peers.changed)
-	}
 }

@@ -16,7 +16,7 @@ import (
 // Errors: ErrUnavailable, ErrClosed.
 func (n *Node) Barrier(ctx context.Context) error {
 	for {
-		if err := n.peers.suspended.err(); err != nil {
+		if err := n.peers.suspended(); err != nil {
 			return err
 		}
 		_, changed := n.leaders.View()
@@ -64,9 +64,9 @@ func (n *Node) barrier() (uint64, error) {
 		return 0, err
 	}
 	if index < applied && current.Leader != n.config.ID && !seeded.ReadBeforeNoop && !seeded.ReadVerifyLeader {
-		n.diverge(current.Leader, "")
+		n.peers.diverge(current.Leader, "")
 	}
-	if err := n.divergedFrom(current.Leader); err != nil {
+	if err := n.peers.DivergedFrom(current.Leader); err != nil {
 		return 0, err
 	}
 	if seeded.AppliedIndex {
@@ -114,7 +114,7 @@ func (n *Node) round() (uint64, error) {
 	if term == nil {
 		return 0, errNotLeader
 	}
-	if err := n.peers.suspended.err(); err != nil {
+	if err := n.peers.suspended(); err != nil {
 		return 0, err
 	}
 	r := n.core()

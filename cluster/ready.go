@@ -38,7 +38,7 @@ func newReadiness(timing Timing, logger hclog.Logger) *readiness {
 // Ready returns nil while this node should get clients, and else an error with the reason. A node is not ready once it has had no
 // leader for Timing.ReadyFor, or a read barrier is overdue by as much, or while its disk hangs or is much slower than a majority's.
 func (n *Node) Ready() error {
-	if err := cmp.Or(n.watchdog.Ready(), n.peers.suspended.err()); err != nil {
+	if err := cmp.Or(n.watchdog.Ready(), n.peers.suspended()); err != nil {
 		return err
 	}
 	r := n.readiness

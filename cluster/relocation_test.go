@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -18,6 +19,7 @@ func TestAMoveDuringAnUpgradeForgetsAddressesOnlyIfTheFlagsWereRewritten(t *test
 			config: Config{ID: "a", Advertise: "new-a:1"}, logger: hclog.NewNullLogger(), machine: fsm.New(fsm.Options{}),
 			stores: &raftstore.Stores{Stable: raft.NewInmemStore()}, addresses: newAddresses(map[string]string{"a": own, "b": "flag-b:1"}),
 		}
+		n.peers = &peers{Peers: trust.NewPeers(trust.Record{}, 0), node: n}
 		n.addresses.kept = map[string]string{"a": "old-a:1", "b": "stored-b:1"}
 		require.NoError(t, n.settle(t.Context(), true))
 		assert.Equal(t, want, n.addresses.of("b"), own)

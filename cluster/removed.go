@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
 const (
@@ -109,13 +109,13 @@ func (n *Node) believes(answer joinAnswer, applied uint64) bool {
 	switch {
 	case n.core() == nil:
 		return true
-	case !n.sameCluster(answer.ID, peerport.Introduction{Cluster: answer.Cluster, Incarnation: answer.Incarnation}):
+	case n.peers.handshake(answer.ID, peerport.Introduction{Cluster: answer.Cluster, Incarnation: answer.Incarnation}).Affiliation() != trust.SameCluster:
 		if answer.Cluster != "" {
-			n.peers.obstacle.set(fmt.Errorf("cannot connect to %s: %w", answer.ID, errOtherCluster), n.evidenceLasts())
+			n.peers.Obstacle.Set(fmt.Errorf("cannot connect to %s: %w", answer.ID, trust.ErrOtherCluster))
 		}
 		return false
 	case answer.Process == "": // versions up to v0.3.1 do not describe their history
 		return answer.Revision >= n.State().Revision()
 	}
-	return n.compareHistory(answer) != lineage.Conflict && answer.Committed.Index >= max(applied, n.admission.Load())
+	return !n.peers.compareHistory(answer) && answer.Committed.Index >= max(applied, n.admission.Load())
 }

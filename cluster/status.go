@@ -111,7 +111,7 @@ func (n *Node) Summary() Status {
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
 	end := logEnd(r)
-	s.Cluster, s.LogEnd, s.Conflicts = n.clusterName(), LogEnd{end.Term, end.Index}, n.conflicts()
+	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflicts()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {
 		s.LastContact = time.Since(contact)

@@ -20,7 +20,7 @@ import (
 //
 // Errors: ErrUnknownOutcome, ErrUnavailable, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
-	if err := n.peers.suspended.err(); err != nil {
+	if err := n.peers.suspended(); err != nil {
 		return fsm.Result{}, fmt.Errorf("propose %s: %w", command.Key, err)
 	}
 	result, err := n.proposer.Propose(ctx, command)
@@ -71,7 +71,7 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 // answerPropose hands a peer's commands to the committer. It decodes each of them first: a command that this node does not
 // know must not get into a log that this node has to apply.
 func (n *Node) answerPropose(peer string, payload []byte, reply rpc.Reply) {
-	if err := n.peers.suspended.err(); err != nil {
+	if err := n.peers.suspended(); err != nil {
 		reply.Reject(err.Error())
 		return
 	}

@@ -1,0 +1,53 @@
+package trust
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
+)
+
+var errDiverged = errors.New("a member was started from an older copy of its data directory, such as a disk image, and acknowledged writes may be missing on either side: " +
+	"keep all data directories, and see \"After a rollback\" in docs/operations/backups.md")
+
+// ConflictWith returns the error for a committed log that conflicts with that of the named members.
+func ConflictWith(members string) error {
+	return fmt.Errorf("the committed log conflicts with that of %s: %w", members, errDiverged)
+}
+
+// Agreement is how a node stands to a member after they have compared their committed logs.
+type Agreement int
+
+const (
+	Undecided Agreement = iota // no conflict is known
+	Agreed                     // an earlier conflict is over: the member's current data directory is back
+	Diverged                   // the two exchange no Raft traffic or calls
+	Outvoted                   // diverged, and this node must not serve either
+)
+
+// Agree judges a comparison. diverged says whether an earlier one found a conflict. The voters are sorted, and theirVoters is empty
+// unless the member has a leader.
+func Agree(relation lineage.Relation, diverged bool, ownVoters, theirVoters []string) Agreement {
+	switch {
+	case relation == lineage.Shared:
+		return Agreed
+	case relation == lineage.Unknown && !diverged:
+		return Undecided
+	case len(theirVoters) >= len(ownVoters) && !slices.Equal(theirVoters, ownVoters):
+		// After a rollback past a membership change, each side can have a majority. The one with fewer voters yields; if equal, both do.
+		return Outvoted
+	}
+	return Diverged
+}
+
+// CheckCandidate returns an error if a candidate's log ends before an entry that a member has just reported as committed. Such a
+// candidate can win only with votes of members that were rolled back.
+func CheckCandidate(logEnd lineage.Point, recent map[string]Contact) error {
+	for id, contact := range recent {
+		if logEnd.Before(contact.Committed) {
+			return fmt.Errorf("a candidate lacks entry %d, which %s has applied; if this persists, %w", contact.Committed.Index, id, errDiverged)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,169 @@
+package trust
+
+import (
+	"cmp"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
+)
+
+// Peers is what a node has learned about other nodes outside the log. It is safe for concurrent use.
+type Peers struct {
+	Suspension Condition // why this node rejects reads and writes
+	Obstacle   Condition // what may explain that it has no leader
+
+	lasts   time.Duration
+	changed chan struct{} // capacity 1
+
+	mu       sync.Mutex // guards what follows
+	record   Record
+	contacts map[string]Contact // by ID
+}
+
+// Record is the part of Peers that outlasts a restart.
+type Record struct {
+	Cluster  string            `json:"cluster,omitempty"`  // this node's cluster ID
+	Claimant string            `json:"claimant,omitempty"` // the node whose Claim led to NeverBootstrap
+	Diverged map[string]string `json:"diverged,omitempty"` // incarnations by ID; the evidence goes when logs are compacted
+}
+
+// Contact is the last contact with a member's process.
+type Contact struct {
+	Incarnation, Process string
+	Committed            lineage.Point
+	At                   time.Time // zero unless it has responded to a probe
+}
+
+// NewPeers continues from a stored record. lasts is how long the node acts on something that a peer has said and not repeated.
+func NewPeers(stored Record, lasts time.Duration) *Peers {
+	if stored.Diverged == nil {
+		stored.Diverged = make(map[string]string)
+	}
+	return &Peers{
+		Suspension: Condition{lasts: lasts}, Obstacle: Condition{lasts: lasts},
+		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact),
+	}
+}
+
+// Record returns a copy of what the node must store.
+func (p *Peers) Record() Record {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	record := p.record
+	record.Diverged = maps.Clone(record.Diverged)
+	return record
+}
+
+// Changed receives a value after Record has changed.
+func (p *Peers) Changed() <-chan struct{} { return p.changed }
+
+// LearnCluster sets the cluster ID, unless it is known.
+func (p *Peers) LearnCluster(id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if id != "" && p.record.Cluster == "" {
+		p.record.Cluster = id
+		p.signal()
+	}
+}
+
+// ClaimedBy records the first claimant.
+func (p *Peers) ClaimedBy(id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record.Claimant = cmp.Or(p.record.Claimant, id)
+}
+
+// Meet records a contact. A conflict ends if the member has another data directory now.
+func (p *Peers) Meet(id string, contact Contact) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.contacts[id] = contact
+	if former, diverged := p.record.Diverged[id]; diverged && former != contact.Incarnation {
+		delete(p.record.Diverged, id)
+		p.signal()
+	}
+}
+
+// LastContact returns the zero value if there was none in this run.
+func (p *Peers) LastContact(id string) Contact {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.contacts[id]
+}
+
+// Recent returns the contacts that have not expired, except those of diverged members.
+func (p *Peers) Recent() map[string]Contact {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	recent := maps.Clone(p.contacts)
+	maps.DeleteFunc(recent, func(id string, contact Contact) bool {
+		_, diverged := p.record.Diverged[id]
+		return diverged || time.Since(contact.At) >= p.lasts
+	})
+	return recent
+}
+
+// Diverge records a conflict with a member's data directory, and reports whether it is new.
+func (p *Peers) Diverge(id, incarnation string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, known := p.record.Diverged[id]
+	p.record.Diverged[id] = incarnation
+	if !known {
+		p.signal()
+	}
+	return !known
+}
+
+// Reconcile ends a conflict, if there is one.
+func (p *Peers) Reconcile(id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, known := p.record.Diverged[id]; known {
+		delete(p.record.Diverged, id)
+		p.signal()
+	}
+}
+
+// DivergedFrom returns an error if a peer's history conflicts with this node's.
+func (p *Peers) DivergedFrom(id string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, diverged := p.record.Diverged[id]; diverged {
+		return ConflictWith(id)
+	}
+	return nil
+}
+
+func (p *Peers) signal() {
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Condition is an error that expires.
+type Condition struct {
+	lasts   time.Duration
+	current atomic.Pointer[expiring]
+}
+
+type expiring struct {
+	reason error
+	until  time.Time
+}
+
+// Set replaces the error and restarts its time.
+func (c *Condition) Set(reason error) { c.current.Store(&expiring{reason, time.Now().Add(c.lasts)}) }
+
+// Err returns the error, or nil once it has expired.
+func (c *Condition) Err() error {
+	if e := c.current.Load(); e != nil && time.Now().Before(e.until) {
+		return e.reason
+	}
+	return nil
+}

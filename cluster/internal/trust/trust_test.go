@@ -1,0 +1,107 @@
+package trust
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
+	"github.com/leasehold/leasehold/cluster/internal/peerport"
+)
+
+type says = peerport.Introduction
+
+func TestAffiliationGoesByClusterIDsAndThenByIncarnations(t *testing.T) {
+	for name, c := range map[string]struct {
+		own, peer says
+		want      Affiliation
+	}{
+		"equal IDs, a replaced directory":    {says{Cluster: "x"}, says{Cluster: "x", Expects: "former"}, SameCluster},
+		"different IDs, the right directory": {says{Cluster: "x"}, says{Cluster: "y", Expects: "own"}, OtherCluster},
+		"the peer knows this directory":      {says{}, says{Cluster: "x", Expects: "own"}, SameCluster},
+		"this node knows the peer's":         {says{Cluster: "x", Expects: "peer"}, says{Incarnation: "peer", Expects: "former"}, SameCluster},
+		"the peer expects another directory": {says{}, says{Incarnation: "peer", Expects: "former"}, OtherCluster},
+		"both are new":                       {says{}, says{Incarnation: "peer"}, Unproven},
+		"the peer says nothing":              {says{Cluster: "x"}, says{}, Unproven},
+	} {
+		c.own.Incarnation = "own"
+		assert.Equal(t, c.want, Handshake{Own: c.own, Peer: c.peer}.Affiliation(), name)
+	}
+}
+
+func TestWhichConnectionsAreAccepted(t *testing.T) {
+	own := says{Cluster: "x", Incarnation: "own", Expects: "peer"}
+	strict := says{Cluster: "x", Incarnation: "peer", Expects: "own", Strict: true}
+	for name, c := range map[string]struct {
+		peer               says
+		member, leaderless bool
+		raft, calls        error
+	}{
+		"a member":                     {strict, true, false, nil, nil},
+		"another cluster":              {says{Cluster: "y", Incarnation: "peer"}, true, true, ErrOtherCluster, ErrOtherCluster},
+		"its replacement":              {says{Cluster: "x", Incarnation: "next"}, true, false, nil, ErrNotIncarnation},
+		"expects a former directory":   {says{Cluster: "x", Incarnation: "peer", Expects: "former", Strict: true}, true, false, ErrOtherDirectory, nil},
+		"unknown, with a leader":       {strict, false, false, peerport.ErrNotMember, peerport.ErrNotMember},
+		"unknown, without a leader":    {strict, false, true, nil, peerport.ErrNotMember},
+		"unknown, and proves no claim": {says{Incarnation: "peer"}, false, true, peerport.ErrNotMember, peerport.ErrNotMember},
+	} {
+		h := Handshake{ID: "b", Own: own, Peer: c.peer}
+		assert.ErrorIs(t, h.AcceptRaft(c.member, c.leaderless), c.raft, name)
+		assert.ErrorIs(t, h.AcceptCalls(c.member), c.calls, name)
+	}
+}
+
+func TestOnlyANodeThatBootstrapsAloneYieldsToAClaim(t *testing.T) {
+	for claim, want := range map[Claim]Reaction{
+		{WillForm: 1}:                           NeverBootstrap,
+		{WillForm: 3}:                           Ignore,
+		{Formed: 1, Members: 1}:                 Suspend,
+		{Formed: 1, Members: 2}:                 Ignore,
+		{Formed: 3, Members: 1}:                 Ignore,
+		{Formed: 1, Members: 1, Restored: true}: Ignore,
+	} {
+		assert.Equal(t, want, claim.Reaction(), "%+v", claim)
+	}
+}
+
+func TestAConflictSuspendsOnlyTheSideWithoutMoreVoters(t *testing.T) {
+	own := []string{"a", "b"}
+	for name, c := range map[string]struct {
+		relation lineage.Relation
+		diverged bool
+		theirs   []string
+		want     Agreement
+	}{
+		"no evidence":               {lineage.Unknown, false, []string{"a", "c"}, Undecided},
+		"the directory is back":     {lineage.Shared, true, []string{"a", "c"}, Agreed},
+		"the evidence is compacted": {lineage.Unknown, true, nil, Diverged},
+		"the same voters":           {lineage.Conflict, false, own, Diverged},
+		"fewer voters":              {lineage.Conflict, false, []string{"c"}, Diverged},
+		"as many other voters":      {lineage.Conflict, false, []string{"a", "c"}, Outvoted},
+		"more voters":               {lineage.Unknown, true, []string{"a", "b", "c"}, Outvoted},
+	} {
+		assert.Equal(t, c.want, Agree(c.relation, c.diverged, own, c.theirs), name)
+	}
+}
+
+func TestEvidenceExpiresButAConflictLastsUntilTheDirectoryChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPeers(Record{}, time.Second)
+		p.Suspension.Set(ErrOtherCluster)
+		p.Diverge("b", "first")
+		p.Meet("b", Contact{Incarnation: "first", At: time.Now()})
+		p.Meet("c", Contact{At: time.Now()})
+		assert.Len(t, p.Recent(), 1)
+		assert.Error(t, p.Suspension.Err())
+		time.Sleep(time.Second)
+		assert.Empty(t, p.Recent())
+		assert.NoError(t, p.Suspension.Err())
+
+		p = NewPeers(p.Record(), time.Second)
+		assert.Error(t, p.DivergedFrom("b"))
+		p.Meet("b", Contact{Incarnation: "second"})
+		assert.NoError(t, p.DivergedFrom("b"))
+	})
+}
