@@ -53,3 +53,21 @@ func (n *Node) incarnationOf(id string) string {
 	}
 	return ""
 }
+
+// ledVoters returns the voters as ID/INCARNATION, or nil while this node knows no leader.
+func (n *Node) ledVoters() []string {
+	if n.leaderless() {
+		return nil
+	}
+	return n.voterNames()
+}
+
+func (n *Node) voterNames() (names []string) {
+	for _, server := range n.servers() {
+		if id := string(server.ID); server.Suffrage == raft.Voter {
+			names = append(names, string(raftAddress(id, n.incarnationOf(id))))
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -17,12 +18,12 @@ func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
-	question := joinQuestion{Version: helloVersion, ID: "joining", Incarnation: "one", Level: fsm.LevelNewest}
-	_, err := n.considerJoining(t.Context(), nil, question)
+	question := query{Version: helloVersion, ID: "joining", Incarnation: "one", Level: fsm.LevelNewest}
+	_, err := n.considerQuery(t.Context(), nil, question)
 	require.ErrorContains(t, err, "has not caught up")
 
 	n.forming.incarnations = map[string]string{"joining": "one"}
-	_, err = n.considerJoining(t.Context(), nil, question)
+	_, err = n.considerQuery(t.Context(), nil, question)
 	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
 }
 
@@ -52,4 +53,20 @@ func TestAnOldAddressFromOneMemberHidesNoNewOneFromAnother(t *testing.T) {
 	a.hear("a", map[string]string{"c": "new:1"})
 	a.hear("e", map[string]string{"c": "old:1"})
 	require.ElementsMatch(t, []string{"new:1", "old:1"}, a.of("c"))
+}
+
+func TestEachPurposeKeepsItsWireFormat(t *testing.T) {
+	for to, flags := range map[purpose]string{
+		toJoin:       ``,
+		toBind:       `,"unbound":true`,
+		toGetVerdict: `,"only":true`,
+		toProbe:      `,"only":true,"probe":true`,
+		toGetCalled:  `,"only":true,"probe":true,"callBack":true`,
+	} {
+		wire := `{"version":0,"id":"","incarnation":"","address":"","level":0` + flags + `}`
+		require.JSONEq(t, wire, string(encodeJSON(query{purposeFlags: to.flags()})))
+		var received query
+		require.NoError(t, json.Unmarshal([]byte(wire), &received))
+		require.Equal(t, to, received.purpose())
+	}
 }

@@ -3,14 +3,11 @@ package cluster
 import (
 	"context"
 	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
-	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -71,60 +68,6 @@ func (n *Node) keepMembersOnce(ctx context.Context, term, committed uint64) {
 		if ctx.Err() != nil { // the last change may not be decided
 			return
 		}
-	}
-}
-
-// announceEvery is the pause between two rounds of calls to the members.
-const announceEvery = time.Second
-
-// announce calls members, until ctx ends: all of them while this node is not ready or leads without one of them, and otherwise those that
-// it has not met. Each call tells the member this node's address, which may have changed, and returns the addresses that the member knows.
-func (n *Node) announce(ctx context.Context) {
-	for {
-		all := n.leaderless() || n.Ready() != nil || n.missesMember()
-		var calls sync.WaitGroup
-		for id := range n.addresses.known() {
-			unmet := n.configured(id) && (n.peers.LastContact(id).Incarnation != n.incarnationOf(id) || n.peers.DivergedFrom(id) != nil)
-			if id != n.config.ID && (all || unmet) {
-				calls.Go(func() { n.callMember(ctx, id) })
-			}
-		}
-		for _, rival := range n.rivals.Range {
-			calls.Go(func() { n.callBack(ctx, rival.(joinQuestion)) })
-		}
-		calls.Wait()
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
-		}
-	}
-}
-
-// missesMember reports whether this node leads and a member does not answer. That member may have moved, and have told only the
-// members that it knows.
-func (n *Node) missesMember() bool {
-	term := n.life.now().term
-	if term == nil {
-		return false
-	}
-	responding := n.responding(term.number)
-	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return !responding[s.ID] })
-}
-
-func (n *Node) callMember(ctx context.Context, id string) {
-	ctx, cancel := context.WithTimeout(ctx, 2*announceEvery)
-	defer cancel()
-	var probing sync.WaitGroup
-	probing.Go(func() { n.probe(ctx, id, n.incarnationOf(id), n.addresses.of(id)) })
-	theirs, err := n.links.identity(ctx, id)
-	probing.Wait()
-	if err != nil {
-		return
-	}
-	n.addresses.hear(id, theirs.Addresses)
-	if n.peers.LastContact(id).Incarnation == "" { // v0.1.0 cannot be probed
-		n.peers.Meet(id, trust.Contact{Incarnation: theirs.Incarnation})
 	}
 }
 

@@ -47,7 +47,8 @@ type Node struct {
 	comparison comparison
 	forming    forming
 	addresses  *addresses
-	peers      *peers        // set by resume
+	peers      *peers // set by resume
+	prober     *prober
 	port       io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
@@ -62,8 +63,6 @@ type Node struct {
 	// What an earlier run left in the data directory. They never change.
 	rosterBefore  datadir.Members
 	appliedBefore lineage.Point
-
-	rivals sync.Map // the probes that have suspended this node, by ID
 
 	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
 	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,14 +13,80 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
-// A copy of a data directory has the right cluster ID and incarnation. To tell it from the original, a node calls back at the address
-// that it knows, asks which process runs there, and compares their histories.
+// prober finds out which process runs at a member's address, and compares their histories. Only that tells a member from a copy of its
+// data directory, which has the right cluster ID and incarnation.
+type prober struct {
+	node *Node
+
+	mu     sync.Mutex       // guards rivals
+	rivals map[string]query // the probes that have suspended this node, by ID
+}
+
+// announceEvery is the pause between two rounds of calls to the members.
+const announceEvery = time.Second
+
+// announce calls members, until ctx ends: all of them while this node is not ready or leads without one of them, and otherwise those that
+// it has not met. Each call tells the member this node's address, which may have changed, and returns the addresses that the member knows.
+func (p *prober) announce(ctx context.Context) {
+	n := p.node
+	for {
+		all := n.leaderless() || n.Ready() != nil || p.missesMember()
+		var calls sync.WaitGroup
+		for id := range n.addresses.known() {
+			unmet := n.configured(id) && (n.peers.LastContact(id).Incarnation != n.incarnationOf(id) || n.peers.DivergedFrom(id) != nil)
+			if id != n.config.ID && (all || unmet) {
+				calls.Go(func() { p.callMember(ctx, id) })
+			}
+		}
+		p.mu.Lock()
+		for _, rival := range p.rivals {
+			calls.Go(func() { p.callBack(ctx, rival) })
+		}
+		p.mu.Unlock()
+		calls.Wait()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
+		}
+	}
+}
+
+// missesMember reports whether this node leads and a member does not answer. That member may have moved, and have told only the
+// members that it knows.
+func (p *prober) missesMember() bool {
+	n := p.node
+	term := n.life.now().term
+	if term == nil {
+		return false
+	}
+	responding := n.responding(term.number)
+	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return !responding[s.ID] })
+}
+
+func (p *prober) callMember(ctx context.Context, id string) {
+	n := p.node
+	ctx, cancel := context.WithTimeout(ctx, 2*announceEvery)
+	defer cancel()
+	var probing sync.WaitGroup
+	probing.Go(func() { p.probe(ctx, id, n.incarnationOf(id), n.addresses.of(id)) })
+	theirs, err := n.links.identity(ctx, id)
+	probing.Wait()
+	if err != nil {
+		return
+	}
+	n.addresses.hear(id, theirs.Addresses)
+	if n.peers.LastContact(id).Incarnation == "" { // v0.1.0 cannot be probed
+		n.peers.Meet(id, trust.Contact{Incarnation: theirs.Incarnation})
+	}
+}
 
 // verifyProcess probes a member when a new process calls in its name. If the member does not respond, the caller is accepted: it may
 // have moved.
-func (n *Node) verifyProcess(ctx context.Context, id string, caller peerport.Introduction) error {
+func (p *prober) verifyProcess(ctx context.Context, id string, caller peerport.Introduction) error {
+	n := p.node
 	if caller.Process != "" && n.core() != nil && n.peers.LastContact(id).Process != caller.Process {
-		answer, address := n.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
+		answer, address := p.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -33,10 +100,11 @@ func (n *Node) verifyProcess(ctx context.Context, id string, caller peerport.Int
 }
 
 // probe finds a node's data directory at one of the addresses, and compares their histories. It returns the address, "" if none responds.
-func (n *Node) probe(ctx context.Context, id, incarnation string, addresses []string) (joinAnswer, string) {
-	question := n.joinQuestion()
+func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []string) (response, string) {
+	n := p.node
+	question := n.newQuery(toProbe)
 	question.Peer, question.Directory = id, incarnation
-	answer, address := n.locate(ctx, id, incarnation, addresses, question)
+	answer, address := p.locate(ctx, id, incarnation, addresses, question)
 	if address == "" {
 		return answer, ""
 	}
@@ -45,29 +113,29 @@ func (n *Node) probe(ctx context.Context, id, incarnation string, addresses []st
 	}
 	n.peers.Meet(id, trust.Contact{Incarnation: incarnation, Process: answer.Process, Committed: answer.Committed, At: time.Now()})
 	if n.peers.compareHistory(answer) {
-		question.CallBack = true
-		n.locate(ctx, id, incarnation, []string{address}, question)
+		question.purposeFlags = toGetCalled.flags()
+		p.locate(ctx, id, incarnation, []string{address}, question)
 	}
 	return answer, address
 }
 
 // locate asks at all addresses at once, and returns the first of them at which that incarnation responds.
-func (n *Node) locate(ctx context.Context, id, incarnation string, addresses []string, question joinQuestion) (joinAnswer, string) {
+func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, question query) (response, string) {
+	n := p.node
 	if n.config.JoinDial == nil || incarnation == "" {
-		return joinAnswer{}, ""
+		return response{}, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, TimingOf(n.config.ElectionTimeout).Call)
 	defer cancel()
-	question.Only, question.Probe = true, true
-	answers := make([]chan joinAnswer, len(addresses))
+	answers := make([]chan response, len(addresses))
 	for i, address := range addresses {
-		answers[i] = make(chan joinAnswer, 1)
+		answers[i] = make(chan response, 1)
 		go func() {
 			answer, _ := n.ask(ctx, address, question)
 			answers[i] <- answer
 		}()
 	}
-	found, at := joinAnswer{}, ""
+	found, at := response{}, ""
 	for i, address := range addresses {
 		if answer := <-answers[i]; at == "" && answer.ID == id && answer.Incarnation == incarnation {
 			found, at = answer, address
@@ -78,53 +146,35 @@ func (n *Node) locate(ctx context.Context, id, incarnation string, addresses []s
 }
 
 // probedBy handles the probe of a node that has found a conflict, or that expects a member of another cluster here.
-func (n *Node) probedBy(ctx context.Context, question joinQuestion) {
+func (p *prober) probedBy(ctx context.Context, question query) {
+	n := p.node
 	switch caller := question.introduction(); {
 	case question.Peer != n.config.ID:
 		return
 	case n.peers.otherCluster(question.ID, caller):
 		n.peers.noteClaim(question.ID, caller)
-	case question.CallBack && n.core() != nil:
-		n.callBack(ctx, question)
+	case question.purpose() == toGetCalled && n.core() != nil:
+		p.callBack(ctx, question)
 	default:
 		return
 	}
 	if n.peers.suspended() != nil {
-		n.rivals.Store(question.ID, question)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.rivals[question.ID] = question
 	}
 }
 
 // callBack probes the sender of a probe, which this node may not know as a member. It is repeated for each node that has suspended this
 // one: that node stops calling when its cluster removes this member, but it goes on serving.
-func (n *Node) callBack(ctx context.Context, question joinQuestion) {
+func (p *prober) callBack(ctx context.Context, question query) {
+	n := p.node
 	addresses := nonEmpty(append(n.addresses.of(question.ID), question.Address)...)
-	switch answer, address := n.locate(ctx, question.ID, question.Incarnation, addresses, n.joinQuestion()); {
+	switch answer, address := p.locate(ctx, question.ID, question.Incarnation, addresses, n.newQuery(toProbe)); {
 	case address == "":
 	case n.peers.otherCluster(question.ID, question.introduction()):
 		n.peers.noteClaim(question.ID, question.introduction())
 	default:
 		n.peers.compareHistory(answer)
 	}
-}
-
-func (q joinQuestion) introduction() peerport.Introduction {
-	return peerport.Introduction{Cluster: q.Cluster, Incarnation: q.Incarnation, Expects: q.Directory}
-}
-
-// ledVoters returns the voters as ID/INCARNATION, or nil while this node knows no leader.
-func (n *Node) ledVoters() []string {
-	if n.leaderless() {
-		return nil
-	}
-	return n.voterNames()
-}
-
-func (n *Node) voterNames() (names []string) {
-	for _, server := range n.servers() {
-		if id := string(server.ID); server.Suffrage == raft.Voter {
-			names = append(names, string(raftAddress(id, n.incarnationOf(id))))
-		}
-	}
-	slices.Sort(names)
-	return names
 }

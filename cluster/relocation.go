@@ -58,7 +58,7 @@ func (n *Node) settle(ctx context.Context, hasData bool) error {
 		if next.Advertise == last.Original { // it takes the original's place
 			next.Original, next.Ignored = "", nil
 		} else if last.Original == "" && (!othersMoved || len(inherited) > 0) {
-			if _, next.Original = n.locate(ctx, self, n.config.Incarnation, []string{former}, n.joinQuestion()); next.Original != "" {
+			if _, next.Original = n.prober.locate(ctx, self, n.config.Incarnation, []string{former}, n.newQuery(toProbe)); next.Original != "" {
 				next.Ignored = inherited
 			}
 		}

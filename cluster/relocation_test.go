@@ -20,6 +20,7 @@ func TestAMoveDuringAnUpgradeForgetsAddressesOnlyIfTheFlagsWereRewritten(t *test
 			stores: &raftstore.Stores{Stable: raft.NewInmemStore()}, addresses: newAddresses(map[string]string{"a": own, "b": "flag-b:1"}),
 		}
 		n.peers = &peers{Peers: trust.NewPeers(trust.Record{}, 0), node: n}
+		n.prober = &prober{node: n}
 		n.addresses.kept = map[string]string{"a": "old-a:1", "b": "stored-b:1"}
 		require.NoError(t, n.settle(t.Context(), true))
 		assert.Equal(t, want, n.addresses.of("b"), own)

@@ -81,8 +81,7 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 			places = append(places, n.addresses.of(id)...)
 		}
 	}
-	question := n.joinQuestion()
-	question.Only = true
+	question := n.newQuery(toGetVerdict)
 	var former error
 	for _, address := range nonEmpty(places...) {
 		attempt, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
@@ -105,7 +104,7 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 
 // believes reports whether a verdict rests on committed state of this node's cluster, no older than what this node had applied when it
 // asked. The sender has passed a read barrier (see stillMember). A node without data believes the cluster that its flags name.
-func (n *Node) believes(answer joinAnswer, applied uint64) bool {
+func (n *Node) believes(answer response, applied uint64) bool {
 	switch {
 	case n.core() == nil:
 		return true
@@ -118,4 +117,22 @@ func (n *Node) believes(answer joinAnswer, applied uint64) bool {
 		return answer.Revision >= n.State().Revision()
 	}
 	return !n.peers.compareHistory(answer) && answer.Committed.Index >= max(applied, n.admission.Load())
+}
+
+// stillMember returns ErrNotMember or ErrWiped if the node that asks is no longer a member. It waits for a read barrier
+// first, because a member that lags may not know the latest changes.
+func (n *Node) stillMember(ctx context.Context, question query) error {
+	ctx, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
+	defer cancel()
+	if err := n.Barrier(ctx); err != nil {
+		return err
+	}
+	member, recorded := n.machine.Member(question.ID)
+	switch {
+	case !recorded && !n.configured(question.ID):
+		return ErrNotMember
+	case member.Incarnation != "" && member.Incarnation != question.Incarnation:
+		return ErrWiped
+	}
+	return nil
 }

@@ -40,7 +40,7 @@ func (n *Node) fullHistory() lineage.History {
 }
 
 // compareHistory completes the comparison that the sender of an answer has begun, acts on the result, and reports a conflict.
-func (p *peers) compareHistory(answer joinAnswer) (conflict bool) {
+func (p *peers) compareHistory(answer response) (conflict bool) {
 	relation := max(answer.Relation, p.node.fullHistory().Compare(answer.Committed))
 	if relation == lineage.Conflict {
 		p.diverge(answer.ID, answer.Incarnation)
@@ -88,7 +88,7 @@ func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error
 	case *raft.InstallSnapshotRequest:
 		// Only the sender can tell whether its snapshot contains this node's history. Versions up to v0.3.1 cannot, and name no process.
 		if sender := p.LastContact(from); history.End.Index > 0 && sender.Process != "" {
-			n.probe(n.ctx, from, sender.Incarnation, n.addresses.of(from))
+			n.prober.probe(n.ctx, from, sender.Incarnation, n.addresses.of(from))
 		}
 		if history.Compare(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}) == lineage.Conflict {
 			p.diverge(from, "")

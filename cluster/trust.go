@@ -109,7 +109,7 @@ func (p *peers) acceptRaft(ctx context.Context, id string, caller peerport.Intro
 	if err != nil {
 		return err
 	}
-	return n.verifyProcess(ctx, id, caller)
+	return n.prober.verifyProcess(ctx, id, caller)
 }
 
 // acceptCalls decides on a connection for calls, at either end.
