@@ -8,13 +8,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/placement"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
 // addresses finds the members' peer ports (see of). The node at the other end proves its ID, so a wrong address costs an attempt.
 type addresses struct {
 	given     map[string]string    // Config.Initial; never changes
-	placement placement            // set by settle, before the node starts
+	placement placement.Record     // set by settle, before the node starts
 	node      atomic.Pointer[Node] // nil until there is one
 
 	mu    sync.Mutex                   // guards what follows
@@ -51,7 +52,7 @@ func (a *addresses) of(id string) []string {
 		if id == n.config.ID && n.config.Advertise != "" {
 			return []string{n.config.Advertise}
 		}
-		if member, _ := n.machine.Member(id); !a.placement.Relocated {
+		if member, _ := n.machine.Member(id); a.placement.State() == placement.Settled {
 			recorded = member.Address
 		}
 		if at := a.given[id]; at != "" && n.config.Advertise == "" {

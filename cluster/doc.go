@@ -16,6 +16,7 @@
 //	leaderview   publishes which leader this node knows
 //	snapshotter  decides when to take a snapshot
 //	trust        decides which peers a node works with, and whether it may serve
+//	placement    decides what a start at a new address means
 //	lineage      identifies the cluster, and compares committed logs
 //	raftstore    Raft's log, vote and snapshots, on a disk that may lie, hang or fill up
 //	segmentlog   the log's append-only files

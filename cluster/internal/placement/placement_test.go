@@ -1,0 +1,55 @@
+package placement
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// at maps each address, such as a1, to the member that its first letter names.
+func at(addresses string) map[string]string {
+	all := make(map[string]string)
+	for address := range strings.FieldsSeq(addresses) {
+		all[address[:1]] = address
+	}
+	return all
+}
+
+func TestWhatAStartAtAnAddressMeans(t *testing.T) {
+	const first = "a1 b1 c1"
+	last := Record{Advertise: "a1", Given: at(first)}
+	copied := Record{Advertise: "a2", Given: at(first), Relocated: true, Original: "a1"}
+	for name, c := range map[string]struct {
+		last                 Record
+		advertise, given     string
+		probes, originalRuns bool
+		want                 State
+		stored               string
+	}{
+		"a restart":                         {last, "a1", first, false, false, Settled, first},
+		"another member's flag has changed": {last, "a1", "a1 b2 c1", false, false, Settled, "a1 c1"},
+		"it moves alone":                    {last, "a2", "a2 b1 c1", true, false, Settled, first},
+		"it moves without flags":            {last, "a2", "", true, false, Settled, first},
+		"two move":                          {last, "a2", "a2 b2 c1", true, false, Relocated, "a1"},
+		"all move":                          {last, "a2", "a2 b2 c2", false, false, Relocated, "a1"},
+		"one is copied":                     {last, "a2", first, true, true, Copy, "a1"},
+		"two are copied":                    {last, "a2", "a2 b2 c1", true, true, Copy, "a1"},
+		"a copy moves on":                   {copied, "a3", first, false, false, Copy, "a2"},
+		"a copy takes the original's place": {copied, "a1", first, false, false, Relocated, first},
+		"no record, flags not rewritten":    {Record{}, "a2", "a1 b2 c2", true, false, Settled, first},
+		"no record, flags rewritten":        {Record{}, "a2", "a2 b2 c2", false, false, Relocated, "a1"},
+	} {
+		start := Start{ID: "a", Advertise: c.advertise, HasData: true, Given: at(c.given), Stored: at(first), Last: c.last}
+		assert.Equal(t, c.probes, start.NeedsProbe(), name)
+		d := start.Decide(c.originalRuns)
+		assert.Equal(t, c.want, d.Record.State(), name)
+		assert.Equal(t, at(c.stored), d.Stored, name)
+	}
+}
+
+func TestAnEmptyDirectoryHasNotMoved(t *testing.T) {
+	start := Start{ID: "a", Advertise: "a2", Given: at("a2 b2"), Last: Record{Advertise: "a1", Given: at("a1 b1")}}
+	d := start.Decide(false)
+	assert.Equal(t, Settled, d.Record.State())
+}
