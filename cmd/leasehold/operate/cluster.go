@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -112,7 +113,7 @@ A node that joins is normally promoted automatically. Use this command after "cl
 
 func removeCommand() *cobra.Command {
 	var ask asking
-	var force bool
+	var force, ignoreNotFound bool
 	command := ask.command(&cobra.Command{
 		Use:   "remove ID [--force]",
 		Short: "Remove a member from the cluster",
@@ -129,8 +130,13 @@ To replace the node, start with "leasehold init --join HOST --replace ID", which
 		if force {
 			path += "?force=true"
 		}
-		return ask.members(cmd, http.MethodDelete, path, nil)
+		err := ask.members(cmd, http.MethodDelete, path, nil)
+		if failed, ok := errors.AsType[*admin.AnswerError](err); ok && failed.Code == http.StatusNotFound && ignoreNotFound {
+			return ask.members(cmd, http.MethodGet, admin.MembersPath, nil) // fails if the 404 came from another kind of server
+		}
+		return err
 	})
+	command.Flags().BoolVar(&ignoreNotFound, "ignore-not-found", false, "succeed if the ID is not a member, for example after a recovery")
 	command.Flags().BoolVar(&force, "force", false, "remove the member even if the remaining voters have no quorum; writes may then fail")
 	return command
 }

@@ -12,7 +12,7 @@ import (
 
 // StatusCommand returns the command status.
 func StatusCommand(node NodeFlags) *cobra.Command {
-	var output string
+	var output, waitFor string
 	var watch bool
 	var wait time.Duration
 	from := statusFlags{node: node}
@@ -28,8 +28,11 @@ nodes of that context's cluster. The user must be an administrator or have the r
 On a node's host, --data-dir or --config queries that node, which queries the other members. This needs no kubeconfig, and works for
 root and for the user that runs the server. On a control plane host with the static Pod, no flags are needed.
 
-The exit status is 0 if the cluster is serving clients, even with warnings or a node down, and 1 otherwise. With --wait, nothing is
-printed until all nodes are ready. If the time runs out first, the last result is printed and the exit status is 1.`,
+The exit status is 0 if the cluster is serving clients, even with warnings or a node down, and 1 otherwise. It is also 1 if the
+nodes belong to different clusters, or their logs or data conflict. Without a quorum, the output names the node to recover from.
+
+With --wait, nothing is printed until all nodes are ready. If the time runs out first, the last result is printed and the
+exit status is 1.`,
 		Example: `  # Check the cluster
   leasehold status --kubeconfig admin.kubeconfig
 
@@ -46,6 +49,8 @@ printed until all nodes are ready. If the time runs out first, the last result i
 			switch {
 			case wait < 0:
 				return fmt.Errorf("--wait: must not be negative, got %s", wait)
+			case wait == 0 && waitFor != "":
+				return errors.New("--wait-for requires --wait")
 			case wait > 0 && watch:
 				return errors.New("--wait cannot be used with --watch")
 			}
@@ -59,7 +64,7 @@ printed until all nodes are ready. If the time runs out first, the last result i
 				defer restore()
 				return watchStatus(ctx, cmd.OutOrStdout(), ask, output)
 			}
-			nodes, err := awaitStatus(cmd.Context(), cmd.ErrOrStderr(), ask, wait)
+			nodes, err := awaitStatus(cmd.Context(), cmd.ErrOrStderr(), ask, wait, waitFor)
 			if err != nil {
 				return err
 			}
@@ -73,7 +78,7 @@ printed until all nodes are ready. If the time runs out first, the last result i
 				return errors.New("the cluster is unhealthy")
 			}
 			if wait > 0 {
-				return checkReady(nodes)
+				return checkReady(nodes, waitFor)
 			}
 			return nil
 		},
@@ -84,5 +89,6 @@ printed until all nodes are ready. If the time runs out first, the last result i
 	addOutput(command, &output)
 	command.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every two seconds until you press q or Ctrl-C")
 	command.Flags().DurationVar(&wait, "wait", 0, "how long to wait for all nodes to be ready, such as 30s or 2m")
+	command.Flags().StringVar(&waitFor, "wait-for", "", "ID of the only node that --wait waits for, if others are known to be down")
 	return command
 }

@@ -25,7 +25,7 @@ func TestStatusNamesEachExpiringClientOnce(t *testing.T) {
 	assert.Contains(t, out.String(), "leasehold kubeconfig --user admin --force")
 	assert.NotContains(t, out.String(), `user "admin"`)
 	assert.NotContains(t, out.String(), "\u009b")
-	assert.True(t, final(nodes, nil), "a warning neither fails the command nor delays --wait")
+	assert.True(t, final(nodes, nil, ""), "a warning neither fails the command nor delays --wait")
 }
 
 func TestStatusNamesTheExpiredCertificateOfItsKubeconfig(t *testing.T) {

@@ -68,7 +68,7 @@ func cause(n admin.Node) string {
 
 func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	if output == "json" {
-		return printable.WriteJSON(out, nodes)
+		return printable.WriteJSON(out, markRecoverySource(nodes))
 	}
 	nodes = printable.Fields(nodes)
 	sentence, good := verdict(nodes)
@@ -79,10 +79,6 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	fmt.Fprintf(out, "%s\n\n", sentence)
 	if len(answered(nodes)) == 0 {
 		return printUnanswered(out, nodes, needed)
-	}
-	newest := uint64(0)
-	for _, n := range nodes {
-		newest = max(newest, n.CommitIndex)
 	}
 	table := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(table, "ID\tROLE\tTERM\tREVISION\tAPPLIED\tLAG\tVERSION\tREADY")
@@ -102,7 +98,10 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 			ready = "no"
 			fmt.Fprintf(&reasons, "\n%s: %s\n", at(n), n.NotReady)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", n.ID, n.Role, n.Term, n.Revision, n.AppliedIndex, newest-min(newest, n.AppliedIndex), n.Version, ready)
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", n.ID, n.Role, n.Term, n.Revision, n.AppliedIndex, lag(n, nodes), n.Version, ready)
+	}
+	if ids := clusterIDs(nodes); len(ids) == 1 {
+		fmt.Fprintf(&reasons, "\ncluster ID: %s\n", ids[0])
 	}
 	if line := usageLine(nodes); line != "" {
 		fmt.Fprintf(&reasons, "\n%s\n", line)
@@ -110,9 +109,26 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	for _, c := range needed {
 		fmt.Fprintf(&reasons, "\n%s\n", c.detail)
 	}
+	if _, remedy := split(nodes); remedy != "" {
+		fmt.Fprintf(&reasons, "\n%s\n", remedy)
+	}
+	if _, advice := recoveryAdvice(nodes); advice != "" {
+		fmt.Fprintf(&reasons, "\n%s\n", advice)
+	}
 	if err := table.Flush(); err != nil {
 		return err
 	}
 	_, err := io.WriteString(out, reasons.String())
 	return err
+}
+
+// lag returns how many committed entries of its own cluster a node has not applied.
+func lag(n admin.Node, nodes []admin.Node) uint64 {
+	newest := n.AppliedIndex
+	for _, other := range nodes {
+		if other.Cluster == n.Cluster || other.Cluster == "" || n.Cluster == "" {
+			newest = max(newest, other.CommitIndex)
+		}
+	}
+	return newest - n.AppliedIndex
 }

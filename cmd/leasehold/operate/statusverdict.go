@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -19,7 +20,7 @@ const updateKubeconfig = "update it with `leasehold kubeconfig --user NAME --for
 var initID = regexp.MustCompile(`^n\d+$`)
 
 // verdict returns one line that says whether the cluster serves, what is wrong and what to do about it. good is true if clients are
-// served and no two nodes are known to hold different states.
+// served and no two nodes are known to hold different states or logs, or to belong to different clusters.
 func verdict(nodes []admin.Node) (sentence string, good bool) {
 	known := answered(nodes)
 	if len(known) == 0 {
@@ -45,6 +46,9 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 			return "NOT SERVING: the nodes are running but not ready; see below", false
 		}
 		return "NO RESPONSE from any node: check that the nodes are running and reachable from this host", false
+	}
+	if sentence, _ := split(nodes); sentence != "" {
+		return sentence, false
 	}
 	s := surveyed(nodes, known)
 	leads := fmt.Sprintf("%s leads in term %d", s.leader, s.term)
@@ -78,7 +82,11 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	case differing(known) != "":
 		return differing(known), false
 	case len(s.missing) > 0 && s.unheard == 0 && s.ready == len(known):
-		return fmt.Sprintf(healthyPrefix+"all %d members are ready, %s%s; the kubeconfig also lists nodes that are not members: %s", s.ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
+		ready := fmt.Sprintf(healthyPrefix+"all %d members are ready", s.ready)
+		if s.ready == 1 { // as after a recovery
+			ready = "SERVING: the only member is ready"
+		}
+		return fmt.Sprintf("%s, %s%s; the kubeconfig also lists nodes that are not members: %s", ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
 	case len(s.missing) > 0:
 		return fmt.Sprintf("SERVING, %s, but not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
 	case s.unasked > 0:
@@ -114,12 +122,12 @@ type survey struct {
 
 func surveyed(nodes, known []admin.Node) survey {
 	var s survey
-	informed := known[0] // the node with the highest commit index: its list of members counts, and its leader if no leader was asked
+	informed := known[0] // its list of members counts, and its leader if no leader was asked
 	for _, n := range known {
 		if n.Role == "leader" && n.Term >= s.term {
 			s.leader, s.term = n.ID, n.Term
 		}
-		if n.CommitIndex > informed.CommitIndex {
+		if betterInformed(n, informed) {
 			informed = n
 		}
 	}
@@ -163,6 +171,14 @@ func surveyed(nodes, known []admin.Node) survey {
 	// A node that does not answer may have the name of its context: only their number tells whether all members were asked.
 	s.unasked = s.unheard - len(s.silent)
 	return s
+}
+
+// betterInformed reports whether a has a more recent view of the cluster than b. After a restart, the commit index can be 0.
+func betterInformed(a, b admin.Node) bool {
+	if a.Ready != b.Ready {
+		return a.Ready
+	}
+	return cmp.Or(cmp.Compare(a.CommitIndex, b.CommitIndex), compareLogs(a, b)) > 0
 }
 
 // place names a node that does not answer, with its address: if only the name of its context is known, that may resemble the ID of

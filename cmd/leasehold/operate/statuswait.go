@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // waitEvery is the pause between two attempts of --wait.
@@ -20,7 +22,7 @@ const promotionTime = 3 * time.Second
 
 // awaitStatus asks until the result is final or limit has passed, and returns the last result. An attempt that is under way at the limit
 // completes, so that the result describes the nodes and not the timeout.
-func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limit time.Duration) ([]admin.Node, error) {
+func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limit time.Duration, only string) ([]admin.Node, error) {
 	deadline := time.Now().Add(limit)
 	var ready time.Time // when the result was first final
 	for {
@@ -29,7 +31,7 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 			return nil, errInterruptedWait
 		}
 		left := time.Until(deadline)
-		if limit == 0 || final(nodes, err) {
+		if limit == 0 || final(nodes, err, only) {
 			if ready.IsZero() {
 				ready = time.Now()
 			}
@@ -37,7 +39,7 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 				return nodes, err
 			}
 		} else if left <= 0 {
-			fmt.Fprintf(messages, "leasehold: timed out after %s waiting for all nodes to be ready\n", limit)
+			fmt.Fprintf(messages, "leasehold: timed out after %s waiting for %s to be ready\n", limit, cmp.Or(printable.Line(only), "all nodes"))
 			return nodes, err
 		}
 		select {
@@ -51,7 +53,8 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 var errInterruptedWait = errors.New("interrupted while waiting for the nodes")
 
 // final reports whether all queried nodes are ready, also one that is not a member yet, or waiting cannot help. Warnings do not count: time does not fix them.
-func final(nodes []admin.Node, err error) bool {
+// If only is set, just the node with that ID must be ready.
+func final(nodes []admin.Node, err error, only string) bool {
 	if err != nil {
 		return !admin.MayBeStarting(err)
 	}
@@ -59,6 +62,9 @@ func final(nodes []admin.Node, err error) bool {
 		return slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Barred != nil })
 	}
 	_, good := verdict(nodes)
+	if only != "" {
+		return good && slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.ID == only && n.Ready })
+	}
 	return good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
 }
 
@@ -71,9 +77,14 @@ func hasNonvoter(nodes []admin.Node) bool {
 	return s.voters < s.members
 }
 
-// checkReady returns an error unless every member has reported that it is ready. Scripts restart the next node after it.
-func checkReady(nodes []admin.Node) error {
-	if !final(nodes, nil) {
+// checkReady returns an error unless every member, or the node named by only, has reported that it is ready. Scripts restart the next node after it.
+func checkReady(nodes []admin.Node, only string) error {
+	switch ready := final(nodes, nil, only); {
+	case only != "" && ready:
+		return nil
+	case only != "":
+		return fmt.Errorf("--wait-for: no ready node has the ID %q", only)
+	case !ready:
 		return errors.New("not all nodes are ready")
 	}
 	if s := surveyed(nodes, answered(nodes)); s.unheard > 0 {

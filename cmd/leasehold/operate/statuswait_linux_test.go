@@ -21,9 +21,9 @@ func TestWaitRetriesOnlyErrorsThatAStartCanFix(t *testing.T) {
 	for path, waits := range map[string]bool{dir: true, filepath.Join(dir, "not yet"): true, file: false} {
 		_, err := admin.AskLocally(t.Context(), path)
 		require.Error(t, err)
-		assert.Equal(t, waits, !final(nil, err), path)
+		assert.Equal(t, waits, !final(nil, err, ""), path)
 	}
-	assert.True(t, final(nil, errors.New("invalid manifest")))
+	assert.True(t, final(nil, errors.New("invalid manifest"), ""))
 	for want, args := range map[string]string{"missing": "--wait 1h --kubeconfig missing", "negative": "--wait -1s", "--watch": "--wait 1h --watch"} {
 		_, err := program.Run(t, strings.Fields("status "+args)...)
 		assert.ErrorContains(t, err, want)

@@ -47,7 +47,7 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 			nodes, err := awaitStatus(t.Context(), &messages, func(context.Context) ([]admin.Node, error) {
 				asked++
 				return c.results[min(asked, len(c.results))-1], nil
-			}, time.Minute)
+			}, time.Minute, "")
 			require.NoError(t, err, name)
 			assert.Equal(t, c.results[len(c.results)-1], nodes, name)
 			assert.Equal(t, c.timesOut, strings.Contains(messages.String(), "timed out after 1m0s"), name)
@@ -68,7 +68,7 @@ func TestWaitGivesANonvoterTimeForItsPromotion(t *testing.T) {
 					return joined, nil
 				}
 				return later, nil
-			}, time.Minute)
+			}, time.Minute, "")
 			require.NoError(t, err, name)
 			assert.Equal(t, later, nodes, name)
 			assert.Empty(t, messages.String(), name)
@@ -87,12 +87,12 @@ func TestStatusOfAClusterThatIsDownHasOneLineForEachNode(t *testing.T) {
 
 func TestAnOutdatedKubeconfigDoesNotHideAMember(t *testing.T) {
 	nodes := readyNodes("n2", "n3", "n4")
-	assert.NoError(t, checkReady(nodes))
-	assert.ErrorContains(t, checkReady(nodes[:2]), "cannot check 1 of the 3 members")
+	assert.NoError(t, checkReady(nodes, ""))
+	assert.ErrorContains(t, checkReady(nodes[:2], ""), "cannot check 1 of the 3 members")
 	removed := admin.Node{Error: "connection refused"}
 	removed.ID = "node-1"
 	nodes[2] = removed
-	assert.ErrorContains(t, checkReady(nodes), "not all nodes are ready")
+	assert.ErrorContains(t, checkReady(nodes, ""), "not all nodes are ready")
 	sentence, _ := verdict(nodes)
 	assert.Contains(t, sentence, "the kubeconfig has no context named after n4")
 }

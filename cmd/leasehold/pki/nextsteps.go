@@ -3,8 +3,9 @@ package pki
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 const (
@@ -29,7 +30,12 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 		i.tellBackendSteps(line, bundles[0].node)
 		line("# Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
 		line("leasehold kubeconfig%s --user admin --force", dir)
-		if i.kubeadm == "" {
+		switch {
+		case i.kubeadm != "":
+		case i.former != nil: // other nodes may be lost too
+			line("# Wait until the new node is ready:")
+			line("%s --wait-for %s", waitForCluster, bundles[0].node.ID)
+		default:
 			line("# Wait until the cluster is healthy:")
 			line("%s", waitForCluster)
 		}
@@ -59,10 +65,10 @@ func (i *installation) tellStartSteps(line func(string, ...any), bundles []*bund
 // placeFlags returns the flags by which leasehold kubeconfig finds the CA, each after a space.
 func (i *installation) placeFlags() (flags string) {
 	if i.place.dir != "pki" {
-		flags = " --dir " + shellWord(i.place.dir)
+		flags = " --dir " + printable.ShellWord(i.place.dir)
 	}
 	if i.place.ca.Cert != "" {
-		flags += " --ca-cert " + shellWord(i.place.ca.Cert) + " --ca-key " + shellWord(i.place.ca.Key)
+		flags += " --ca-cert " + printable.ShellWord(i.place.ca.Cert) + " --ca-key " + printable.ShellWord(i.place.ca.Key)
 	}
 	return flags
 }
@@ -88,18 +94,18 @@ func (i *installation) tellRenewalSteps(out io.Writer, bundles []*bundle) {
 // tellRemovalSteps prints how to remove the node that next replaces. Repeating them does not harm next: it has another ID, and mkdir fails.
 func (i *installation) tellRemovalSteps(line func(string, ...any), next siteNode) {
 	id := i.former.ID
-	remove := fmt.Sprintf("leasehold cluster remove %s --kubeconfig %s", id, adminFile)
-	line("# Remove %s from the cluster, unless you already have. This needs a majority of the nodes. If it is rejected, stop here.", id)
+	remove := fmt.Sprintf("leasehold cluster remove %s --ignore-not-found --kubeconfig %s", id, adminFile)
+	line("# Remove %s from the cluster, if it is still a member. This needs a quorum. If it is rejected, stop here.", id)
 	switch {
 	case !next.API.sameHost(i.former.API):
 		line("%s", remove)
 	case i.site.NoPackage:
 		line("%s", remove)
-		line("# If %s is still running, it now exits. Wait for that before you start %s.", id, next.ID)
+		line("# If %s is still running, stop it, and wait until it has exited before you start %s.", id, next.ID)
 	default:
 		aside := packageDataDir + "-" + id
 		line("# %s needs an empty data directory. With the package installed, the second half moves any data of %s to %s,", next.ID, id, aside)
-		line("# which you can delete later. If you have already removed %s, run only that half.", id)
+		line("# which you can delete later.")
 		line("%s && %s", remove, i.site.on(next, fmt.Sprintf(`sudo mkdir -m 700 %s && sudo systemctl stop leasehold && `+
 			`sudo find %s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +`, aside, packageDataDir)))
 	}
@@ -127,15 +133,19 @@ func (i *installation) tellBackendSteps(line func(string, ...any), added siteNod
 	if i.site.proxiesBalance() && !i.site.NoPackage {
 		line("# Update the load balancers on the other hosts. Their clients reconnect.")
 		for _, member := range i.members {
-			line("%s", i.site.on(member, fmt.Sprintf(`sudo sed -i "s/--backends [^ \"]*/--backends %s/" /etc/leasehold-proxy/proxy.env && `+
-				`sudo systemctl try-restart leasehold-proxy`, i.site.backends())))
+			update := i.site.on(member, fmt.Sprintf(`sudo sed -i "s/--backends [^ \"]*/--backends %s/" /etc/leasehold-proxy/proxy.env && `+
+				`sudo systemctl try-restart leasehold-proxy`, i.site.backends()))
+			if i.former != nil { // that host may be lost too
+				update += fmt.Sprintf(` || echo "repeat this step unless %s is lost"`, member.API.host)
+			}
+			line("%s", update)
 		}
 	}
 	if i.kubeadm != "" {
 		line("# Copy /etc/leasehold-proxy/etcd-proxy.env from %s to the other hosts, and restart leasehold-etcd-proxy on one at a time.", added.API.host)
 	}
 	line("# If you run a load balancer of your own, set its backends to these nodes. For leasehold proxy, restart it with:")
-	line("#   --backends %s", shellWord(i.site.backends()))
+	line("#   --backends %s", printable.ShellWord(i.site.backends()))
 }
 
 func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles []*bundle) {
@@ -195,7 +205,7 @@ func tellStepsWithoutPackage(line func(string, ...any), bundles []*bundle) {
 		line("# Run a load balancer on %s, with a copy of ca.crt:", b.site.Balancers[0].host)
 		flags := strings.Fields(b.proxyFlags(b.site.Balancers[0].listener(), b.at("ca.crt")))
 		for i := range flags {
-			flags[i] = shellWord(flags[i])
+			flags[i] = printable.ShellWord(flags[i])
 		}
 		line("#   leasehold proxy %s", strings.Join(flags, " "))
 	}
@@ -221,16 +231,6 @@ func (b *bundle) tellCopy(line func(string, ...any)) {
 		host = "[" + host + "]"
 	}
 	if !b.site.local(b.node) {
-		line("scp %s %s", b.fileName(), shellWord(b.node.login(host)+":"))
+		line("scp %s %s", b.fileName(), printable.ShellWord(b.node.login(host)+":"))
 	}
-}
-
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:,@-]+$`)
-
-// shellWord quotes a text for a POSIX shell, if it needs that.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -25,7 +25,8 @@ import (
 // account gathers a node's own status, for operators and for the other members.
 type account struct {
 	url       string
-	quota     int64 // bytes
+	file      string // of --config
+	quota     int64  // bytes
 	etcdPort  bool
 	files     map[string]string // Config.files
 	alone     func() bool       // Config.bootstrapsAlone
@@ -38,7 +39,7 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", files: config.files(), alone: config.bootstrapsAlone, keeper: keeper, who: who}
+	return &account{url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", files: config.files(), alone: config.bootstrapsAlone, keeper: keeper, who: who}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -60,7 +61,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	if node == nil {
 		return admin.NodeStatus{}, errOpening
 	}
-	status := admin.NodeStatus{Status: node.Status(), URL: a.url, Version: version.Number, Unusable: a.who.unusable()}
+	status := admin.NodeStatus{Status: node.Status(), URL: a.url, Version: version.Number, ConfigFile: a.file, Unusable: a.who.unusable()}
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	state := node.State()
 	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}

@@ -58,6 +58,24 @@ groups:
           description: 'Service discovery is missing {{ $value }} of the members of cluster {{ $labels.cluster }}.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmembermissing
 
+      - alert: LeaseholdDifferentClusters
+        expr: count by (cluster, namespace) (count by (cluster, namespace, cluster_id) (leasehold_cluster_info{job="leasehold"})) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The nodes belong to different clusters.
+          description: 'The nodes of cluster {{ $labels.cluster }} report {{ $value }} cluster IDs. A Lease may have two holders.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholddifferentclusters
+
+      - alert: LeaseholdLogConflict
+        expr: count by (cluster, namespace) (leasehold_log_conflicts{job="leasehold"} > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The committed logs of two members conflict.
+          description: 'A node of cluster {{ $labels.cluster }} was started from an older copy of its data. Acknowledged writes may be missing.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdlogconflict
+
       - alert: LeaseholdNodeDown
         expr: up{job="leasehold"} == 0
         for: 5m

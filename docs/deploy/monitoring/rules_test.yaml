@@ -54,6 +54,42 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: '{cluster="a"}', value: 1}]
 
+  - name: LeaseholdDifferentClusters fires until an old node has rejoined, not when all nodes change their cluster
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_cluster_info{job="leasehold", cluster="a", instance="a1", cluster_id="new"}', values: '1x15'}
+      - {series: 'leasehold_cluster_info{job="leasehold", cluster="a", instance="a2", cluster_id="old"}', values: '_x5 1x4 stale'}
+      - {series: 'leasehold_cluster_info{job="leasehold", cluster="a", instance="a2", cluster_id="new"}', values: '_x10 1x5'}
+      - {series: 'leasehold_cluster_info{job="leasehold", cluster="b", instance="b1", cluster_id="x"}', values: '1x4 stale'}
+      - {series: 'leasehold_cluster_info{job="leasehold", cluster="b", instance="b1", cluster_id="y"}', values: '_x5 1x10'}
+    promql_expr_test:
+      - expr: &DifferentClusters sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdDifferentClusters"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: *DifferentClusters
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="a"}', value: 1}]
+      - expr: *DifferentClusters
+        eval_time: 11m
+        exp_samples: []
+
+  - name: LeaseholdLogConflict fires even if only one side reports it
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_log_conflicts{job="leasehold", cluster="a", instance="a1"}', values: '0x15'}
+      - {series: 'leasehold_log_conflicts{job="leasehold", cluster="a", instance="a2"}', values: '0x4 1x4 0x5'}
+      - {series: 'leasehold_log_conflicts{job="leasehold", cluster="b", instance="b1"}', values: '0x15'}
+    promql_expr_test:
+      - expr: &LogConflict sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdLogConflict"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: *LogConflict
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="a"}', value: 1}]
+      - expr: *LogConflict
+        eval_time: 11m
+        exp_samples: []
+
   - name: LeaseholdNotScraped fires until the job has a target
     interval: 1m
     input_series:

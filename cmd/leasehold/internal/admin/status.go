@@ -19,6 +19,8 @@ type Node struct {
 	Error string `json:"error,omitempty"`
 	// ClientCertificateExpires is when the client certificate of the request expires, zero without one.
 	ClientCertificateExpires time.Time `json:"clientCertificateExpires,omitzero"`
+	// RecoverFrom marks the node with the newest log if too few voters respond for a quorum. The command status sets it.
+	RecoverFrom bool `json:"recoverFrom,omitempty"`
 
 	ClientUser string `json:"-"` // the common name of that certificate
 
@@ -44,6 +46,8 @@ type NodeStatus struct {
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
+	// ConfigFile is the node's --config, which may be relative to its working directory.
+	ConfigFile string `json:"configFile,omitempty"`
 	// ExpiringClients are the users whose last request had a certificate that expires soon or has expired: at most 100, the earliest first.
 	ExpiringClients []ClientCertificate `json:"expiringClientCertificates,omitempty"`
 	// CertificateProblems are reasons other than expiry for which clients or peers may reject the node's certificates.

@@ -35,6 +35,7 @@ func nodeGauges() []nodeGauge {
 		{"leasehold_is_voter", "Whether this node is a member with a vote.", func(s *cluster.Status) float64 { return truth(slices.Contains(voterIDs(s), s.ID)) }},
 		{"leasehold_members", "Members of the cluster as this node knows it, non-voters included.", func(s *cluster.Status) float64 { return float64(len(s.Members)) }},
 		{"leasehold_voters", "Members with a vote, as this node knows them.", func(s *cluster.Status) float64 { return float64(len(voterIDs(s))) }},
+		{"leasehold_log_conflicts", "Members whose committed log conflicts with this node's, as after a start from a disk image.", func(s *cluster.Status) float64 { return float64(len(s.Conflicts)) }},
 		{"leasehold_revision", "Revision of the last change applied here.", func(s *cluster.Status) float64 { return float64(s.Revision) }},
 		{"leasehold_oldest_revision", "Oldest revision that a watch can start from; the history ranges from here to leasehold_revision.", func(s *cluster.Status) float64 { return float64(s.Oldest) }},
 		{"leasehold_objects", "Objects stored.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
@@ -71,8 +72,13 @@ func lastContact(s *cluster.Status) float64 {
 
 func (g nodeGauge) desc() *prometheus.Desc { return prometheus.NewDesc(g.name, g.help, nil, nil) }
 
+func clusterInfo() *prometheus.Desc {
+	return prometheus.NewDesc("leasehold_cluster_info", "Always 1; the label is the ID of this node's cluster. Absent until the node knows it.", []string{"cluster_id"}, nil)
+}
+
 // Describe implements prometheus.Collector.
 func (m Status) Describe(descs chan<- *prometheus.Desc) {
+	descs <- clusterInfo()
 	for _, gauge := range nodeGauges() {
 		descs <- gauge.desc()
 	}
@@ -81,6 +87,9 @@ func (m Status) Describe(descs chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m Status) Collect(metrics chan<- prometheus.Metric) {
 	status := m.Node.Summary()
+	if status.Cluster != "" {
+		metrics <- prometheus.MustNewConstMetric(clusterInfo(), prometheus.GaugeValue, 1, status.Cluster)
+	}
 	for _, gauge := range nodeGauges() {
 		metrics <- prometheus.MustNewConstMetric(gauge.desc(), prometheus.GaugeValue, gauge.value(&status))
 	}

@@ -51,3 +51,9 @@ func TestMetricsCountMembersAndVoters(t *testing.T) {
 		assert.Equal(t, []float64{3, 2, votes}, []float64{values["leasehold_members"], values["leasehold_voters"], values["leasehold_is_voter"]}, id)
 	}
 }
+
+func TestMetricsReportConflictsAndAKnownClusterID(t *testing.T) {
+	values := families(t, Status{fixedStatus{Cluster: "abc", Conflicts: []string{"n1", "n2"}}})
+	assert.Subset(t, values, map[string]float64{"leasehold_cluster_info": 1, "leasehold_log_conflicts": 2})
+	assert.NotContains(t, families(t, Status{fixedStatus{}}), "leasehold_cluster_info", "an empty ID would count as a second cluster")
+}

@@ -64,8 +64,8 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 	t.Parallel()
 	c, nodes := serveThree(t)
 	data := c.path("n1", "data")
-	out := statusSays(t, []string{"healthy: all 3 nodes are ready", "n1 ", "n2 ", "n3 ", "stored: "}, "--data-dir", data)
-	assert.Equal(t, 8, strings.Count(out, "\n"), out)
+	out := statusSays(t, []string{"healthy: all 3 nodes are ready", "n1 ", "n2 ", "n3 ", "cluster ID: ", "stored: "}, "--data-dir", data)
+	assert.Equal(t, 10, strings.Count(out, "\n"), out)
 
 	// Both ways of asking report files that differ or cannot be used.
 	require.NoError(t, os.WriteFile(c.path("n3", "tokens.csv"), []byte("another,somebody,1\n"), 0o600))
@@ -79,7 +79,7 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 
 	require.NoError(t, nodes[1].Process.Kill())
 	require.NoError(t, nodes[2].Process.Kill())
-	statusSays(t, []string{"NOT SERVING", "n2", "n3"}, "--data-dir", data)
+	statusSays(t, []string{"NOT SERVING", "n2", "n3", "recover from n1"}, "--data-dir", data)
 	require.NoError(t, nodes[0].Process.Kill())
 	_ = nodes[0].Wait()
 	statusSays(t, []string{"no node is running with " + data}, "--data-dir", data)

@@ -1,0 +1,139 @@
+package operate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+)
+
+const recoveryPage = "docs/operations/backups.md"
+
+// split returns a verdict and its remedy if the nodes do not share one current cluster and one log, and otherwise empty strings.
+func split(nodes []admin.Node) (sentence, remedy string) {
+	const splitBrain = "If clients can reach more than one of these clusters, a Lease can have two holders. Check that the kubeconfig lists the right nodes.\n" +
+		"Then stop the nodes of the cluster that you do not want to keep, and see \"Bring back the other hosts\" in " + recoveryPage + "."
+	current, replaced := partitionReplaced(nodes)
+	remedy = splitBrain
+	if len(replaced) > 0 && len(clusterIDs(current)) <= 1 {
+		remedy = rejoinAdvice(replaced)
+	}
+	switch ids := clusterIDs(nodes); {
+	case len(ids) > 1:
+		return "DIFFERENT CLUSTERS: " + describeClusters(nodes), remedy
+	case len(replaced) > 0:
+		return "REPLACED: " + describeClusters(nodes) + "; no node of the new cluster reported its status", remedy
+	}
+	if a, b := unrelatedLeaders(nodes); a != "" {
+		return fmt.Sprintf("DIFFERENT CLUSTERS: %s and %s both lead, with different members", a, b), splitBrain
+	}
+	if reports := logConflicts(nodes); len(reports) > 0 {
+		return "LOG CONFLICT: " + strings.Join(reports, "; "),
+			"A node was started from an older copy of its data directory, so acknowledged writes may be missing on either side.\n" +
+				"Keep all data directories, and see \"After a rollback\" in " + recoveryPage + "."
+	}
+	return "", ""
+}
+
+// clusterIDs returns the distinct cluster IDs in the order of the nodes. Versions up to v0.4.0 report none.
+func clusterIDs(nodes []admin.Node) (ids []string) {
+	for _, n := range nodes {
+		if n.Cluster != "" && !slices.Contains(ids, n.Cluster) {
+			ids = append(ids, n.Cluster)
+		}
+	}
+	return ids
+}
+
+// successorOf returns the ID of the cluster that has replaced a cluster, if any of its nodes knows of one.
+func successorOf(id string, nodes []admin.Node) string {
+	for _, n := range nodes {
+		if id != "" && n.Cluster == id && n.ReplacedBy != "" {
+			return n.ReplacedBy
+		}
+	}
+	return ""
+}
+
+// partitionReplaced separates the nodes of replaced clusters, including those that have not noticed yet, from the others.
+func partitionReplaced(nodes []admin.Node) (current, replaced []admin.Node) {
+	for _, n := range nodes {
+		if n.ReplacedBy != "" || successorOf(n.Cluster, nodes) != "" {
+			replaced = append(replaced, n)
+		} else {
+			current = append(current, n)
+		}
+	}
+	return current, replaced
+}
+
+// describeClusters lists the nodes of each cluster, and says whether it serves.
+func describeClusters(nodes []admin.Node) string {
+	var all []string
+	for _, id := range clusterIDs(nodes) {
+		own := slices.DeleteFunc(slices.Clone(nodes), func(n admin.Node) bool { return n.Cluster != id })
+		state := "not serving"
+		if anyReady(own) {
+			state = "serving"
+		}
+		if next := successorOf(id, own); next != "" {
+			state += ", replaced by " + next
+		}
+		all = append(all, fmt.Sprintf("%s in cluster %s (%s)", joinIDs(own), id, state))
+	}
+	return strings.Join(all, "; ")
+}
+
+func rejoinAdvice(replaced []admin.Node) string {
+	advice := "To add a node of the replaced cluster to the new one, stop it, run its command on its host, and start it again:"
+	for _, n := range replaced {
+		flags := fmt.Sprintf("--data-dir DIR --id %s --kubeconfig FILE", printable.ShellWord(n.ID))
+		if n.ConfigFile != "" {
+			flags = "--config " + printable.ShellWord(n.ConfigFile)
+		}
+		advice += fmt.Sprintf("\n  %s: leasehold repair %s", n.ID, flags)
+	}
+	return advice
+}
+
+// unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the
+// first as a member.
+func unrelatedLeaders(nodes []admin.Node) (first, second string) {
+	leaders := slices.DeleteFunc(slices.Clone(nodes), func(n admin.Node) bool { return n.Role != "leader" || !n.Ready })
+	for _, a := range leaders {
+		for _, b := range leaders {
+			if _, listed := memberOf(b, a.ID); !listed && a.ID != b.ID && (a.Cluster == "" || b.Cluster == "") {
+				return a.ID, b.ID
+			}
+		}
+	}
+	return "", ""
+}
+
+// logConflicts returns what each node reports about conflicting logs.
+func logConflicts(nodes []admin.Node) (reports []string) {
+	for _, n := range nodes {
+		others := strings.Join(n.Conflicts, ", ")
+		if _, rest, found := strings.Cut(n.NotReady, "the committed log conflicts with that of "); found && others == "" { // v0.4.0
+			others, _, _ = strings.Cut(rest, ":")
+		}
+		if others != "" {
+			reports = append(reports, fmt.Sprintf("%s conflicts with %s", n.ID, others))
+		}
+	}
+	return reports
+}
+
+func anyReady(nodes []admin.Node) bool {
+	return slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Ready })
+}
+
+func joinIDs(nodes []admin.Node) string {
+	var ids []string
+	for _, n := range nodes {
+		ids = append(ids, n.ID)
+	}
+	return strings.Join(ids, ", ")
+}
