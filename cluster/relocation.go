@@ -21,7 +21,10 @@ func (a *addresses) settle(ctx context.Context, hasData bool) error {
 	if start.NeedsProbe() {
 		_, original = n.prober.locate(ctx, start.ID, n.config.Incarnation, []string{start.Former()}, n.newQuery(toProbe))
 	}
-	decision := start.Decide(original != "")
+	decision, err := start.Decide(original != "")
+	if err != nil {
+		return err
+	}
 	a.placement = decision.Record
 	if decision.Forgot {
 		n.logger.Info("the node has a new address and no longer uses the members' former addresses", "former", start.Former())

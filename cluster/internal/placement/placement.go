@@ -6,7 +6,10 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"slices"
+	"strings"
 )
 
 // State says which of the members' addresses a node uses.
@@ -60,12 +63,12 @@ func (s Start) Former() string { return cmp.Or(s.Last.Advertise, s.Stored[s.ID])
 // NeedsProbe reports whether Decide must know if this data directory is still running at Former.
 func (s Start) NeedsProbe() bool {
 	inherited, changed := s.compareFlags()
-	return s.moved() && s.Last.State() != Copy && (len(changed) == 0 || len(inherited) > 0)
+	return s.moved() && s.Last.State() != Copy && (len(changed) == 0 || len(inherited) > 0 || len(s.omitted()) > 0)
 }
 
 // Decide compares this start with the last one. A node with a new address forgets the former addresses if its flags move another member
-// too, or if it is a copy.
-func (s Start) Decide(originalRuns bool) Decision {
+// too, or if it is a copy. The start must fail if a node that may not be a copy would forget a member's only address.
+func (s Start) Decide(originalRuns bool) (Decision, error) {
 	d := Decision{Record: s.Last, Stored: make(map[string]string)}
 	d.Record.Advertise, d.Record.Given = s.Advertise, nil
 	if len(s.Given) > 0 {
@@ -80,16 +83,40 @@ func (s Start) Decide(originalRuns bool) Decision {
 	}
 	switch {
 	case !s.moved():
-		return d
+		return d, nil
 	case s.Advertise == s.Last.Original: // it takes the original's place
 		d.Record.Original, d.Record.Ignored = "", nil
 	case originalRuns:
 		d.Record.Original, d.Record.Ignored = s.Former(), inherited
 	}
-	if len(changed) > 0 || d.Record.State() == Copy {
-		d.Record.Relocated, d.Forgot, d.Stored = true, true, map[string]string{s.ID: s.Former()}
+	copied := d.Record.State() == Copy
+	if len(changed) == 0 && !copied {
+		return d, nil
 	}
-	return d
+	d.Record.Relocated, d.Forgot, d.Stored = true, true, map[string]string{s.ID: s.Former()}
+	if copied {
+		return d, nil
+	}
+	if omitted := s.omitted(); len(omitted) > 0 {
+		return Decision{}, fmt.Errorf("this node and %s have new addresses, so --initial-cluster must list every member: add %s, or the current address if that has changed too",
+			slices.Min(changed), strings.Join(omitted, ","))
+	}
+	for id, flag := range inherited {
+		if stored := s.Stored[id]; stored != "" && stored != flag { // the member has moved since the flag was written
+			d.Stored[id] = stored
+		}
+	}
+	return d, nil
+}
+
+// omitted returns the other members that the flags do not list, as ID=ADDRESS.
+func (s Start) omitted() (members []string) {
+	for _, id := range slices.Sorted(maps.Keys(s.Stored)) {
+		if id != s.ID && s.Stored[id] != "" && s.Given[id] == "" {
+			members = append(members, id+"="+s.Stored[id])
+		}
+	}
+	return members
 }
 
 func (s Start) moved() bool {

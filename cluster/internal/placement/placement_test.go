@@ -32,6 +32,8 @@ func TestWhatAStartAtAnAddressMeans(t *testing.T) {
 		"it moves alone":                    {last, "a2", "a2 b1 c1", true, false, Settled, first},
 		"it moves without flags":            {last, "a2", "", true, false, Settled, first},
 		"two move":                          {last, "a2", "a2 b2 c1", true, false, Relocated, "a1"},
+		"two move, the third flag is stale": {Record{Advertise: "a1", Given: at("a1 b1 c0")}, "a2", "a2 b2 c0", true, false, Relocated, "a1 c1"},
+		"two are copied without the third":  {last, "a2", "a2 b2", true, true, Copy, "a1"},
 		"all move":                          {last, "a2", "a2 b2 c2", false, false, Relocated, "a1"},
 		"one is copied":                     {last, "a2", first, true, true, Copy, "a1"},
 		"two are copied":                    {last, "a2", "a2 b2 c1", true, true, Copy, "a1"},
@@ -42,7 +44,8 @@ func TestWhatAStartAtAnAddressMeans(t *testing.T) {
 	} {
 		start := Start{ID: "a", Advertise: c.advertise, HasData: true, Given: at(c.given), Stored: at(first), Last: c.last}
 		assert.Equal(t, c.probes, start.NeedsProbe(), name)
-		d := start.Decide(c.originalRuns)
+		d, err := start.Decide(c.originalRuns)
+		assert.NoError(t, err, name)
 		assert.Equal(t, c.want, d.Record.State(), name)
 		assert.Equal(t, at(c.stored), d.Stored, name)
 	}
@@ -50,6 +53,13 @@ func TestWhatAStartAtAnAddressMeans(t *testing.T) {
 
 func TestAnEmptyDirectoryHasNotMoved(t *testing.T) {
 	start := Start{ID: "a", Advertise: "a2", Given: at("a2 b2"), Last: Record{Advertise: "a1", Given: at("a1 b1")}}
-	d := start.Decide(false)
+	d, err := start.Decide(false)
+	assert.NoError(t, err)
 	assert.Equal(t, Settled, d.Record.State())
+}
+
+func TestNodesThatMoveTogetherMustListEveryMember(t *testing.T) {
+	start := Start{ID: "a", Advertise: "a2", HasData: true, Given: at("a2 b2 c1"), Stored: at("a1 b1 d1 e1"), Last: Record{Advertise: "a1", Given: at("a1 b1 c1")}}
+	_, err := start.Decide(false)
+	assert.ErrorContains(t, err, "add d=d1,e=e1,")
 }
