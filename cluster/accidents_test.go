@@ -238,17 +238,34 @@ func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
 	t.Parallel()
 	v, older, addresses := rolledBack(t)
 	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.ElectionTimeout = time.Hour })
-	older.reopen(addresses, "a", "b")
-	older.awaitNotReady("a", "which c has applied")
+	rejected := &sighting{text: "has a newer log than the candidate"}
+	for _, id := range []string{"a", "b"} {
+		older.open(id, listenAt(t, addresses[id]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: rejected}) })
+	}
+	require.Eventually(t, rejected.seen.Load, clustertest.Patience, 10*time.Millisecond)
 	v.close("c")
 	v.reopen(addresses, "c")
 	assert.True(t, older.has("a", "newer"))
 }
 
+func TestRolledBackVotersThatReachOnlyANonvoterSaySo(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	v.lead("a")
+	require.NoError(t, v.nodes["a"].Demote(patient(t), "c"))
+	v.close("a", "b")
+	older := v.images("a", "b")
+	v.reopen(addresses, "a", "b")
+	v.put("c", "newer")
+	v.close("a", "b")
+	older.reopen(addresses, "a", "b")
+	older.awaitNotReady("a", "which c has applied")
+}
+
 func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
 	t.Parallel()
 	v, older, addresses := rolledBack(t)
-	// A vote that is refused in an ordinary election can also mention an older copy, as a possible cause.
 	warning := &sighting{text: "started from an older copy of its data directory, or its disk lost writes"}
 	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: warning}) })
 	v.reopen(addresses, "a", "b")

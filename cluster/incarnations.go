@@ -63,11 +63,18 @@ func (n *Node) ledVoters() []string {
 }
 
 func (n *Node) voterNames() (names []string) {
-	for _, server := range n.servers() {
-		if id := string(server.ID); server.Suffrage == raft.Voter {
-			names = append(names, string(raftAddress(id, n.incarnationOf(id))))
-		}
+	for _, id := range voterIDs(n.servers()) {
+		names = append(names, string(raftAddress(id, n.incarnationOf(id))))
 	}
 	slices.Sort(names)
 	return names
+}
+
+func voterIDs(servers []raft.Server) (ids []string) {
+	for _, server := range servers {
+		if server.Suffrage == raft.Voter {
+			ids = append(ids, string(server.ID))
+		}
+	}
+	return ids
 }

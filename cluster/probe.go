@@ -111,7 +111,7 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	if incarnation == n.incarnationOf(id) {
 		n.addresses.show(id, answer.Address)
 	}
-	n.peers.Meet(id, trust.Contact{Incarnation: incarnation, Process: answer.Process, Committed: answer.Committed, At: time.Now()})
+	n.peers.Meet(id, trust.Contact{Incarnation: incarnation, Process: answer.Process, Committed: answer.Committed, LogEnd: answer.LogEnd, At: time.Now()})
 	if n.peers.compareHistory(answer) {
 		question.purposeFlags = toGetCalled.flags()
 		p.locate(ctx, id, incarnation, []string{address}, question)

@@ -97,6 +97,9 @@ type response struct {
 	Committed lineage.Point    `json:"committed,omitzero"`
 	Relation  lineage.Relation `json:"relation,omitempty"` // of its history and the asker's
 	Voters    []string         `json:"voters,omitempty"`   // see ledVoters
+
+	// Versions up to v0.4.0 do not send the rest.
+	LogEnd lineage.Point `json:"logEnd,omitzero"`
 }
 
 func (n *Node) newQuery(to purpose) query {
@@ -196,6 +199,7 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.peers.clusterID(), n.peers.process, n.config.Advertise, n.ledVoters()
 	history := n.fullHistory()
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
+	answer.LogEnd = logEnd(n.core())
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 

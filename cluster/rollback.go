@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -102,12 +103,15 @@ func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error
 }
 
 // checkCandidate returns an error if a candidate lacks an entry that another member has applied, but this node has not.
-func (p *peers) checkCandidate(logEnd lineage.Point) error {
-	if logEnd.Index == 0 || logEnd.Before(p.node.history().End) { // Raft rejects it, and tells it the term
+func (p *peers) checkCandidate(candidate lineage.Point) error {
+	n := p.node
+	if candidate.Index == 0 || candidate.Before(n.history().End) { // Raft rejects it, and tells it the term
 		return nil
 	}
-	err := trust.CheckCandidate(logEnd, p.Recent())
-	if err != nil {
+	recent := p.Recent()
+	recent[n.config.ID] = trust.Contact{LogEnd: logEnd(n.core()), At: time.Now()}
+	err := trust.CheckCandidate(candidate, recent, voterIDs(n.servers()))
+	if err != nil && !errors.Is(err, trust.ErrCandidateBehind) {
 		p.Obstacle.Set(err)
 	}
 	return err

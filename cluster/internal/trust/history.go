@@ -41,13 +41,35 @@ func Agree(relation lineage.Relation, diverged bool, ownVoters, theirVoters []st
 	return Diverged
 }
 
+// ErrCandidateBehind rejects a candidate that cannot win an ordinary election.
+var ErrCandidateBehind = errors.New("another member has a newer log than the candidate")
+
 // CheckCandidate returns an error if a candidate's log ends before an entry that a member has just reported as committed. Such a
-// candidate can win only with votes of members that were rolled back.
-func CheckCandidate(logEnd lineage.Point, recent map[string]Contact) error {
-	for id, contact := range recent {
-		if logEnd.Before(contact.Committed) {
-			return fmt.Errorf("a candidate lacks entry %d, which %s has applied; if this persists, %w", contact.Committed.Index, id, errDiverged)
+// candidate can win only with votes of members that were rolled back. The error is ErrCandidateBehind unless the voters have lost that
+// entry. recent includes this node.
+func CheckCandidate(logEnd lineage.Point, recent map[string]Contact, voters []string) (err error) {
+	for id, holder := range recent {
+		if !logEnd.Before(holder.Committed) {
+			continue
+		}
+		if votersLost(holder, recent, voters) {
+			return fmt.Errorf("a candidate lacks entry %d, which %s has applied; if this persists, %w", holder.Committed.Index, id, errDiverged)
+		}
+		err = ErrCandidateBehind
+	}
+	return err
+}
+
+// votersLost reports whether no voter is known to have the holder's committed entry, and a majority has lacked it since its commit.
+func votersLost(holder Contact, recent map[string]Contact, voters []string) bool {
+	lacking := 0
+	for _, id := range voters {
+		switch voter := recent[id]; {
+		case !voter.Committed.Before(holder.Committed), !voter.LogEnd.Before(holder.Committed):
+			return false
+		case voter.LogEnd.Index > 0 && voter.At.After(holder.since):
+			lacking++
 		}
 	}
-	return nil
+	return lacking > len(voters)/2
 }

@@ -34,7 +34,9 @@ type Record struct {
 type Contact struct {
 	Incarnation, Process string
 	Committed            lineage.Point
-	At                   time.Time // zero unless it has responded to a probe
+	LogEnd               lineage.Point // zero from versions up to v0.4.0
+	At                   time.Time     // zero unless it has responded to a probe
+	since                time.Time     // when it first reported Committed
 }
 
 // NewPeers continues from a stored record. lasts is how long the node acts on something that a peer has said and not repeated.
@@ -81,6 +83,9 @@ func (p *Peers) ClaimedBy(id string) {
 func (p *Peers) Meet(id string, contact Contact) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if contact.since = contact.At; contact.Committed == p.contacts[id].Committed {
+		contact.since = p.contacts[id].since
+	}
 	p.contacts[id] = contact
 	if former, diverged := p.record.Diverged[id]; diverged && former != contact.Incarnation {
 		delete(p.record.Diverged, id)

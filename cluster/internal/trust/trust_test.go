@@ -105,3 +105,23 @@ func TestEvidenceExpiresButAConflictLastsUntilTheDirectoryChanges(t *testing.T) 
 		assert.NoError(t, p.DivergedFrom("b"))
 	})
 }
+
+func TestACandidateThatIsBehindMeansARollbackOnlyIfTheVotersLostTheEntry(t *testing.T) {
+	old, entry, committed := lineage.Point{Index: 5, Term: 2}, lineage.Point{Index: 9, Term: 2}, time.Unix(100, 0)
+	holder := Contact{Committed: entry, since: committed}
+	lacks := Contact{LogEnd: old, At: committed.Add(time.Second)}
+	for name, c := range map[string]struct {
+		recent map[string]Contact
+		want   error
+	}{
+		"nobody has applied more":            {map[string]Contact{"a": lacks, "c": {LogEnd: entry}}, nil},
+		"a voter has applied it":             {map[string]Contact{"a": lacks, "b": lacks, "c": holder}, ErrCandidateBehind},
+		"a non-voter, and a voter holds it":  {map[string]Contact{"a": lacks, "b": lacks, "c": {LogEnd: entry}, "spare": holder}, ErrCandidateBehind},
+		"a non-voter, and voters are down":   {map[string]Contact{"a": lacks, "spare": holder}, ErrCandidateBehind},
+		"a non-voter, and a report is older": {map[string]Contact{"a": lacks, "b": {LogEnd: old, At: time.Unix(99, 0)}, "spare": holder}, ErrCandidateBehind},
+		"a non-voter, and an older version":  {map[string]Contact{"a": lacks, "b": {At: lacks.At}, "spare": holder}, ErrCandidateBehind},
+		"a non-voter, and a majority lacks":  {map[string]Contact{"a": lacks, "b": lacks, "spare": holder}, errDiverged},
+	} {
+		assert.ErrorIs(t, CheckCandidate(old, c.recent, []string{"a", "b", "c"}), c.want, name)
+	}
+}
