@@ -49,8 +49,3 @@ func ClusterIDOf(state *fsm.State) ClusterID {
 
 // Contents returns the state without the backup ID and the record of a move: only the objects that clients stored.
 func Contents(state *fsm.State) *fsm.State { return state.Without(backupIDKey).WithoutMove() }
-
-// renamed returns the state with a new backup ID, for a new cluster that begins with it at revision.
-func renamed(state *fsm.State, revision uint64) *fsm.State {
-	return state.With(&fsm.Object{Key: backupIDKey, UID: rand.Text(), Revision: revision, Created: revision, Data: []byte("begun with another cluster's state")})
-}

@@ -105,3 +105,6 @@ func (n *Node) RecordedAddresses() map[string]string {
 
 // ExpireSuspension has the effect of a long time without contact.
 func (n *Node) ExpireSuspension() { n.peers.Suspension.Set(nil) }
+
+// Probe returns once this node has looked for a member, and has acted on the result.
+func (n *Node) Probe(ctx context.Context, id string) { n.prober.callMember(ctx, id) }

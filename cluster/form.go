@@ -43,6 +43,14 @@ func (n *Node) admit(ctx context.Context) error {
 	if err := n.keepAdmission(0); err != nil { // a restored state begins a new cluster
 		return err
 	}
+	if n.peers.seed.Alone {
+		n.prober.findSibling(ctx)
+		err := n.yieldToClaimant(ctx, "%s was also restored or recovered, and only one node may start the new cluster: "+
+			"stop this node, run `leasehold repair --config` with its serve.yaml, and start it again")
+		if err != nil {
+			return err
+		}
+	}
 	if begun := n.forming.known(); begun != nil {
 		return n.bootstrap(begun)
 	}
@@ -90,12 +98,19 @@ func (n *Node) admit(ctx context.Context) error {
 }
 
 // listenForCluster returns nil unless a cluster expects this node as its member. A lone initial member has nobody to ask, but leaders and
-// candidates dial a missing member at least every two election timeouts. After such a call, listenForCluster waits until ctx ends.
+// candidates dial a missing member at least every two election timeouts.
 func (n *Node) listenForCluster(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case <-time.After(2 * TimingOf(n.config.ElectionTimeout).Call):
 	}
+	return n.yieldToClaimant(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
+		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`; "+
+		"if that cluster is no longer in use, stop its nodes and restart this one with a new data directory")
+}
+
+// yieldToClaimant returns nil if there is no claimant. Otherwise it reports why, in which %s is the claimant, and waits until ctx ends.
+func (n *Node) yieldToClaimant(ctx context.Context, why string) error {
 	claimant := n.peers.Record().Claimant
 	if claimant == "" {
 		return ctx.Err()
@@ -103,9 +118,7 @@ func (n *Node) listenForCluster(ctx context.Context) error {
 	if err := n.peers.store(); err != nil {
 		return err
 	}
-	reason := fmt.Errorf("the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
-		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`; "+
-		"if that cluster is no longer in use, stop its nodes and restart this one with a new data directory", claimant)
+	reason := fmt.Errorf(why, claimant)
 	n.logger.Error("not bootstrapping a new cluster", "reason", reason)
 	n.readiness.fail(reason)
 	<-ctx.Done()
@@ -235,10 +248,11 @@ func (n *Node) beginLog(members raft.Configuration) error {
 	if err != nil {
 		return err
 	}
-	if err := fsm.Dump(sink, n.config.Seed, n.config.Seed.Revision(), index, term); err != nil {
+	state, revision := firstState(n.config.Seed, time.Now())
+	if err := fsm.Dump(sink, state, revision, index, term); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
-	n.logger.Info("starting from a restored state", "revision", n.config.Seed.Revision(), "objects", Contents(n.config.Seed).Len())
+	n.logger.Info("starting from a restored state", "revision", revision, "objects", Contents(state).Len())
 	return sink.Close()
 }
 

@@ -40,20 +40,28 @@ func IncarnationOf(dir string) (string, error) { return datadir.IncarnationOf(di
 // revision must be higher than any that a client of the former cluster may know. The node must be the initial member that forms the
 // cluster; the other members begin empty. The directory must not exist or be empty, and after an error it is as it was.
 func Restore(dir, id string, initial map[string]string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
+	if err := checkFirstMember(id, initial); err != nil {
+		return err
+	}
+	return datadir.Restore(dir, origin{}.stamp(state, revision), revision, manifest)
+}
+
+func checkFirstMember(id string, initial map[string]string) error {
 	if _, ok := initial[id]; !ok {
 		return fmt.Errorf("node %q is not among the initial members", id)
 	}
 	if lowest := lowestID(initial); id != lowest {
 		return fmt.Errorf("only %s forms the cluster: restore there, and start %s with an empty directory", lowest, id)
 	}
-	return datadir.Restore(dir, renamed(state, revision), revision, manifest)
+	return nil
 }
 
 // Salvage returns the state in the data directory of a node that does not run: its newest snapshot and all entries of its log after that.
 // The last entries may hold changes that no majority ever had. Salvage changes nothing in the directory that the node needs. Errors name
 // the file that is damaged or missing.
 func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
-	return datadir.Salvage(dir, logger)
+	data, err := datadir.Salvage(dir, logger)
+	return data.State, err
 }
 
 type repair = datadir.Repair

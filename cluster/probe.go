@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -38,6 +39,7 @@ func (p *prober) announce(ctx context.Context) {
 				calls.Go(func() { p.callMember(ctx, id) })
 			}
 		}
+		calls.Go(func() { p.findSuccessor(ctx) })
 		p.mu.Lock()
 		for _, rival := range p.rivals {
 			calls.Go(func() { p.callBack(ctx, rival) })
@@ -106,7 +108,10 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	question.Peer, question.Directory = id, incarnation
 	answer, address := p.locate(ctx, id, incarnation, addresses, question)
 	if address == "" {
-		return answer, ""
+		if n.configured(id) {
+			n.peers.noteSuccessor(answer) // only from the likeliest address: a former one may be a drill's by now
+		}
+		return response{}, ""
 	}
 	if incarnation == n.incarnationOf(id) {
 		n.addresses.show(id, answer.Address)
@@ -119,30 +124,48 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	return answer, address
 }
 
-// locate asks at all addresses at once, and returns the first of them at which that incarnation responds.
-func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, question query) (response, string) {
-	n := p.node
-	if n.config.JoinDial == nil || incarnation == "" {
-		return response{}, ""
+// locate returns the first of the addresses at which that incarnation responds. If there is none, it returns "" with the response of
+// any other node at the first address.
+func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, question query) (instead response, _ string) {
+	if incarnation == "" {
+		return instead, ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, TimingOf(n.config.ElectionTimeout).Call)
-	defer cancel()
-	answers := make([]chan response, len(addresses))
-	for i, address := range addresses {
-		answers[i] = make(chan response, 1)
-		go func() {
-			answer, _ := n.ask(ctx, address, question)
-			answers[i] <- answer
-		}()
-	}
-	found, at := response{}, ""
-	for i, address := range addresses {
-		if answer := <-answers[i]; at == "" && answer.ID == id && answer.Incarnation == incarnation {
-			found, at = answer, address
-			cancel()
+	for address, answer := range p.askAll(ctx, addresses, question) {
+		if answer.ID == id && answer.Incarnation == incarnation {
+			return answer, address
+		}
+		if address == addresses[0] {
+			instead = answer
 		}
 	}
-	return found, at
+	return instead, ""
+}
+
+// askAll asks at all addresses at once, and yields them in order, each with its response or the zero value.
+func (p *prober) askAll(ctx context.Context, addresses []string, question query) iter.Seq2[string, response] {
+	n := p.node
+	return func(yield func(string, response) bool) {
+		if n.config.JoinDial == nil {
+			return
+		}
+		var queries sync.WaitGroup
+		defer queries.Wait()
+		ctx, cancel := context.WithTimeout(ctx, TimingOf(n.config.ElectionTimeout).Call)
+		defer cancel()
+		answers := make([]chan response, len(addresses))
+		for i, address := range addresses {
+			answers[i] = make(chan response, 1)
+			queries.Go(func() {
+				answer, _ := n.ask(ctx, address, question)
+				answers[i] <- answer
+			})
+		}
+		for i, address := range addresses {
+			if !yield(address, <-answers[i]) {
+				return
+			}
+		}
+	}
 }
 
 // probedBy handles the probe of a node that has found a conflict, or that expects a member of another cluster here.

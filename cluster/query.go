@@ -99,7 +99,14 @@ type response struct {
 	Voters    []string         `json:"voters,omitempty"`   // see ledVoters
 
 	// Versions up to v0.4.0 do not send the rest.
-	LogEnd lineage.Point `json:"logEnd,omitzero"`
+	LogEnd     lineage.Point `json:"logEnd,omitzero"`
+	Since      uint64        `json:"since,omitempty"` // see trust.Generation
+	Replaces   []string      `json:"replaces,omitempty"`
+	ReplacedBy string        `json:"replacedBy,omitempty"`
+}
+
+func (r response) generation() trust.Generation {
+	return trust.Generation{Cluster: r.Cluster, Since: r.Since, Replaces: r.Replaces}
 }
 
 func (n *Node) newQuery(to purpose) query {
@@ -110,16 +117,20 @@ func (n *Node) newQuery(to purpose) query {
 }
 
 // ask sends one question to the node at address. The answer names its sender, also if the error is a refusal.
-func (n *Node) ask(ctx context.Context, address string, question query) (answer response, err error) {
+func (n *Node) ask(ctx context.Context, address string, question query) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
 	defer cancel()
-	conn, err := n.config.JoinDial(ctx, address)
+	return question.send(ctx, n.config.JoinDial, address)
+}
+
+func (q query) send(ctx context.Context, dial func(context.Context, string) (net.Conn, error), address string) (answer response, err error) {
+	conn, err := dial(ctx, address)
 	if err != nil {
 		return answer, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if err := rpc.WriteHello(conn, encodeJSON(question)); err != nil {
+	if err := rpc.WriteHello(conn, encodeJSON(q)); err != nil {
 		return answer, err
 	}
 	reply, err := rpc.ReadHello(bufio.NewReader(conn))
@@ -199,7 +210,8 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.peers.clusterID(), n.peers.process, n.config.Advertise, n.ledVoters()
 	history := n.fullHistory()
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
-	answer.LogEnd = logEnd(n.core())
+	own := n.peers.generation()
+	answer.LogEnd, answer.Since, answer.Replaces, answer.ReplacedBy = logEnd(n.core()), own.Since, own.Replaces, n.peers.Record().ReplacedBy
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 

@@ -95,11 +95,11 @@ func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error
 			p.diverge(from, "")
 		}
 	case *raft.RequestPreVoteRequest:
-		return cmp.Or(p.DivergedFrom(from), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
+		return cmp.Or(p.Disconnected(from), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
 	case *raft.RequestVoteRequest:
-		return cmp.Or(p.DivergedFrom(from), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
+		return cmp.Or(p.Disconnected(from), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
 	}
-	return p.DivergedFrom(from)
+	return p.Disconnected(from)
 }
 
 // checkCandidate returns an error if a candidate lacks an entry that another member has applied, but this node has not.
@@ -156,7 +156,7 @@ type heldLog struct {
 }
 
 func (t *screenedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if err := t.node.peers.DivergedFrom(string(id)); err != nil {
+	if err := t.node.peers.Disconnected(string(id)); err != nil {
 		return err
 	}
 	incarnation := t.node.peers.LastContact(string(id)).Incarnation
@@ -183,15 +183,22 @@ func (t *screenedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddres
 }
 
 func (t *screenedTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if err := t.node.peers.DivergedFrom(string(id)); err != nil {
+	if err := t.node.peers.Disconnected(string(id)); err != nil {
 		return err
 	}
 	return t.Inner.InstallSnapshot(id, to, req, resp, data)
 }
 
 func (t *screenedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.node.peers.DivergedFrom(string(id)); err != nil {
+	if err := t.node.peers.Disconnected(string(id)); err != nil {
 		return err
 	}
 	return t.Inner.RequestVote(id, to, req, resp)
+}
+
+func (t *screenedTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if err := t.node.peers.Replaced(); err != nil {
+		return err
+	}
+	return t.Inner.RequestPreVote(id, to, req, resp)
 }

@@ -111,6 +111,7 @@ func (n *Node) Summary() Status {
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
 	end := logEnd(r)
+	s.ReplacedBy = n.peers.Record().ReplacedBy
 	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflicts()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {

@@ -19,12 +19,13 @@ import (
 )
 
 // peers applies the rules of package trust to a node: it gathers the facts, acts on the decision and stores what must outlast a restart.
-// This file does so for handshakes, rollback.go for logs, and removed.go for verdicts.
+// This file does so for handshakes, rollback.go for logs, removed.go for verdicts, and succession.go for restored clusters.
 type peers struct {
 	*trust.Peers
 	node    *Node
 	process string // random name of this process
 	stored  []byte // the record in the stable store
+	seed    origin // of Config.Seed
 }
 
 // loadPeers continues from what an earlier run of the node has stored.
@@ -36,7 +37,7 @@ func loadPeers(n *Node, hasData bool) (*peers, error) {
 		record.Cluster = ""
 	}
 	lasts := 2 * TimingOf(n.config.ElectionTimeout).WatchFor
-	return &peers{Peers: trust.NewPeers(record, lasts), node: n, process: rand.Text(), stored: stored}, err
+	return &peers{Peers: trust.NewPeers(record, lasts), node: n, process: rand.Text(), stored: stored, seed: originOf(n.config.Seed)}, err
 }
 
 // store writes the record if it has changed. Only admit and then keep call it.
@@ -144,7 +145,12 @@ func (p *peers) suspend(reason error) {
 }
 
 // suspended returns why this node must reject reads and writes, nil if it may serve.
-func (p *peers) suspended() error { return p.Suspension.Err() }
+func (p *peers) suspended() error {
+	if err := p.Replaced(); err != nil {
+		return refusal{err.Error(), ErrUnavailable}
+	}
+	return p.Suspension.Err()
+}
 
 // explainedBarrier is Barrier with the likely cause of a failure.
 func (n *Node) explainedBarrier(ctx context.Context) error {

@@ -34,9 +34,11 @@ type Manifest struct {
 	Version  string    `json:"version"`           // of the program that wrote it
 	Saved    time.Time `json:"saved"`             // UTC, to the second
 	Node     string    `json:"node"`              // ID of the node whose state it was
-	Cluster  string    `json:"cluster,omitempty"` // the ID of its cluster, "" where that has none yet
+	Cluster  string    `json:"cluster,omitempty"` // the backup ID of its cluster, "" where that has none yet
 	Revision uint64    `json:"revision"`          // of the state
 	Objects  int       `json:"objects"`
+	// Ancestry lists the cluster IDs of its cluster and of those that it has replaced, separated by commas. Versions up to v0.4.0 omit it.
+	Ancestry string `json:"ancestry,omitempty"`
 }
 
 // Write writes a backup of a state. It fills in Revision and Objects of the manifest, and returns the manifest as

@@ -16,7 +16,7 @@ import (
 // and changes nothing. If a process uses the directory, inUse is true, and snapshots and log are not checked.
 func Inspect(dir, id string) (inUse bool, err error) {
 	_, rejoinErr := rejoinOf(dir, id)
-	if err := errors.Join(NotDiffering(dir), rejoinErr); err != nil {
+	if err := errors.Join(notInterrupted(dir), NotDiffering(dir), rejoinErr); err != nil {
 		return false, err
 	}
 	if inUse, err = InUse(dir); inUse || err != nil {

@@ -49,7 +49,7 @@ func Open(ctx context.Context, dir, id string, report func(reason error)) (*Dire
 
 func (d *Directory) read(dir, id string) (err error) {
 	d.Rejoin, err = rejoinOf(dir, id)
-	if err := errors.Join(NotDiffering(dir), err); err != nil {
+	if err := errors.Join(notInterrupted(dir), NotDiffering(dir), err); err != nil {
 		return err
 	}
 	if d.Incarnation, err = incarnation(dir); err != nil {

@@ -87,6 +87,9 @@ func (r *Repair) Owner() string { return r.owner }
 func (r *Repair) Begun() bool { return r.begun != nil }
 
 func (r *Repair) examine(logger hclog.Logger) (err error) {
+	if err := notInterrupted(r.dir); err != nil {
+		return err
+	}
 	r.begun, err = readRejoin(r.dir)
 	if err != nil && !errors.Is(err, raftstore.ErrDamaged) { // a damaged one is written anew
 		return err
@@ -127,18 +130,18 @@ func fault(dir string, logger hclog.Logger) (fault, err error) {
 	if empty, err := raftstore.Empty(dir); empty || err != nil {
 		return nil, err
 	}
-	var last uint64
+	var data Contents
 	err = NotDiffering(dir)
 	if err == nil && durable.Exists(filepath.Join(dir, raftstore.BoltFile)) {
 		_, err = IncarnationOf(dir)
 	}
 	if err == nil {
-		_, last, err = salvageLocked(dir, logger)
+		data, err = salvageLocked(dir, logger)
 	}
 	switch {
 	case err != nil && notDamage(err) == nil:
 		return err, nil
-	case err == nil && last > 0:
+	case err == nil && data.LogEnd.Index > 0:
 		return nil, fmt.Errorf("%s: %w", dir, ErrSound)
 	}
 	return nil, err

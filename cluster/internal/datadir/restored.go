@@ -34,8 +34,11 @@ func Restore(dir string, state *fsm.State, revision uint64, manifest backup.Mani
 			return fmt.Errorf("%s is not empty: it contains %s; restore into a new directory, and give all other members new directories too, or they would continue with their old data", dir, name)
 		}
 	}
-	path := filepath.Join(dir, restoredFile)
-	_, err = backup.Save(path, func(w io.Writer) error {
+	return writeRestored(filepath.Join(dir, restoredFile), state, revision, manifest)
+}
+
+func writeRestored(path string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
+	_, err := backup.Save(path, func(w io.Writer) error {
 		_, err := backup.WriteAt(w, state, revision, manifest)
 		return err
 	})

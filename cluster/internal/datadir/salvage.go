@@ -1,6 +1,8 @@
 package datadir
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,40 +15,52 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Salvage returns the state in the data directory of a node that does not run: its newest snapshot and all entries of its log after that.
+// Contents is what a data directory holds, up to the end of its log.
+type Contents struct {
+	State      *fsm.State
+	LogEnd     lineage.Point // zero if nothing was ever written
+	Cluster    string
+	ReplacedBy string // see trust.Record
+	Servers    []raft.Server
+	Members    map[string]fsm.Member
+	Addresses  map[string]string // the last known of each member
+}
+
+// Salvage returns what is in the data directory of a node that does not run: its newest snapshot and all entries of its log after that.
 // The last entries may hold changes that no majority ever had. Salvage changes nothing in the directory that the node needs. Errors name
 // the file that is damaged or missing.
-func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
+func Salvage(dir string, logger hclog.Logger) (Contents, error) {
 	if _, err := os.Stat(filepath.Join(dir, raftstore.BoltFile)); err != nil {
-		return nil, err
+		return Contents{}, err
 	}
 	unlock, err := lock(dir)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
 		return salvageCopy(dir, logger)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", dir, err)
+		return Contents{}, fmt.Errorf("open %s: %w", dir, err)
 	}
 	defer unlock()
-	state, _, err := salvageLocked(dir, logger)
-	return state, err
+	return salvageLocked(dir, logger)
 }
 
 // salvageCopy is Salvage for a directory that cannot be written, such as a disk that is mounted read-only. It works on a copy, because
 // the stores write even when they are only read. The copy needs room in the directory for temporary files.
-func salvageCopy(dir string, logger hclog.Logger) (*fsm.State, error) {
+func salvageCopy(dir string, logger hclog.Logger) (Contents, error) {
 	unlock, err := lockReadOnly(dir)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", dir, err)
+		return Contents{}, fmt.Errorf("open %s: %w", dir, err)
 	}
 	defer unlock()
 	copied, err := os.MkdirTemp("", "leasehold-salvage-")
 	if err != nil {
-		return nil, err
+		return Contents{}, err
 	}
 	defer os.RemoveAll(copied)
 	copied = filepath.Clean(copied) // as errors name it
@@ -62,68 +76,94 @@ func salvageCopy(dir string, logger hclog.Logger) (*fsm.State, error) {
 			err = copyFile(filepath.Join(copied, name), from)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("copy %s, which cannot be written: %w", dir, err)
+			return Contents{}, fmt.Errorf("copy %s, which cannot be written: %w", dir, err)
 		}
 	}
-	state, _, err := salvageLocked(copied, logger)
+	data, err := salvageLocked(copied, logger)
 	if err != nil {
-		return nil, copyError{strings.ReplaceAll(err.Error(), copied, dir), err}
+		return Contents{}, copyError{strings.ReplaceAll(err.Error(), copied, dir), err}
 	}
-	return state, nil
+	return data, nil
 }
 
-// salvageLocked is Salvage for a directory that this process has locked. last is the index at which the log or the
-// newest snapshot ends, whichever is higher: 0 if nothing was ever written.
-func salvageLocked(dir string, logger hclog.Logger) (state *fsm.State, last uint64, err error) {
+// salvageLocked is Salvage for a directory that this process has locked.
+func salvageLocked(dir string, logger hclog.Logger) (data Contents, err error) {
 	var fatal error
 	s, err := raftstore.OpenUnmigrated(dir, func(err error) { fatal = err }, logger)
 	if err != nil {
-		return nil, 0, err
+		return data, err
 	}
 	done := make(chan struct{})
 	go func() { // a store that fails ends the goroutine that called it
 		defer close(done)
-		state, last, err = salvage(s)
+		defer func() {
+			if cause := recover(); cause != nil { // an entry that this version cannot apply must not prevent a restore
+				err = fmt.Errorf("%s: %v", dir, cause)
+			}
+		}()
+		err = data.read(s)
 	}()
 	<-done
-	return state, last, errors.Join(fatal, err, s.Close())
+	return data, errors.Join(fatal, err, s.Close())
 }
 
-func salvage(s *raftstore.Stores) (*fsm.State, uint64, error) {
+func (c *Contents) read(s *raftstore.Stores) error {
 	machine := fsm.New(fsm.Options{})
+	if err := c.replay(s, machine); err != nil {
+		return err
+	}
+	c.State, c.Cluster, c.Members, c.Addresses = machine.State(), lineage.Cluster(machine), machine.Members(), make(map[string]string)
+	for id, member := range c.Members {
+		c.Addresses[id] = member.Address
+	}
+	var peers trust.Record
+	for key, into := range map[string]any{raftstore.KeyAddresses: &c.Addresses, raftstore.KeyPeers: &peers} {
+		if stored, err := s.Stable.Get([]byte(key)); err == nil { // the state is complete without them
+			_ = json.Unmarshal(stored, into)
+		}
+	}
+	c.Cluster, c.ReplacedBy = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy
+	return nil
+}
+
+// replay applies the newest snapshot and the log after it, and sets LogEnd and Servers.
+func (c *Contents) replay(s *raftstore.Stores, machine *fsm.Machine) error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
-	next := uint64(1)
 	if len(snapshots) > 0 {
 		meta, data, err := s.Snapshots.Open(snapshots[0].ID)
 		if err != nil {
-			return nil, 0, err
+			return err
 		}
 		err = machine.Restore(data)
 		if err := errors.Join(err, data.Close()); err != nil {
-			return nil, 0, fmt.Errorf("snapshot %s: %w", meta.ID, err)
+			return fmt.Errorf("snapshot %s: %w", meta.ID, err)
 		}
+		c.LogEnd, c.Servers = lineage.Point{Index: meta.Index, Term: meta.Term}, meta.Configuration.Servers
 		if conflicts, err := conflictsWith(meta, s.Log); conflicts || err != nil {
-			return machine.State(), meta.Index, err
+			return err
 		}
-		next = meta.Index + 1
 	}
 	last, err := s.Log.LastIndex()
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
-	for ; next <= last; next++ {
+	for next := c.LogEnd.Index + 1; next <= last; next++ {
 		var entry raft.Log
 		if err := s.Log.GetLog(next, &entry); err != nil {
-			return nil, 0, fmt.Errorf("entry %d of the log: %w", next, err)
+			return fmt.Errorf("entry %d of the log: %w", next, err)
 		}
-		if entry.Type == raft.LogCommand {
+		switch entry.Type {
+		case raft.LogCommand:
 			machine.ApplyBatch([]*raft.Log{&entry})
+		case raft.LogConfiguration:
+			c.Servers = raft.DecodeConfiguration(entry.Data).Servers
 		}
+		c.LogEnd = lineage.Point{Index: next, Term: entry.Term}
 	}
-	return machine.State(), next - 1, nil
+	return nil
 }
 
 // conflictsWith reports whether the entries after a snapshot cannot follow it. A former leader keeps its own there, after it has

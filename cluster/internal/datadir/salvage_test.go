@@ -51,8 +51,8 @@ func TestSalvageLeavesOutEntriesThatConflictWithTheSnapshot(t *testing.T) {
 	require.NoError(t, snapshot.Persist(sink))
 	require.NoError(t, stores.Close())
 
-	state, err := Salvage(dir, hclog.NewNullLogger())
+	data, err := Salvage(dir, hclog.NewNullLogger())
 	require.NoError(t, err)
-	object := state.Get(key)
+	object := data.State.Get(key)
 	require.Equal(t, "acknowledged", string(object.Data))
 }

@@ -101,13 +101,13 @@ func TestWhatCannotBeWrittenIsSalvaged(t *testing.T) {
 	if name != "" {
 		require.ErrorIs(t, os.WriteFile(filepath.Join(dir, "any"), nil, 0o600), os.ErrPermission)
 		t.Setenv("TMPDIR", os.Getenv("STEP_DIR")+"/../tmp")
-		state, err := Salvage(dir, hclog.NewNullLogger())
+		data, err := Salvage(dir, hclog.NewNullLogger())
 		if name == "damaged" {
 			require.ErrorIs(t, err, raftstore.ErrDamaged)
 			require.ErrorContains(t, err, dir)
 		} else {
 			require.NoError(t, err)
-			require.EqualValues(t, 7000, state.Revision())
+			require.EqualValues(t, 7000, data.State.Revision())
 		}
 		left, err := os.ReadDir(os.TempDir())
 		require.NoError(t, err)

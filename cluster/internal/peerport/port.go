@@ -35,7 +35,7 @@ type Config struct {
 	Certificate func() *tls.Certificate
 	// Roots are the peers' own certificate authority, not that of the API.
 	Roots func() *x509.CertPool
-	// Listener is the peer port.
+	// Listener is the peer port. A Port that is only for DialJoin needs none, nor the functions from Resolve on.
 	Listener net.Listener
 	// Dial opens a connection to host:port; nil is TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -93,7 +93,9 @@ func Listen(config Config) *Port {
 		ctx:       ctx,
 		cancel:    cancel,
 	}
-	p.running.Go(p.listen)
+	if config.Listener != nil {
+		p.running.Go(p.listen)
+	}
 	return p
 }
 
@@ -114,7 +116,9 @@ func (p *Port) Close() error {
 		p.ending.Lock()
 		p.cancel()
 		p.ending.Unlock()
-		err = p.config.Listener.Close()
+		if p.config.Listener != nil {
+			err = p.config.Listener.Close()
+		}
 		p.running.Wait()
 	})
 	return err

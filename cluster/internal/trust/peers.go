@@ -2,6 +2,7 @@ package trust
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -15,8 +16,9 @@ type Peers struct {
 	Suspension Condition // why this node rejects reads and writes
 	Obstacle   Condition // what may explain that it has no leader
 
-	lasts   time.Duration
-	changed chan struct{} // capacity 1
+	lasts    time.Duration
+	changed  chan struct{} // capacity 1
+	replaced atomic.Bool   // record.ReplacedBy is set; every request reads it
 
 	mu       sync.Mutex // guards what follows
 	record   Record
@@ -26,8 +28,10 @@ type Peers struct {
 // Record is the part of Peers that outlasts a restart.
 type Record struct {
 	Cluster  string            `json:"cluster,omitempty"`  // this node's cluster ID
-	Claimant string            `json:"claimant,omitempty"` // the node whose Claim led to NeverBootstrap
+	Claimant string            `json:"claimant,omitempty"` // the node whose Claim led to NeverBootstrap, or to which this one had to Yield
 	Diverged map[string]string `json:"diverged,omitempty"` // incarnations by ID; the evidence goes when logs are compacted
+
+	ReplacedBy string `json:"replacedBy,omitempty"` // ID of the cluster that Succeeds this node's; never cleared
 }
 
 // Contact is the last contact with a member's process.
@@ -44,10 +48,12 @@ func NewPeers(stored Record, lasts time.Duration) *Peers {
 	if stored.Diverged == nil {
 		stored.Diverged = make(map[string]string)
 	}
-	return &Peers{
+	p := &Peers{
 		Suspension: Condition{lasts: lasts}, Obstacle: Condition{lasts: lasts},
 		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact),
 	}
+	p.replaced.Store(stored.ReplacedBy != "")
+	return p
 }
 
 // Record returns a copy of what the node must store.
@@ -78,6 +84,27 @@ func (p *Peers) ClaimedBy(id string) {
 	defer p.mu.Unlock()
 	p.record.Claimant = cmp.Or(p.record.Claimant, id)
 }
+
+// ReplaceBy records the successor of this node's cluster, and reports whether it is the first.
+func (p *Peers) ReplaceBy(cluster string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record.ReplacedBy = cmp.Or(p.record.ReplacedBy, cluster)
+	p.signal()
+	return !p.replaced.Swap(true)
+}
+
+// Replaced returns an error after ReplaceBy. The node must then neither serve, nor help its former members to a quorum.
+func (p *Peers) Replaced() error {
+	if !p.replaced.Load() {
+		return nil
+	}
+	return fmt.Errorf("this node's cluster was replaced by cluster %s in a recovery or restore: "+
+		"stop this node; to add it to that cluster, run `leasehold repair --config` with its serve.yaml and start it again", p.Record().ReplacedBy)
+}
+
+// Disconnected returns an error if this node must exchange no Raft traffic with a peer.
+func (p *Peers) Disconnected(id string) error { return cmp.Or(p.Replaced(), p.DivergedFrom(id)) }
 
 // Meet records a contact. A conflict ends if the member has another data directory now.
 func (p *Peers) Meet(id string, contact Contact) {

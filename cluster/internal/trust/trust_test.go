@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,5 +124,54 @@ func TestACandidateThatIsBehindMeansARollbackOnlyIfTheVotersLostTheEntry(t *test
 		"a non-voter, and a majority lacks":  {map[string]Contact{"a": lacks, "b": lacks, "spare": holder}, errDiverged},
 	} {
 		assert.ErrorIs(t, CheckCandidate(old, c.recent, []string{"a", "b", "c"}), c.want, name)
+	}
+}
+
+func TestWhichClusterSucceedsWhich(t *testing.T) {
+	first := Generation{Cluster: "first"}
+	second := Generation{Cluster: "second", Since: 20, Replaces: Ancestry(first)}
+	third := Generation{Cluster: "third", Since: 10, Replaces: Ancestry(second)}
+	sibling := Generation{Cluster: "sibling", Since: 30, Replaces: Ancestry(first)}
+	for name, c := range map[string]struct {
+		newer, older Generation
+		want         bool
+	}{
+		"it names the other":     {second, first, true},
+		"two generations later":  {third, first, true},
+		"with a lower revision":  {third, second, true},
+		"the later sibling":      {sibling, second, true},
+		"itself":                 {second, Generation{Cluster: "second", Replaces: second.Replaces}, false},
+		"not formed yet":         {Generation{Replaces: second.Replaces}, first, false},
+		"a restore of no origin": {Generation{Cluster: "drill", Since: 40}, second, false},
+		"another family":         {Generation{Cluster: "x", Since: 40, Replaces: []string{"y"}}, second, false},
+	} {
+		assert.Equal(t, c.want, c.newer.Succeeds(c.older), name)
+		assert.False(t, c.older.Succeeds(c.newer), name)
+	}
+}
+
+func TestAncestryKeepsTheLatestClusters(t *testing.T) {
+	var g Generation
+	for i := range 100 {
+		g = Generation{Cluster: fmt.Sprint(i), Replaces: Ancestry(g, g)}
+	}
+	assert.Len(t, g.Replaces, maxReplaces)
+	assert.Equal(t, []string{"98", "97"}, g.Replaces[:2])
+}
+
+func TestOfSeveralRestoredNodesOnlyOneProceeds(t *testing.T) {
+	own := Generation{Replaces: []string{"second", "first"}}
+	for name, c := range map[string]struct {
+		id    string
+		other Generation
+		want  Precedence
+	}{
+		"no response":            {"", Generation{}, Proceed},
+		"the replaced cluster":   {"a", Generation{Cluster: "second", Since: 5, Replaces: []string{"first"}}, Proceed},
+		"a sibling has begun":    {"c", Generation{Since: 9, Replaces: []string{"first"}}, Yield},
+		"a lower ID is waiting":  {"a", own, Yield},
+		"a higher ID is waiting": {"c", own, Wait},
+	} {
+		assert.Equal(t, c.want, own.Precedence("b", c.id, c.other), name)
 	}
 }

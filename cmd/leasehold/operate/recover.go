@@ -1,16 +1,22 @@
 package operate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
@@ -22,54 +28,171 @@ const whichRecoveryHelp = `Choose the command by what was lost:
   a majority; one data directory is intact   leasehold recover
   all data, or the data is wrong             leasehold snapshot restore`
 
+// replacementHelp is part of the help of recover and snapshot restore.
+const replacementHelp = `The old data is moved to replaced-TIME/ in the data directory. If the command is interrupted, run it again. Proxies and clients
+need no change, and fencing tokens keep rising if this host's clock is correct. Old nodes stop serving when they reach this one.
+
+Then return to three voters: run "leasehold repair --config" on each old host that still works, and replace the others with
+"leasehold init --join HOST --replace ID".`
+
 // RecoverCommand returns the command recover, for a cluster that has lost a majority of its members.
 func RecoverCommand() *cobra.Command {
 	var f restoreFlags
 	var from string
 	var lost bool
 	command := &cobra.Command{
-		Use:   "recover --from DIR --to DIR --id ID --initial-cluster MEMBERS",
+		Use:   "recover --config FILE",
 		Short: "Recover from a lost quorum with one node's data",
-		Long: `Create a new cluster from the data directory of one surviving node, after a majority of the members is permanently lost. If you can
-bring a majority back, do that instead: nothing is lost then.
+		Long: `Create a new cluster from the data of one surviving node, after a majority of the members is lost. Writes that only the lost
+members had are lost, and writes that were never acknowledged may appear. If you can bring a majority back, do that instead.
 
 ` + whichRecoveryHelp + `
 
-To recover:
+To recover, on the survivor that "leasehold status" names:
 
-  1. If several nodes survive, choose the one with the highest APPLIED
-     index in "leasehold status".
-  2. Stop all nodes permanently. If old members keep running, there will
-     be two clusters, and a Lease can have two holders.
-  3. Run this command once, with --the-others-are-lost. It only reads
-     --from. --id is the lowest ID of the new cluster, whichever node the
-     data is from.
-  4. Start that member with the directory --to, and the others with empty
-     data directories. Give all the same --initial-cluster.
+  1. Stop the node. Leave other survivors running: the command refuses if
+     they have a newer log or can form a quorum.
+  2. Run this command with the node's serve.yaml.
+  3. Start the node. It serves as a cluster of one.
 
-Writes that only the lost members had are lost, even if they were acknowledged. Writes that were never acknowledged may appear. Open
-watches expire, so informers list again.`,
-		Example: `  # Create a new cluster of three from the old data directory of this host
-  leasehold recover --from /var/lib/leasehold.old --to /var/lib/leasehold \
-    --id n1 --initial-cluster n1=host1:7543,n2=host2:7543,n3=host3:7543 \
-    --the-others-are-lost`,
+` + replacementHelp + `
+
+Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. This form only reads --from, and asks
+no other node. Start the other members with empty data directories, and give all the same --initial-cluster.`,
+		Example: `  # Make this host's stopped node a new cluster
+  leasehold recover --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !lost {
+			recovery, err := f.recovery(cmd)
+			if err != nil {
+				return err
+			}
+			if !recovery.InPlace && !lost {
 				return errors.New("nothing was done: add --the-others-are-lost to confirm that the quorum cannot be restored and that no old member is running")
 			}
 			former := process.Borrow(from)
 			defer giveBack(former, cmd)
-			state, err := cluster.Salvage(from, hclog.NewNullLogger())
-			if err != nil {
-				return fmt.Errorf("--from: %w", err)
-			}
-			return f.restore(cmd, state, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: f.id}, former)
+			defer giveBack(cmp.Or(process.Borrow(recovery.Node.Dir), former.Beside(recovery.Node.Dir, "")), cmd)
+			result, err := recovery.FromData(cmd.Context(), from, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: recovery.Node.ID})
+			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped")
-	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "confirm that no quorum can be restored and that no old member still runs")
-	_ = command.MarkFlagRequired("from") // fails for a flag that is not there
+	command.Flags().StringVar(&from, "from", "", "without --config: data directory of the surviving node, which must be stopped")
+	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
+	configOr(command, &f.config, "from", "to", "id", "initial-cluster")
 	return command
+}
+
+func snapshotRestoreCommand() *cobra.Command {
+	var f restoreFlags
+	command := &cobra.Command{
+		Use:   "restore FILE --config FILE",
+		Short: "Restore a backup as a new cluster",
+		Long: `Restore the backup in FILE, or on standard input if FILE is "-", as a new cluster. Writes after the backup are lost.
+
+` + whichRecoveryHelp + `
+
+To restore:
+
+  1. Stop all nodes.
+  2. On one host, run this command with the node's serve.yaml.
+  3. Start that node. It serves as a cluster of one.
+
+` + replacementHelp + `
+
+The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
+those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
+
+Without a configuration file, use --data-dir, --id and --initial-cluster. This form asks no other node, and stops none. Start the other
+members with empty data directories, and give all the same --initial-cluster.`,
+		Example: `  # Restore a backup on this host's stopped node
+  leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			manifest, state, err := readBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if manifest.Node == sealNode {
+				return fmt.Errorf("%s was saved by `leasehold move seal` and is not a backup of a Leasehold cluster: use it with `leasehold move unseal`", args[0])
+			}
+			recovery, err := f.recovery(cmd)
+			if err != nil {
+				return err
+			}
+			defer giveBack(process.Borrow(recovery.Node.Dir), cmd)
+			result, err := recovery.FromBackup(cmd.Context(), state, manifest)
+			return reportRecovery(cmd, recovery, result, err)
+		},
+	}
+	f.add(command, "data-dir")
+	configOr(command, &f.config, "data-dir", "id", "initial-cluster")
+	return command
+}
+
+// restoreFlags describe a new cluster and the data directory of its first node.
+type restoreFlags struct {
+	config, dir, id string
+	initial         map[string]string
+	bump            uint64
+	force           bool
+}
+
+func (f *restoreFlags) add(command *cobra.Command, dir string) {
+	flags := command.Flags()
+	flags.StringVar(&f.dir, dir, "", "without --config: data directory to prepare, which must be new or empty")
+	flags.StringVar(&f.id, "id", "", "without --config: ID of this node, which must be the lowest in --initial-cluster")
+	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
+	flags.Uint64Var(&f.bump, "revision-bump", 0, "begin at the data's revision plus this amount (default: begin at the Unix time in microseconds)")
+	flags.BoolVar(&f.force, "force", false, "with --config: continue even if other nodes have a leader or newer data, which is then lost")
+}
+
+func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err error) {
+	r = cluster.Recovery{InPlace: f.config != "", Force: f.force, RevisionBump: f.bump}
+	if f.bump == 0 && cmd.Flags().Changed("revision-bump") {
+		return r, errors.New("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
+	}
+	if r.InPlace {
+		r.Node, err = stoppedNode(cmd, f.config)
+		return r, err
+	}
+	if err := admin.CheckMembers(f.initial); err != nil {
+		return r, fmt.Errorf("--initial-cluster: %w", err)
+	}
+	if _, member := f.initial[f.id]; member {
+		if lowest := slices.Min(slices.Collect(maps.Keys(f.initial))); lowest != f.id {
+			return r, fmt.Errorf("--id: must be %s, the lowest ID in --initial-cluster; the other members start with empty data directories. "+
+				"If %[1]s was removed or replaced, list the current members instead, here and in every serve.yaml", lowest)
+		}
+	}
+	r.Node.Config = cluster.Config{ID: f.id, Dir: f.dir, Initial: f.initial, Logger: hclog.NewNullLogger()}
+	return r, nil
+}
+
+// reportRecovery prints the result and the next steps, or returns the error.
+func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.RecoveryResult, err error) error {
+	if errors.Is(err, cluster.ErrRefused) {
+		return fmt.Errorf("nothing was done: %w (--force overrides this)", err)
+	}
+	if err != nil {
+		return err
+	}
+	out, dir, id, orLater := cmd.OutOrStdout(), printable.Line(r.Node.Dir), printable.Line(r.Node.ID), ""
+	if r.RevisionBump == 0 {
+		orLater = " or later"
+	}
+	fmt.Fprintf(out, "prepared %s: %d objects; the new cluster begins at revision %d%s\n", dir, result.Objects, result.Revision, orLater)
+	if result.Kept != "" {
+		fmt.Fprintf(out, "moved the old data to %s\n", printable.Line(result.Kept))
+	}
+	for _, note := range result.Notes {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", printable.Line(note))
+	}
+	if r.InPlace {
+		fmt.Fprintf(out, "now start %s as usual: it serves alone until you repair or replace the other nodes\n", id)
+	} else {
+		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n", id, dir)
+	}
+	return nil
 }

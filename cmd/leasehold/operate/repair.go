@@ -25,18 +25,18 @@ import (
 // cluster must remove it before it may join again as a new member. The order of the steps in run ensures that, and each step can be
 // repeated.
 type repairing struct {
-	ask      asking
-	dir, id  string
-	join     []string // from --join; nil: use the addresses that the cluster reports
-	dataLost bool
-	out      io.Writer
+	ask             asking
+	config, dir, id string
+	join            []string // from --join; nil: use the addresses that the cluster reports
+	dataLost        bool
+	out             io.Writer
 }
 
 // RepairCommand returns the command repair, for a node whose data are damaged or lost.
 func RepairCommand() *cobra.Command {
 	var r repairing
 	command := r.ask.command(&cobra.Command{
-		Use:   "repair --data-dir DIR --id ID",
+		Use:   "repair (--config FILE | --data-dir DIR --id ID)",
 		Short: "Repair a node whose data is corrupt or lost",
 		Long: `Repair a node whose data is corrupt or lost, so that it gets a new copy from the other members. The node keeps its ID, flags and
 certificates. No backup is needed.
@@ -53,17 +53,31 @@ To repair a node:
 
 The command removes the member from the cluster, moves the old files to damaged-TIME/ in the data directory, and marks the node to rejoin
 at its next start. It deletes nothing. It changes nothing if the data is intact, or if the other members have no quorum without this one.
-If it fails, run it again.`,
+If it fails, run it again.
+
+After a recovery or a restore, the command also adds an old node to the new cluster. That needs --config but no kubeconfig, and the old
+files go to replaced-TIME/.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
 
   # Repair n3 after its disk was replaced with an empty one
   leasehold repair --data-dir /var/lib/leasehold --id n3 --data-is-lost \
-    --kubeconfig admin.kubeconfig`,
+    --kubeconfig admin.kubeconfig
+
+  # Add this host's node to the cluster that has replaced its own
+  leasehold repair --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, _ []string) error {
 		r.out = cmd.OutOrStdout()
+		for _, at := range r.join {
+			if err := admin.CheckAddress(at); err != nil {
+				return fmt.Errorf("--join: %w", err)
+			}
+		}
+		if r.config != "" {
+			return r.runWithConfig(cmd)
+		}
 		defer giveBack(process.Borrow(r.dir), cmd)
 		return r.run(cmd.Context())
 	})
@@ -73,18 +87,36 @@ If it fails, run it again.`,
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
 	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
-	for _, name := range []string{"data-dir", "id"} {
-		_ = command.MarkFlagRequired(name) // fails for a flag that is not there
-	}
+	configOr(command, &r.config, "data-dir", "id")
 	return command
 }
 
-func (r *repairing) run(ctx context.Context) error {
-	for _, at := range r.join {
-		if err := admin.CheckAddress(at); err != nil {
-			return fmt.Errorf("--join: %w", err)
-		}
+// runWithConfig first looks for a cluster that has replaced the node's own, and therefore has no member to remove.
+func (r *repairing) runWithConfig(cmd *cobra.Command) error {
+	node, err := stoppedNode(cmd, r.config)
+	if err != nil {
+		return err
 	}
+	r.dir, r.id, node.Join = node.Dir, node.ID, append(node.Join, r.join...)
+	defer giveBack(process.Borrow(r.dir), cmd)
+	kept, err := cluster.Recovery{Node: node}.Rejoin(cmd.Context(), r.dataLost)
+	if errors.Is(err, cluster.ErrRefused) {
+		if failed := r.run(cmd.Context()); failed != nil {
+			return fmt.Errorf("%w\nalso %v; if there is one, wait until it is ready, or give its peer address with --join", failed, err)
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if kept != "" {
+		r.say("moved the old data to %s", kept)
+	}
+	r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
+	return nil
+}
+
+func (r *repairing) run(ctx context.Context) error {
 	held, err := cluster.BeginRepair(r.dir, r.id, hclog.NewNullLogger())
 	if errors.Is(err, cluster.ErrSound) {
 		return fmt.Errorf("nothing was done: --data-dir: %w; %s", err, r.ofSound(ctx))

@@ -1,20 +1,14 @@
 package operate
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
-	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
@@ -143,103 +137,4 @@ func (i inventory) print(out io.Writer, state *fsm.State) error {
 		}
 	}
 	return table.Flush()
-}
-
-// restoreFlags describe a new cluster and the data directory of its first node.
-type restoreFlags struct {
-	dir, id string
-	initial map[string]string
-	bump    uint64
-}
-
-func (f *restoreFlags) add(command *cobra.Command, dir string) {
-	flags := command.Flags()
-	flags.StringVar(&f.dir, dir, "", "data directory to prepare, which must be new or empty")
-	flags.StringVar(&f.id, "id", "", "ID of this node, which must be the lowest in --initial-cluster")
-	setting.Pairs(flags, &f.initial, "initial-cluster", "all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
-	flags.Uint64Var(&f.bump, "revision-bump", admin.RevisionBump, "amount added to the revision, so that the new cluster reuses no revision that a client has seen")
-	for _, name := range []string{dir, "id", "initial-cluster"} {
-		_ = command.MarkFlagRequired(name) // fails for a flag that is not there
-	}
-}
-
-// giveBack only warns, because the command's work is done: root in a container may lack the right to give files away.
-func giveBack(borrowed *process.Borrowed, cmd *cobra.Command) {
-	if err := borrowed.GiveBack(); err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s\n", printable.Lines(err.Error()))
-	}
-}
-
-// restore prepares the directory and prints the next steps. A new directory gets the owner of former, which may be nil.
-func (f *restoreFlags) restore(cmd *cobra.Command, state *fsm.State, manifest backup.Manifest, former *process.Borrowed) error {
-	if err := admin.CheckMembers(f.initial); err != nil {
-		return fmt.Errorf("--initial-cluster: %w", err)
-	}
-	if _, member := f.initial[f.id]; member {
-		if lowest := slices.Min(slices.Collect(maps.Keys(f.initial))); lowest != f.id {
-			return fmt.Errorf("--id: must be %s, the lowest ID in --initial-cluster; the other members start with empty data directories. "+
-				"If %[1]s was removed or replaced, list the current members instead, here and in every serve.yaml", lowest)
-		}
-	}
-	if f.bump == 0 {
-		return fmt.Errorf("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
-	}
-	revision := state.Revision() + f.bump
-	if revision > 1<<62 || revision < f.bump {
-		return fmt.Errorf("--revision-bump: %d is too large", f.bump)
-	}
-	defer giveBack(cmp.Or(process.Borrow(f.dir), former.Beside(f.dir, "")), cmd)
-	if err := cluster.Restore(f.dir, f.id, f.initial, state, revision, manifest); err != nil {
-		return err
-	}
-	out := cmd.OutOrStdout()
-	dir, id := printable.Line(f.dir), printable.Line(f.id)
-	fmt.Fprintf(out, "prepared %s: %d objects; the new cluster begins at revision %d\n", dir, cluster.Contents(state).Len(), revision)
-	fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n", id, dir)
-	return nil
-}
-
-func snapshotRestoreCommand() *cobra.Command {
-	var f restoreFlags
-	command := &cobra.Command{
-		Use:   "restore FILE --data-dir DIR --id ID --initial-cluster MEMBERS",
-		Short: "Restore a backup as a new cluster",
-		Long: `Restore the backup in FILE, or on standard input if FILE is "-", as a new cluster. Writes after the backup are lost.
-
-` + whichRecoveryHelp + `
-
-To restore:
-
-  1. Stop all nodes of the old cluster permanently, and move the contents
-     of their data directories away.
-  2. In every serve.yaml, set initial-cluster to all members of the new
-     cluster, with their peer ports. Update it if you have ever added or
-     replaced a node: pki/cluster.yaml lists the current ones, and a peer
-     port is the API port plus 100.
-  3. Run this command once, on the host of the member with the lowest ID,
-     as the user that runs the server, with the values in its serve.yaml.
-  4. Start all members. The others start with empty data directories, and
-     receive the data from the first.
-
-To restore on new hosts, replace step 2: run "leasehold init" in a new directory and unpack its bundles. Clients then need new kubeconfigs.
-
-The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
-those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.`,
-		Example: `  # Restore a backup on host1, the first of three nodes
-  leasehold snapshot restore leases.backup --data-dir /var/lib/leasehold \
-    --id n1 --initial-cluster n1=host1:7543,n2=host2:7543,n3=host3:7543`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			manifest, state, err := readBackup(cmd, args[0])
-			if err != nil {
-				return err
-			}
-			if manifest.Node == sealNode {
-				return fmt.Errorf("%s was saved by `leasehold move seal` and is not a backup of a Leasehold cluster: use it with `leasehold move unseal`", args[0])
-			}
-			return f.restore(cmd, state, manifest, nil)
-		},
-	}
-	f.add(command, "data-dir")
-	return command
 }

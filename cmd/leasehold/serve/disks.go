@@ -14,11 +14,11 @@ import (
 // The tasks in this file may hang on a mount, so a node that stops waits for them only for a while.
 
 // startBackups saves backups until stop is called, if --backup-dir is given. It returns their metrics.
-func startBackups(ctx context.Context, store backups.Store, identify backups.Identify, config *Config, logger hclog.Logger) (collectors []prometheus.Collector, stop func()) {
+func startBackups(ctx context.Context, store backups.Store, identify backups.Identify, ancestry func() string, config *Config, logger hclog.Logger) (collectors []prometheus.Collector, stop func()) {
 	if config.BackupDir == "" {
 		return nil, func() {}
 	}
-	schedule := backups.Config{Node: config.ID, Dir: config.BackupDir, Interval: config.BackupInterval, Retain: config.BackupRetain}
+	schedule := backups.Config{Node: config.ID, Dir: config.BackupDir, Interval: config.BackupInterval, Retain: config.BackupRetain, Ancestry: ancestry}
 	b := backups.New(store, identify, schedule, logger.Named("backups"))
 	return b.Collectors(), process.StopWithin(process.Background(ctx, b.Run), config.ShutdownGrace, "save a backup", logger)
 }

@@ -27,7 +27,7 @@ func TestABackupThatHangsDoesNotKeepTheProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		config := &Config{BackupDir: t.TempDir(), BackupInterval: time.Hour, BackupRetain: 1, ShutdownGrace: 20 * time.Second}
 		var told strings.Builder
-		_, stop := startBackups(t.Context(), hangingStore{fsm.New(fsm.Options{}), t.Context().Done()}, nil, config, process.NewLogger(&told, "info", "text"))
+		_, stop := startBackups(t.Context(), hangingStore{fsm.New(fsm.Options{}), t.Context().Done()}, nil, nil, config, process.NewLogger(&told, "info", "text"))
 		synctest.Wait()
 		start := time.Now()
 		stop()

@@ -196,7 +196,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	// the transfer of its leadership. No return may come before the node itself is added, or it would stay open.
 	parts.add("comparison with other members", self.begin(ctx, node))
 	parts.addWithin(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, self.members, logger))
-	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, &config, logger)
+	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
 	parts.add("backups", stopBackups)
 	if config.mayBootstrap() {
 		parts.addWithin(process.ReadGrace, "bootstrap marker", process.Background(ctx, func(ctx context.Context) { markBootstrap(ctx, &config, node, logger) }))
@@ -277,7 +277,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		admin.StatusPath:   {Method: http.MethodGet, Answer: self.tell},
 		admin.MovePath:     admin.Move(self.mover.Load()),
 		admin.TransferPath: {Method: http.MethodPost, Answer: admin.TransferLeader(node)},
-		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID)},
+		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID, node.Ancestry)},
 	}
 	admin.AddMemberPaths(extra, node)
 	connections, _, err := connectionLimits(config)

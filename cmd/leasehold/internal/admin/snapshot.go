@@ -23,7 +23,7 @@ const SnapshotPath = "/leasehold/v1/snapshot"
 const streamsAtOnce = 2
 
 // StreamSnapshot streams the state of a node's store. Writers do not wait for it.
-func StreamSnapshot(node httpapi.Store, id string) func(*http.Request) (func(io.Writer) error, error) {
+func StreamSnapshot(node httpapi.Store, id string, ancestry func() string) func(*http.Request) (func(io.Writer) error, error) {
 	var under atomic.Int32
 	return func(r *http.Request) (func(io.Writer) error, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), Timeout) // without a quorum only this ends the barrier
@@ -35,7 +35,7 @@ func StreamSnapshot(node httpapi.Store, id string) func(*http.Request) (func(io.
 		return func(w io.Writer) error {
 			defer under.Add(-1)
 			_, err := backup.Write(w, cluster.Contents(state), backup.Manifest{
-				Version: version.Number, Saved: time.Now(), Node: id, Cluster: cluster.ClusterIDOf(state).Name,
+				Version: version.Number, Saved: time.Now(), Node: id, Cluster: cluster.ClusterIDOf(state).Name, Ancestry: ancestry(),
 			})
 			return err
 		}, enter(&under)

@@ -22,7 +22,7 @@ func (alone) Barrier(ctx context.Context) error {
 
 func TestABackupWithoutAQuorumIsRefusedAndDoesNotHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, err := StreamSnapshot(alone{}, "n1")(httptest.NewRequest("GET", SnapshotPath, nil))
+		_, err := StreamSnapshot(alone{}, "n1", nil)(httptest.NewRequest("GET", SnapshotPath, nil))
 		assert.ErrorIs(t, err, cluster.ErrUnavailable)
 	})
 }

@@ -40,7 +40,8 @@ type Config struct {
 	Node     string // the node's ID
 	Dir      string
 	Interval time.Duration
-	Retain   int // how many are kept
+	Retain   int           // how many are kept
+	Ancestry func() string // for the manifest; may be nil
 }
 
 // Schedule saves the backups of one node.
@@ -169,8 +170,12 @@ func (b *Schedule) save(now time.Time) error {
 	}
 	state = cluster.Contents(state)
 	name := fileName(b.config.Node, now, state.Revision(), b.cluster)
+	manifest := backup.Manifest{Version: version.Number, Saved: now, Node: b.config.Node, Cluster: b.cluster.Name}
+	if b.config.Ancestry != nil {
+		manifest.Ancestry = b.config.Ancestry()
+	}
 	manifest, err := backup.Save(filepath.Join(b.config.Dir, name), func(w io.Writer) error {
-		_, err := backup.Write(w, state, backup.Manifest{Version: version.Number, Saved: now, Node: b.config.Node, Cluster: b.cluster.Name})
+		_, err := backup.Write(w, state, manifest)
 		return err
 	})
 	if err != nil {

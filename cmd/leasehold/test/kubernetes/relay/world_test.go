@@ -142,7 +142,7 @@ func (w *world) serve(number int) {
 	require.NoError(w.t, err)
 	n.api, err = httpapi.New(httpapi.Config{Authenticator: auth.New(tokens, false), Extra: map[string]httpapi.Extra{
 		admin.MovePath:     admin.Move(n.mover),
-		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(n.Node, "node")},
+		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(n.Node, "node", n.Node.Ancestry)},
 	}}, n.Node)
 	require.NoError(w.t, err)
 	listener, err := net.Listen("tcp", w.ports[number-1])

@@ -1,0 +1,64 @@
+package trust
+
+import "slices"
+
+// Generation places a cluster in a series of restores and recoveries.
+type Generation struct {
+	Cluster  string   // its cluster ID; "" until it has formed
+	Since    uint64   // the revision at which it began with another cluster's state; 0 if it began empty, or has not begun
+	Replaces []string // IDs of the clusters that it was created to replace, the latest first
+}
+
+// maxReplaces bounds Generation.Replaces, which travels in every probe.
+const maxReplaces = 32
+
+// Ancestry returns the Replaces of a cluster that replaces all of these.
+func Ancestry(replaced ...Generation) (ids []string) {
+	var all []string
+	for _, g := range replaced {
+		all = append(all, g.Cluster)
+	}
+	for _, g := range replaced {
+		all = append(all, g.Replaces...)
+	}
+	for _, id := range all {
+		if id != "" && !slices.Contains(ids, id) && len(ids) < maxReplaces {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// Succeeds reports whether g has taken the place of other: it names other, or it is the later of two siblings.
+func (g Generation) Succeeds(other Generation) bool {
+	return g.Cluster != "" && (slices.Contains(g.Replaces, other.Cluster) || g.sibling(other) && g.Since > other.Since)
+}
+
+// sibling reports whether two clusters replace the same one, but not each other.
+func (g Generation) sibling(other Generation) bool {
+	if g.Cluster != "" && g.Cluster == other.Cluster || slices.Contains(g.Replaces, other.Cluster) || slices.Contains(other.Replaces, g.Cluster) {
+		return false
+	}
+	return slices.ContainsFunc(g.Replaces, func(id string) bool { return slices.Contains(other.Replaces, id) })
+}
+
+// Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may.
+type Precedence int
+
+const (
+	Proceed Precedence = iota
+	Wait               // the other node will yield or begin: ask again
+	Yield
+)
+
+// Precedence decides for node id, which is about to begin g. Each node responds to probes before it sends any, so at least one of two
+// sees the other.
+func (g Generation) Precedence(id, otherID string, other Generation) Precedence {
+	switch {
+	case !g.sibling(other):
+		return Proceed
+	case other.Since == 0 && id < otherID:
+		return Wait
+	}
+	return Yield
+}

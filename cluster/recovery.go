@@ -1,0 +1,183 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/backup"
+	"github.com/leasehold/leasehold/fsm/durable"
+)
+
+// Recovery prepares the data directory of a stopped node for a new cluster that continues from another one's state.
+type Recovery struct {
+	// Node needs ID, Dir, Initial and Logger. InPlace and Rejoin also use Join, DialPeer, Certificate and Roots.
+	Node Directory
+	// InPlace moves the node's data aside, and makes it start alone. Otherwise the conditions of Restore apply.
+	InPlace bool
+	// Force continues although the other members' responses advise against it.
+	Force bool
+	// RevisionBump is added to the state's revision. With 0, the cluster begins at the Unix time of its first start, in microseconds.
+	RevisionBump uint64
+}
+
+// RecoveryResult says what a Recovery has done.
+type RecoveryResult struct {
+	Objects  int
+	Revision uint64   // the lowest at which the new cluster begins
+	Kept     string   // path of the old data, "" if none was moved
+	Notes    []string // for the operator
+}
+
+// FromData continues from a survivor's data directory, and replaces its cluster. With InPlace, dir is ignored in favor of the node's own.
+// An error wraps ErrRefused if Force would override it.
+func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Manifest) (RecoveryResult, error) {
+	if r.InPlace {
+		return r.inPlace(ctx, nil, manifest)
+	}
+	data, err := datadir.Salvage(dir, r.Node.Logger)
+	if err != nil {
+		return RecoveryResult{}, err
+	}
+	return r.inNewDirectory(data.State, origin{Replaces: trust.Ancestry(generationIn(data))}, manifest)
+}
+
+// FromBackup continues from a backup. Only with InPlace does the new cluster replace any other. Errors are as for FromData.
+func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
+	if !r.InPlace {
+		return r.inNewDirectory(state, origin{}, manifest)
+	}
+	if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
+		return RecoveryResult{}, err
+	}
+	return r.inPlace(ctx, state, manifest)
+}
+
+func (r Recovery) inNewDirectory(state *fsm.State, o origin, manifest backup.Manifest) (RecoveryResult, error) {
+	result, err := r.plan(state, 0, manifest.Saved, time.Now())
+	if err := cmp.Or(checkFirstMember(r.Node.ID, r.Node.Initial), err); err != nil {
+		return result, err
+	}
+	o.Clock = r.RevisionBump == 0
+	return result, datadir.Restore(r.Node.Dir, o.stamp(state, result.Revision), result.Revision, manifest)
+}
+
+// inPlace continues from the directory's own data if state is nil.
+func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
+	dir, err := datadir.BeginReplacement(r.Node.Dir, r.Node.Logger)
+	if err != nil {
+		return result, err
+	}
+	defer dir.Close()
+	if state == nil && dir.State == nil {
+		return result, cmp.Or(dir.Unreadable, fmt.Errorf("%s contains no data: check that its volume is mounted, or use another survivor or a backup", r.Node.Dir))
+	}
+	others, err := surveyMembers(ctx, r.Node, dir.Contents)
+	if err != nil {
+		return result, err
+	}
+	objection, notes := others.serving(), others.failures
+	o := origin{Alone: true, Others: others.addresses, Clock: r.RevisionBump == 0}
+	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, others.highestRevision()
+	if dir.State != nil {
+		highest = max(highest, dir.State.Revision())
+	}
+	if state == nil {
+		state, objection = dir.State, cmp.Or(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
+		if dir.Prepared {
+			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared")
+		}
+	} else {
+		// Two restores of a backup without an ancestry must still recognize each other.
+		file := fmt.Sprintf("backup-%d-%d", manifest.Saved.Unix(), manifest.Revision)
+		replaced = append(replaced, trust.Generation{Replaces: strings.Split(cmp.Or(manifest.Ancestry, file), ",")})
+	}
+	if objection != nil && !r.Force {
+		return result, refusal{objection.Error(), ErrRefused}
+	}
+	for _, other := range others.responses {
+		replaced = append(replaced, trust.Generation{Cluster: other.Cluster})
+	}
+	o.Replaces = trust.Ancestry(replaced...)
+
+	now := time.Now()
+	if result, err = r.plan(state, highest, manifest.Saved, now); err != nil {
+		return result, err
+	}
+	result.Notes = append(notes, result.Notes...)
+	if result.Kept, err = dir.Restore(o.stamp(state, result.Revision), result.Revision, manifest, now); err != nil {
+		return result, fmt.Errorf("%w; fix the cause and run the same command again", err)
+	}
+	return result, nil
+}
+
+const (
+	// fallbackBump is added to a revision that is ahead of the clock.
+	fallbackBump = 1_000_000_000
+	maxRevision  = 1 << 62
+	// usualSkew is how far a backup's time may be ahead of the clock without a note.
+	usualSkew = time.Minute
+)
+
+// plan chooses the first revision. highest is the highest that the former cluster is known to have used, apart from state's.
+func (r Recovery) plan(state *fsm.State, highest uint64, saved, now time.Time) (RecoveryResult, error) {
+	result := RecoveryResult{Objects: Contents(state).Len(), Revision: clockRevision(now)}
+	note := func(format string, args ...any) { result.Notes = append(result.Notes, fmt.Sprintf(format, args...)) }
+	switch highest = max(highest, state.Revision()); {
+	case r.RevisionBump > 0:
+		result.Revision = state.Revision() + r.RevisionBump
+		if result.Revision > maxRevision || result.Revision < r.RevisionBump {
+			return result, fmt.Errorf("--revision-bump: %d is too large", r.RevisionBump)
+		}
+		if result.Revision <= highest {
+			note("fencing tokens will fall, because the former cluster has reached revision %d: repeat the command without --revision-bump to avoid that", highest)
+		}
+	case result.Revision <= highest:
+		// Only here is there a bump: it puts the cluster ahead of the clock, where a later restore may not reach it.
+		result.Revision = highest + fallbackBump
+		note("revision %d is ahead of this host's clock in microseconds, so it is raised by %d instead: check the clock", highest, fallbackBump)
+	case saved.Sub(now) > usualSkew:
+		note("the backup was saved at %s, which is in the future: check this host's clock before you start the node, or fencing tokens may fall", saved.Format(time.RFC3339))
+	}
+	return result, nil
+}
+
+// Rejoin prepares a node to join the cluster that has replaced its own, and moves its data aside. It also does so for a directory that is
+// corrupt or, with dataLost, empty. An error wraps ErrRefused if no such cluster confirms with a quorum that the node is not its member.
+func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err error) {
+	dir, err := datadir.BeginReplacement(r.Node.Dir, r.Node.Logger)
+	if err != nil {
+		return "", err
+	}
+	defer dir.Close()
+	if dir.State == nil && dir.Unreadable == nil && !dir.Rejoining && !dataLost {
+		return "", fmt.Errorf("%s contains no data; check that it is the right directory and is mounted, and add --data-is-lost if the data is lost", r.Node.Dir)
+	}
+	others, err := surveyMembers(ctx, r.Node, dir.Contents)
+	if err != nil {
+		return "", err
+	}
+	next := datadir.Rejoin{ID: r.Node.ID, Nonvoter: dir.Members[r.Node.ID].Nonvoter, Members: make(datadir.Members)}
+	for _, other := range others.responses {
+		if other.admits && other.Since > 0 && (dir.LogEnd.Index == 0 || other.generation().Succeeds(generationIn(dir.Contents))) {
+			next.Join, next.Members[other.ID] = append(next.Join, other.at), other.Incarnation
+		}
+	}
+	if len(next.Join) == 0 {
+		return "", refusal{fmt.Sprintf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(others.addresses, " ")), ErrRefused}
+	}
+	return dir.Rejoin(next, time.Now())
+}
+
+func generationIn(data datadir.Contents) trust.Generation {
+	g := trust.Generation{Cluster: data.Cluster, Replaces: originOf(data.State).Replaces}
+	if data.State != nil {
+		g.Since = ClusterIDOf(data.State).Since
+	}
+	return g
+}

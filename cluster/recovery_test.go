@@ -1,0 +1,204 @@
+package cluster_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+	"github.com/leasehold/leasehold/fsm/backup"
+)
+
+func (v *village) recovery(id string, initial map[string]string) cluster.Recovery {
+	certificate := v.certificates[id]
+	return cluster.Recovery{InPlace: true, Node: cluster.Directory{
+		Config:      cluster.Config{ID: id, Dir: v.dirs[id], Initial: initial, Logger: hclog.NewNullLogger()},
+		Certificate: func() *tls.Certificate { return &certificate },
+		Roots:       func() *x509.CertPool { return v.roots },
+	}}
+}
+
+func (v *village) recoverFrom(id string, initial map[string]string, force bool) error {
+	r := v.recovery(id, initial)
+	r.Force = force
+	_, err := r.FromData(patient(v.t), "", backup.Manifest{})
+	return err
+}
+
+// rejoin restarts a node as a member of the cluster that has replaced its own.
+func (v *village) rejoin(id string, addresses map[string]string) {
+	v.t.Helper()
+	v.close(id)
+	kept, err := v.recovery(id, addresses).Rejoin(patient(v.t), false)
+	require.NoError(v.t, err)
+	require.DirExists(v.t, kept)
+	v.reopen(addresses, id)
+	v.awaitReady(id)
+}
+
+// withWrite returns three running nodes that all have the write "held".
+func withWrite(t *testing.T) (*village, map[string]string) {
+	v := newVillage(t, "a", "b", "c")
+	addresses := v.formed()
+	v.put("a", "held")
+	require.True(t, v.has("b", "held") && v.has("c", "held"))
+	return v, addresses
+}
+
+func TestOldNodesStopForGoodWhenTheyReachTheirSuccessor(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	require.NoError(t, v.recoverFrom("c", addresses, false), "repeated")
+	v.reopen(addresses, "a", "b")
+	v.put("a", "meanwhile")
+	v.reopen(addresses, "c")
+	assert.True(t, v.has("c", "held"))
+	assert.Greater(t, v.nodes["c"].State().Revision(), v.nodes["a"].State().Revision())
+	successor := v.nodes["c"].Status().Cluster
+	v.awaitNotReady("a", "replaced by cluster "+successor)
+	v.awaitNotReady("b", "replaced by cluster "+successor)
+
+	v.close("a", "b", "c")
+	assert.ErrorContains(t, v.recoverFrom("a", addresses, false), "already replaced")
+	v.reopen(addresses, "a", "b")
+	assert.Equal(t, successor, v.nodes["a"].Status().ReplacedBy)
+	_, err := v.nodes["a"].Propose(patient(t), create("late", "value"))
+	assert.ErrorIs(t, err, cluster.ErrUnavailable)
+
+	require.NoError(t, v.recoverFrom("c", addresses, false), "a further generation")
+	v.reopen(addresses, "c")
+	v.awaitReady("c")
+	v.rejoin("a", addresses)
+	v.await("c", "a", "voter")
+	v.close("a")
+	_, err = v.recovery("a", addresses).Rejoin(patient(t), true)
+	assert.ErrorIs(t, err, cluster.ErrRefused, "a member keeps its data")
+}
+
+func TestRecoveryRefusesToDropWritesThatHaveSurvived(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.lead("a")
+	require.NoError(t, v.nodes["a"].Demote(patient(t), "c"))
+	v.put("c", "demoted")
+	assert.ErrorContains(t, v.recoverFrom("c", addresses, true), "stop the node first")
+	v.close("c")
+	v.put("b", "newer")
+	assert.ErrorContains(t, v.recoverFrom("c", addresses, false), "has a leader")
+	v.close("a", "b")
+	v.reopen(addresses, "b")
+	assert.ErrorContains(t, v.recoverFrom("a", addresses, false), "a, b are a majority")
+	err := v.recoverFrom("c", nil, false)
+	assert.ErrorIs(t, err, cluster.ErrRefused)
+	assert.ErrorContains(t, err, "recover from b instead")
+
+	v.close("b")
+	v.reopen(addresses, "c")
+	require.NoError(t, v.recoverFrom("b", addresses, false))
+	v.reopen(addresses, "b")
+	v.awaitReady("b")
+	v.rejoin("c", addresses)
+	assert.True(t, v.has("c", "newer"))
+	assert.Equal(t, "by command", memberOf(t, v.nodes["b"], "c").Promotion)
+}
+
+func TestARestoreOnEveryHostStartsOneCluster(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state := v.nodes["a"].State()
+	v.close("a", "b", "c")
+	for id := range addresses {
+		require.NoError(t, os.RemoveAll(v.dirs[id]))
+		_, err := v.recovery(id, addresses).FromBackup(patient(t), state, backup.Manifest{})
+		require.NoError(t, err)
+	}
+	v.reopen(addresses, "b", "c")
+	v.awaitReady("b")
+	v.reopen(addresses, "a")
+	v.awaitNotReady("a", "b was also restored")
+	v.awaitNotReady("c", "b was also restored")
+	v.rejoin("a", addresses)
+	assert.True(t, v.has("a", "held"))
+}
+
+func TestARestoreOverCorruptDataReplacesARecoveredNodeThatWasDown(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "c")
+	v.awaitReady("c")
+	v.close("c")
+	require.NoError(t, os.WriteFile(filepath.Join(v.dirs["a"], raftstore.BoltFile), []byte("corrupt"), 0o600))
+	assert.ErrorIs(t, v.recoverFrom("a", addresses, true), raftstore.ErrDamaged)
+	_, err := v.recovery("a", addresses).FromBackup(patient(t), state, manifest)
+	require.NoError(t, err)
+	v.reopen(addresses, "a")
+	v.awaitReady("a")
+	v.reopen(addresses, "b", "c")
+	v.awaitNotReady("b", "was replaced")
+	v.awaitNotReady("c", "was replaced")
+	assert.True(t, v.has("a", "held"))
+}
+
+// The flags of a and b still list the address of the drill.
+func TestADrillAtAMembersFormerAddressDoesNotStopProduction(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("c")
+	drill := v.images("c")
+	ports, moved := v.ports("c")
+	v.open("c", ports["c"], addresses)
+	require.Eventually(t, func() bool {
+		return v.nodes["a"].AddressesOf("c")[0] == moved["c"] && v.nodes["b"].AddressesOf("c")[0] == moved["c"]
+	},
+		clustertest.Patience, 10*time.Millisecond)
+	v.close("c")
+	require.NoError(t, drill.recoverFrom("c", addresses, true))
+	drill.reopen(addresses, "c")
+	drill.put("c", "drill")
+	for _, id := range []string{"a", "b"} {
+		v.nodes[id].Probe(patient(t), "c")
+		assert.False(t, v.has(id, "drill"))
+	}
+}
+
+// A directory in the place of a file makes the command fail at that step.
+func TestAnInterruptedRecoveryIsCompletedByTheNext(t *testing.T) {
+	t.Parallel()
+	original, addresses := withWrite(t)
+	original.close("a", "b", "c")
+	for _, step := range []string{"replacing/" + raftstore.BoltFile, "replacing/" + raftstore.SegmentDir, "replacing/incarnation", "restored"} {
+		v := original.images("c")
+		obstacle := filepath.Join(v.dirs["c"], step)
+		require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "x"), 0o700))
+		require.ErrorContains(t, v.recoverFrom("c", addresses, false), "run the same command again", step)
+		require.NoError(t, os.RemoveAll(obstacle))
+		node := v.recovery("c", addresses).Node
+		node.Port = listenAt(t, addresses["c"])
+		_, err := cluster.OpenDirectory(patient(t), node)
+		require.ErrorContains(t, err, "was interrupted", step)
+
+		require.NoError(t, v.recoverFrom("c", addresses, false), step)
+		kept, _ := filepath.Glob(filepath.Join(v.dirs["c"], "replaced-*"))
+		require.Len(t, kept, 1, step)
+		old, err := cluster.Salvage(kept[0], hclog.NewNullLogger())
+		require.NoError(t, err, step)
+		assert.NotNil(t, old.Get(create("held", "").Key), step)
+		v.reopen(addresses, "c")
+		assert.True(t, v.has("c", "held"), step)
+		v.close("c")
+	}
+}

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+func stateAt(t *testing.T, state *fsm.State, revision uint64) *fsm.State {
+	var dump bytes.Buffer
+	require.NoError(t, fsm.Dump(&dump, state, revision, 0, 0))
+	state, err := fsm.Load(&dump)
+	require.NoError(t, err)
+	return state
+}
+
+// Each restore knows only its backup, and a prepared directory may be started much later.
+func TestNoSequenceOfRestoresLowersTheRevision(t *testing.T) {
+	random, now := rand.New(rand.NewPCG(1, 2)), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	backups, highest := []*fsm.State{fsm.New(fsm.Options{}).State()}, uint64(0)
+	var prepared []*fsm.State
+	for range 200 {
+		backup := backups[random.IntN(len(backups))]
+		result, err := Recovery{}.plan(backup, 0, now, now)
+		require.NoError(t, err)
+		require.Empty(t, result.Notes)
+		prepared = append(prepared, stateAt(t, origin{Clock: true}.stamp(backup, result.Revision), result.Revision))
+
+		state, revision := firstState(prepared[random.IntN(len(prepared))], now)
+		require.Greater(t, revision, highest)
+		require.Less(t, revision, uint64(1<<53))
+		require.Equal(t, revision, ClusterIDOf(state).Since)
+		seconds := 1 + random.Uint64N(20)
+		highest, now = revision+seconds*random.Uint64N(900_000), now.Add(time.Duration(seconds)*time.Second)
+		backups = append(backups, stateAt(t, state, highest))
+	}
+}
+
+func TestTheFirstRevisionWithAWrongClockOrAnExplicitBump(t *testing.T) {
+	const clock = 1_800_000_000_000_000
+	right := time.UnixMicro(clock)
+	for name, c := range map[string]struct {
+		bump, highest uint64
+		now           time.Time
+		want          uint64
+		note          string
+	}{
+		"the old data is ahead":   {0, clock + 5, right, clock + 5 + fallbackBump, "check the clock"},
+		"the clock is past 2^53":  {0, clock, right.AddDate(300, 0, 0), clock + fallbackBump, "check the clock"},
+		"the backup is too young": {0, 0, right.Add(-time.Hour), clock - 3600e6, "in the future"},
+		"a bump":                  {7, 0, right, 2007, `^\[\]$`},
+		"a bump that is too low":  {7, clock, right, 2007, "tokens will fall"},
+	} {
+		result, err := Recovery{RevisionBump: c.bump}.plan(stateAt(t, fsm.New(fsm.Options{}).State(), 2000), c.highest, right, c.now)
+		require.NoError(t, err, name)
+		assert.Equal(t, c.want, result.Revision, name)
+		assert.Regexp(t, c.note, fmt.Sprint(result.Notes), name)
+	}
+}

@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/internal/peerport"
+)
+
+// surveyTimeout leaves time for a DNS lookup, a handshake and stillMemberTimeout.
+const surveyTimeout = 8 * time.Second
+
+// memberSurvey is what the other members tell a Recovery. The queries have no effect on them.
+type memberSurvey struct {
+	addresses []string // that were asked
+	responses []surveyed
+	failures  []string // why the other addresses did not respond
+}
+
+// surveyed is the response of one process.
+type surveyed struct {
+	response
+	at     string
+	quorum bool // it has passed a read barrier
+	admits bool // and its cluster has no data directory on record for the stopped node
+}
+
+// surveyMembers asks at every address that a stopped node knows. The only error is that of ctx.
+func surveyMembers(ctx context.Context, d Directory, data datadir.Contents) (s memberSurvey, err error) {
+	places := slices.Clone(d.Join)
+	if len(data.Servers) <= 1 {
+		places = append(places, originOf(data.State).Others...)
+	}
+	for _, known := range []map[string]string{data.Addresses, d.Initial} {
+		for id, address := range known {
+			if id != d.ID {
+				places = append(places, address)
+			}
+		}
+	}
+	slices.Sort(places)
+	s.addresses = nonEmpty(places...)
+
+	port := peerport.Listen(peerport.Config{ID: d.ID, Certificate: d.Certificate, Roots: d.Roots, Dial: d.DialPeer, Logger: d.Logger})
+	defer port.Close()
+	asking, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	// Any cluster gives its verdict on a new directory.
+	question := query{Version: helloVersion, ID: d.ID, Incarnation: rand.Text(), purposeFlags: toGetVerdict.flags()}
+	answers, errs := make([]response, len(s.addresses)), make([]error, len(s.addresses))
+	var queries sync.WaitGroup
+	for i, address := range s.addresses {
+		queries.Go(func() { answers[i], errs[i] = question.send(asking, port.DialJoin, address) })
+	}
+	queries.Wait()
+	for i, address := range s.addresses {
+		if answers[i].ID == "" {
+			s.failures = append(s.failures, fmt.Sprintf("%s did not respond: %v", address, errs[i]))
+			continue
+		}
+		admits := errs[i] == nil || errors.Is(errs[i], ErrNotMember)
+		s.responses = append(s.responses, surveyed{answers[i], address, admits || errors.Is(errs[i], ErrWiped), admits})
+	}
+	return s, ctx.Err()
+}
+
+// serving returns an error if a cluster still works at one of the addresses.
+func (s memberSurvey) serving() error {
+	for _, other := range s.responses {
+		if other.quorum || len(other.Voters) > 0 && other.ReplacedBy == "" {
+			return fmt.Errorf("%s at %s belongs to a cluster that has a leader: to keep that cluster, start this node or run `leasehold repair`; "+
+				"to replace it, stop its nodes first", other.ID, other.at)
+		}
+	}
+	return nil
+}
+
+// betterThan returns an error if a recovery from the data of node id would lose writes that have survived.
+func (s memberSurvey) betterThan(id string, data datadir.Contents) error {
+	own, successor := generationIn(data), data.ReplacedBy
+	newest, end := surveyed{}, data.LogEnd
+	running := make(map[string]bool)
+	for _, other := range s.responses {
+		if other.generation().Succeeds(own) {
+			successor = other.Cluster
+		}
+		if own.Cluster == "" || other.Cluster != own.Cluster {
+			continue
+		}
+		running[other.ID], successor = true, cmp.Or(successor, other.ReplacedBy)
+		if theirs := cmp.Or(other.LogEnd, other.Committed); end.Before(theirs) {
+			newest, end = other, theirs
+		}
+	}
+	voters := voterIDs(data.Servers)
+	present := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return voter != id && !running[voter] })
+	switch {
+	case successor != "":
+		return fmt.Errorf("this node's cluster was already replaced by cluster %s, whose nodes have newer data: recover from one of them", successor)
+	case len(present) > len(voters)/2 && len(present) > 1:
+		return fmt.Errorf("%s are a majority of the voters: start this node instead, and no write is lost", strings.Join(present, ", "))
+	case newest.ID != "":
+		return fmt.Errorf("%s at %s has a newer log (term %d, index %d) than this node (term %d, index %d): recover from %[1]s instead",
+			newest.ID, newest.at, end.Term, end.Index, data.LogEnd.Term, data.LogEnd.Index)
+	}
+	return nil
+}
+
+func (s memberSurvey) highestRevision() (highest uint64) {
+	for _, other := range s.responses {
+		highest = max(highest, other.Revision)
+	}
+	return highest
+}

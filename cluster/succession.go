@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/trust"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// A cluster that was restored or recovered knows which clusters it replaces. It never tells them: an old node stops only if it finds
+// its successor at an address where it expects a member. So a drill at other addresses cannot affect production.
+
+// origin is the data of the backup ID's object in a cluster that begins with another one's state. Versions up to v0.4.0 store plain text
+// there, and ignore the content.
+type origin struct {
+	Replaces []string `json:"replaces,omitempty"` // see trust.Generation
+	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
+
+	// The rest is for the node that starts the cluster.
+	Alone bool `json:"alone,omitempty"` // it ignores Config.Initial and Config.Join
+	Clock bool `json:"clock,omitempty"` // the cluster begins no lower than clockRevision
+}
+
+// originOf returns the zero value for a state without one, and for nil.
+func originOf(state *fsm.State) (o origin) {
+	if state == nil {
+		return o
+	}
+	if object := state.Get(backupIDKey); object != nil {
+		_ = json.Unmarshal(object.Data, &o)
+	}
+	return o
+}
+
+// stamp returns the state with this origin and a new backup ID, for a cluster that begins with it at revision.
+func (o origin) stamp(state *fsm.State, revision uint64) *fsm.State {
+	return state.With(&fsm.Object{Key: backupIDKey, UID: rand.Text(), Revision: revision, Created: revision, Data: encodeJSON(o)})
+}
+
+// clockRevision returns the Unix time in microseconds. No cluster averages a million writes a second, so none that began at or below
+// this value catches up with it. It returns 0 unless a float64, and so every JSON parser, can hold the value.
+func clockRevision(now time.Time) uint64 {
+	if micros := now.UnixMicro(); micros > 0 && micros < 1<<53 {
+		return uint64(micros)
+	}
+	return 0
+}
+
+// firstState returns what a cluster begins with. It reads the clock again: another cluster may have run since the seed was prepared.
+func firstState(seed *fsm.State, now time.Time) (state *fsm.State, revision uint64) {
+	o := originOf(seed)
+	if !o.Clock {
+		return seed, seed.Revision()
+	}
+	revision = max(seed.Revision(), clockRevision(now))
+	return o.stamp(seed, revision), revision
+}
+
+// generation describes this node's cluster, or the one that it is about to start alone.
+func (p *peers) generation() trust.Generation {
+	state := p.node.State()
+	g := trust.Generation{Cluster: p.clusterID(), Since: ClusterIDOf(state).Since, Replaces: originOf(state).Replaces}
+	if g.Since == 0 && p.seed.Alone && p.Record().Claimant == "" {
+		g.Replaces = p.seed.Replaces
+	}
+	return g
+}
+
+// Ancestry returns the value for backup.Manifest.Ancestry.
+func (n *Node) Ancestry() string { return strings.Join(trust.Ancestry(n.peers.generation()), ",") }
+
+// noteSuccessor ends this node's service for good if the node that responds in a member's place belongs to its cluster's successor.
+func (p *peers) noteSuccessor(found response) {
+	if own := p.generation(); own.Cluster != "" && found.generation().Succeeds(own) && p.ReplaceBy(found.Cluster) {
+		p.node.logger.Error("rejecting requests", "reason", p.Replaced(), "found", found.ID)
+	}
+}
+
+// findSuccessor probes the former members' addresses while a recovered node is alone. Its clients still use those hosts, and the operator
+// may have recovered there while this one was down.
+func (p *prober) findSuccessor(ctx context.Context) {
+	n := p.node
+	if len(n.servers()) != 1 || n.admission.Load() != 0 {
+		return
+	}
+	var probes sync.WaitGroup
+	for _, address := range originOf(n.State()).Others {
+		probes.Go(func() { // a silent host must not delay the others
+			for _, found := range p.askAll(ctx, []string{address}, n.newQuery(toProbe)) {
+				n.peers.noteSuccessor(found)
+			}
+		})
+	}
+	probes.Wait()
+}
+
+// findSibling makes a node the claimant if it was restored from the same cluster as this one, and has precedence.
+func (p *prober) findSibling(ctx context.Context) {
+	n := p.node
+	for waiting := true; waiting && ctx.Err() == nil; {
+		waiting = false
+		for _, other := range p.askAll(ctx, n.peers.seed.Others, n.newQuery(toProbe)) {
+			if other.ReplacedBy != "" || other.Process == n.peers.process {
+				continue
+			}
+			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation()) {
+			case trust.Yield:
+				n.peers.ClaimedBy(other.ID)
+				return
+			case trust.Wait:
+				waiting = true
+				time.Sleep(askAgain)
+			}
+		}
+	}
+}
+
+// Recovered returns the Config.Seed with which a node replaces the cluster of survivor, as after a Recovery in place.
+func (Simulation) Recovered(survivor *Node) *fsm.State {
+	others := nonEmpty(slices.Sorted(maps.Values(survivor.addresses.known()))...)
+	state := survivor.State()
+	return origin{Replaces: trust.Ancestry(survivor.peers.generation()), Alone: true, Others: others, Clock: true}.stamp(state, state.Revision())
+}

@@ -1,0 +1,81 @@
+package operate
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/cmd/leasehold/setting"
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
+)
+
+// configOr adds --config to a command that works on a stopped node. The other flags are required without it, and rejected with it.
+func configOr(command *cobra.Command, config *string, others ...string) {
+	command.Flags().StringVar(config, "config", "", "the node's YAML file, as for serve")
+	command.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		switch given := slices.IndexFunc(others, cmd.Flags().Changed); {
+		case given >= 0 && *config != "":
+			return fmt.Errorf("--%s cannot be used with --config", others[given])
+		case given >= 0:
+			for _, name := range others {
+				_ = cmd.MarkFlagRequired(name) // fails for a flag that is not there
+			}
+		case *config == "":
+			return fmt.Errorf("--config is required, such as %s; see %q", usualConfig, cmd.CommandPath()+" --help")
+		}
+		return nil
+	}
+}
+
+// stoppedNode reads a node's settings from its YAML file and the environment, with the flags of the program's serve command.
+func stoppedNode(cmd *cobra.Command, config string) (node cluster.Directory, err error) {
+	serve, _, err := cmd.Root().Find([]string{"serve"})
+	if err != nil || serve.Name() != "serve" {
+		return node, errors.New("--config: this program has no serve command")
+	}
+	flags := serve.Flags()
+	if err := errors.Join(flags.Set("config", config), setting.Fill(flags, os.LookupEnv)); err != nil {
+		return node, err
+	}
+	value := func(name string) string { return flags.Lookup(name).Value.String() }
+	for _, name := range []string{"id", "data-dir", "peer-cert-file", "peer-key-file", "peer-ca-file"} {
+		if value(name) == "" {
+			return node, fmt.Errorf("--config: %s does not set %s; if the node gets it as a flag, set %s", config, name, setting.Variable(name))
+		}
+	}
+	node.Config = cluster.Config{ID: value("id"), Dir: value("data-dir"), Logger: hclog.NewNullLogger()}
+	var lists pflag.FlagSet
+	setting.Pairs(&lists, &node.Initial, "initial-cluster", "")
+	setting.List(&lists, &node.Join, "join", "")
+	lists.VisitAll(func(list *pflag.Flag) { err = errors.Join(err, list.Value.Set(value(list.Name))) })
+	if err != nil {
+		return node, err
+	}
+	pair, _, err := trust.ReadPair(value("peer-cert-file"), value("peer-key-file"))
+	if err != nil {
+		return node, fmt.Errorf("--config: %w", err)
+	}
+	roots, err := trust.ReadAuthorities(value("peer-ca-file"))
+	if err != nil {
+		return node, fmt.Errorf("--config: %w", err)
+	}
+	node.Certificate, node.Roots, node.DialPeer = func() *tls.Certificate { return pair }, roots.Pool, new(dial.Dialer).DialContext
+	return node, nil
+}
+
+// giveBack only warns, because the command's work is done: root in a container may lack the right to give files away.
+func giveBack(borrowed *process.Borrowed, cmd *cobra.Command) {
+	if err := borrowed.GiveBack(); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s\n", printable.Lines(err.Error()))
+	}
+}
