@@ -215,6 +215,22 @@ func (o *operator) crash(hosts ...int) {
 	}
 }
 
+// powerOff crashes hosts, and makes ssh to them fail.
+func (o *operator) powerOff(hosts ...int) {
+	o.crash(hosts...)
+	for _, k := range hosts {
+		require.NoError(o.t, os.WriteFile(o.path(k, "run/down"), nil, 0o600))
+	}
+}
+
+// powerOn starts the services of hosts, as systemd does at boot.
+func (o *operator) powerOn(hosts ...int) {
+	for _, k := range hosts {
+		require.NoError(o.t, os.Remove(o.path(k, "run/down")))
+		o.run(fmt.Sprintf("ssh -t host%d sudo systemctl start leasehold leasehold-proxy", k))
+	}
+}
+
 // through returns the configuration of a client whose DNS lookup of leases.example.org has returned host k.
 func (o *operator) through(k int, kubeconfig string) *rest.Config {
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(o.dir, kubeconfig))

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -49,40 +50,69 @@ func TestRunbookRepairsANodeAndReplacesADeadOne(t *testing.T) {
 	assert.NotContains(t, o.run("cat admin.kubeconfig scheduler.kubeconfig"), "host3")
 }
 
-func TestRunbookRecoversFromALostQuorum(t *testing.T) {
+func TestRunbookRecoversFromALostQuorumAndTheLostHostsReturn(t *testing.T) {
 	t.Parallel()
 	o := installed(t)
-	lease := o.lease(1)
-	o.run("leasehold lock other --kubeconfig admin.kubeconfig --context node-3 -- true") // so n3 has all earlier writes
-	o.crash(1, 2)
-	o.follow("backups.md", "Recover from a lost quorum")
-	o.assertServes(lease, 3, 4, 5)
-	assert.NotRegexp(t, "host[12]", o.run("cat admin.kubeconfig scheduler.kubeconfig"))
-	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig --context node-5 -- true")
-}
+	lease, files := o.lease(3), o.configuration()
+	jobs := o.contend()
+	o.powerOff(1, 2)
+	jobs.follow("Recover from a lost quorum")
+	assert.Equal(t, lease, o.awaitLease(3))
 
-func TestRunbookSavesSchedulesAndRestoresBackups(t *testing.T) {
-	t.Parallel()
-	o := installed(t)
-	lease := o.lease(1)
-	o.follow("backups.md", "Save a backup")
-	o.follow("backups.md", "Scheduled backups")
-	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig --context node-1 -- true") // the restore undoes this
-	o.follow("backups.md", "Restore a backup")
+	o.powerOn(1, 2)
+	replaced := regexp.MustCompile(`(?s)^DIFFERENT CLUSTERS: n1, n2 in cluster \w+ \(not serving, replaced by .*n2: leasehold repair --config /etc/leasehold/serve.yaml`)
+	out, err := o.await("leasehold status --kubeconfig admin.kubeconfig", replaced)
+	require.Regexp(t, replaced, out)
+	require.Error(t, err)
+	jobs.awaitRuns()
+
+	jobs.follow("Bring back the other hosts")
+	o.follow("members.md", "List the members")
 	o.assertServes(lease, 1, 2, 3)
+	assert.Equal(t, files, o.configuration())
+	jobs.check()
 }
 
-// The node that has joined has no initial-cluster, and that of the others names a node that is gone.
-func TestRunbookRestoresABackupAfterANodeWasReplacedOnItsHost(t *testing.T) {
+// The survivor has joined, so it has no initial-cluster.
+func TestRunbookRecoversAReplacedNodeAndReplacesTheLostHosts(t *testing.T) {
 	t.Parallel()
 	o := installed(t)
-	lease := o.lease(1)
 	o.crash(3)
 	o.runPrinted("leasehold init --join host3 --replace n3")
+	lease := o.awaitLease(3)
+	o.powerOff(1, 2)
+	o.edit = strings.NewReplacer("n3", "n4")
+	o.follow("backups.md", "Recover from a lost quorum")
+
+	o.runPrinted("leasehold init --join host4 --replace n1")
+	o.runPrinted("leasehold init --join host5 --replace n2")
+	o.run("leasehold kubeconfig --user scheduler --force")
+	o.edit = strings.NewReplacer("n1   host1", "n4 host3", "n2   host2", "n5 host4", "n3   host3", "n6 host5")
+	o.follow("members.md", "List the members")
+	o.assertServes(lease, 3, 4, 5)
+	assert.NotRegexp(t, "host[12]", o.run("cat admin.kubeconfig scheduler.kubeconfig"))
+}
+
+func TestRunbookSavesAndSchedulesBackupsAndRestoresANewerAndAnOlderOne(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	older := o.lease(1)
 	o.follow("backups.md", "Save a backup")
-	o.edit = strings.NewReplacer("n3=", "n4=")
-	o.follow("backups.md", "Restore a backup")
-	o.assertServes(lease, 1, 2, 3)
+	o.follow("backups.md", "Scheduled backups")
+	o.run("mv leases.backup older.backup; leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- true")
+	newer, files := o.awaitLease(1), o.configuration()
+	o.follow("backups.md", "Save a backup")
+
+	jobs := o.contend()
+	jobs.follow("Restore a backup")
+	assert.Equal(t, newer, o.awaitLease(1))
+	o.run("mv older.backup leases.backup")
+	jobs.follow("Restore a backup")
+	jobs.follow("Bring back the other hosts")
+	o.follow("members.md", "List the members")
+	o.assertServes(older, 1, 2, 3)
+	assert.Equal(t, files, o.configuration())
+	jobs.check()
 }
 
 func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
@@ -163,6 +193,23 @@ func (o *operator) lease(k int) *coordinationv1.Lease {
 	lease, err := o.getLease(o.through(k, "scheduler.kubeconfig"))
 	require.NoError(o.t, err)
 	return lease
+}
+
+// awaitLease is lease for a load balancer that may not have found a ready node yet.
+func (o *operator) awaitLease(k int) (lease *coordinationv1.Lease) {
+	o.t.Helper()
+	config := o.through(k, "scheduler.kubeconfig")
+	require.EventuallyWithT(o.t, func(c *assert.CollectT) {
+		var err error
+		lease, err = o.getLease(config)
+		require.NoError(c, err)
+	}, patience, 100*time.Millisecond)
+	return lease
+}
+
+// configuration returns the settings of all nodes, proxies and clients.
+func (o *operator) configuration() string {
+	return o.run(`cat ./*.kubeconfig "$HOSTS"/*/etc/*/{serve.yaml,proxy.env}`)
 }
 
 func (o *operator) getLease(config *rest.Config) (*coordinationv1.Lease, error) {
