@@ -83,18 +83,18 @@ func (p *prober) callMember(ctx context.Context, id string) {
 	}
 }
 
-// verifyProcess probes a member when a new process calls in its name. If the member does not respond, the caller is accepted: it may
-// have moved.
+// verifyProcess probes a member when a new process calls in its name.
 func (p *prober) verifyProcess(ctx context.Context, id string, caller peerport.Introduction) error {
 	n := p.node
 	if caller.Process != "" && n.core() != nil && n.peers.LastContact(id).Process != caller.Process {
 		answer, address := p.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
-		switch {
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return ctx.Err()
-		case address == "":
+		}
+		switch trust.Identify(caller.Process, answer.Process, address != "") {
+		case trust.Unreachable:
 			n.peers.Meet(id, trust.Contact{Incarnation: caller.Incarnation, Process: caller.Process})
-		case answer.Process != caller.Process:
+		case trust.Clone:
 			return fmt.Errorf("two nodes run with copies of the data directory of %s; the member is the one at %s: stop the other", id, address)
 		}
 	}

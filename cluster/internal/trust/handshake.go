@@ -72,6 +72,26 @@ func (h Handshake) AcceptCalls(mayBeMember bool) error {
 	return nil
 }
 
+// Caller is what a probe at a member's address says about a new process that calls in its name.
+type Caller int
+
+const (
+	Confirmed   Caller = iota // the same process responds there
+	Unreachable               // its data directory does not respond there; it is accepted, because the member may have moved
+	Clone                     // another process runs there with the same data directory
+)
+
+// Identify compares the calling process with the one that has responded, if any was found.
+func Identify(calling, responding string, found bool) Caller {
+	switch {
+	case !found:
+		return Unreachable
+	case responding != calling:
+		return Clone
+	}
+	return Confirmed
+}
+
 // Claim describes a node that another cluster calls as its member. If the node bootstraps alone, it is probably that member without
 // its volume, and would give each Lease a second holder.
 type Claim struct {

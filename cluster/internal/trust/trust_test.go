@@ -175,3 +175,18 @@ func TestOfSeveralRestoredNodesOnlyOneProceeds(t *testing.T) {
 		assert.Equal(t, c.want, own.Precedence("b", c.id, c.other), name)
 	}
 }
+
+func TestACallerIsACloneOnlyIfAnotherProcessResponds(t *testing.T) {
+	for name, c := range map[string]struct {
+		responding string
+		found      bool
+		want       Caller
+	}{
+		"the caller":       {"new", true, Confirmed},
+		"nobody":           {"", false, Unreachable},
+		"another process":  {"original", true, Clone},
+		"an older version": {"", true, Clone},
+	} {
+		assert.Equal(t, c.want, Identify("new", c.responding, c.found), name)
+	}
+}
