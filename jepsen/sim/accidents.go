@@ -32,17 +32,20 @@ const (
 	rollback      accident = "members rolled back to older images"
 	slowDisks     accident = "leader lost while all disks are slow"
 	narrowCatchUp accident = "follower caught up over a narrow link"
+	twoRelocated  accident = "two members moved at once"
+	recovery      accident = "cluster replaced by a recovery"
+	drill         accident = "recovery drill at a new address"
 )
 
 // A trial ends after one of finalAccidents. A repetition makes an accident likelier.
 var (
-	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry}
-	finalAccidents = []accident{rollback, rollback, rollback, rollback, slowDisks, slowDisks, slowDisks, narrowCatchUp}
+	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry, drill}
+	finalAccidents = []accident{rollback, rollback, rollback, rollback, slowDisks, slowDisks, slowDisks, narrowCatchUp, twoRelocated, recovery, recovery, recovery}
 )
 
 // suffer causes an accident, lets the operator repair it, and demands that the cluster serves again.
 func (t *trial) suffer(kind accident) {
-	if kind == cloneOfOne || kind == contest || kind == rivalry || slices.Contains(finalAccidents, kind) { // these need all members to respond
+	if kind == cloneOfOne || kind == contest || kind == rivalry || kind == drill || slices.Contains(finalAccidents, kind) { // these need all members to respond
 		t.endOutage()
 		t.settle()
 	} else if len(t.absent) == 0 {
@@ -84,6 +87,13 @@ func (t *trial) suffer(kind accident) {
 		t.slowAllDisks()
 	case narrowCatchUp:
 		t.catchUp(victim)
+	case twoRelocated:
+		t.relocateTwo(voters)
+	case drill:
+		t.drillRecovery(victim)
+	case recovery:
+		t.recoverAlone(voters)
+		return
 	case rollback:
 		t.rollBack(voters)
 		return

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
 )
 
@@ -25,12 +26,13 @@ type instance struct {
 	foreign     bool // not a directory of the cluster under test: only its effect on that cluster is judged
 
 	nextFlags   atomic.Pointer[flags]
-	holds       atomic.Int32  // reasons for which it stays down
-	released    chan struct{} // capacity 1: holds has dropped
-	leaving     atomic.Bool   // its removal was requested
-	lagging     atomic.Bool   // it gets heartbeats, but no entries, as during a long snapshot
-	preempted   atomic.Bool   // see strayJoined
-	everApplied atomic.Uint64 // the highest index that any of its processes has applied
+	seed        atomic.Pointer[fsm.State] // of a recovery
+	holds       atomic.Int32              // reasons for which it stays down
+	released    chan struct{}             // capacity 1: holds has dropped
+	leaving     atomic.Bool               // its removal was requested
+	lagging     atomic.Bool               // it gets heartbeats, but no entries, as during a long snapshot
+	preempted   atomic.Bool               // see strayJoined
+	everApplied atomic.Uint64             // the highest index that any of its processes has applied
 }
 
 // flags are the peer addresses with which a process starts.

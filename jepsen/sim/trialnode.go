@@ -58,7 +58,7 @@ func (t *trial) open(p *process, config cluster.Config) error {
 
 	config.ID, config.Advertise, config.Initial, config.Join = i.nodeID, n.flags.address, n.flags.initial, n.flags.join
 	config.Exit, config.Logger = n.exit, siteLogger{config.Logger, n, false}
-	if t.plan.Restored && p.id == t.bed.nodes[0] {
+	if config.Seed = i.seed.Load(); t.plan.Restored && p.id == t.bed.nodes[0] {
 		config.Seed = t.backup()
 	}
 	if t.move != nil {

@@ -89,12 +89,12 @@ func (p *trialPlan) addAccidents(limits *cluster.Config, r *rand.Rand) {
 	for range 1 + r.IntN(4) {
 		p.Accidents = append(p.Accidents, pick(r, kinds...))
 	}
-	if r.IntN(4) > 0 {
+	if r.IntN(5) > 1 {
 		return
 	}
 	last := pick(r, finalAccidents...)
 	p.Accidents[len(p.Accidents)-1] = last
-	if last != rollback { // what the product promises for slow hardware holds for its defaults
+	if last == slowDisks || last == narrowCatchUp { // what the product promises for slow hardware holds for its defaults
 		p.Varied, p.Files, *limits = 0, false, cluster.Config{ElectionTimeout: cluster.DefaultElectionTimeout}
 		if r.IntN(2) == 0 {
 			limits.SnapshotBytes, limits.TrailingBytes = 1<<20, 1

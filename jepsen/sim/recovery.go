@@ -1,0 +1,125 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+)
+
+// peersStored is how long a node may take to store what it has learned about its peers.
+const peersStored = 3 * time.Second
+
+// recovered returns a new directory with the state and flags of a running member, as after leasehold recover.
+func (t *trial) recovered(survivor *instance) *instance {
+	next := t.newInstance(survivor.nodeID, *survivor.nextFlags.Load(), true, nil)
+	t.await(time.Now().Add(patience), survivor.name+" has no state", func() error {
+		return t.call(survivor.name, time.Second, func(ctx context.Context, p *process) error {
+			err := p.node.Barrier(ctx)
+			next.seed.Store(cluster.Simulation{}.Recovered(p.node))
+			return err
+		})
+	})
+	return next
+}
+
+// drillRecovery recovers from an image of a member at a new address. The cluster must go on.
+func (t *trial) drillRecovery(i *instance) {
+	next := t.recovered(i)
+	next.moveTo(t.newAddress())
+	next.release()
+	t.underFaults(idle)
+}
+
+// recoverAlone recovers on one survivor, or by mistake on two, while the other members are down or cut off. When they are back, one
+// node must serve, above all earlier revisions, and the old ones never again.
+func (t *trial) recoverAlone(voters []*instance) {
+	t.withoutFaults(peersStored)
+	survivors := voters[:min(len(voters), pick(t.rand, 1, 1, 2))]
+	lost := t.instancesWith(func(i *instance) bool { return i.present() && !slices.Contains(survivors, i) })
+	var successors []*instance
+	for _, i := range survivors {
+		successors = append(successors, t.recovered(i))
+	}
+	t.rolledBack.Store(true)
+	for _, i := range lost {
+		t.bed.network.freeze(i.name, 1)
+	}
+	for _, i := range successors {
+		t.displace(i)
+		sleep(t.ctx, pick(t.rand, 0, 0, 2*time.Second))
+	}
+	sleep(t.ctx, spread(t.rand.Float64(), ms, 3*time.Second))
+	for _, i := range slices.Concat(successors, lost) {
+		if t.rand.IntN(2) == 0 {
+			t.hold(i)
+			i.release()
+		}
+	}
+	for _, i := range lost {
+		t.bed.network.freeze(i.name, -1)
+	}
+
+	t.await(time.Now().Add(2*patience), "after a recovery", func() error {
+		serving := slices.DeleteFunc(slices.Clone(successors), func(i *instance) bool { return t.call(i.name, time.Second, t.continues) != nil })
+		if len(serving) != 1 {
+			return fmt.Errorf("%d recovered nodes serve", len(serving))
+		}
+		return t.allReplaced(lost)
+	})
+	sleep(t.ctx, peersStored)
+	for _, i := range slices.Concat(successors, lost) {
+		t.hold(i)
+	}
+	for _, i := range lost {
+		i.release()
+	}
+	t.await(time.Now().Add(patience), "after a restart without the successor", func() error { return t.allReplaced(lost) })
+}
+
+// continues returns nil if a recovered node accepts writes, at revisions that the clock has raised.
+func (t *trial) continues(ctx context.Context, p *process) error {
+	if err := t.put("recovered", 0)(ctx, p); err != nil {
+		return err
+	}
+	if revision := p.node.State().Revision(); revision < uint64(t.began.UnixMicro()) {
+		t.fail(fmt.Errorf("%s continues at revision %d", p.id, revision))
+	}
+	return nil
+}
+
+func (t *trial) allReplaced(nodes []*instance) (err error) {
+	for _, i := range nodes {
+		err = errors.Join(err, t.call(i.name, time.Second, func(ctx context.Context, p *process) error {
+			if p.node.Summary().ReplacedBy == "" || p.node.Barrier(ctx) == nil {
+				return fmt.Errorf("%s has not stopped", i.name)
+			}
+			return nil
+		}))
+	}
+	return err
+}
+
+// relocateTwo moves two members at once. Their flags list all nodes, but an entry for a node that does not move is not updated.
+func (t *trial) relocateTwo(voters []*instance) {
+	t.withoutFaults(peersStored)
+	moving, current, moved := voters[:min(2, len(voters))], make(map[string]string), make(map[string]string)
+	for _, i := range t.instancesWith(func(i *instance) bool { return !i.foreign }) {
+		current[i.nodeID] = i.address()
+	}
+	for _, i := range moving {
+		t.hold(i)
+		moved[i.nodeID] = t.newAddress()
+	}
+	for _, i := range moving {
+		last, initial := i.nextFlags.Load(), maps.Clone(current)
+		maps.Copy(initial, last.initial)
+		maps.Copy(initial, moved)
+		i.nextFlags.Store(&flags{address: moved[i.nodeID], initial: initial, join: last.join})
+		i.release()
+	}
+}
