@@ -1,8 +1,11 @@
 package cluster_test
 
 import (
+	"archive/zip"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -201,4 +204,30 @@ func TestAnInterruptedRecoveryIsCompletedByTheNext(t *testing.T) {
 		assert.True(t, v.has("c", "held"), step)
 		v.close("c")
 	}
+}
+
+// testdata/recovery.zip has the directory of c before and after its first start as a recovered node, and that of a after it found c.
+func TestStoredDirectoriesOfARecoveryOpen(t *testing.T) {
+	t.Parallel()
+	archive, err := zip.OpenReader("testdata/recovery.zip")
+	require.NoError(t, err)
+	defer archive.Close()
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, archive))
+	v := newVillage(t, "a", "c")
+	open := func(id, dir string) {
+		v.close(id)
+		v.dirs[id] = filepath.Join(root, dir)
+		v.open(id, listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) {
+			c.Simulation.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+		})
+	}
+	open("a", "replaced")
+	old := v.nodes["a"].Status()
+	open("c", "recovered")
+	assert.True(t, v.has("c", "later"))
+	assert.Equal(t, old.ReplacedBy+","+old.Cluster, v.nodes["c"].Ancestry())
+	open("c", "prepared")
+	assert.True(t, v.has("c", "held"))
+	assert.Equal(t, v.nodes["c"].Status().Cluster+","+old.Cluster, v.nodes["c"].Ancestry())
 }
