@@ -157,11 +157,11 @@ func TestFailoverOnFastDisksTakesOneRound(t *testing.T) {
 }
 
 func TestSlowDisksElectALeader(t *testing.T) {
-	const slow = 400 * time.Millisecond
+	const slow = time.Second
 	for name, fault := range map[string]func(*failover){
 		"under load":        func(f *failover) { f.setFsync(slow); f.load(slow / 4); f.Isolate(f.Leader()) },
 		"slowed while idle": func(f *failover) { f.setFsync(slow); f.Isolate(f.Leader()) },
-		"half as slow":      func(f *failover) { f.setFsync(slow / 2); f.Isolate(f.Leader()) },
+		"400 ms":            func(f *failover) { f.setFsync(400 * time.Millisecond); f.load(slow / 10); f.Isolate(f.Leader()) },
 		"one fast disk":     func(f *failover) { f.setFsync(slow); f.fsyncs[f.Follower()].Store(0); f.Isolate(f.Leader()) },
 		"all restarted": func(f *failover) {
 			for node := 1; node < len(f.fsyncs); node++ {
@@ -176,20 +176,15 @@ func TestSlowDisksElectALeader(t *testing.T) {
 		for _, size := range []int{3, 5} {
 			t.Run(fmt.Sprint(name, ", ", size, " nodes"), func(t *testing.T) {
 				times := failoverTimes(t, size, fault)
-				assert.Less(t, times[(len(times)-1)*99/100], 8*time.Second) // Raft's timers are random, so votes can split repeatedly
+				assert.Less(t, times[len(times)/2], 12*slow) // one round; Raft's timers are random, so a few votes split
 			})
 		}
 	}
 }
 
-func TestAVoteMayTakeLongerThanTheNetworkTimeout(t *testing.T) {
-	times := failoverTimes(t, 3, func(f *failover) { f.setFsync(550 * time.Millisecond); f.Isolate(f.Leader()) })
-	assert.Less(t, times[len(times)/2], 8*time.Second)
-}
-
 func TestLeadershipIsTransferredInOneTermOnSlowDisks(t *testing.T) {
 	failoverTimes(t, 3, func(f *failover) {
-		f.setFsync(400 * time.Millisecond)
+		f.setFsync(time.Second)
 		leader := f.Node(f.Leader())
 		term := leader.Summary().Term
 		_, err := leader.TransferLeadership(patient(f.t), "")

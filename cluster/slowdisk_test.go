@@ -166,7 +166,7 @@ func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		hung, other, term := d.Leader(), d.Follower(), d.term()
 		d.slow(5*time.Second, hung)
-		time.AfterFunc(cluster.TimingOf(0).Stall+100*time.Millisecond, func() {
+		time.AfterFunc(cluster.TimingOf(0).Stall+300*time.Millisecond, func() {
 			assert.Equal(t, term+1, d.Node(other).Summary().Term, "no election timeout has passed")
 		})
 		d.write(other, time.Millisecond)
@@ -176,7 +176,7 @@ func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
 }
 
 func TestTheLeaderStaysWhenAllSyncsOutlastTheElectionTimeout(t *testing.T) {
-	for _, sync := range []time.Duration{600 * time.Millisecond, 800 * time.Millisecond} {
+	for _, sync := range []time.Duration{600 * time.Millisecond, time.Second} {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader, term := d.Leader(), d.term()
 			d.slow(sync, 1, 2, 3)

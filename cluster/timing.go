@@ -25,8 +25,8 @@ type Timing struct {
 
 	// SlowSync is the time from which a write of the log is slow.
 	SlowSync time.Duration
-	// Stall is how long one call of a store may hang, or slow writes may last together, before the node gives up clients and leadership.
-	// Most of the waiting writes then still meet their deadline at the next leader.
+	// Stall is how long one fsync may take, or slow writes may last together, before the node gives up clients and leadership. A single
+	// fsync has a margin of a fifth. Most of the waiting writes then still meet their deadline at the next leader.
 	Stall time.Duration
 	// YieldEvery is the least time between two hand-overs by one node because of its disk.
 	YieldEvery time.Duration

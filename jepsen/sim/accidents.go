@@ -355,9 +355,9 @@ func (t *trial) rollBack(voters []*instance) {
 
 // slowAllDisks kills the leader while all fsyncs are equally slow.
 func (t *trial) slowAllDisks() {
-	// An election takes up to 5 s, and each split vote 3.5 s more. Raft's timers are random, so the limit allows three in a row.
-	const slowest, limit = 400 * ms, 16 * time.Second
-	fsync := spread(t.rand.Float64(), 100*ms, slowest-2*t.plan.Sync)
+	fsync := time.Duration(1+t.rand.IntN(10)) * 100 * ms
+	// A round takes eight fsyncs and up to three election timeouts. Raft's timers are random, so the limit allows four split votes in a row.
+	limit := 5 * (8*(fsync+t.plan.Sync) + 3*cluster.DefaultElectionTimeout)
 	t.fsync.Store(int64(fsync))
 	defer t.fsync.Store(0)
 	t.withoutFaults(t.plan.Round)
@@ -372,7 +372,7 @@ func (t *trial) slowAllDisks() {
 		return nil
 	})
 	t.note("all", "elected on slow disks", fsync, time.Since(began))
-	t.awaitMajority(patience)
+	t.awaitMajority(patience + limit)
 }
 
 // catchUp lets a member miss megabytes of writes, and brings it back behind a link of 10 Mbit/s.

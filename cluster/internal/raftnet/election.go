@@ -114,17 +114,20 @@ func (t *Transport) wonPreVote(round *raft.RequestPreVoteRequest) bool {
 	return r != nil && e.granted >= len(Voters(r))/2
 }
 
-// RequestVote asks a second time if the voter's writes may have outlasted networkTimeout. Raft repeats a vote that it has stored.
+// RequestVote asks again for as long as the voter's writes may have outlasted networkTimeout. Raft repeats a vote that it has stored.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if err := cmp.Or(t.checkVoter(), t.checkRound(req)); err != nil {
 		return err
 	}
 	ask := func() error { return t.inner.RequestVote(id, raft.ServerAddress(id), req, resp) }
-	err := t.sendFresh(ask)
-	if err != nil && t.Electing() && t.raft.Load().State() == raft.Candidate && t.inTerm(req.Term) == nil {
-		return t.sendFresh(ask)
+	for {
+		began := time.Now()
+		err := t.sendFresh(ask)
+		timedOut := err != nil && time.Since(began) > staleWithin
+		if !timedOut || !t.Electing() || t.raft.Load().State() != raft.Candidate || t.inTerm(req.Term) != nil {
+			return err
+		}
 	}
-	return err
 }
 
 // checkVoter returns an error unless this node is a voter in its newest configuration. The library checks that only when a follower's
