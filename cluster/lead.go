@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"hash/crc32"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -93,6 +94,8 @@ func (n *Node) elected(ctx context.Context) (resign func()) {
 // of earlier terms may be missing from the machine. Then the members of a new cluster must be recorded: until then, no
 // other commands may be in the log.
 func (n *Node) lead(ctx context.Context) error {
+	stopReturning := n.returnHeldCommands(ctx)
+	defer stopReturning()
 	index, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady})
 	if err != nil {
 		return err
@@ -116,11 +119,34 @@ func (n *Node) lead(ctx context.Context) error {
 			return err
 		}
 	}
+	stopReturning()
 	n.life.lead(&term{number: entry.Term, ctx: ctx})
 	n.committer.Lead(ctx, entry.Term)
 	n.logger.Info("leading", "term", entry.Term)
 	n.tasks.Go(func() { n.keepMembers(ctx, entry.Term) })
 	return nil
+}
+
+// returnHeldCommands regularly returns the commands that wait for this new leader to their proposers, until stop is called. Those resend
+// only what a caller still waits for. On slow disks, abandoned writes would otherwise be committed first, and conflict with their retries.
+func (n *Node) returnHeldCommands(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var returning sync.WaitGroup
+	returning.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(n.timing.SlowSync):
+				n.committer.Refuse()
+				n.committer.Hold()
+			}
+		}
+	})
+	return func() {
+		cancel()
+		returning.Wait()
+	}
 }
 
 // AwaitLeading waits until this node leads and is ready, so that its state holds every acknowledged change. The

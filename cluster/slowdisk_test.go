@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
 )
 
 // disks is a cluster in a bubble whose logs can be made slow.
@@ -212,5 +213,28 @@ func TestASlowNodeThatLeadsAgainWaitsBeforeItYieldsAgain(t *testing.T) {
 		assert.Equal(t, slow, d.Leader())
 		d.write(other, cluster.TimingOf(0).YieldEvery/2)
 		assert.NotEqual(t, slow, d.Leader())
+	})
+}
+
+// electOnSlowDisks makes a follower the leader, which then needs three slow syncs until it accepts commands.
+func (d *disks) electOnSlowDisks() *cluster.Node {
+	leader, next := d.Leader(), d.Follower()
+	d.write(next, time.Millisecond)
+	d.slow(time.Second, 1, 2, 3)
+	_, err := d.Node(leader).TransferLeadership(patient(d.t), fmt.Sprint("node-", next))
+	require.NoError(d.t, err)
+	return d.Node(next)
+}
+
+func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
+	withDisks(t, 3, func(t *testing.T, d *disks) {
+		leader := d.electOnSlowDisks()
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		_, err := leader.Propose(ctx, create("job", "abandoned"))
+		require.Error(t, err)
+		result, err := leader.Propose(patient(t), create("job", "retried"))
+		require.NoError(t, err)
+		assert.Equal(t, fsm.Accepted, result.Outcome)
 	})
 }
