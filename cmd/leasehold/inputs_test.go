@@ -170,4 +170,29 @@ func TestRootGivesTheNodesFilesToTheNodesUser(t *testing.T) {
 	require.NoError(t, os.Remove(s.path("data/lock")))
 	program.MustRun(t, append([]string{"recover", "--the-others-are-lost", "--from", s.path("data"), "--to", s.path("new/data")}, member...)...)
 	isUsers("recover", "data", "new")
+	program.MustRun(t, "recover", "--config", s.path("serve.yaml"))
+	isUsers("recover --config", "data")
+}
+
+func TestRecoveryCommandsNameTheMistakeAndChangeNothing(t *testing.T) {
+	s := newStartable(t)
+	s.settle()
+	require.NoError(t, os.Mkdir(s.path("data"), 0o700))
+	require.NoError(t, os.WriteFile(s.path("partial.yaml"), []byte("id: n1\n"), 0o600))
+	config, file := "--config="+s.path("serve.yaml"), backupFrom(t, "n1")
+	for want, args := range map[string][]string{
+		"--config is required":              {"recover"},
+		"--id cannot be used with --config": {"recover", config, "--id=n1"},
+		`"initial-cluster", "to" not set`:   {"recover", "--from=x", "--id=n1"},
+		"does not set data-dir":             {"recover", "--config", s.path("partial.yaml")},
+		"check that its volume is mounted":  {"recover", config, "--force"},
+		"add --data-is-lost":                {"repair", config},
+		"is too large":                      {"snapshot", "restore", file, config, "--revision-bump=18446744073709551615"},
+	} {
+		_, err := program.Run(t, args...)
+		assert.ErrorContains(t, err, want)
+	}
+	left, err := filepath.Glob(s.path("data/*"))
+	require.NoError(t, err)
+	assert.Equal(t, []string{s.path("data/lock")}, left)
 }
