@@ -142,11 +142,15 @@ func (b *batch) applyOnce(command *Command) Result {
 	if command.Seq <= session.mark {
 		return b.result(Stale)
 	}
-	if result, ok := session.kept(command.Seq); ok {
-		return result
+	nonce := command.nonce()
+	if kept, ok := session.kept(command.Seq); ok {
+		if kept.nonce != nonce { // the result may be that of another command
+			return b.result(Stale)
+		}
+		return kept.result
 	}
 	result := b.result(b.change(command)) // change increments b.revision
-	session.keep(command.Seq, result)
+	session.keep(command.Seq, result, nonce)
 	return result
 }
 

@@ -1,5 +1,7 @@
 package fsm
 
+import "encoding/binary"
+
 // Op says what a command does. The numbers are part of the log's encoding and are never reused.
 type Op uint8
 
@@ -52,6 +54,34 @@ type Command struct {
 	Nonvoter     bool              // OpMember: the leader does not promote the node by itself
 }
 
+// SetNonce distinguishes an object command from others with the same Session and Seq, which a process sends after it was reverted
+// to a VM snapshot. The command then gets a stored result only if that was stored with the same nonce, and Stale otherwise.
+// Zero means no nonce.
+//
+// The nonce replaces a field that Op ignores, so set Op first. It never affects the state: versions without it apply the same log.
+func (c *Command) SetNonce(nonce uint64) {
+	var field [nonceBytes]byte
+	binary.BigEndian.PutUint64(field[1:], nonce)
+	*c.nonceField() = string(field[:])
+}
+
+// nonceBytes is the size of an encoded nonce: a zero byte and the number.
+const nonceBytes = 1 + 8
+
+func (c *Command) nonce() uint64 {
+	if field := *c.nonceField(); len(field) == nonceBytes && field[0] == 0 {
+		return binary.BigEndian.Uint64([]byte(field[1:]))
+	}
+	return 0
+}
+
+func (c *Command) nonceField() *string {
+	if c.Op == OpCreate {
+		return &c.Expect.UID
+	}
+	return &c.UID
+}
+
 // Expect is what must hold of the present object for an update or a delete to be accepted. Zero values expect nothing.
 type Expect struct {
 	Revision uint64
@@ -68,7 +98,7 @@ const (
 	Missing  Outcome = 3 // update, delete: nothing under the key
 	Conflict Outcome = 4 // update, delete: Expect does not hold
 	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier copy may have been
-	Stale    Outcome = 6 // Seq is at or below the session's mark: not applied now, but an earlier copy may have been
+	Stale    Outcome = 6 // Seq is at or below the mark, or in use (see SetNonce): not applied now, but an earlier copy may have been
 	Early    Outcome = 7 // the command belongs to a feature level that the cluster has not reached
 	Moved    Outcome = 8 // create, update, delete: the phase of the move is not Own
 )

@@ -134,7 +134,7 @@ func (r *restoring) readSession(c *cursor) error {
 		if c.failed || seq <= mark || seq-mark > sessionWindow {
 			return r.damaged("session")
 		}
-		restored.keep(seq, result)
+		restored.keep(seq, result, 0)
 	}
 	return nil
 }

@@ -36,6 +36,7 @@ type session struct {
 type slot struct {
 	seq    uint64
 	result Result
+	nonce  uint64 // of the command; in neither snapshots nor the hash, so 0 after a restore
 }
 
 // begin opens a session and ends every other one of its node.
@@ -101,22 +102,22 @@ func (s *session) raise(mark, seq uint64) {
 	}
 }
 
-// kept returns the result of a seq above the mark, if it has one.
-func (s *session) kept(seq uint64) (Result, bool) {
+// kept returns the slot of a seq above the mark, if it has one.
+func (s *session) kept(seq uint64) (slot, bool) {
 	if len(s.slots) == 0 {
-		return Result{}, false
+		return slot{}, false
 	}
-	slot := &s.slots[seq&uint64(len(s.slots)-1)]
-	return slot.result, slot.seq == seq
+	slot := s.slots[seq&uint64(len(s.slots)-1)]
+	return slot, slot.seq == seq
 }
 
 // keep stores the result of a seq above the mark.
-func (s *session) keep(seq uint64, result Result) {
+func (s *session) keep(seq uint64, result Result, nonce uint64) {
 	s.highest = max(s.highest, seq)
 	if s.highest-s.mark > uint64(len(s.slots)) {
 		s.grow()
 	}
-	s.slots[seq&uint64(len(s.slots)-1)] = slot{seq, result}
+	s.slots[seq&uint64(len(s.slots)-1)] = slot{seq, result, nonce}
 }
 
 func (s *session) grow() {
@@ -136,8 +137,8 @@ func (s *session) grow() {
 // results calls yield with each kept result in order of seq.
 func (s *session) results(yield func(seq uint64, result Result)) {
 	for seq := s.mark + 1; seq > s.mark && seq <= s.highest; seq++ {
-		if result, ok := s.kept(seq); ok {
-			yield(seq, result)
+		if slot, ok := s.kept(seq); ok {
+			yield(seq, slot.result)
 		}
 	}
 }

@@ -103,3 +103,20 @@ func TestOnlyTheFirstFormingHasEffect(t *testing.T) {
 	incarnation, _ := m.Incarnation("n1")
 	require.Equal(t, "i", incarnation)
 }
+
+// Versions that ignore nonces must reach the same state.
+func TestNonceSelectsTheResultAndLeavesTheStateAlone(t *testing.T) {
+	with := func(nonce uint64, command Command) Command {
+		command.SetNonce(nonce)
+		return command
+	}
+	m, plain := opened(t), opened(t)
+	updating := create(2, "x")
+	updating.Op = OpUpdate
+	for _, command := range []Command{create(1, "x"), updating, remove(3, "x")} {
+		result := applied(plain, command, command, command)[0]
+		require.Equal(t, Accepted, result.Outcome)
+		require.Equal(t, []Result{result, {Stale, result.Revision}, result}, applied(m, with(1, command), with(2, command), with(1, command)))
+		require.Equal(t, snapshotOf(t, plain), snapshotOf(t, m))
+	}
+}

@@ -130,7 +130,7 @@ func (r *Proposer) group(to leaderview.View, now time.Time) *flight {
 	return f
 }
 
-// encode gives a session and a seq to each command of the flight that has none yet, and encodes the commands one after the other.
+// encode encodes the commands of a flight one after the other.
 func (r *Proposer) encode(f *flight) (payload []byte, count int) {
 	if len(f.proposals) == 0 {
 		open := fsm.Command{Op: fsm.OpOpenSession, Session: f.session.id, Node: r.config.ID}
@@ -142,11 +142,6 @@ func (r *Proposer) encode(f *flight) (payload []byte, count int) {
 	}
 	payload = make([]byte, 0, size)
 	for _, p := range f.proposals {
-		if p.session == nil {
-			p.session = f.session
-			p.command.Session = f.session.id
-			p.command.Seq = f.session.next()
-		}
 		p.command.Mark = p.session.mark
 		p.flying = true
 		p.timing.send(f.view.Leader, len(f.proposals))
@@ -171,11 +166,7 @@ func (r *Proposer) receive(f *flight, results []fsm.Result, err error) {
 	f.ended = true
 	delete(r.flights, f)
 	if len(f.proposals) == 0 {
-		if results[0].Outcome == fsm.Accepted {
-			f.session.open = true
-		} else {
-			r.replaceSession(results[0]) // no proposal was ever sent in this session
-		}
+		r.acceptOpening(f.session, results[0])
 		return
 	}
 	var revision uint64
@@ -197,33 +188,45 @@ func (r *Proposer) receive(f *flight, results []fsm.Result, err error) {
 	signal(r.answered)
 }
 
-// replaceSession replaces a session that the machine has rejected.
-func (r *Proposer) replaceSession(result fsm.Result) {
-	r.config.Logger.Warn("session expired, opening a new one", "revision", result.Revision)
-	r.session = newSession()
+// acceptOpening handles the result of the command that opens s. A rejection also applies to the proposals that wait for it.
+func (r *Proposer) acceptOpening(s *session, result fsm.Result) {
+	if result.Outcome == fsm.Accepted {
+		s.open = true
+		return
+	}
+	r.replaceSession(s, result)
+	waiting := r.waiting
+	r.waiting, r.bytes = nil, 0
+	for _, p := range waiting {
+		if r.accept(p, fsm.Result{Outcome: fsm.Ended, Revision: result.Revision}) {
+			release([]*proposal{p})
+		}
+	}
+}
+
+// replaceSession replaces a session that the machine has rejected, unless that was done already.
+func (r *Proposer) replaceSession(rejected *session, result fsm.Result) {
+	if rejected == r.session {
+		r.config.Logger.Warn("session expired, opening a new one", "revision", result.Revision)
+		r.session = newSession()
+	}
 }
 
 // accept handles the result of p. It returns false if p was queued to be sent again.
 func (r *Proposer) accept(p *proposal, result fsm.Result) bool {
-	switch {
-	case p.answered:
-	case result.Outcome == fsm.Ended && !p.uncertain:
-		// This was the only copy and it was refused: the command can start over in a new session.
-		if p.session == r.session {
-			r.replaceSession(result)
-		}
-		p.session.finish(p.command.Seq)
-		p.session = nil
-		r.waiting = append(r.waiting, p)
-		r.bytes += commandSize(&p.command)
-		return false
-	case result.Outcome == fsm.Ended, result.Outcome == fsm.Stale:
-		if p.session == r.session && result.Outcome == fsm.Ended {
-			r.replaceSession(result)
-		}
-		r.answer(p, fsm.Result{}, ErrUnknownOutcome)
-	default:
-		r.answer(p, result, nil)
+	if p.answered { // its caller gave up, so Stale says nothing about the session
+		return true
 	}
-	return true
+	if result.Outcome != fsm.Ended && result.Outcome != fsm.Stale {
+		r.answer(p, result, nil)
+		return true
+	}
+	r.replaceSession(p.session, result)
+	// A reverted process has forgotten the copies that it sent. Only an unchanged revision proves that none was applied.
+	if p.uncertain || result.Revision != p.revision {
+		r.answer(p, fsm.Result{}, ErrUnknownOutcome)
+		return true
+	}
+	r.enqueue(p)
+	return false
 }

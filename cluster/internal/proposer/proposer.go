@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -51,6 +53,7 @@ type Config struct {
 // answered.
 type Proposer struct {
 	config Config
+	seed   maphash.Seed
 	wake   chan struct{} // capacity 1: there may be something to send
 
 	maxFlights int
@@ -74,6 +77,7 @@ type Proposer struct {
 func New(config Config) *Proposer {
 	return &Proposer{
 		config:   config,
+		seed:     maphash.MakeSeed(),
 		wake:     make(chan struct{}, 1),
 		flights:  make(map[*flight]struct{}),
 		session:  newSession(),
@@ -91,7 +95,8 @@ type proposal struct {
 	result  fsm.Result
 	err     error
 
-	session   *session // the session that seq belongs to, nil before the first sending
+	session   *session // the session that seq belongs to
+	revision  uint64   // of this node's machine before any copy was sent
 	answered  bool     // result or err is final; done may still wait for this node's machine
 	abandoned bool     // its caller has gone
 	uncertain bool     // an earlier copy may have reached a log
@@ -104,6 +109,7 @@ func (r *Proposer) Propose(ctx context.Context, command fsm.Command) (fsm.Result
 	if size := commandSize(&command); size > r.config.MaxCommand {
 		return fsm.Result{}, fmt.Errorf("%d bytes: %w", size, ErrTooLarge)
 	}
+	command.SetNonce(nonce(r.seed, &command, rand.Uint64(), time.Now()))
 	p := &proposal{command: command, done: make(chan struct{}), timing: newTiming(ctx)}
 	if err := r.add(p); err != nil {
 		return fsm.Result{}, err
@@ -134,12 +140,20 @@ func (r *Proposer) add(p *proposal) error {
 	case r.full(size) && (!r.forget() || r.full(size)):
 		return rpc.ErrOverloaded
 	}
-	r.waiting = append(r.waiting, p)
-	r.bytes += size
+	p.revision = r.config.Machine.State().Revision()
+	r.enqueue(p)
 	if len(r.flights) < r.maxFlights {
 		signal(r.wake)
 	}
 	return nil
+}
+
+// enqueue numbers p in the current session and queues it. A VM snapshot of a queued proposal thus includes its number.
+func (r *Proposer) enqueue(p *proposal) {
+	p.session = r.session
+	p.command.Session, p.command.Seq = r.session.id, r.session.next()
+	r.waiting = append(r.waiting, p)
+	r.bytes += commandSize(&p.command)
 }
 
 // full reports whether a further proposal of size bytes would exceed the limits.
@@ -180,9 +194,7 @@ func (r *Proposer) abandon(p *proposal) {
 func (r *Proposer) answer(p *proposal, result fsm.Result, err error) {
 	p.answered, p.result, p.err = true, result, err
 	p.timing.answer()
-	if p.session != nil {
-		p.session.finish(p.command.Seq)
-	}
+	p.session.finish(p.command.Seq)
 }
 
 // Run sends groups until ctx ends.

@@ -2,6 +2,8 @@ package proposer
 
 import (
 	"crypto/rand"
+	"hash/maphash"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -10,7 +12,8 @@ import (
 // of its own: the proposer's guards it.
 //
 // A session is opened by a command before the first proposal goes out. If the machine answers that the session has
-// ended (a backup was restored, or another process runs under this node's ID), the proposer opens a new one.
+// ended (a backup was restored, or another process runs under this node's ID), the proposer opens a new one. It also does if a
+// seq was used before, as after a revert to a VM snapshot. If the new ID was used before too, the same checks replace it again.
 type session struct {
 	id   fsm.SessionID
 	open bool
@@ -24,6 +27,20 @@ func newSession() *session {
 	s := &session{}
 	_, _ = rand.Read(s.id[:]) // never fails; see crypto/rand
 	return s
+}
+
+// nonce returns a value for fsm.Command.SetNonce. After a revert, random numbers, a coarse clock and the command can each repeat.
+// The nonce repeats only if all three do.
+func nonce(seed maphash.Seed, c *fsm.Command, random uint64, now time.Time) uint64 {
+	type inputs struct {
+		op             fsm.Op
+		key            fsm.Key
+		uid            string
+		expect         fsm.Expect
+		object, random uint64
+		now            int64
+	}
+	return max(1, maphash.Comparable(seed, inputs{c.Op, c.Key, c.UID, c.Expect, maphash.Bytes(seed, c.Object), random, now.UnixNano()}))
 }
 
 // next returns a new seq.
