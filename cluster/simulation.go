@@ -42,6 +42,18 @@ func (s Simulation) Open(config Config, port net.Listener) (*Node, error) {
 	return openOnPort(Directory{Config: config, Port: port}, func() error { return nil })
 }
 
+// SaveSession copies a node's session and pending writes, as a VM snapshot with memory does. revert makes the node resume from the copy.
+func (Simulation) SaveSession(n *Node) (revert func()) { return n.proposer.Save() }
+
+// EndSession makes a leader close the session of the node called id.
+func (Simulation) EndSession(ctx context.Context, leader *Node, id string) error {
+	if leader.life.now().term == nil {
+		return errNotLeader
+	}
+	_, err := leader.committer.Commit(ctx, fsm.Command{Op: fsm.OpEndSession, Node: id})
+	return err
+}
+
 // RaftParts are what Raft calls, above all caches and guards.
 type RaftParts struct {
 	Machine   raft.FSM

@@ -140,3 +140,16 @@ func TestALongRunMustReachEveryRareState(t *testing.T) {
 	assert.Equal(t, check.Invalid, blind.Verdict)
 	assert.Contains(t, blind.Sentence, "FAIL no seed reached: command repeated in the log;")
 }
+
+func TestWritesApplyOnceWhileSessionsAreRevertedAndEnded(t *testing.T) {
+	o := Options{Nodes: 3, Scratch: t.TempDir()}
+	trial := newPlainTrial(1, o)
+	trial.limits = cluster.Config{}
+	trial.plan = trialPlan{
+		Nodes: 3, Rounds: 1, Round: 10 * time.Second, Faults: []fault{sessionRevert, sessionRevert, sessionEnd},
+		FaultEvery: 100 * ms, CallEvery: 100 * ms, Downtime: 50 * ms, Link: ms, Sync: ms, Snapshot: ms,
+	}
+	b, err := trial.bubble(t, o)
+	require.NoError(t, err)
+	assert.Equal(t, check.Pass, b.Report.Verdict, b.Report.Sentence)
+}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster"
 )
 
 // fault is a kind of fault of a trial, by its name in package nemesis if it has one. Only disks in memory fill up.
@@ -23,6 +25,8 @@ const (
 	narrowLink     fault = "narrow-link"
 	fullDisk       fault = "disk-full"
 	nearlyFullDisk fault = "disk-nearly-full"
+	sessionRevert  fault = "session-revert"
+	sessionEnd     fault = "session-end"
 )
 
 // trialFaults strike at random moments, siteFaults at a site, changeFaults during a change of members.
@@ -30,7 +34,7 @@ const (
 var (
 	trialFaults = []fault{
 		kill, powerLoss, powerLossOfAll, pause, slowDisk, isolation, isolation, isolation, oneWayCut, transfer, rollingRestart,
-		narrowLink, fullDisk, nearlyFullDisk,
+		narrowLink, fullDisk, nearlyFullDisk, sessionRevert, sessionEnd,
 	}
 	siteFaults   = []fault{kill, powerLoss, powerLossOfAll, pause, pause, isolation}
 	changeFaults = []fault{kill, powerLoss, isolation, isolation, isolation, oneWayCut}
@@ -79,6 +83,43 @@ func (t *trial) cause(round context.Context, kind fault, n *trialNode) {
 		}
 	case rollingRestart:
 		t.tasks.Go(func() { t.restartAll(round) })
+	case sessionRevert:
+		t.tasks.Go(func() { t.revertSession(round, n.id, lasts) })
+	case sessionEnd:
+		t.tasks.Go(func() { t.endSession(n, lasts) })
+	}
+}
+
+// revertSession saves a node's session, often during a write, and later makes the same process resume from it.
+func (t *trial) revertSession(round context.Context, id string, within time.Duration) {
+	t.beginWrite(id)
+	revert := func() {}
+	_ = t.call(id, time.Second, func(_ context.Context, p *process) error {
+		revert = cluster.Simulation{}.SaveSession(p.node)
+		return nil
+	})
+	t.beginWrite(id)
+	sleep(round, spread(rand.Float64(), ms, within))
+	t.note(id, "resumes an earlier session")
+	revert()
+	t.beginWrite(id)
+}
+
+// endSession closes the session of a running node, often during a write.
+func (t *trial) endSession(n *trialNode, timeout time.Duration) {
+	t.beginWrite(n.id)
+	if leader := t.oracle.lastLeader(); leader != "" {
+		_ = t.call(leader, timeout, func(ctx context.Context, p *process) error {
+			return cluster.Simulation{}.EndSession(ctx, p.node, n.nodeID)
+		})
+	}
+}
+
+// beginWrite starts a write at a node, and returns at some point during it. A trial of a move has only its own clients.
+func (t *trial) beginWrite(id string) {
+	if t.move == nil && !t.node(id).foreign {
+		t.tasks.Go(func() { _ = t.call(id, 2*time.Second, t.write) })
+		sleep(t.ctx, rand.N(2*t.plan.Link+t.plan.Sync))
 	}
 }
 

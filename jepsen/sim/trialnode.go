@@ -263,6 +263,9 @@ func (l siteLogger) log(message string, args []any) {
 	if !l.sites {
 		l.node.reachIf(strings.Contains(message, "asked a faster member to lead"), slowLeaderYielded)
 		l.node.reachIf(strings.Contains(message, "much slower connections to the leader"), lossyLeaderReplaced)
+		if strings.Contains(message, "revert to a VM snapshot") {
+			l.node.check(fmt.Errorf("has lost no entry, but logs %q", message))
+		}
 		return
 	}
 	if slices.Contains(args, "path") { // the library is about to create or remove files
