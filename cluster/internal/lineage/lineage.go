@@ -83,7 +83,7 @@ func (h History) Contradicts(req *raft.AppendEntriesRequest) bool {
 		return true
 	}
 	for _, entry := range req.Entries {
-		if entry.Index <= h.End.Index && h.Compare(pointOf(entry)) == Conflict {
+		if entry.Index <= h.End.Index && h.Compare(PointOf(entry)) == Conflict {
 			return true
 		}
 	}
@@ -95,9 +95,10 @@ func (h History) at(index uint64) (p Point, held bool) {
 	if index == 0 || h.Log.GetLog(index, &entry) != nil {
 		return Point{}, false
 	}
-	return pointOf(&entry), true
+	return PointOf(&entry), true
 }
 
-func pointOf(entry *raft.Log) Point {
+// PointOf returns the index, term and checksum of an entry.
+func PointOf(entry *raft.Log) Point {
 	return Point{Index: entry.Index, Term: entry.Term, Sum: crc32.ChecksumIEEE(entry.Data) + uint32(entry.Type)}
 }

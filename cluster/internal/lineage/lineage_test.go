@@ -28,14 +28,14 @@ func TestOnlyEntriesThatFitNoSingleHistoryConflict(t *testing.T) {
 	}{
 		"nothing":                       {Point{}, Unknown},
 		"the tip":                       {history(t).Tip(), Shared},
-		"an earlier entry":              {pointOf(entry(5, 2, "a")), Shared},
+		"an earlier entry":              {PointOf(entry(5, 2, "a")), Shared},
 		"an earlier entry without sum":  {Point{Index: 5, Term: 2}, Shared},
-		"another term":                  {pointOf(entry(5, 3, "a")), Conflict},
-		"a reused term":                 {pointOf(entry(7, 4, "x")), Conflict},
-		"a no-op in a reused term":      {pointOf(&raft.Log{Index: 7, Term: 4, Type: raft.LogNoop}), Conflict},
+		"another term":                  {PointOf(entry(5, 3, "a")), Conflict},
+		"a reused term":                 {PointOf(entry(7, 4, "x")), Conflict},
+		"a no-op in a reused term":      {PointOf(&raft.Log{Index: 7, Term: 4, Type: raft.LogNoop}), Conflict},
 		"compacted":                     {Point{Index: 3, Term: 2}, Unknown},
 		"compacted, of a later term":    {Point{Index: 3, Term: 5}, Conflict},
-		"replaces an uncommitted entry": {pointOf(entry(8, 5, "x")), Unknown},
+		"replaces an uncommitted entry": {PointOf(entry(8, 5, "x")), Unknown},
 		"later, of an earlier term":     {Point{Index: 9, Term: 3}, Conflict},
 	} {
 		assert.Equal(t, c.want, history(t).Compare(c.point), name)

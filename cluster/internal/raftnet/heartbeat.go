@@ -16,7 +16,7 @@ func (t *Transport) answerHeartbeats(waiting []waitingCall) {
 	r := t.raft.Load()
 	for i, call := range waiting {
 		req, ok := call.Command.(*raft.AppendEntriesRequest)
-		if ok && !call.answered && heartbeat(req) && req.Term == r.CurrentTerm() && t.mutedErr() == nil && t.screen(call.RPC) == nil {
+		if ok && !call.answered && heartbeat(req) && req.Term == r.CurrentTerm() && t.mutedErr() == nil && t.admit(call.RPC) == nil {
 			call.Respond(&raft.AppendEntriesResponse{RPCHeader: headerOf(t.self), Term: req.Term, LastLog: r.LastIndex(), Success: true}, nil)
 			waiting[i] = withoutCaller(req)
 		}

@@ -49,7 +49,7 @@ func withoutCaller(command any) waitingCall {
 
 // prepare makes a call fit for Raft, or answers it and returns false.
 func (t *Transport) prepare(call *raft.RPC) bool {
-	if err := t.screen(*call); err != nil {
+	if err := t.admit(*call); err != nil {
 		reject(*call, err)
 		return false
 	}
@@ -59,7 +59,12 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 			call.Respond(new(raft.AppendEntriesResponse), errPlaceholder)
 			return false
 		}
-		call.Command = withoutCovered(req, t.Covered())
+		checked, err := t.resolveConflicts(withoutCovered(req, t.Covered()))
+		if err != nil {
+			reject(*call, err)
+			return false
+		}
+		call.Command = checked
 	case *raft.RequestVoteRequest:
 		marked := withLogEnd(req)
 		marked.ID = t.eligible(req.ID)

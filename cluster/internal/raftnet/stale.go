@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/vary"
@@ -10,10 +11,10 @@ import (
 // round of an election lasts at least twice as long.
 const staleWithin = 250 * time.Millisecond
 
-// sendFresh is repeatStale for a call that fails while this node is muted.
+// sendFresh is repeatStale for a call that fails while this node is muted, or knows that it was reverted.
 func (t *Transport) sendFresh(call func() error) error {
 	return t.repeatStale(func() error {
-		if err := t.mutedErr(); err != nil {
+		if err := cmp.Or(t.mutedErr(), t.revertedErr()); err != nil {
 			return err
 		}
 		return call()
