@@ -102,12 +102,16 @@ type response struct {
 	LogEnd     lineage.Point `json:"logEnd,omitzero"`
 	Since      uint64        `json:"since,omitempty"` // see trust.Generation
 	Replaces   []string      `json:"replaces,omitempty"`
+	Decided    int64         `json:"decided,omitempty"`
 	ReplacedBy string        `json:"replacedBy,omitempty"`
 }
 
 func (r response) generation() trust.Generation {
-	return trust.Generation{Cluster: r.Cluster, Since: r.Since, Replaces: r.Replaces}
+	return trust.Generation{Cluster: r.Cluster, Since: r.Since, Replaces: r.Replaces, Decided: r.Decided}
 }
+
+// led reports whether the node has a leader and may serve.
+func (r response) led() bool { return len(r.Voters) > 0 && r.ReplacedBy == "" }
 
 func (n *Node) newQuery(to purpose) query {
 	return query{
@@ -211,7 +215,8 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	history := n.fullHistory()
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
 	own := n.peers.generation()
-	answer.LogEnd, answer.Since, answer.Replaces, answer.ReplacedBy = logEnd(n.core()), own.Since, own.Replaces, n.peers.Record().ReplacedBy
+	answer.Since, answer.Replaces, answer.Decided = own.Since, own.Replaces, own.Decided
+	answer.LogEnd, answer.ReplacedBy = logEnd(n.core()), n.peers.Record().ReplacedBy
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 

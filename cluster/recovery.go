@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -81,31 +82,38 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	if err != nil {
 		return result, err
 	}
-	objection, notes := others.serving(), others.failures
-	o := origin{Alone: true, Others: others.addresses, Clock: r.RevisionBump == 0}
-	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, others.highestRevision()
+	now, objection, notes := time.Now(), others.serving(), others.failures
+	o := origin{Decided: now.UnixMicro(), Others: others.addresses, Alone: true, Clock: r.RevisionBump == 0, Forced: objection != nil}
+	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
-		highest = max(highest, dir.State.Revision())
+		highest = dir.State.Revision()
 	}
 	if state == nil {
-		state, objection = dir.State, cmp.Or(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
-		if dir.Prepared {
+		if earlier := originOf(dir.State); dir.Prepared {
+			dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
 			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared")
 		}
+		state, o.LogEnd = dir.State, dir.LogEnd
+		objection = errors.Join(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
 	} else {
-		// Two restores of a backup without an ancestry must still recognize each other.
-		file := fmt.Sprintf("backup-%d-%d", manifest.Saved.Unix(), manifest.Revision)
-		replaced = append(replaced, trust.Generation{Replaces: strings.Split(cmp.Or(manifest.Ancestry, file), ",")})
+		names := cmp.Or(manifest.Ancestry, manifest.Cluster)
+		if names == "" && dir.Cluster == "" {
+			notes = append(notes, "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them")
+		}
+		// Two restores of a backup that names no cluster must still recognize each other.
+		names = cmp.Or(names, fmt.Sprintf("backup-%d-%d", manifest.Saved.Unix(), manifest.Revision))
+		replaced = append(replaced, trust.Generation{Replaces: strings.Split(names, ",")})
 	}
 	if objection != nil && !r.Force {
 		return result, refusal{objection.Error(), ErrRefused}
+	} else if objection != nil {
+		notes = append(notes, "forced, although "+strings.ReplaceAll(objection.Error(), "\n", "; "))
 	}
 	for _, other := range others.responses {
-		replaced = append(replaced, trust.Generation{Cluster: other.Cluster})
+		replaced, highest = append(replaced, trust.Generation{Replaces: []string{other.Cluster}}), max(highest, other.Revision)
 	}
 	o.Replaces = trust.Ancestry(replaced...)
 
-	now := time.Now()
 	if result, err = r.plan(state, highest, manifest.Saved, now); err != nil {
 		return result, err
 	}
@@ -163,10 +171,8 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 		return "", err
 	}
 	next := datadir.Rejoin{ID: r.Node.ID, Nonvoter: dir.Members[r.Node.ID].Nonvoter, Members: make(datadir.Members)}
-	for _, other := range others.responses {
-		if other.admits && other.Since > 0 && (dir.LogEnd.Index == 0 || other.generation().Succeeds(generationIn(dir.Contents))) {
-			next.Join, next.Members[other.ID] = append(next.Join, other.at), other.Incarnation
-		}
+	for _, other := range others.joinable(dir.Contents) {
+		next.Join, next.Members[other.ID] = append(next.Join, other.at), other.Incarnation
 	}
 	if len(next.Join) == 0 {
 		return "", refusal{fmt.Sprintf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(others.addresses, " ")), ErrRefused}
@@ -175,9 +181,5 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 }
 
 func generationIn(data datadir.Contents) trust.Generation {
-	g := trust.Generation{Cluster: data.Cluster, Replaces: originOf(data.State).Replaces}
-	if data.State != nil {
-		g.Since = ClusterIDOf(data.State).Since
-	}
-	return g
+	return generationOf(data.Cluster, data.State)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -65,6 +66,13 @@ func TestOldNodesStopForGoodWhenTheyReachTheirSuccessor(t *testing.T) {
 	require.NoError(t, v.recoverFrom("c", addresses, false), "repeated")
 	v.reopen(addresses, "a", "b")
 	v.put("a", "meanwhile")
+	v.reopen(addresses, "c")
+	v.awaitNotReady("c", "has a leader again")
+	assert.True(t, v.has("b", "meanwhile"), "a recovery that was never started stops nobody")
+	v.close("c")
+	require.NoError(t, v.belongs("c", v.members("a")), "repair accepts the directory")
+	assert.ErrorContains(t, v.recoverFrom("c", addresses, false), "has a newer log")
+	require.NoError(t, v.recoverFrom("c", addresses, true))
 	v.reopen(addresses, "c")
 	assert.True(t, v.has("c", "held"))
 	assert.Greater(t, v.nodes["c"].State().Revision(), v.nodes["a"].State().Revision())
@@ -154,6 +162,32 @@ func TestARestoreOverCorruptDataReplacesARecoveredNodeThatWasDown(t *testing.T) 
 	v.awaitNotReady("b", "was replaced")
 	v.awaitNotReady("c", "was replaced")
 	assert.True(t, v.has("a", "held"))
+}
+
+func TestABackupWithoutAncestryReplacesTheClusterIfAnythingIdentifiesIt(t *testing.T) {
+	t.Parallel()
+	original, addresses := withWrite(t)
+	id, err := original.nodes["a"].ClusterID(patient(t))
+	require.NoError(t, err)
+	state := original.nodes["a"].State()
+	original.close("a", "b", "c")
+	for _, c := range []struct{ lost, backupID string }{{raftstore.SegmentDir, ""}, {"", id.Name}, {"", ""}} {
+		v := original.images("a", "b", "c")
+		require.NoError(t, os.RemoveAll(filepath.Join(v.dirs["c"], c.lost)))
+		result, err := v.recovery("c", addresses).FromBackup(patient(t), state, backup.Manifest{Cluster: c.backupID})
+		require.NoError(t, err)
+		v.reopen(addresses, "c")
+		v.awaitReady("c")
+		if c.lost+c.backupID == "" {
+			assert.Contains(t, fmt.Sprint(result.Notes), "will not stop by themselves")
+			v.rejoin("a", addresses)
+		} else {
+			v.reopen(addresses, "a", "b")
+			require.Eventually(t, func() bool { return v.nodes["a"].Status().ReplacedBy+v.nodes["b"].Status().ReplacedBy != "" },
+				clustertest.Patience, 10*time.Millisecond, "%+v", c)
+		}
+		v.close("a", "b", "c")
+	}
 }
 
 // The flags of a and b still list the address of the drill.

@@ -75,7 +75,7 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents) (s m
 // serving returns an error if a cluster still works at one of the addresses.
 func (s memberSurvey) serving() error {
 	for _, other := range s.responses {
-		if other.quorum || len(other.Voters) > 0 && other.ReplacedBy == "" {
+		if other.quorum || other.led() {
 			return fmt.Errorf("%s at %s belongs to a cluster that has a leader: to keep that cluster, start this node or run `leasehold repair`; "+
 				"to replace it, stop its nodes first", other.ID, other.at)
 		}
@@ -83,8 +83,8 @@ func (s memberSurvey) serving() error {
 	return nil
 }
 
-// betterThan returns an error if a recovery from the data of node id would lose writes that have survived.
-func (s memberSurvey) betterThan(id string, data datadir.Contents) error {
+// betterThan returns each reason why a recovery from the data of node id would lose writes that have survived.
+func (s memberSurvey) betterThan(id string, data datadir.Contents) (err error) {
 	own, successor := generationIn(data), data.ReplacedBy
 	newest, end := surveyed{}, data.LogEnd
 	running := make(map[string]bool)
@@ -104,19 +104,25 @@ func (s memberSurvey) betterThan(id string, data datadir.Contents) error {
 	present := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return voter != id && !running[voter] })
 	switch {
 	case successor != "":
-		return fmt.Errorf("this node's cluster was already replaced by cluster %s, whose nodes have newer data: recover from one of them", successor)
+		err = fmt.Errorf("this node's cluster was already replaced by cluster %s, whose nodes have newer data: recover from one of them, unless they are lost", successor)
 	case len(present) > len(voters)/2 && len(present) > 1:
-		return fmt.Errorf("%s are a majority of the voters: start this node instead, and no write is lost", strings.Join(present, ", "))
-	case newest.ID != "":
-		return fmt.Errorf("%s at %s has a newer log (term %d, index %d) than this node (term %d, index %d): recover from %[1]s instead",
-			newest.ID, newest.at, end.Term, end.Index, data.LogEnd.Term, data.LogEnd.Index)
+		err = fmt.Errorf("%s are a majority of the voters: start this node instead, and no write is lost", strings.Join(present, ", "))
 	}
-	return nil
+	if newest.ID != "" {
+		err = errors.Join(err, fmt.Errorf("%s at %s has a newer log (term %d, index %d) than this node (term %d, index %d): recover from %[1]s instead",
+			newest.ID, newest.at, end.Term, end.Index, data.LogEnd.Term, data.LogEnd.Index))
+	}
+	return err
 }
 
-func (s memberSurvey) highestRevision() (highest uint64) {
-	for _, other := range s.responses {
-		highest = max(highest, other.Revision)
+// joinable returns the nodes with a quorum, if they all belong to one restored cluster for which a node may give up its data.
+func (s memberSurvey) joinable(data datadir.Contents) []surveyed {
+	working := slices.DeleteFunc(slices.Clone(s.responses), func(other surveyed) bool { return !other.quorum })
+	for _, other := range working {
+		current := data.State != nil && (other.Cluster == data.Cluster || generationIn(data).Succeeds(other.generation()))
+		if current || !other.admits || other.Since == 0 || other.Cluster != working[0].Cluster {
+			return nil
+		}
 	}
-	return highest
+	return working
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -21,11 +22,14 @@ import (
 // there, and ignore the content.
 type origin struct {
 	Replaces []string `json:"replaces,omitempty"` // see trust.Generation
+	Decided  int64    `json:"decided,omitempty"`  // likewise
 	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
 
 	// The rest is for the node that starts the cluster.
-	Alone bool `json:"alone,omitempty"` // it ignores Config.Initial and Config.Join
-	Clock bool `json:"clock,omitempty"` // the cluster begins no lower than clockRevision
+	Alone  bool          `json:"alone,omitempty"`  // it ignores Config.Initial and Config.Join
+	Clock  bool          `json:"clock,omitempty"`  // the cluster begins no lower than clockRevision
+	Forced bool          `json:"forced,omitempty"` // it begins even if the old cluster has a leader
+	LogEnd lineage.Point `json:"logEnd,omitzero"`  // of the recovered data, in the cluster that Replaces lists first
 }
 
 // originOf returns the zero value for a state without one, and for nil.
@@ -63,10 +67,18 @@ func firstState(seed *fsm.State, now time.Time) (state *fsm.State, revision uint
 	return o.stamp(seed, revision), revision
 }
 
+// generationOf describes the cluster with an ID and a state, which may be nil.
+func generationOf(cluster string, state *fsm.State) trust.Generation {
+	if state == nil {
+		return trust.Generation{Cluster: cluster}
+	}
+	o, id := originOf(state), ClusterIDOf(state)
+	return trust.Generation{Cluster: cluster, Since: id.Since, Replaces: o.Replaces, Decided: o.Decided, BackupID: id.Name}
+}
+
 // generation describes this node's cluster, or the one that it is about to start alone.
 func (p *peers) generation() trust.Generation {
-	state := p.node.State()
-	g := trust.Generation{Cluster: p.clusterID(), Since: ClusterIDOf(state).Since, Replaces: originOf(state).Replaces}
+	g := generationOf(p.clusterID(), p.node.State())
 	if g.Since == 0 && p.seed.Alone && p.Record().Claimant == "" {
 		g.Replaces = p.seed.Replaces
 	}
@@ -94,15 +106,17 @@ func (p *prober) findSuccessor(ctx context.Context) {
 	for _, address := range originOf(n.State()).Others {
 		probes.Go(func() { // a silent host must not delay the others
 			for _, found := range p.askAll(ctx, []string{address}, n.newQuery(toProbe)) {
-				n.peers.noteSuccessor(found)
+				if found.Decided != 0 { // only a Recovery in place has checked that this node was not serving
+					n.peers.noteSuccessor(found)
+				}
 			}
 		})
 	}
 	probes.Wait()
 }
 
-// findSibling makes a node the claimant if it was restored from the same cluster as this one, and has precedence.
-func (p *prober) findSibling(ctx context.Context) {
+// findClaimant looks for a node that has precedence over this restored one.
+func (p *prober) findClaimant(ctx context.Context) {
 	n := p.node
 	for waiting := true; waiting && ctx.Err() == nil; {
 		waiting = false
@@ -110,8 +124,9 @@ func (p *prober) findSibling(ctx context.Context) {
 			if other.ReplacedBy != "" || other.Process == n.peers.process {
 				continue
 			}
-			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation()) {
+			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation(), other.led() && !n.peers.seed.Forced) {
 			case trust.Yield:
+				n.noteRefusal(other.ID, other.Incarnation)
 				n.peers.ClaimedBy(other.ID)
 				return
 			case trust.Wait:
@@ -122,9 +137,10 @@ func (p *prober) findSibling(ctx context.Context) {
 	}
 }
 
-// Recovered returns the Config.Seed with which a node replaces the cluster of survivor, as after a Recovery in place.
+// Recovered returns the Config.Seed with which a node replaces the cluster of survivor, as after a forced Recovery in place.
 func (Simulation) Recovered(survivor *Node) *fsm.State {
 	others := nonEmpty(slices.Sorted(maps.Values(survivor.addresses.known()))...)
 	state := survivor.State()
-	return origin{Replaces: trust.Ancestry(survivor.peers.generation()), Alone: true, Others: others, Clock: true}.stamp(state, state.Revision())
+	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Decided: time.Now().UnixMicro(), Others: others, Alone: true, Clock: true, Forced: true}
+	return o.stamp(state, state.Revision())
 }

@@ -170,6 +170,7 @@ func TestRootGivesTheNodesFilesToTheNodesUser(t *testing.T) {
 	require.NoError(t, os.Remove(s.path("data/lock")))
 	program.MustRun(t, append([]string{"recover", "--the-others-are-lost", "--from", s.path("data"), "--to", s.path("new/data")}, member...)...)
 	isUsers("recover", "data", "new")
+	s.write("data/restoring.tmp", "left by a command that was killed")
 	program.MustRun(t, "recover", "--config", s.path("serve.yaml"))
 	isUsers("recover --config", "data")
 }

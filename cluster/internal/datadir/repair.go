@@ -1,12 +1,14 @@
 package datadir
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -98,6 +101,11 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 		return fmt.Errorf("%s says that the directory was prepared for node %s", filepath.Join(r.dir, rejoinFile), r.begun.ID)
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
+		var peers trust.Record
+		if json.Unmarshal([]byte(raftstore.Peek(r.dir, raftstore.KeyPeers)), &peers) == nil && peers.Claimant != "" {
+			r.fault, r.known = fmt.Errorf("the restored state was not used, because %s was already running", peers.Claimant), r.recall()
+			return nil
+		}
 		return fmt.Errorf("%s exists: the directory was prepared for a new cluster; to rejoin the existing cluster instead, move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {
@@ -163,7 +171,7 @@ func notDamage(err error) error {
 // nothing to move. The cluster must have removed the node. After an error, begin again.
 func (r *Repair) Empty(join []string, nonvoter bool, members Members, now time.Time) (kept string, err error) {
 	var names []string
-	for _, name := range laidAside {
+	for _, name := range slices.Concat([]string{restoredFile}, laidAside) {
 		if durable.Exists(filepath.Join(r.dir, name)) {
 			names = append(names, name)
 		}

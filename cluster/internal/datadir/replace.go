@@ -30,7 +30,7 @@ const (
 // Replacement is the locked data directory of a stopped node whose cluster is being replaced. After an error or a crash, a new
 // Replacement completes the work.
 type Replacement struct {
-	Contents         // empty if the directory has no readable data
+	Contents         // without a State if the directory has no readable data
 	Unreadable error // why its data cannot be read
 	Prepared   bool  // Contents is only a restored state, with which no cluster has begun
 	Rejoining  bool  // an earlier command has prepared it to join a cluster
@@ -52,6 +52,9 @@ func BeginReplacement(dir string, logger hclog.Logger) (*Replacement, error) {
 	r.Unreadable = r.read(logger)
 	if errors.Is(r.Unreadable, fs.ErrPermission) {
 		return nil, errors.Join(r.Unreadable, unlock())
+	}
+	if !r.Prepared && durable.Exists(r.path(raftstore.BoltFile)) {
+		r.readPeers(dir)
 	}
 	return r, nil
 }

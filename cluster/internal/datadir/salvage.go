@@ -26,7 +26,7 @@ type Contents struct {
 	State      *fsm.State
 	LogEnd     lineage.Point // zero if nothing was ever written
 	Cluster    string
-	ReplacedBy string // see trust.Record
+	ReplacedBy string // see trust.Record; only a Replacement reads it
 	Servers    []raft.Server
 	Members    map[string]fsm.Member
 	Addresses  map[string]string // the last known of each member
@@ -116,14 +116,16 @@ func (c *Contents) read(s *raftstore.Stores) error {
 	for id, member := range c.Members {
 		c.Addresses[id] = member.Address
 	}
+	return nil
+}
+
+// readPeers adds what the closed stable store says about the cluster, as far as that can be read.
+func (c *Contents) readPeers(dir string) {
 	var peers trust.Record
 	for key, into := range map[string]any{raftstore.KeyAddresses: &c.Addresses, raftstore.KeyPeers: &peers} {
-		if stored, err := s.Stable.Get([]byte(key)); err == nil { // the state is complete without them
-			_ = json.Unmarshal(stored, into)
-		}
+		_ = json.Unmarshal([]byte(raftstore.Peek(dir, key)), into)
 	}
 	c.Cluster, c.ReplacedBy = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy
-	return nil
 }
 
 // replay applies the newest snapshot and the log after it, and sets LogEnd and Servers.

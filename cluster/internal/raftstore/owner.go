@@ -24,7 +24,10 @@ func (s *Stores) Claim(dir, id string) error {
 }
 
 // OwnerOf returns the ID of the node whose data dir holds, "" if it cannot be read.
-func OwnerOf(dir string) (owner string) {
+func OwnerOf(dir string) string { return Peek(dir, keyOwner) }
+
+// Peek returns a value of a closed stable store that may be corrupt, "" if it cannot be read.
+func Peek(dir, key string) string {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() { _ = recover() }() // bolt panics on damage
 	store, err := boltdb.New(boltdb.Options{Path: filepath.Join(dir, BoltFile), BoltOptions: boltOptions(true)})
@@ -32,7 +35,7 @@ func OwnerOf(dir string) (owner string) {
 		return ""
 	}
 	defer store.Close()
-	data, err := store.Get([]byte(keyOwner))
+	data, err := store.Get([]byte(key))
 	if err != nil {
 		return ""
 	}

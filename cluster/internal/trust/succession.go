@@ -7,6 +7,8 @@ type Generation struct {
 	Cluster  string   // its cluster ID; "" until it has formed
 	Since    uint64   // the revision at which it began with another cluster's state; 0 if it began empty, or has not begun
 	Replaces []string // IDs of the clusters that it was created to replace, the latest first
+	Decided  int64    // when the operator restored or recovered it in place, in Unix microseconds; otherwise 0
+	BackupID string   // by which a backup of a version up to v0.4.0 names it; a node knows only its own
 }
 
 // maxReplaces bounds Generation.Replaces, which travels in every probe.
@@ -29,20 +31,25 @@ func Ancestry(replaced ...Generation) (ids []string) {
 	return ids
 }
 
-// Succeeds reports whether g has taken the place of other: it names other, or it is the later of two siblings.
+// Succeeds reports whether g has taken the place of other: it names other, or it is the operator's later decision of two siblings.
 func (g Generation) Succeeds(other Generation) bool {
-	return g.Cluster != "" && (slices.Contains(g.Replaces, other.Cluster) || g.sibling(other) && g.Since > other.Since)
+	return g.Cluster != "" && (g.names(other) || g.sibling(other) && other.Decided != 0 && g.Decided > other.Decided)
+}
+
+func (g Generation) names(other Generation) bool {
+	return slices.Contains(g.Replaces, other.Cluster) || slices.Contains(g.Replaces, other.BackupID)
 }
 
 // sibling reports whether two clusters replace the same one, but not each other.
 func (g Generation) sibling(other Generation) bool {
-	if g.Cluster != "" && g.Cluster == other.Cluster || slices.Contains(g.Replaces, other.Cluster) || slices.Contains(other.Replaces, g.Cluster) {
+	if g.Cluster != "" && g.Cluster == other.Cluster || g.names(other) || other.names(g) {
 		return false
 	}
 	return slices.ContainsFunc(g.Replaces, func(id string) bool { return slices.Contains(other.Replaces, id) })
 }
 
-// Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may.
+// Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may. None
+// may if the old cluster has come back since the command: it would lose the writes that it has acknowledged meanwhile.
 type Precedence int
 
 const (
@@ -52,9 +59,11 @@ const (
 )
 
 // Precedence decides for node id, which is about to begin g. Each node responds to probes before it sends any, so at least one of two
-// sees the other.
-func (g Generation) Precedence(id, otherID string, other Generation) Precedence {
+// sees the other. revived says that the other node has a leader, which the operator has not chosen to override.
+func (g Generation) Precedence(id, otherID string, other Generation, revived bool) Precedence {
 	switch {
+	case revived:
+		return Yield
 	case !g.sibling(other):
 		return Proceed
 	case other.Since == 0 && id < otherID:

@@ -129,21 +129,24 @@ func TestACandidateThatIsBehindMeansARollbackOnlyIfTheVotersLostTheEntry(t *test
 
 func TestWhichClusterSucceedsWhich(t *testing.T) {
 	first := Generation{Cluster: "first"}
-	second := Generation{Cluster: "second", Since: 20, Replaces: Ancestry(first)}
-	third := Generation{Cluster: "third", Since: 10, Replaces: Ancestry(second)}
-	sibling := Generation{Cluster: "sibling", Since: 30, Replaces: Ancestry(first)}
+	second := Generation{Cluster: "second", Decided: 20, Replaces: Ancestry(first)}
+	third := Generation{Cluster: "third", Decided: 10, Replaces: Ancestry(second)}
+	sibling := Generation{Cluster: "sibling", Decided: 30, Replaces: Ancestry(first)}
 	for name, c := range map[string]struct {
 		newer, older Generation
 		want         bool
 	}{
-		"it names the other":     {second, first, true},
-		"two generations later":  {third, first, true},
-		"with a lower revision":  {third, second, true},
-		"the later sibling":      {sibling, second, true},
-		"itself":                 {second, Generation{Cluster: "second", Replaces: second.Replaces}, false},
-		"not formed yet":         {Generation{Replaces: second.Replaces}, first, false},
-		"a restore of no origin": {Generation{Cluster: "drill", Since: 40}, second, false},
-		"another family":         {Generation{Cluster: "x", Since: 40, Replaces: []string{"y"}}, second, false},
+		"it names the other":           {second, first, true},
+		"two generations later":        {third, first, true},
+		"with a slow clock":            {third, second, true},
+		"the later sibling":            {sibling, second, true},
+		"by its backup ID":             {Generation{Cluster: "x", Replaces: []string{"id"}}, Generation{Cluster: "y", BackupID: "id"}, true},
+		"a sibling that started later": {sibling, Generation{Cluster: "x", Since: 99, Decided: 5, Replaces: second.Replaces}, true},
+		"a sibling that asked nobody":  {Generation{Cluster: "x", Since: 99, Replaces: second.Replaces}, second, false},
+		"itself":                       {second, Generation{Cluster: "second", Replaces: second.Replaces}, false},
+		"not formed yet":               {Generation{Replaces: second.Replaces}, first, false},
+		"a restore of no origin":       {Generation{Cluster: "drill", Since: 40}, second, false},
+		"another family":               {Generation{Cluster: "x", Decided: 40, Replaces: []string{"y"}}, second, false},
 	} {
 		assert.Equal(t, c.want, c.newer.Succeeds(c.older), name)
 		assert.False(t, c.older.Succeeds(c.newer), name)
@@ -172,8 +175,9 @@ func TestOfSeveralRestoredNodesOnlyOneProceeds(t *testing.T) {
 		"a lower ID is waiting":  {"a", own, Yield},
 		"a higher ID is waiting": {"c", own, Wait},
 	} {
-		assert.Equal(t, c.want, own.Precedence("b", c.id, c.other), name)
+		assert.Equal(t, c.want, own.Precedence("b", c.id, c.other, false), name)
 	}
+	assert.Equal(t, Yield, own.Precedence("b", "c", Generation{Cluster: "second"}, true), "the replaced cluster is back")
 }
 
 func TestACallerIsACloneOnlyIfAnotherProcessResponds(t *testing.T) {

@@ -173,7 +173,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 // reportRecovery prints the result and the next steps, or returns the error.
 func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.RecoveryResult, err error) error {
 	if errors.Is(err, cluster.ErrRefused) {
-		return fmt.Errorf("nothing was done: %w (--force overrides this)", err)
+		return fmt.Errorf("nothing was done: %w\n--force overrides all of the above", err)
 	}
 	if err != nil {
 		return err

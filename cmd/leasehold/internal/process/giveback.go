@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // Borrowed is a file or directory of another user, in which root is about to write. What root makes there would be closed to that user,
@@ -81,8 +83,9 @@ func isRoots(path string) bool {
 
 func (b *Borrowed) begin() *Borrowed {
 	b.since, b.roots = time.Now().Add(-coarsest), make(map[[2]uint64]bool)
-	_ = eachOfRoot(b.dir, b.name, b.prefix, func(_ *os.File, info fs.FileInfo) error { // GiveBack meets the same errors
-		b.roots[inodeOf(info)] = true
+	_ = eachOfRoot(b.dir, b.name, b.prefix, func(file *os.File, info fs.FileInfo) error { // GiveBack meets the same errors
+		// What an interrupted command has left is deleted, and its inode is reused.
+		b.roots[inodeOf(info)] = !strings.HasSuffix(file.Name(), durable.Unfinished)
 		return nil
 	})
 	return b
