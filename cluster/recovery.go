@@ -158,6 +158,11 @@ func (r Recovery) plan(state *fsm.State, highest uint64, saved, now time.Time) (
 // Rejoin prepares a node to join the cluster that has replaced its own, and moves its data aside. It also does so for a directory that is
 // corrupt or, with dataLost, empty. An error wraps ErrRefused if no such cluster confirms with a quorum that the node is not its member.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err error) {
+	if dataLost {
+		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
+			return "", err
+		}
+	}
 	dir, err := datadir.BeginReplacement(r.Node.Dir, r.Node.Logger)
 	if err != nil {
 		return "", err

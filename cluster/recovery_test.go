@@ -139,8 +139,13 @@ func TestARestoreOnEveryHostStartsOneCluster(t *testing.T) {
 	v.reopen(addresses, "a")
 	v.awaitNotReady("a", "b was also restored")
 	v.awaitNotReady("c", "b was also restored")
+	v.close("c")
+	require.NoError(t, os.RemoveAll(v.dirs["c"]))
+	_, err := v.recovery("c", addresses).Rejoin(patient(t), true)
+	require.NoError(t, err)
 	v.rejoin("a", addresses)
-	assert.True(t, v.has("a", "held"))
+	v.reopen(addresses, "c")
+	assert.True(t, v.has("a", "held") && v.has("c", "held"))
 }
 
 func TestARestoreOverCorruptDataReplacesARecoveredNodeThatWasDown(t *testing.T) {

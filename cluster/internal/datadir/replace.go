@@ -45,6 +45,9 @@ func BeginReplacement(dir string, logger hclog.Logger) (*Replacement, error) {
 	if errors.Is(err, errInUse) {
 		return nil, fmt.Errorf("%s is in use by another process: stop the node first", dir)
 	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("the data directory %s does not exist: check that its volume is mounted", dir)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -14,8 +14,12 @@ import (
 // recoveryAdvice says what to do if too few voters respond for a quorum, and is empty otherwise. from is the ID of the node to recover
 // from, or "" if the logs cannot be compared.
 func recoveryAdvice(nodes []admin.Node) (from, advice string) {
-	current, _ := partitionReplaced(answered(nodes))
+	current, replaced := partitionReplaced(answered(nodes))
 	survivors := slices.DeleteFunc(current, func(n admin.Node) bool { return n.LastIndex == 0 && n.LogEnd.Index == 0 })
+	if len(survivors) == 0 && len(clusterIDs(replaced)) == 1 {
+		return "", fmt.Sprintf("No node of the new cluster responded. If all of them are lost, restore a backup, or repeat the recovery with --force on %s,\n"+
+			"which has the newest log of the replaced cluster.", slices.MaxFunc(replaced, compareLogs).ID)
+	}
 	if len(survivors) == 0 || anyReady(survivors) || len(clusterIDs(survivors)) > 1 || len(logConflicts(survivors)) > 0 {
 		return "", ""
 	}

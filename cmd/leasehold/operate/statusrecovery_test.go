@@ -54,7 +54,7 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"older version":            {func(n []admin.Node) { n[3].LogEnd, n[3].Cluster = n[0].LogEnd, "" }, "", "upgrade and restart n4,"},
 		"log conflict":             {func(n []admin.Node) { n[4].Conflicts = []string{"n1"} }, "", "After a rollback"},
 		"two clusters":             {func(n []admin.Node) { n[4].Cluster = "new" }, "", ""},
-		"replaced, as n5 knows":    {func(n []admin.Node) { n[4].ReplacedBy = "new" }, "", "^REPLACED: n4, n5 in cluster old"},
+		"replaced, as n5 knows":    {func(n []admin.Node) { n[4].ReplacedBy = "new" }, "", "(?s)^REPLACED: n4, n5 in cluster old.*--force on n4,"},
 		"successor without quorum": {func(n []admin.Node) { n[3].ReplacedBy, n[4].Cluster = "new", "new" }, "n5", ""},
 		"no configuration file":    {func(n []admin.Node) { n[3].ConfigFile = "" }, "n4", "recover --from .* --id n4 "},
 		"unusual path":             {func(n []admin.Node) { n[3].ConfigFile = "a b\x1b" }, "n4", `--config 'a b\\x1b'`},
