@@ -51,7 +51,7 @@ func EnterTrialsInLedger(path string, base Spec, trials []Trial) error {
 // Deprecated: use NewEntry, ledger.Append and ledger.WritePage.
 func EnterSimulationInLedger(path string, entry ledger.Entry) error {
 	here := NewEntry(ledger.Sim, entry.Time, entry.Seed)
-	entry.Kind, entry.Commit, entry.Dirty, entry.Core, entry.Machine = here.Kind, here.Commit, here.Dirty, here.Core, here.Machine
+	entry.Kind, entry.Commit, entry.Dirty, entry.Release, entry.Machine = here.Kind, here.Commit, here.Dirty, here.Release, here.Machine
 	return enterInLedger(path, entry)
 }
 

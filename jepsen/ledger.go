@@ -2,12 +2,13 @@ package jepsen
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/report"
 )
@@ -15,17 +16,36 @@ import (
 // NewEntry starts an entry of the ledger, with the harness's commit and this machine.
 func NewEntry(kind string, began time.Time, seed uint64) ledger.Entry {
 	env := environment("", "")
-	return ledger.Entry{Time: began, Commit: env.Commit, Dirty: env.Dirty, Core: coreOf(harnessCommit()), Machine: env.Machine, Kind: kind, Seed: seed}
+	return ledger.Entry{Time: began, Commit: env.Commit, Dirty: env.Dirty, Release: releaseOf(harnessCommit()), Machine: env.Machine, Kind: kind, Seed: seed}
 }
 
-// coreOf returns the hash of the core in a binary, by the commit that is stamped into it. It returns "" if the binary has no stamp or
-// uncommitted changes, or if the repository lacks the commit.
-func coreOf(commit string, dirty bool) string {
+// Paths in the repository: the file that sets the version, and the directory that gets an entry after each release.
+const (
+	versionFile = "cmd/leasehold/internal/version/version.go"
+	releasedDir = "cmd/leasehold/testdata/released/"
+)
+
+var versionNumber = regexp.MustCompile(`\bNumber\s*= "(v[^"]+)"`)
+
+// releaseOf returns ledger.Entry.Release for the commit that is stamped into a binary. It returns "" if the binary has no stamp or
+// uncommitted changes, or if the repository around the working directory lacks the commit.
+func releaseOf(commit string, dirty bool) string {
 	if commit == "" || dirty {
 		return ""
 	}
-	core, _ := coresum.OfCommit(commit)
-	return core
+	read := func(path string) ([]byte, error) {
+		return exec.Command("git", "cat-file", "blob", "--end-of-options", commit+":"+path).Output()
+	}
+	source, err := read(versionFile)
+	found := versionNumber.FindSubmatch(source)
+	if err != nil || found == nil {
+		return ""
+	}
+	version := string(found[1])
+	if _, err := read(releasedDir + version + "/COMMIT"); err == nil {
+		return "after " + version // later commits keep a release's version until the next one is set
+	}
+	return version
 }
 
 // Entry returns the run as an entry of the ledger.
@@ -44,7 +64,7 @@ func (o Outcome) Entry(kind string) (ledger.Entry, error) {
 		e.Former = filepath.Base(spec.Former)
 	}
 	if spec.Remote == nil && spec.bug() == "" && spec.Holders.Store != storeEtcd {
-		e.Core = coreOf(serverCommit(r.Run.Environment.Versions["server"]))
+		e.Release = releaseOf(serverCommit(r.Run.Environment.Versions["server"]))
 	}
 	return e, err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/report"
 )
@@ -34,21 +33,26 @@ func TestARunBecomesAnEntry(t *testing.T) {
 		Protocol: "etcd", Former: "leasehold-v0.2.0"}, e)
 }
 
-func TestARunCountsForTheCoreThatItsServerNames(t *testing.T) {
-	out, err := exec.Command("git", "rev-parse", "HEAD").Output()
-	if err != nil {
-		t.Skip("the sources are no git repository")
-	}
-	head := strings.TrimSpace(string(out))
-	core, err := coresum.OfCommit(head)
+func TestTheVersionIsWhereTheLedgerReadsIt(t *testing.T) {
+	source, err := os.ReadFile(filepath.Join("..", versionFile))
 	require.NoError(t, err)
-	stamped := "leasehold v0.3.0\ncommit " + head
+	assert.Regexp(t, versionNumber, string(source))
+	assert.FileExists(t, filepath.Join("..", releasedDir, "v0.4.0", "COMMIT"))
+}
+
+func TestARunCountsForTheReleaseOfItsServersCommit(t *testing.T) {
+	const released, later = "fb4a149015e45005c00a98cc371459b040d4812f", "4abc79bd25f172f060b58630aa7abcfc1859471c"
+	if exec.Command("git", "cat-file", "-e", released).Run() != nil {
+		t.Skip("the sources are no git repository with its history")
+	}
+	stamped := "leasehold v0.4.0\ncommit " + released
 	for name, c := range map[string]struct {
 		version string
 		spec    Spec
-		core    string
+		release string
 	}{
-		"a stamped server":       {version: stamped, core: core},
+		"a stamped server":       {version: stamped, release: "v0.4.0"},
+		"a later commit":         {version: "leasehold v0.4.0\ncommit " + later, release: "after v0.4.0"},
 		"no stamp":               {version: "leasehold v0.2.0"},
 		"uncommitted changes":    {version: stamped + " with local changes"},
 		"an unknown commit":      {version: "commit " + strings.Repeat("1", 40)},
@@ -62,6 +66,6 @@ func TestARunCountsForTheCoreThatItsServerNames(t *testing.T) {
 		require.NoError(t, report.WriteJSON(dir, report.ResultsFile, report.Results{Run: report.Run{Environment: environment("", c.version)}}))
 		e, err := Outcome{Dir: dir}.Entry(ledger.Run)
 		require.NoError(t, err)
-		assert.Equal(t, c.core, e.Core, name)
+		assert.Equal(t, c.release, e.Release, name)
 	}
 }

@@ -63,7 +63,7 @@ func record(path string, entry ledger.Entry) error {
 	if path == "" {
 		return nil
 	}
-	if entry.Core == "" {
+	if entry.Release == "" {
 		fmt.Fprintf(os.Stderr, "%s does not count this run: it needs this repository's Leasehold, built by make from a checkout without changes\n", ledger.Page)
 	}
 	return ledger.Append(path, entry)

@@ -30,8 +30,8 @@ const (
 type Entry struct {
 	Time       time.Time      `json:"time"` // when the run began, in UTC to the second
 	Commit     string         `json:"commit"`
-	Dirty      bool           `json:"dirty,omitempty"` // with uncommitted changes
-	Core       string         `json:"core,omitempty"`  // hash of the sources of fsm and cluster that ran; "" if they are unknown
+	Dirty      bool           `json:"dirty,omitempty"`   // with uncommitted changes
+	Release    string         `json:"release,omitempty"` // of Commit: v1.2.3, v1.2.3-dev or "after v1.2.3"; "" if the run does not count
 	Machine    string         `json:"machine,omitempty"`
 	Kind       string         `json:"kind"`
 	Workload   string         `json:"workload,omitempty"`
@@ -47,12 +47,14 @@ type Entry struct {
 	Run        string         `json:"run,omitempty"`     // its folder in the store, if it has one
 	History    string         `json:"history,omitempty"` // SHA-256 of history.jsonl in that folder
 	Figures    Figures        `json:"figures,omitempty"`
+	// Deprecated: only old lines have this hash of the sources of fsm and cluster. Use Release and Commit.
+	Core string `json:"core,omitempty"`
 	// Deprecated: only old lines have this hash of the line and its predecessor. git shows changes to the ledger.
 	Hash string `json:"hash,omitempty"`
 }
 
 // Of returns the entry of a run with its folder in dir, which took that many seconds. It counts only the faults with a visible effect.
-// The caller adds Core, Protocol, Former and Figures.
+// The caller adds Release, Protocol, Former and Figures.
 func Of(r report.Results, kind, dir string, took float64) (Entry, error) {
 	env := r.Run.Environment
 	e := Entry{Time: r.Run.Began, Commit: env.Commit, Dirty: env.Dirty, Machine: env.Machine, Kind: kind, Seed: r.Run.Seed,

@@ -13,8 +13,6 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
-
-	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 )
 
 // Names of the ledger's files. Both are in the same folder.
@@ -88,20 +86,7 @@ func ReplacePage(path string) error {
 	if err != nil {
 		return err
 	}
-	page, err := currentPage(path, entries)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(pageOf(path), page, 0o644)
-}
-
-// currentPage returns the page about the checkout that has the ledger in a top-level folder. Elsewhere it returns that of Render.
-func currentPage(path string, entries []Entry) ([]byte, error) {
-	core, err := coresum.OfTree(os.DirFS(filepath.Join(filepath.Dir(path), "..")))
-	if errors.Is(err, fs.ErrNotExist) {
-		return Render(entries), nil
-	}
-	return render(entries, core), err
+	return os.WriteFile(pageOf(path), Render(entries), 0o644)
 }
 
 func checkPage(path string) error {
@@ -133,13 +118,9 @@ func Verify(path, store string) (Verified, error) {
 	if err != nil {
 		return v, err
 	}
-	current, err := currentPage(path, entries)
-	if err != nil {
-		return v, err
-	}
 	var problems []error
-	if page, err := os.ReadFile(pageOf(path)); !bytes.Equal(page, current) {
-		problems = append(problems, err, fmt.Errorf("%s does not match %s and the sources; jepsen ledger generates it", Page, path))
+	if page, err := os.ReadFile(pageOf(path)); !bytes.Equal(page, Render(entries)) {
+		problems = append(problems, err, fmt.Errorf("%s does not match %s; jepsen ledger generates it", Page, path))
 	}
 	for i, e := range entries {
 		if e.History == "" || store == "" {

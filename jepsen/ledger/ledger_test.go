@@ -6,19 +6,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/internal/coresum"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 )
 
 func entry(kind string, verdict check.Verdict, operations int) ledger.Entry {
-	return ledger.Entry{Time: time.Date(2026, 12, 1, 2, 3, 4, 5, time.UTC), Commit: "0123456789abcdef", Core: "c0c0c0c0c0c0c0c0", Machine: "2 cores", Kind: kind, Workload: "register", Faults: map[string]int{"kill-leader": 3, "pause": 2},
+	return ledger.Entry{Time: time.Date(2026, 12, 1, 2, 3, 4, 5, time.UTC), Commit: "0123456789abcdef", Release: "v1.2.3", Machine: "2 cores", Kind: kind, Workload: "register", Faults: map[string]int{"kill-leader": 3, "pause": 2},
 		Operations: operations, Seconds: 60, Verdict: verdict, Sentence: "PASS: all is well <here> | there", Seed: 7, Figures: map[string]float64{ledger.KillsOfAll: 2}}
 }
 
@@ -29,7 +27,7 @@ func write(t *testing.T, path string, entries ...ledger.Entry) {
 	}
 }
 
-func TestThePageIsMadeFromTheLedgerAndTheSources(t *testing.T) {
+func TestThePageIsMadeFromTheLedger(t *testing.T) {
 	_, err := ledger.Verify(filepath.Join("..", ledger.File), "")
 	assert.NoError(t, err, "run go run ./cmd/jepsen ledger")
 }
@@ -146,16 +144,16 @@ func with(kind string, seed uint64, figures ledger.Figures) ledger.Entry {
 	return e
 }
 
-func TestThePageCountsThePassedRunsOfOneCore(t *testing.T) {
+func TestThePageCountsThePassedRunsOfTheLatestRelease(t *testing.T) {
 	earlier, unknown := entry(ledger.Run, check.Broken, 6_000_000), entry(ledger.Run, check.Pass, 77)
-	earlier.Core, unknown.Core = "ea11", ""
+	earlier.Release, unknown.Release = "v1.2.2", ""
 	etcd, upgrade := entry(ledger.Matrix, check.Pass, 234), with(ledger.Run, 1, nil)
 	etcd.Protocol, etcd.Sentence = "etcd", "PASS no guarantee was broken in 2,000 operations (1,020 acknowledged writes, 3 without an answer)"
 	upgrade.Former, upgrade.Faults = "leasehold-v0.2.0", map[string]int{"upgrade": 2}
 	page := string(ledger.Render([]ledger.Entry{earlier, entry(ledger.Run, check.Pass, 1000), etcd, upgrade, entry(ledger.Run, check.Broken, 10),
 		entry(ledger.Run, check.Invalid, 5), with(ledger.SelfTest, 1, ledger.Figures{ledger.BugsCaught: 10}), with(ledger.Sim, 1, nil), unknown}))
 	for _, line := range []string{
-		"`c0c0c0c0c0c0`",
+		"## Commit 01234567 (v1.2.3)",
 		"| runs that passed | 5 |",
 		"| runs that failed or could not be decided | 1 |",
 		"| runs that could not be done or showed too little | 1 |",
@@ -209,27 +207,22 @@ func TestFailoverIsTheMedianOfTheLargestRunAndTheWorstOfAll(t *testing.T) {
 	assert.Contains(t, page, "| failover, worst | 2.346 s |")
 }
 
-func TestAChangeToTheCoreEmptiesThePageOfACheckout(t *testing.T) {
-	root := t.TempDir()
-	require.NoError(t, os.CopyFS(root, fstest.MapFS{"fsm/apply.go": {}, "cluster/node.go": {}, "jepsen/doc.go": {}}))
-	path := filepath.Join(root, "jepsen", ledger.File)
-	page := func() string {
-		text, err := os.ReadFile(filepath.Join(root, "jepsen", ledger.Page))
-		require.NoError(t, err)
-		return string(text)
+func TestARunCountsOnlyForItsOwnCleanCommit(t *testing.T) {
+	run := func(release, commit string, operations int) ledger.Entry {
+		e := entry(ledger.Run, check.Pass, operations)
+		e.Release, e.Commit = release, commit
+		return e
 	}
-	e := entry(ledger.Run, check.Pass, 123)
-	var err error
-	e.Core, err = coresum.OfTree(os.DirFS(root))
-	require.NoError(t, err)
-	write(t, path, e, entry(ledger.Run, check.Pass, 1000))
-	assert.Contains(t, page(), "| operations checked with real processes, refused ones included | 123 |")
-
-	require.NoError(t, os.WriteFile(filepath.Join(root, "fsm", "apply.go"), []byte("package fsm\n"), 0o644))
-	_, err = ledger.Verify(path, "")
-	require.ErrorContains(t, err, "LEDGER.md does not match")
-	require.NoError(t, ledger.WritePage(path))
-	assert.Contains(t, page(), "| operations checked with real processes, refused ones included | 0 |")
+	dirty := run("v1.2.3", "bbb", 100)
+	dirty.Dirty = true
+	page := string(ledger.Render([]ledger.Entry{run("v1.2.2", "aaa", 100), run("v1.2.3", "bbb", 1), run("v1.2.3", "ccc", 2), run("after v1.2.3", "ddd", 4),
+		run("v1.2.3", "bbb", 8), run("v1.2.2", "aaa", 100), dirty, run("v1.2.3", "", 100), run("", "bbb", 100)}))
+	sections := strings.Split(page, "## Commit ")[1:]
+	require.Len(t, sections, 3)
+	assert.Regexp(t, `(?s)^ddd \(after v1.2.3\).*included \| 4 `, sections[0])
+	assert.Regexp(t, `(?s)^ccc \(v1.2.3\).*included \| 2 `, sections[1])
+	assert.Regexp(t, `(?s)^bbb \(v1.2.3\).*included \| 9 `, sections[2])
+	assert.Equal(t, 3, strings.Count(page, "## "))
 }
 
 func TestLossesOfFailedRunsCount(t *testing.T) {
