@@ -85,6 +85,9 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 		verdict = check.Judge(h, spec.checkOptions(f))
 		figures = measure(&spec, h, verdict)
 	}
+	if len(h.Windows) > 0 {
+		verdict.Results = append(verdict.Results, judgeTraffic(&spec, h))
+	}
 	if spec.Holders.Hosts > 0 {
 		verdict.Results = append(verdict.Results, fleet.Judge(f.Fleet))
 	}

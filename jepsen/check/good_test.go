@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -349,7 +350,7 @@ func TestGoodHistoriesPass(t *testing.T) {
 			report := check.Judge(s.history(), check.Options{})
 			assert.Empty(t, broken(report), sentences(report))
 			if assert.NotEqual(t, check.Broken, report.Verdict) && report.Verdict == check.Pass {
-				assert.Contains(t, report.Sentence, "no guarantee was broken")
+				assert.Contains(t, report.Sentence, fmt.Sprintf("no guarantee was broken in %d successful operations", report.Counts["operations.ok"]))
 			}
 		})
 	}

@@ -85,8 +85,8 @@ func gravity(f *Finding) int {
 
 func (r *Report) summary() string {
 	c := r.Counts
-	sentence := fmt.Sprintf("no guarantee was broken in %s operations (%s acknowledged writes, %s without an answer) and %s watch events",
-		english.Number(c["operations"]), english.Number(c["writes.acked"]), english.Number(c["operations.info"]), english.Number(c["events"]))
+	sentence := fmt.Sprintf("no guarantee was broken in %s successful operations (%s acknowledged writes) and %s watch events",
+		english.Number(c["operations.ok"]), english.Number(c["writes.acked"]), english.Number(c["events"]))
 	if c["holders"] > 0 {
 		sentence = fmt.Sprintf("none of %s with client-go's default timing lost its Lease in %s renewals", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
 	}

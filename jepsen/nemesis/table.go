@@ -14,6 +14,8 @@ const (
 	// slowTransfer is about the time that a leader needs to transfer leadership if it gets the others' packets late: it has to connect,
 	// which takes several round trips.
 	slowTransfer = 1500 * time.Millisecond
+	// restoreTime is about how long a restore stops all writes. A plan that assumed less would leave no time for writes between restores.
+	restoreTime = giveUp + 3*time.Second
 	// shortestHang outlasts a node's timeouts for calls to its peers.
 	shortestHang = 14 * time.Second
 	// The next segment of the log finds a full disk. So nodes have ended, and wait for space, well before the space comes back.
@@ -160,7 +162,7 @@ var table = []Kind{
 	{Name: "rotation", Family: Members, Needs: []Capability{CanRotate}, Shortest: 4 * time.Second,
 		Does:    "The authority of the peers is replaced by another, and all nodes' certificates with it, while they serve.",
 		targets: allNodes, start: rotate},
-	{Name: "restore", Family: Members, Needs: []Capability{CanRebuild}, Longest: longestOutage, Stops: true,
+	{Name: "restore", Family: Members, Needs: []Capability{CanRebuild}, Shortest: restoreTime, Longest: restoreTime, Stops: true,
 		Does:    "A backup is taken while no client reaches the cluster, all nodes lose their files, and a new cluster begins with it.",
 		targets: claimAll, start: restore, run: awaitRestored},
 

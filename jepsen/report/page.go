@@ -24,7 +24,7 @@ var pageText string
 type page struct {
 	Results
 	Unchecked []string // checkers, each with the guarantees by which it judged nothing
-	Waits     []string // the longest gap of each kind of operation
+	Wait      string   // the longest gap of any kind of operation
 	Steps     []step
 	Around    bool // the steps only happened at about the time of the finding
 	Swim      template.HTML
@@ -49,9 +49,10 @@ func writePage(out io.Writer, dir string, h *history.History, results Results) e
 			p.Unchecked = append(p.Unchecked, r.Checker+" ("+strings.Join(r.Unseen, ", ")+")")
 		}
 	}
+	var longest int64
 	for _, g := range results.Gaps {
-		if g.Node == "" {
-			p.Waits = append(p.Waits, describeGap(g, h.Windows, len(results.Run.Nodes)))
+		if g.Node == "" && g.Long > longest {
+			longest, p.Wait = g.Long, describeGap(g, h.Windows, len(results.Run.Nodes))
 		}
 	}
 	if results.First != nil {

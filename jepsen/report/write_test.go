@@ -74,7 +74,16 @@ func TestAGoodRunSaysOnTopWhatWasNotChecked(t *testing.T) {
 	verdict.Results[0].Unseen = []string{"O3"}
 	verdict.Results = append(verdict.Results, check.Result{Checker: "coordination", Judges: []string{"C1", "C2"}, Unseen: []string{"C1", "C2"}, Verdict: check.Unseen})
 	dir := folder(t, good(300), func(map[string]int64) check.Report { return verdict })
-	inOrder(t, read(t, dir, "index.html"), "Not looked at", "register (O3); coordination (C1, C2).", "without an answer", ", during ", "Checkers", "NOT LOOKED AT")
+	inOrder(t, read(t, dir, "index.html"), "Not looked at", "register (O3); coordination (C1, C2).", "without a response", ", during ", "Checkers", "NOT LOOKED AT")
+}
+
+func TestThePageListsTheFaultsOfOnlyTheLongestGap(t *testing.T) {
+	h := &history.History{Windows: []history.Window{{Fault: history.Fault{Name: "kill-all-1"}, Stop: second}}}
+	gaps := []Gap{{F: history.Get, Long: second}, {F: history.Update, Long: 3 * second}, {F: history.List, Long: 2 * second}}
+	var page strings.Builder
+	require.NoError(t, writePage(&page, t.TempDir(), h, Results{Gaps: gaps}))
+	assert.Equal(t, 1, strings.Count(page.String(), "kill-all-1"))
+	assert.Contains(t, page.String(), "update 3.00 s, during kill-all-1")
 }
 
 func TestAGapIsToldWithTheFaultsInIt(t *testing.T) {
