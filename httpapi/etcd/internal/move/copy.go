@@ -18,6 +18,9 @@ import (
 const (
 	// jump lies between etcd's revision at the cut and Leasehold's first. At 1,000 writes a second etcd needs 30 years for it.
 	jump = 1_000_000_000_000
+	// ownJump lies between Leasehold's revisions before and after the cut, and exceeds the number of commands that a cut needs. It is small
+	// because a restored cluster's revision must stay behind the Unix time in microseconds, at which the next restore begins.
+	ownJump = 1_000_000
 	// A command to the log has at most this many copies, and unless it has one, this many bytes of them.
 	commandCopies, commandBytes = 1000, 256 << 10
 )
@@ -59,7 +62,7 @@ func (v *Mover) takeOver(ctx context.Context, p *place, gate mainetcd.Found) err
 
 // taken returns the record with which this store takes over.
 func (p *place) taken(m fsm.Move) fsm.Move {
-	m.Phase, m.Base, m.Returned = fsm.Own, max(p.expect, m.Cursor)+jump, 0
+	m.Phase, m.Base, m.Returned = fsm.Own, max(m.Cursor+jump, p.expect+ownJump), 0
 	return m
 }
 

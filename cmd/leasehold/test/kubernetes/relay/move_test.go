@@ -58,6 +58,36 @@ func TestLeasesGoThereAndBackTwiceWithoutAFailedCall(t *testing.T) {
 	}
 }
 
+// A restored cluster begins at the Unix time in microseconds. The next restore relies on revisions that stay behind that clock.
+func TestARestoredClusterRollsBackAndMigratesAgainWithoutOutrunningTheClock(t *testing.T) {
+	const restoredAt, minute uint64 = 1.8e15, 60e6
+	w := newWorld(t, options{seed: restored(t, restoredAt)})
+	renew := func(holder string) uint64 {
+		w.writeLease("default/own", holder)
+		read, err := w.via.Get(t.Context(), leases+"default/own")
+		require.NoError(t, err)
+		return uint64(read.Kvs[0].ModRevision)
+	}
+	renew("offline")
+	file := filepath.Join(t.TempDir(), "backup")
+	program.MustRun(t, "snapshot", "save", file, "--kubeconfig", w.kubeconfig)
+	before := renew("live")
+	require.Greater(t, before, restoredAt)
+
+	w.must("back")
+	w.must("finish")
+	assert.Equal(t, leaseValue("default/own", "live"), w.stored(leases)["default/own"])
+	assert.Contains(t, program.MustRun(t, "snapshot", "to-etcd", file, "--endpoints", w.etcd.urls[0]), "below the backup's 18000000000000")
+	assert.Equal(t, leaseValue("default/own", "offline"), w.stored(leases)["default/own"])
+
+	w.must("start")
+	w.apiServer("one", w.via)
+	w.must("cut")
+	after := renew("again")
+	assert.Greater(t, after, before)
+	assert.Less(t, after, restoredAt+minute)
+}
+
 func TestAWatchGoesOnAcrossTheCutAndExpiresOnTheWayBack(t *testing.T) {
 	w := newWorld(t, options{})
 	w.must("start")
