@@ -16,7 +16,7 @@ import (
 func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	current, replaced := partitionReplaced(answered(nodes))
 	survivors := slices.DeleteFunc(current, func(n admin.Node) bool { return n.LastIndex == 0 && n.LogEnd.Index == 0 })
-	if len(survivors) == 0 && len(clusterIDs(replaced)) == 1 {
+	if len(replaced) > 0 && len(clusterIDs(answered(nodes))) == 1 {
 		return "", fmt.Sprintf("No node of the new cluster responded. If all of them are lost, restore a backup, or repeat the recovery with --force on %s,\n"+
 			"which has the newest log of the replaced cluster.", slices.MaxFunc(replaced, compareLogs).ID)
 	}
