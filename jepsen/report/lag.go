@@ -20,11 +20,14 @@ type status struct {
 // statuses returns the samples by node.
 func statuses(h *history.History) map[string][]status {
 	byNode := make(map[string][]status)
-	var most uint64
+	var most, epoch, first uint64 // first is the revision at which the latest restored cluster was first seen: the jump to it is no lag
 	for _, e := range h.Samples {
 		if s := e.Sample; s != nil {
+			if s.Epoch > epoch && s.Revision > most {
+				epoch, first = s.Epoch, s.Revision
+			}
 			most = max(most, s.Revision)
-			byNode[e.Node] = append(byNode[e.Node], status{s, e.Time, most - s.Revision})
+			byNode[e.Node] = append(byNode[e.Node], status{s, e.Time, most - max(s.Revision, first)})
 		}
 	}
 	return byNode

@@ -86,6 +86,14 @@ func TestThePageListsTheFaultsOfOnlyTheLongestGap(t *testing.T) {
 	assert.Contains(t, page.String(), "update 3.00 s, during kill-all-1")
 }
 
+func TestTheJumpOfARestoreIsNoLag(t *testing.T) {
+	sample := func(node string, epoch, revision uint64) history.Event {
+		return history.Event{Node: node, Sample: &history.Sample{Epoch: epoch, Revision: revision}}
+	}
+	h := &history.History{Samples: []history.Event{sample("n1", 0, 2000), sample("n1", 1, 1000), sample("n1", 1, 1.8e15), sample("n1", 1, 1.8e15+7), sample("n2", 1, 1000)}}
+	assert.EqualValues(t, 7, statuses(h)["n2"][0].behind)
+}
+
 func TestAGapIsToldWithTheFaultsInIt(t *testing.T) {
 	window := func(name string, start, stop int64, failure string, nodes ...string) history.Window {
 		return history.Window{Fault: history.Fault{Name: name, Nodes: nodes, Error: failure}, Start: start, Stop: stop}
