@@ -59,12 +59,12 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 			call.Respond(new(raft.AppendEntriesResponse), errPlaceholder)
 			return false
 		}
-		checked, err := t.resolveConflicts(withoutCovered(req, t.Covered()))
-		if err != nil {
+		req = withoutCovered(req, t.Covered())
+		if err := t.checkEntries(req); err != nil {
 			reject(*call, err)
 			return false
 		}
-		call.Command = checked
+		call.Command = withoutSummary(req)
 	case *raft.RequestVoteRequest:
 		marked := withLogEnd(req)
 		marked.ID = t.eligible(req.ID)

@@ -29,8 +29,12 @@ func (t *Transport) checkOwnEntries(req *raft.AppendEntriesRequest) error {
 	if !hasPlaceholder(req) {
 		return nil
 	}
-	if t.LogWrong != nil && !t.wrong.Swap(true) {
-		t.LogWrong(errPlaceholder)
-	}
+	t.reportWrong(errPlaceholder)
 	return errPlaceholder
+}
+
+func (t *Transport) reportWrong(reason error) {
+	if t.LogWrong != nil && !t.wrong.Swap(true) {
+		t.LogWrong(reason)
+	}
 }

@@ -3,8 +3,12 @@ package raftnet
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -15,23 +19,32 @@ import (
 // continues its term with a shorter log, and writes other entries at the same indexes. So entries are also compared by checksum:
 //
 //   - A follower that is still in that term rejects all requests of that leader, which therefore confirms no write and no read.
-//   - The leader of a later term replaces those entries, like any others that conflict with its log.
+//   - A node that has stored such an entry never applies it. It stops once it knows that its entry is the wrong one.
+//
+// These checks only reject requests. Raft gets the others unchanged.
 
 var (
-	// errLeaderLacks travels between nodes by its text, which must not change.
+	// The first two travel between nodes by their text, which must not change.
 	errLeaderLacks  = errors.New("the leader lacks an entry of its own term")
-	errEntryDiffers = errors.New("this node has a different entry with the same index and term")
+	errEntryDiffers = errors.New("the leader and a follower have different entries, as after a leader was reverted to a VM snapshot")
+	errStillLeads   = errors.New("this node has not stepped down yet")
 )
 
+// disputeTimeouts is how many election timeouts a follower needs to give up its leader and elect another.
+const disputeTimeouts = 6
+
 type reverts struct {
-	log      raft.LogStore                 // nil switches the comparison off
-	minTerm  atomic.Uint64                 // this node sends nothing as the leader of an earlier term
-	replaced atomic.Pointer[lineage.Point] // the entry that resolveConflicts is having Raft replace
-	received *raft.AppendEntriesRequest    // the last one with entries, which Raft may still be storing; only forward uses it
+	minTerm   atomic.Uint64 // this node sends nothing as the leader of an earlier term
+	disputers sync.Map      // raft.ServerID to the last term in which it has rejected this leader with errEntryDiffers
+
+	// Only forward uses the rest.
+	received     *raft.AppendEntriesRequest // the last one with entries, which Raft may still be storing
+	disputed     uint64                     // term whose leader has an uncommitted entry that differs from this node's
+	disputedTill time.Time                  // that leader is rejected until then, so that another can be elected
 }
 
-// summary describes the leader's log in each append and heartbeat. It travels in the deprecated field Leader, which the library
-// ignores if the header has an address (raft.go, appendEntries).
+// summary describes the leader's log in each append and heartbeat. Between two transports it takes the place of the field Leader,
+// which repeats the address in the header. Versions up to v0.4.0 ignore that field.
 type summary struct {
 	last    uint64          // index; 0 if the request has no summary
 	entries []lineage.Point // that the request relies on, but does not contain
@@ -67,31 +80,11 @@ func decodeSummary(data []byte) (s summary) {
 	return s
 }
 
-// Log switches the comparison on, and returns the store that Raft must use in place of log. Call it before Raft starts.
-func (t *Transport) Log(log raft.LogStore) raft.LogStore {
-	t.reverts.log = log
-	return comparedLog{log, &t.reverts}
-}
-
-// comparedLog reports term 0 for an entry that is to be replaced, because Raft compares only terms.
-type comparedLog struct {
-	raft.LogStore
-	reverts *reverts
-}
-
-func (l comparedLog) GetLog(index uint64, entry *raft.Log) error {
-	err := l.LogStore.GetLog(index, entry)
-	if p := l.reverts.replaced.Load(); err == nil && p != nil && *p == lineage.PointOf(entry) {
-		entry.Term = 0
-	}
-	return err
-}
-
 // sendWithSummary sends a request. If the follower has an entry of this term that this node lacks, the node stops sending in this
 // term, and steps down for lack of contact. A single voter cannot step down.
 func (t *Transport) sendWithSummary(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	r := t.raft.Load()
-	if r == nil || t.reverts.log == nil {
+	if r == nil || t.Log == nil {
 		return t.inner.AppendEntries(id, raft.ServerAddress(id), req, resp)
 	}
 	for {
@@ -101,6 +94,9 @@ func (t *Transport) sendWithSummary(id raft.ServerID, req *raft.AppendEntriesReq
 		}
 		sent.Leader = s.encode()
 		err := t.inner.AppendEntries(id, raft.ServerAddress(id), &sent, resp)
+		if err != nil && strings.HasSuffix(err.Error(), errEntryDiffers.Error()) {
+			t.noteDispute(r, id, req.Term)
+		}
 		if err == nil || err.Error() != errLeaderLacks.Error() {
 			return err
 		}
@@ -112,6 +108,20 @@ func (t *Transport) sendWithSummary(id raft.ServerID, req *raft.AppendEntriesReq
 				"follower", id, "term", req.Term)
 		}
 		return err
+	}
+}
+
+// noteDispute stops a leader whose log differs from that of a majority. It could commit nothing, but would win every election.
+func (t *Transport) noteDispute(r *raft.Raft, by raft.ServerID, term uint64) {
+	t.reverts.disputers.Store(by, term)
+	voters, against := Voters(r), 0
+	for _, id := range voters {
+		if last, _ := t.reverts.disputers.Load(id); last == term {
+			against++
+		}
+	}
+	if against > len(voters)/2 {
+		t.reportWrong(errEntryDiffers)
 	}
 }
 
@@ -129,13 +139,13 @@ func (t *Transport) revertedErr() error {
 func (t *Transport) summarize(r *raft.Raft, id raft.ServerID, req *raft.AppendEntriesRequest) summary {
 	s := summary{last: r.LastIndex()}
 	if req.PrevLogTerm < req.Term {
-		if p, held := t.reverts.stored(req.PrevLogEntry); held {
+		if p, held := t.stored(req.PrevLogEntry); held {
 			s.entries = append(s.entries, p)
 		}
 	}
 	known := max(end(req), r.CommitIndex(), t.HoldsUpTo(id, req.Term))
 	for index := s.last; index > known && len(s.entries) < maxSummarized; index-- {
-		p, held := t.reverts.stored(index)
+		p, held := t.stored(index)
 		if !held || p.Term != req.Term {
 			break
 		}
@@ -147,8 +157,13 @@ func (t *Transport) summarize(r *raft.Raft, id raft.ServerID, req *raft.AppendEn
 // admit returns an error if an incoming call must not reach Raft. A reverted leader is rejected before Screen would disconnect it:
 // it has not committed the entries that differ.
 func (t *Transport) admit(call raft.RPC) error {
-	if req, ok := call.Command.(*raft.AppendEntriesRequest); ok && t.reverts.log != nil && t.leaderLacks(req) {
-		return errLeaderLacks
+	if req, ok := call.Command.(*raft.AppendEntriesRequest); ok && t.Log != nil {
+		switch {
+		case t.leaderLacks(req):
+			return errLeaderLacks
+		case req.Term == t.reverts.disputed && time.Now().Before(t.reverts.disputedTill):
+			return errEntryDiffers
+		}
 	}
 	return t.screen(call)
 }
@@ -159,7 +174,7 @@ func (t *Transport) leaderLacks(req *raft.AppendEntriesRequest) bool {
 	if req.Term != r.CurrentTerm() {
 		return false
 	}
-	s, last, find := decodeSummary(req.Leader), r.LastIndex(), t.reverts.stored
+	s, last, find := decodeSummary(req.Leader), r.LastIndex(), t.stored
 	if received := t.reverts.received; received != nil && received.Term == req.Term {
 		first, count := received.Entries[0].Index, uint64(len(received.Entries))
 		last = max(last, first+count-1)
@@ -167,7 +182,7 @@ func (t *Transport) leaderLacks(req *raft.AppendEntriesRequest) bool {
 			if index >= first && index < first+count {
 				return lineage.PointOf(received.Entries[index-first]), true
 			}
-			return t.reverts.stored(index)
+			return t.stored(index)
 		}
 	}
 	if s.last > 0 && last > s.last {
@@ -189,52 +204,55 @@ func (t *Transport) leaderLacks(req *raft.AppendEntriesRequest) bool {
 	})
 }
 
-// resolveConflicts applies rules 2 and 3 of AppendEntries (the Raft paper, figure 2) to entries that differ only in their content.
-// It returns the request for Raft. It never replaces an entry that this node knows to be committed.
-func (t *Transport) resolveConflicts(req *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
+// checkEntries rejects an append that relies on an entry which differs from this node's only in its content. This node's uncommitted
+// entry is the wrong one if the leader's is committed, or if this node was reverted in that term.
+func (t *Transport) checkEntries(req *raft.AppendEntriesRequest) error {
 	r := t.raft.Load()
-	if t.reverts.log == nil || req.Term < r.CurrentTerm() {
-		return req, nil
+	if t.Log == nil || req.Term < r.CurrentTerm() {
+		return nil
+	}
+	var theirs []lineage.Point
+	if named := decodeSummary(req.Leader).entries; len(named) > 0 && named[0].Index == req.PrevLogEntry {
+		if r.State() == raft.Leader && req.PrevLogEntry > r.LastIndex() { // it may yet write that entry; the next heartbeat deposes it
+			return errStillLeads
+		}
+		theirs = named[:1]
+	}
+	for _, entry := range req.Entries {
+		if entry.Index <= r.LastIndex() {
+			theirs = append(theirs, lineage.PointOf(entry))
+		}
+	}
+	for _, p := range theirs {
+		if own, _ := t.stored(p.Index); !differ(own, p) {
+			continue
+		}
+		err := fmt.Errorf("entry %d of term %d: %w", p.Index, p.Term, errEntryDiffers)
+		t.reverts.disputed, t.reverts.disputedTill = req.Term, time.Now().Add(disputeTimeouts*t.ElectionTimeout)
+		if reverted := p.Term+1 == t.reverts.minTerm.Load(); p.Index > r.CommitIndex() && (reverted || p.Index <= req.LeaderCommitIndex) {
+			t.reportWrong(err)
+		}
+		return err
 	}
 	if len(req.Entries) > 0 {
 		t.reverts.received = req
 	}
-	if named := decodeSummary(req.Leader).entries; len(named) > 0 && named[0].Index == req.PrevLogEntry {
-		leads := r.State() == raft.Leader // it may yet write that entry before Raft takes the request
-		if own, held := t.reverts.stored(req.PrevLogEntry); differ(own, named[0]) || !held && leads {
-			mismatched := *req
-			mismatched.PrevLogTerm = 0
-			return &mismatched, nil
-		}
-	}
-	for _, entry := range req.Entries {
-		if entry.Index > r.LastIndex() {
-			break
-		}
-		own, _ := t.reverts.stored(entry.Index)
-		if !differ(own, lineage.PointOf(entry)) {
-			continue
-		}
-		// In an earlier term this node may still be sending its log. A heartbeat raises the term.
-		if own.Index <= r.CommitIndex() || req.Term != r.CurrentTerm() || !t.replace(own, req) {
-			return nil, errEntryDiffers
-		}
-		break
-	}
-	return req, nil
+	return nil
 }
 
-// replace makes Raft store the entries of req in place of own and all that follows it.
-func (t *Transport) replace(own lineage.Point, req *raft.AppendEntriesRequest) bool {
-	t.reverts.replaced.Store(&own)
-	defer t.reverts.replaced.Store(nil)
-	return t.accepts(req)
+// withoutSummary returns the request as the leader's Raft made it.
+func withoutSummary(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	plain := *req
+	if decodeSummary(req.Leader).last > 0 {
+		plain.Leader = req.Addr
+	}
+	return &plain
 }
 
 // stored returns an entry of this node's log. It leaves out the first, which no leader has written.
-func (v *reverts) stored(index uint64) (p lineage.Point, held bool) {
+func (t *Transport) stored(index uint64) (p lineage.Point, held bool) {
 	var entry raft.Log
-	if index <= 1 || v.log.GetLog(index, &entry) != nil {
+	if index <= 1 || t.Log.GetLog(index, &entry) != nil {
 		return p, false
 	}
 	return lineage.PointOf(&entry), true

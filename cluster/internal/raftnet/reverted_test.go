@@ -44,13 +44,14 @@ func TestAFollowerNoticesWhatItsLeaderLacks(t *testing.T) {
 			config.LocalID, config.Logger, config.HeartbeatTimeout, config.ElectionTimeout = "f", hclog.NewNullLogger(), time.Hour, time.Hour
 			_, inner := raft.NewInmemTransport("f")
 			transport := New(inner, "f", config.Logger)
+			transport.Log = store
 			transport.Covered = func() uint64 { return test.covered }
-			r, err := raft.NewRaft(config, new(raft.MockFSM), transport.Log(store), store, raft.NewInmemSnapshotStore(), transport)
+			r, err := raft.NewRaft(config, new(raft.MockFSM), store, store, raft.NewInmemSnapshotStore(), transport)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, r.Shutdown().Error()) }()
 			transport.Attach(r)
 			require.NoError(t, store.DeleteRange(1, test.covered))
-			_, err = transport.resolveConflicts(&raft.AppendEntriesRequest{Term: test.term, Entries: test.storing})
+			err = transport.checkEntries(&raft.AppendEntriesRequest{Term: test.term, Entries: test.storing})
 			require.NoError(t, err)
 
 			require.Equal(t, test.lacks, transport.leaderLacks(&raft.AppendEntriesRequest{Term: test.term, Leader: test.leader, Entries: test.entries}))

@@ -1,0 +1,154 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// leaderRevert describes what a leader did between a VM snapshot and the revert to it.
+type leaderRevert struct {
+	entries int  // that it replicated and acknowledged
+	applied bool // the followers know that they are committed
+}
+
+// cause sends the followers entries in the leader's name, which leaves the leader as a revert would. The first creates "lease".
+func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *clustertest.Cluster, number int) {
+	wires := make(map[string]raft.Transport)
+	c = clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+		id := config.ID
+		wires[id], config.Exit = config.Transport, func(err error) { exit(id, err) }
+	}})
+	c.WaitReady()
+	time.Sleep(time.Second)
+	synctest.Wait()
+	number = c.Leader()
+	leader := c.Node(number)
+	id, term, last := leader.Status().ID, leader.Raft().CurrentTerm(), leader.Raft().LastIndex()
+	req := &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)},
+		Term:      term, PrevLogEntry: last, PrevLogTerm: term,
+	}
+	for i := range uint64(v.entries) {
+		command := create("lease", "alice")
+		command.Session, command.Seq, command.Mark = leader.Session(), i+1, i
+		req.Entries = append(req.Entries, &raft.Log{Index: last + i + 1, Term: term, Data: fsm.AppendCommand([]byte{fsm.EntryHeader}, &command)})
+	}
+	if v.applied {
+		req.LeaderCommitIndex = last + uint64(v.entries)
+	}
+	for follower := range wires {
+		if follower != id {
+			var resp raft.AppendEntriesResponse
+			require.NoError(t, wires[id].AppendEntries(raft.ServerID(follower), raft.ServerAddress(follower), req, &resp))
+			require.True(t, resp.Success)
+		}
+	}
+	synctest.Wait()
+	return c, number
+}
+
+// It catches up, unless it has stored an entry since the revert.
+func TestRevertedLeaderConfirmsNothing(t *testing.T) {
+	bobFails := func(t *testing.T, node *cluster.Node, within time.Duration) {
+		ctx, cancel := context.WithTimeout(t.Context(), within)
+		defer cancel()
+		result, _ := node.Propose(ctx, create("lease", "bob"))
+		assert.NotEqual(t, fsm.Accepted, result.Outcome)
+	}
+	campaignLate := func(t *testing.T, node *cluster.Node) {
+		slow := node.Raft().ReloadableConfig()
+		slow.HeartbeatTimeout, slow.ElectionTimeout = 3*time.Second, 3*time.Second
+		require.NoError(t, node.Raft().ReloadConfig(slow))
+	}
+	electAnother := func(c *clustertest.Cluster, reverted int) {
+		c.Isolate(reverted)
+		time.Sleep(5 * time.Second)
+		c.Heal()
+	}
+	for name, next := range map[string]func(t *testing.T, c *clustertest.Cluster, reverted int){
+		"reads":                      func(*testing.T, *clustertest.Cluster, int) {},
+		"reads with a follower down": func(_ *testing.T, c *clustertest.Cluster, reverted int) { c.Crash(reverted%3 + 1) },
+		"writes": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			bobFails(t, c.Node(reverted), 10*time.Second)
+		},
+		"writes in isolation": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			c.Isolate(reverted)
+			bobFails(t, c.Node(reverted), time.Millisecond)
+			electAnother(c, reverted)
+		},
+		"writes in isolation, and restarts": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			c.Isolate(reverted)
+			bobFails(t, c.Node(reverted), time.Millisecond)
+			c.Crash(reverted)
+			electAnother(c, reverted)
+			c.Start(reverted)
+		},
+		"writes in isolation, restarts, and campaigns first": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			campaignLate(t, c.Node(reverted%3+1))
+			campaignLate(t, c.Node((reverted+1)%3+1))
+			c.Isolate(reverted)
+			bobFails(t, c.Node(reverted), time.Millisecond)
+			c.Crash(reverted)
+			c.Heal()
+			c.Start(reverted)
+		},
+		"writes in isolation, and reads": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			c.Isolate(reverted)
+			bobFails(t, c.Node(reverted), time.Millisecond)
+			c.Heal()
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			assert.Error(t, c.Node(reverted).Barrier(ctx))
+		},
+		"writes with a follower down, and campaigns first": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			c.Crash(reverted%3 + 1)
+			campaignLate(t, c.Node((reverted+1)%3+1))
+			bobFails(t, c.Node(reverted), 20*time.Second)
+			c.Start(reverted%3 + 1)
+		},
+	} {
+		for _, revert := range []leaderRevert{{1, false}, {1, true}, {30, true}} {
+			t.Run(fmt.Sprintf("%s %+v", name, revert), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					exited := make(chan string, 3)
+					c, reverted := revert.cause(t, func(id string, err error) {
+						assert.ErrorIs(t, err, cluster.ErrDiffers)
+						exited <- id
+					})
+					next(t, c, reverted)
+					node := c.Node(reverted)
+					if strings.HasPrefix(name, "writes") {
+						time.Sleep(30 * time.Second)
+						require.NotEqual(t, "bob", stored(node, "lease"))
+						require.Len(t, exited, 1)
+						require.Equal(t, node.Status().ID, <-exited)
+						c.Crash(reverted)
+						node = c.Nodes()[0]
+					}
+					ctx := patient(t)
+					for _, reader := range append([]*cluster.Node{node}, c.Nodes()...) {
+						require.NoError(t, reader.Barrier(ctx))
+						require.Equal(t, "alice", stored(reader, "lease"))
+					}
+					_, err := node.Propose(ctx, create("after", "value"))
+					require.NoError(t, err)
+					require.Equal(t, "value", stored(node, "after"))
+					require.Empty(t, exited)
+					c.Close()
+				})
+			})
+		}
+	}
+}
