@@ -21,6 +21,7 @@ import (
 type leaderRevert struct {
 	entries int  // that it replicated and acknowledged
 	applied bool // the followers know that they are committed
+	alone   bool // the followers are non-voters
 }
 
 // cause sends the followers entries in the leader's name, which leaves the leader as a revert would. The first creates "lease".
@@ -31,10 +32,15 @@ func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *c
 		wires[id], config.Exit = config.Transport, func(err error) { exit(id, err) }
 	}})
 	c.WaitReady()
-	time.Sleep(time.Second)
-	synctest.Wait()
 	number = c.Leader()
 	leader := c.Node(number)
+	for id := range wires {
+		if v.alone && id != leader.Status().ID {
+			require.NoError(t, leader.Demote(patient(t), id))
+		}
+	}
+	time.Sleep(time.Second)
+	synctest.Wait()
 	id, term, last := leader.Status().ID, leader.Raft().CurrentTerm(), leader.Raft().LastIndex()
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)},
@@ -119,7 +125,7 @@ func TestRevertedLeaderConfirmsNothing(t *testing.T) {
 			c.Start(reverted%3 + 1)
 		},
 	} {
-		for _, revert := range []leaderRevert{{1, false}, {1, true}, {30, true}} {
+		for _, revert := range []leaderRevert{{entries: 1}, {entries: 1, applied: true}, {entries: 30, applied: true}} {
 			t.Run(fmt.Sprintf("%s %+v", name, revert), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					exited := make(chan string, 3)
@@ -151,4 +157,17 @@ func TestRevertedLeaderConfirmsNothing(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestNonvotersReportTheConflictWithARevertedSingleVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, reverted := leaderRevert{entries: 1, applied: true, alone: true}.cause(t, func(id string, err error) { t.Error(id, err) })
+		_, err := c.Node(reverted).Propose(patient(t), create("lease", "bob"))
+		require.NoError(t, err)
+		time.Sleep(10 * time.Second)
+		nonvoter := c.Node(reverted%3 + 1)
+		assert.NotEmpty(t, nonvoter.Status().Conflicts)
+		assert.Error(t, nonvoter.Barrier(patient(t)))
+		c.Close()
+	})
 }

@@ -160,6 +160,9 @@ func (t *Transport) admit(call raft.RPC) error {
 	if req, ok := call.Command.(*raft.AppendEntriesRequest); ok && t.Log != nil {
 		switch {
 		case t.leaderLacks(req):
+			if len(Voters(t.raft.Load())) == 1 { // a single voter has committed them, so Screen must record the conflict
+				_ = t.screen(call)
+			}
 			return errLeaderLacks
 		case req.Term == t.reverts.disputed && time.Now().Before(t.reverts.disputedTill):
 			return errEntryDiffers

@@ -67,6 +67,21 @@ func (l *BackgroundLog) GetLog(index uint64, entry *raft.Log) error {
 	return l.LogStore.GetLog(index, entry)
 }
 
+// PendingLog reads a BackgroundLog without waiting for its write, which may hang. It is for comparisons, and not for Raft.
+type PendingLog struct{ *BackgroundLog }
+
+// GetLog also returns an entry that is still being written.
+func (l PendingLog) GetLog(index uint64, entry *raft.Log) error {
+	if write := l.last.Load(); write != nil && index >= write.entries[0].Index {
+		if i := index - write.entries[0].Index; i < uint64(len(write.entries)) {
+			*entry = *write.entries[i]
+			return nil
+		}
+		return raft.ErrLogNotFound
+	}
+	return l.LogStore.GetLog(index, entry)
+}
+
 // LastIndex implements raft.LogStore.
 func (l *BackgroundLog) LastIndex() (uint64, error) {
 	if err := l.Flush(); err != nil {

@@ -42,6 +42,7 @@ func TestOnlyALeadersCommandsAreUsedBeforeTheyAreDurable(t *testing.T) {
 		"a leader stores a configuration":  {true, store(raft.LogConfiguration), 2},
 		"a leader stores a no-op":          {true, store(raft.LogNoop), 2},
 		"a former leader reads":            {false, get, 1},
+		"a former leader compares":         {false, func(l *BackgroundLog) error { return PendingLog{l}.GetLog(2, new(raft.Log)) }, 0},
 		"a former leader deletes":          {false, func(l *BackgroundLog) error { return l.DeleteRange(2, 2) }, 1},
 		"a follower or sole voter stores":  {false, store(raft.LogCommand), 2},
 	} {

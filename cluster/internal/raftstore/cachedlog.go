@@ -56,9 +56,14 @@ func (l *cachedLog) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
+// DeleteRange keeps the later entries in memory: a heartbeat reads them, and must not wait for the fsyncs of a compaction.
 func (l *cachedLog) DeleteRange(first, last uint64) error {
 	l.mu.Lock()
-	l.entries, l.bytes = nil, 0
+	for len(l.entries) > 0 && l.entries[0].Index <= last {
+		l.bytes -= len(l.entries[0].Data)
+		l.entries[0] = nil
+		l.entries = l.entries[1:]
+	}
 	l.mu.Unlock()
 	return l.LogStore.DeleteRange(first, last)
 }

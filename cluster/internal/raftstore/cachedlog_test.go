@@ -24,3 +24,12 @@ func TestCacheOfTheLogIsBoundedInBytesAndForgetsWhatIsReplaced(t *testing.T) {
 	require.NoError(t, log.DeleteRange(19, 20))
 	assert.ErrorIs(t, log.GetLog(19, &entry), raft.ErrLogNotFound)
 }
+
+func TestACompactionLeavesTheLaterEntriesInTheCache(t *testing.T) {
+	log := &cachedLog{LogStore: raft.NewInmemStore(), most: cachedLogs}
+	require.NoError(t, log.StoreLogs([]*raft.Log{{Index: 1}, {Index: 2}}))
+	require.NoError(t, log.DeleteRange(1, 1))
+	log.LogStore = raft.NewInmemStore()
+	assert.ErrorIs(t, log.GetLog(1, new(raft.Log)), raft.ErrLogNotFound)
+	assert.NoError(t, log.GetLog(2, new(raft.Log)))
+}
