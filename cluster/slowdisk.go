@@ -90,6 +90,15 @@ func (l *timedLog) pace() pace {
 	return p
 }
 
+// slowCommitTime returns how long a new leader may hold a command (see returnHeldCommands) and then take to commit it, or 0 unless this
+// node's disk is slow.
+func (n *Node) slowCommitTime() time.Duration {
+	if slow := n.disk.pace().slow; slow > 0 {
+		return n.timing.SlowSync + min(slow, n.timing.Stall)
+	}
+	return 0
+}
+
 // avoidSlowDisk keeps clients and the leadership away from this node while its disk is slow and a majority's are faster, until ctx ends.
 func (n *Node) avoidSlowDisk(ctx context.Context) {
 	var yielded time.Time

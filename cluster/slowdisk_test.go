@@ -238,3 +238,18 @@ func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
 		assert.Equal(t, fsm.Accepted, result.Outcome)
 	})
 }
+
+func TestAWriteThatANewLeaderCannotCommitInTimeFailsDefinitely(t *testing.T) {
+	for deadline := 2 * time.Second; deadline < 5*time.Second; deadline += 700 * time.Millisecond {
+		withDisks(t, 3, func(t *testing.T, d *disks) {
+			leader := d.electOnSlowDisks()
+			ctx, cancel := context.WithTimeout(t.Context(), deadline)
+			defer cancel()
+			_, err := leader.Propose(ctx, create("job", "first"))
+			require.NotErrorIs(t, err, cluster.ErrUnknownOutcome)
+			retry, retryErr := leader.Propose(patient(t), create("job", "retried"))
+			require.NoError(t, retryErr)
+			assert.Equal(t, err != nil, retry.Outcome == fsm.Accepted)
+		})
+	}
+}

@@ -41,7 +41,7 @@ func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, er
 func (n *Node) connectWrites() {
 	n.proposer = proposer.New(proposer.Config{
 		ID: n.config.ID, Machine: n.machine, Leaders: n.leaders, Logger: n.logger,
-		Send: n.sendToLeader, Hung: n.links.Hung, HungAfter: n.timing.Call, Again: n.config.Meters.Again,
+		Send: n.sendToLeader, Hung: n.links.Hung, HungAfter: n.timing.Call, Again: n.config.Meters.Again, CommitTime: n.slowCommitTime,
 		MaxEntry: n.config.MaxEntry, MaxCommand: n.config.MaxCommand,
 		MaxWaiting: n.config.MaxWaiting, MaxWaitingCommands: n.config.MaxWaitingCommands, Vary: n.config.Simulation.Vary,
 	})

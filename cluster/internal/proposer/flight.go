@@ -159,7 +159,11 @@ func (r *Proposer) receive(f *flight, results []fsm.Result, err error) {
 	}
 	defer signal(r.wake)
 	if err != nil {
-		r.requeue(f, !errors.Is(err, rpc.ErrNotApplied))
+		refused := errors.Is(err, rpc.ErrNotApplied)
+		if refused {
+			r.failLate(f)
+		}
+		r.requeue(f, !refused)
 		r.resume = time.Now().Add(r.pause)
 		return
 	}
@@ -186,6 +190,21 @@ func (r *Proposer) receive(f *flight, results []fsm.Result, err error) {
 	r.unapplied = append(r.unapplied, answeredFlight{proposals: answered, revision: revision})
 	r.unappliedCount += len(answered)
 	signal(r.answered)
+}
+
+// failLate fails the proposals of a refused flight that are in no log and could only be committed after their deadline. Their callers
+// would get an unknown outcome, and their retries would conflict with them.
+func (r *Proposer) failLate(f *flight) {
+	if r.config.CommitTime == nil {
+		return
+	}
+	committed := time.Now().Add(r.config.CommitTime())
+	for _, p := range f.proposals {
+		if !p.answered && !p.uncertain && !p.expires.IsZero() && p.expires.Before(committed) {
+			r.answer(p, fsm.Result{}, ErrUnavailable)
+			close(p.done)
+		}
+	}
 }
 
 // acceptOpening handles the result of the command that opens s. A rejection also applies to the proposals that wait for it.

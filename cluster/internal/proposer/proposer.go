@@ -41,6 +41,8 @@ type Config struct {
 	HungAfter time.Duration
 	// Again is called with the number of commands that are queued to be sent again.
 	Again func(commands int)
+	// CommitTime, unless nil, returns how long a commit takes while disks are slow, and otherwise 0.
+	CommitTime func() time.Duration
 
 	MaxEntry           int // bytes of one group; a larger command gets a group of its own
 	MaxCommand         int // bytes of one command
@@ -94,6 +96,7 @@ type proposal struct {
 	done    chan struct{} // closed once result or err is final and the machine here has it
 	result  fsm.Result
 	err     error
+	expires time.Time // the caller's deadline, if any
 
 	session   *session // the session that seq belongs to
 	revision  uint64   // of this node's machine before any copy was sent
@@ -111,6 +114,7 @@ func (r *Proposer) Propose(ctx context.Context, command fsm.Command) (fsm.Result
 	}
 	command.SetNonce(nonce(r.seed, &command, rand.Uint64(), time.Now()))
 	p := &proposal{command: command, done: make(chan struct{}), timing: newTiming(ctx)}
+	p.expires, _ = ctx.Deadline()
 	if err := r.add(p); err != nil {
 		return fsm.Result{}, err
 	}
