@@ -108,3 +108,23 @@ func TestANodeTakesOverAfterAFailedPreVote(t *testing.T) {
 		})
 	}
 }
+
+func TestHeartbeatsAreAnsweredForAsLongAsTheDiskWorks(t *testing.T) {
+	for _, works := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			store, stored := new(observedStore), make(chan struct{})
+			defer close(stored)
+			p := newPair(t, store)
+			p.transport.DiskBusy = func() bool { return works }
+			store.before.Store(new(func(string) { <-stored }))
+			send := func(req raft.AppendEntriesRequest) error {
+				req.RPCHeader, req.Term = headerOf("b"), 1
+				return p.peer.AppendEntries("a", "a", &req, new(raft.AppendEntriesResponse))
+			}
+			require.Error(t, send(raft.AppendEntriesRequest{PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 2, Term: 1, Data: []byte("x")}}}))
+			require.NoError(t, send(raft.AppendEntriesRequest{}))
+			time.Sleep(10 * p.transport.ElectionTimeout)
+			assert.Equal(t, works, send(raft.AppendEntriesRequest{}) == nil)
+		})
+	}
+}

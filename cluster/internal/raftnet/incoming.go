@@ -101,7 +101,7 @@ func (t *Transport) prepare(call *raft.RPC) bool {
 const maxWaitingMuted = 64
 
 // deliverFirst returns once Raft has taken the first call, or the transport is closed. It adds the calls that arrive meanwhile, and
-// answers heartbeats for two election timeouts: a node whose Raft is stuck must not count as a follower.
+// answers heartbeats while the disk works and for two election timeouts more: a node whose Raft is stuck must not count as a follower.
 func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
 	select {
 	case t.incoming <- waiting[0].RPC:
@@ -121,6 +121,9 @@ func (t *Transport) deliverFirst(waiting []waitingCall) []waitingCall {
 			}
 			waiting = append(waiting, waitingCall{RPC: call})
 		case <-busy.C:
+			if t.DiskBusy != nil && t.DiskBusy() {
+				began = time.Now()
+			}
 			if time.Since(began) > 2*t.ElectionTimeout {
 				busy.Stop()
 			} else {

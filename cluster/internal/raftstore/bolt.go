@@ -132,3 +132,15 @@ func Damaged(err error) error {
 	}
 	return fmt.Errorf("%w: %w", err, ErrDamaged)
 }
+
+// watchedBolt watches each transaction of a checkedStable, which writes only with Set.
+type watchedBolt struct {
+	raft.StableStore
+	dir   string
+	watch func(operation string) (done func())
+}
+
+func (b watchedBolt) Set(key, value []byte) error {
+	defer b.watch("write " + string(key) + " in " + b.dir)()
+	return b.StableStore.Set(key, value)
+}

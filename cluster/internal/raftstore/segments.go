@@ -29,7 +29,7 @@ func (o Options) openSegments(dir string, stable raft.StableStore, logger hclog.
 	}
 	return segmentlog.Open(segmentlog.Config{
 		Dir: filepath.Join(dir, SegmentDir), Logger: logger.Named("log"),
-		SegmentBytes: vary.Constant(o.Vary, "SegmentBytes", SegmentBytes, 1<<10), Sync: o.SyncSegment,
+		SegmentBytes: vary.Constant(o.Vary, "SegmentBytes", SegmentBytes, 1<<10), Sync: o.SyncSegment, Watch: o.WatchStep,
 		List: list, SaveList: func(list []byte) error { return stable.Set([]byte(keySegments), list) },
 	})
 }

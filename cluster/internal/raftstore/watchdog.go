@@ -110,6 +110,13 @@ func (w *Watchdog) extendDeadlines(by time.Duration) {
 	}
 }
 
+// Busy reports whether a store call is in flight that does not hang.
+func (w *Watchdog) Busy() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.running) > 0
+}
+
 // Ready returns an error while a store call hangs, else nil.
 func (w *Watchdog) Ready() error {
 	w.mu.Lock()

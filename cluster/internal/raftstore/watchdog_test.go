@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -75,4 +76,21 @@ func TestTheWatchdogTellsASlowDiskFromAHungOne(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCallsWithManyFsyncsAreWatchedStepByStep(t *testing.T) {
+	var steps []string
+	s, err := Options{WatchStep: func(operation string) func() {
+		step, _, _ := strings.Cut(operation, " in ")
+		return func() { steps = append(steps, step) }
+	}}.Open(t.TempDir(), nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+	require.NoError(t, err)
+	defer s.Close()
+	fillStores(t, s, 1, 5)
+	steps = nil
+	require.NoError(t, s.Log.DeleteRange(4, 5))
+	require.NoError(t, s.Stable.Set([]byte(KeyPeers), []byte("{}")))
+	require.Equal(t, []string{
+		"create a segment", "write " + keySegments + sumSuffix, "write " + keySegments, "write " + KeyPeers + sumSuffix, "write " + KeyPeers,
+	}, steps)
 }

@@ -32,7 +32,8 @@ func decodeList(dir string, data []byte) (*list, error) {
 type listStore struct {
 	dir     string
 	save    func([]byte) error
-	current atomic.Pointer[list] // as it is stored
+	watch   func(operation string) (done func()) // may be nil
+	current atomic.Pointer[list]                 // as it is stored
 
 	mu     sync.Mutex // orders the changes, and guards failed
 	failed error
@@ -51,7 +52,7 @@ func (s *listStore) change(edit func(next *list)) (err error) {
 	next := *current
 	edit(&next)
 	if next.NextSegmentID != current.NextSegmentID {
-		if err := createSegment(s.dir, next.Segments[len(next.Segments)-1]); err != nil {
+		if err := s.create(next.Segments[len(next.Segments)-1]); err != nil {
 			return err
 		}
 	}
@@ -64,6 +65,13 @@ func (s *listStore) change(edit func(next *list)) (err error) {
 	}
 	s.current.Store(&next)
 	return nil
+}
+
+func (s *listStore) create(segment types.SegmentInfo) error {
+	if s.watch != nil {
+		defer s.watch("create a segment in " + s.dir)()
+	}
+	return createSegment(s.dir, segment)
 }
 
 // failure returns why a change has failed. The library only logs that when it begins a segment in the background.

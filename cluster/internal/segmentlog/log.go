@@ -18,6 +18,8 @@ type Config struct {
 	List []byte
 	// SaveList replaces the list of segments, whole and durably.
 	SaveList func(list []byte) error
+	// Watch, unless nil, is called before a segment is created, which takes two syncs, and done after that.
+	Watch func(operation string) (done func())
 	// SegmentBytes is the room that each new segment takes on the disk at once.
 	SegmentBytes int
 	// Sync, unless nil, replaces the system call that makes an append durable. Only a simulator sets it.

@@ -33,7 +33,7 @@ func recoverLog(config Config) (*listStore, error) {
 	if err := removeUnlisted(config.Dir, l); err != nil {
 		return nil, err
 	}
-	store := &listStore{dir: config.Dir, save: config.SaveList}
+	store := &listStore{dir: config.Dir, save: config.SaveList, watch: config.Watch}
 	store.current.Store(l)
 	if tail.indexStart > 0 {
 		err = store.CommitState(withNextSegment(l.PersistentState, tail))
