@@ -44,10 +44,7 @@ func (n *Node) admit(ctx context.Context) error {
 		return err
 	}
 	if n.peers.seed.Alone {
-		n.prober.findClaimant(ctx)
-		err := n.yieldToClaimant(ctx, "%s was also restored or recovered, or its cluster has a leader again, so this node does not start another cluster: "+
-			"stop it, and run `leasehold repair --config` to add it to that cluster; to replace that cluster instead, stop its nodes and repeat the recovery or restore")
-		if err != nil {
+		if err := n.awaitPrecedence(ctx); err != nil {
 			return err
 		}
 	}

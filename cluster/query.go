@@ -74,6 +74,7 @@ type query struct {
 	Committed lineage.Point `json:"committed,omitzero"`
 	Peer      string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects here
 	Directory string        `json:"directory,omitempty"` // and its incarnation
+	Led       bool          `json:"led,omitempty"`       // the sender has a leader and may serve; not sent up to v0.4.0
 }
 
 func (q query) introduction() peerport.Introduction {
@@ -102,12 +103,12 @@ type response struct {
 	LogEnd     lineage.Point `json:"logEnd,omitzero"`
 	Since      uint64        `json:"since,omitempty"` // see trust.Generation
 	Replaces   []string      `json:"replaces,omitempty"`
-	Decided    int64         `json:"decided,omitempty"`
+	Started    int64         `json:"started,omitempty"`
 	ReplacedBy string        `json:"replacedBy,omitempty"`
 }
 
 func (r response) generation() trust.Generation {
-	return trust.Generation{Cluster: r.Cluster, Since: r.Since, Replaces: r.Replaces, Decided: r.Decided}
+	return trust.Generation{Cluster: r.Cluster, Since: r.Since, Replaces: r.Replaces, Started: r.Started}
 }
 
 // led reports whether the node has a leader and may serve.
@@ -117,6 +118,7 @@ func (n *Node) newQuery(to purpose) query {
 	return query{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise, purposeFlags: to.flags(),
 		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.peers.clusterID(), Committed: n.fullHistory().Tip(),
+		Led: !n.leaderless() && n.peers.Replaced() == nil,
 	}
 }
 
@@ -215,7 +217,7 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	history := n.fullHistory()
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
 	own := n.peers.generation()
-	answer.Since, answer.Replaces, answer.Decided = own.Since, own.Replaces, own.Decided
+	answer.Since, answer.Replaces, answer.Started = own.Since, own.Replaces, own.Started
 	answer.LogEnd, answer.ReplacedBy = logEnd(n.core()), n.peers.Record().ReplacedBy
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
@@ -230,6 +232,7 @@ func (n *Node) considerQuery(ctx context.Context, conn net.Conn, question query)
 	case proven != nil && !slices.Contains(proven, question.ID):
 		return response{}, fmt.Errorf("the certificate names %v, not %s", proven, question.ID)
 	case wants == toProbe, wants == toGetCalled:
+		n.peers.noteProbe(question)
 		n.prober.probedBy(ctx, question)
 		return response{}, nil
 	case n.peers.otherCluster(question.ID, question.introduction()):

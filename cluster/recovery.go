@@ -83,7 +83,9 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		return result, err
 	}
 	now, objection, notes := time.Now(), others.serving(), others.failures
-	o := origin{Decided: now.UnixMicro(), Others: others.addresses, Alone: true, Clock: r.RevisionBump == 0, Forced: objection != nil}
+	o := origin{Prepared: now.UTC(), Others: others.addresses, Alone: true, Clock: r.RevisionBump == 0}
+	o.Blind = dir.Cluster == "" && (!dir.Prepared || originOf(dir.State).Blind)
+	o.Forced = r.Force && (objection != nil || o.Blind)
 	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
 		highest = dir.State.Revision()
@@ -97,7 +99,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		objection = errors.Join(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
 	} else {
 		names := cmp.Or(manifest.Ancestry, manifest.Cluster)
-		if names == "" && dir.Cluster == "" {
+		if names == "" && o.Blind {
 			notes = append(notes, "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them")
 		}
 		// Two restores of a backup that names no cluster must still recognize each other.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -195,6 +196,54 @@ func TestABackupWithoutAncestryReplacesTheClusterIfAnythingIdentifiesIt(t *testi
 	}
 }
 
+func TestARestoreOnAnEmptyHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a")
+	v.put("b", "newer")
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	_, err := v.recovery("a", nil).FromBackup(patient(t), state, manifest)
+	require.NoError(t, err)
+	v.open("a", listenAt(t, addresses["a"]), nil)
+	v.awaitNotReady("a", "has a leader")
+	assert.True(t, v.has("c", "newer"))
+}
+
+func TestOfTwoRecoveredNodesThatMissedEachOtherTheHigherRevisionRemains(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("b", addresses, false))
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	for _, id := range []string{"c", "b"} {
+		v.reopen(addresses, id)
+		v.put(id, id)
+		v.close(id)
+	}
+	v.reopen(addresses, "b", "c")
+	v.awaitNotReady("c", "was replaced")
+	assert.True(t, v.has("b", "b"))
+	assert.Greater(t, v.nodes["b"].State().Revision(), v.nodes["c"].State().Revision())
+}
+
+func TestARecoveryThatWasNeverStartedExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := clustertest.New(t, 1, clustertest.Options{Memory: true})
+		old.WaitReady()
+		seed, exited := cluster.Simulation{}.Recovered(old.Node(1)), make(chan error, 1)
+		old.Close()
+		time.Sleep(2 * time.Hour)
+		c := clustertest.New(t, 1, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			config.Seed, config.Exit = seed, func(err error) { exited <- err }
+		}})
+		defer c.Close()
+		time.Sleep(time.Minute)
+		require.Len(t, exited, 1)
+		assert.ErrorContains(t, <-exited, "more than an hour ago")
+	})
+}
+
 // The flags of a and b still list the address of the drill.
 func TestADrillAtAMembersFormerAddressDoesNotStopProduction(t *testing.T) {
 	t.Parallel()
@@ -266,6 +315,11 @@ func TestStoredDirectoriesOfARecoveryOpen(t *testing.T) {
 	open("c", "recovered")
 	assert.True(t, v.has("c", "later"))
 	assert.Equal(t, old.ReplacedBy+","+old.Cluster, v.nodes["c"].Ancestry())
+	v.dirs["c"] = filepath.Join(root, "prepared")
+	again := v.recovery("c", nil) // it has expired
+	again.Node.DialPeer = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+	_, err = again.FromData(patient(t), "", backup.Manifest{})
+	require.NoError(t, err)
 	open("c", "prepared")
 	assert.True(t, v.has("c", "held"))
 	assert.Equal(t, v.nodes["c"].Status().Cluster+","+old.Cluster, v.nodes["c"].Ancestry())

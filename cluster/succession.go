@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -22,14 +23,16 @@ import (
 // there, and ignore the content.
 type origin struct {
 	Replaces []string `json:"replaces,omitempty"` // see trust.Generation
-	Decided  int64    `json:"decided,omitempty"`  // likewise
+	Started  int64    `json:"started,omitempty"`  // likewise
 	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
 
 	// The rest is for the node that starts the cluster.
-	Alone  bool          `json:"alone,omitempty"`  // it ignores Config.Initial and Config.Join
-	Clock  bool          `json:"clock,omitempty"`  // the cluster begins no lower than clockRevision
-	Forced bool          `json:"forced,omitempty"` // it begins even if the old cluster has a leader
-	LogEnd lineage.Point `json:"logEnd,omitzero"`  // of the recovered data, in the cluster that Replaces lists first
+	Alone    bool          `json:"alone,omitempty"`   // it ignores Config.Initial and Config.Join
+	Clock    bool          `json:"clock,omitempty"`   // the cluster begins no lower than clockRevision
+	Forced   bool          `json:"forced,omitempty"`  // it begins even if the old cluster has a leader
+	Blind    bool          `json:"blind,omitempty"`   // the directory had no data, so Others may lack members
+	Prepared time.Time     `json:"prepared,omitzero"` // with Alone: see preparedLasts
+	LogEnd   lineage.Point `json:"logEnd,omitzero"`   // of the recovered data, in the cluster that Replaces lists first
 }
 
 // originOf returns the zero value for a state without one, and for nil.
@@ -59,12 +62,48 @@ func clockRevision(now time.Time) uint64 {
 
 // firstState returns what a cluster begins with. It reads the clock again: another cluster may have run since the seed was prepared.
 func firstState(seed *fsm.State, now time.Time) (state *fsm.State, revision uint64) {
-	o := originOf(seed)
-	if !o.Clock {
-		return seed, seed.Revision()
+	o, revision := originOf(seed), seed.Revision()
+	if !o.Clock && !o.Alone {
+		return seed, revision
 	}
-	revision = max(seed.Revision(), clockRevision(now))
+	if o.Clock {
+		revision = max(revision, clockRevision(now))
+	}
+	if o.Alone {
+		o.Started = now.UnixMicro()
+	}
 	return o.stamp(seed, revision), revision
+}
+
+// preparedLasts is how long after a Recovery in place the node may start. A host that boots with an abandoned recovery must not replace
+// a cluster that happens to be down.
+const preparedLasts = time.Hour
+
+// awaitPrecedence returns nil if this restored node may start a cluster alone.
+func (n *Node) awaitPrecedence(ctx context.Context) error {
+	seed := n.peers.seed
+	if seed.Blind && !seed.Forced {
+		select { // for a round of probes and its pause: see noteProbe
+		case <-ctx.Done():
+		case <-time.After(4 * announceEvery):
+		}
+	}
+	n.prober.findClaimant(ctx)
+	err := n.yieldToClaimant(ctx, "%s was also restored or recovered, or its cluster has a leader again, so this node does not start another cluster: "+
+		"stop it, and run `leasehold repair --config` to add it to that cluster; to replace that cluster instead, stop its nodes and repeat the recovery or restore")
+	if err == nil && time.Since(seed.Prepared) > preparedLasts {
+		return errors.New("its recovery or restore was prepared more than an hour ago: if you still want to replace the cluster, repeat that command and start the node again")
+	}
+	return err
+}
+
+// noteProbe makes a working cluster the claimant of a restored node that could not ask it. Only a cluster that probes this node can be
+// stopped by it.
+func (p *peers) noteProbe(from query) {
+	if from.Led && p.seed.Blind && !p.seed.Forced && p.node.life.now().phase == restoring {
+		p.node.noteRefusal(from.ID, from.Incarnation)
+		p.ClaimedBy(from.ID)
+	}
 }
 
 // generationOf describes the cluster with an ID and a state, which may be nil.
@@ -73,7 +112,7 @@ func generationOf(cluster string, state *fsm.State) trust.Generation {
 		return trust.Generation{Cluster: cluster}
 	}
 	o, id := originOf(state), ClusterIDOf(state)
-	return trust.Generation{Cluster: cluster, Since: id.Since, Replaces: o.Replaces, Decided: o.Decided, BackupID: id.Name}
+	return trust.Generation{Cluster: cluster, Since: id.Since, Replaces: o.Replaces, Started: o.Started, BackupID: id.Name}
 }
 
 // generation describes this node's cluster, or the one that it is about to start alone.
@@ -106,7 +145,7 @@ func (p *prober) findSuccessor(ctx context.Context) {
 	for _, address := range originOf(n.State()).Others {
 		probes.Go(func() { // a silent host must not delay the others
 			for _, found := range p.askAll(ctx, []string{address}, n.newQuery(toProbe)) {
-				if found.Decided != 0 { // only a Recovery in place has checked that this node was not serving
+				if found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)
 				}
 			}
@@ -141,6 +180,6 @@ func (p *prober) findClaimant(ctx context.Context) {
 func (Simulation) Recovered(survivor *Node) *fsm.State {
 	others := nonEmpty(slices.Sorted(maps.Values(survivor.addresses.known()))...)
 	state := survivor.State()
-	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Decided: time.Now().UnixMicro(), Others: others, Alone: true, Clock: true, Forced: true}
+	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Prepared: time.Now(), Others: others, Alone: true, Clock: true, Forced: true}
 	return o.stamp(state, state.Revision())
 }

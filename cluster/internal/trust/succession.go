@@ -7,7 +7,7 @@ type Generation struct {
 	Cluster  string   // its cluster ID; "" until it has formed
 	Since    uint64   // the revision at which it began with another cluster's state; 0 if it began empty, or has not begun
 	Replaces []string // IDs of the clusters that it was created to replace, the latest first
-	Decided  int64    // when the operator restored or recovered it in place, in Unix microseconds; otherwise 0
+	Started  int64    // its first start in Unix microseconds, if it was restored or recovered in place; otherwise 0
 	BackupID string   // by which a backup of a version up to v0.4.0 names it; a node knows only its own
 }
 
@@ -31,9 +31,10 @@ func Ancestry(replaced ...Generation) (ids []string) {
 	return ids
 }
 
-// Succeeds reports whether g has taken the place of other: it names other, or it is the operator's later decision of two siblings.
+// Succeeds reports whether g has taken the place of other: it names other, or it is the sibling that started later, and so
+// has the higher fencing tokens.
 func (g Generation) Succeeds(other Generation) bool {
-	return g.Cluster != "" && (g.names(other) || g.sibling(other) && other.Decided != 0 && g.Decided > other.Decided)
+	return g.Cluster != "" && (g.names(other) || g.sibling(other) && other.Started != 0 && g.Started > other.Started)
 }
 
 func (g Generation) names(other Generation) bool {

@@ -129,9 +129,9 @@ func TestACandidateThatIsBehindMeansARollbackOnlyIfTheVotersLostTheEntry(t *test
 
 func TestWhichClusterSucceedsWhich(t *testing.T) {
 	first := Generation{Cluster: "first"}
-	second := Generation{Cluster: "second", Decided: 20, Replaces: Ancestry(first)}
-	third := Generation{Cluster: "third", Decided: 10, Replaces: Ancestry(second)}
-	sibling := Generation{Cluster: "sibling", Decided: 30, Replaces: Ancestry(first)}
+	second := Generation{Cluster: "second", Started: 20, Replaces: Ancestry(first)}
+	third := Generation{Cluster: "third", Started: 10, Replaces: Ancestry(second)}
+	sibling := Generation{Cluster: "sibling", Started: 30, Replaces: Ancestry(first)}
 	for name, c := range map[string]struct {
 		newer, older Generation
 		want         bool
@@ -141,12 +141,12 @@ func TestWhichClusterSucceedsWhich(t *testing.T) {
 		"with a slow clock":            {third, second, true},
 		"the later sibling":            {sibling, second, true},
 		"by its backup ID":             {Generation{Cluster: "x", Replaces: []string{"id"}}, Generation{Cluster: "y", BackupID: "id"}, true},
-		"a sibling that started later": {sibling, Generation{Cluster: "x", Since: 99, Decided: 5, Replaces: second.Replaces}, true},
+		"a sibling with a larger bump": {sibling, Generation{Cluster: "x", Since: 99, Started: 5, Replaces: second.Replaces}, true},
 		"a sibling that asked nobody":  {Generation{Cluster: "x", Since: 99, Replaces: second.Replaces}, second, false},
 		"itself":                       {second, Generation{Cluster: "second", Replaces: second.Replaces}, false},
 		"not formed yet":               {Generation{Replaces: second.Replaces}, first, false},
 		"a restore of no origin":       {Generation{Cluster: "drill", Since: 40}, second, false},
-		"another family":               {Generation{Cluster: "x", Decided: 40, Replaces: []string{"y"}}, second, false},
+		"another family":               {Generation{Cluster: "x", Started: 40, Replaces: []string{"y"}}, second, false},
 	} {
 		assert.Equal(t, c.want, c.newer.Succeeds(c.older), name)
 		assert.False(t, c.older.Succeeds(c.newer), name)

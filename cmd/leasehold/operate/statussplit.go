@@ -89,11 +89,11 @@ func describeClusters(nodes []admin.Node) string {
 func rejoinAdvice(replaced []admin.Node) string {
 	advice := "To add a node of the replaced cluster to the new one, stop it, run its command on its host, and start it again:"
 	for _, n := range replaced {
-		flags := fmt.Sprintf("--data-dir DIR --id %s --kubeconfig FILE", printable.ShellWord(n.ID))
+		step := "it has no configuration file, so move the contents of its data directory away, and start it with --join"
 		if n.ConfigFile != "" {
-			flags = "--config " + printable.ShellWord(n.ConfigFile)
+			step = "leasehold repair --config " + printable.ShellWord(n.ConfigFile)
 		}
-		advice += fmt.Sprintf("\n  %s: leasehold repair %s", n.ID, flags)
+		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}
 	return advice
 }
