@@ -3,13 +3,10 @@ package cluster
 import (
 	"encoding/json"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cluster/internal/leaderview"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -72,22 +69,4 @@ func TestEachPurposeKeepsItsWireFormat(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(wire), &received))
 		require.Equal(t, to, received.purpose())
 	}
-}
-
-// With a leader, a node may serve, and must find a successor or a conflict promptly.
-func TestProbesBackOffOnlyWithoutALeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		leaders, rounds := leaderview.New(), make(chan struct{}, 2)
-		go func() {
-			for range cap(rounds) {
-				yieldToElection(t.Context(), leaders, time.Second)
-				rounds <- struct{}{}
-			}
-		}()
-		synctest.Wait()
-		require.Empty(t, rounds)
-		leaders.Set("a")
-		synctest.Wait()
-		require.Len(t, rounds, 2)
-	})
 }

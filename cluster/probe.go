@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/internal/leaderview"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
@@ -32,7 +31,6 @@ const announceEvery = time.Second
 func (p *prober) announce(ctx context.Context) {
 	n := p.node
 	for {
-		began := time.Now()
 		all := n.leaderless() || n.Ready() != nil || p.missesMember()
 		var calls sync.WaitGroup
 		for id := range n.addresses.known() {
@@ -48,23 +46,10 @@ func (p *prober) announce(ctx context.Context) {
 		}
 		p.mu.Unlock()
 		calls.Wait()
-		yieldToElection(ctx, n.leaders, time.Since(began))
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(n.varied("announceEvery", announceEvery, announceEvery/5)):
-		}
-	}
-}
-
-// yieldToElection pauses after a slow round of probes, for as long as there is no leader. Each probe is a TLS handshake, and nodes that
-// are short of CPU need it for their election. A round and both pauses are shorter than trust.Peers keeps evidence.
-func yieldToElection(ctx context.Context, leaders *leaderview.Publisher, round time.Duration) {
-	if current, changed := leaders.View(); current.Leader == "" {
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(4 * min(round, announceEvery)):
 		}
 	}
 }
