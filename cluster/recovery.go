@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,8 +85,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	}
 	now, objection, notes := time.Now(), others.serving(), others.failures
 	o := origin{Prepared: now.UTC(), Others: others.addresses, Alone: true, Clock: r.RevisionBump == 0}
-	o.Blind = dir.Cluster == "" && (!dir.Prepared || originOf(dir.State).Blind)
-	o.Forced = r.Force && (objection != nil || o.Blind)
+	o.Blind = dir.Prepared && originOf(dir.State).Blind
 	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
 		highest = dir.State.Revision()
@@ -99,7 +99,10 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		objection = errors.Join(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
 	} else {
 		names := cmp.Or(manifest.Ancestry, manifest.Cluster)
-		if names == "" && o.Blind {
+		own := trust.Ancestry(replaced...)
+		// Only the data of the backup's own cluster, or of a relative, lists the members that the restore may stop.
+		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(names, ","), func(id string) bool { return slices.Contains(own, id) })
+		if names == "" && len(own) == 0 {
 			notes = append(notes, "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them")
 		}
 		// Two restores of a backup that names no cluster must still recognize each other.
@@ -114,7 +117,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	for _, other := range others.responses {
 		replaced, highest = append(replaced, trust.Generation{Replaces: []string{other.Cluster}}), max(highest, other.Revision)
 	}
-	o.Replaces = trust.Ancestry(replaced...)
+	o.Replaces, o.Forced = trust.Ancestry(replaced...), r.Force && (objection != nil || o.Blind)
 
 	if result, err = r.plan(state, highest, manifest.Saved, now); err != nil {
 		return result, err

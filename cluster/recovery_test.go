@@ -196,18 +196,34 @@ func TestABackupWithoutAncestryReplacesTheClusterIfAnythingIdentifiesIt(t *testi
 	}
 }
 
-func TestARestoreOnAnEmptyHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {
+func TestARestoreOnAWipedHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
 	v.close("a")
 	v.put("b", "newer")
 	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.alone() // data of another cluster tells no more than none
+	v.close("a")
 	_, err := v.recovery("a", nil).FromBackup(patient(t), state, manifest)
 	require.NoError(t, err)
 	v.open("a", listenAt(t, addresses["a"]), nil)
 	v.awaitNotReady("a", "has a leader")
 	assert.True(t, v.has("c", "newer"))
+}
+
+func TestARecoveredNodeYieldsToWritesThatWereCommittedBeforeItsStart(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "a", "b")
+	v.put("a", "meanwhile")
+	v.close("a", "b")
+	v.reopen(addresses, "a", "c")
+	v.awaitNotReady("c", "newer data")
+	v.reopen(addresses, "b")
+	assert.True(t, v.has("b", "meanwhile"))
 }
 
 func TestOfTwoRecoveredNodesThatMissedEachOtherTheHigherRevisionRemains(t *testing.T) {
@@ -241,6 +257,7 @@ func TestARecoveryThatWasNeverStartedExpires(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Len(t, exited, 1)
 		assert.ErrorContains(t, <-exited, "more than an hour ago")
+		assert.Empty(t, c.Node(1).Ancestry(), "no other node yields to it")
 	})
 }
 

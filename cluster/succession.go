@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -29,8 +30,8 @@ type origin struct {
 	// The rest is for the node that starts the cluster.
 	Alone    bool          `json:"alone,omitempty"`   // it ignores Config.Initial and Config.Join
 	Clock    bool          `json:"clock,omitempty"`   // the cluster begins no lower than clockRevision
-	Forced   bool          `json:"forced,omitempty"`  // it begins even if the old cluster has a leader
-	Blind    bool          `json:"blind,omitempty"`   // the directory had no data, so Others may lack members
+	Forced   bool          `json:"forced,omitempty"`  // it begins even if the old cluster has a leader or newer data
+	Blind    bool          `json:"blind,omitempty"`   // the directory had no data of the backup's cluster, so Others may lack members
 	Prepared time.Time     `json:"prepared,omitzero"` // with Alone: see preparedLasts
 	LogEnd   lineage.Point `json:"logEnd,omitzero"`   // of the recovered data, in the cluster that Replaces lists first
 }
@@ -79,6 +80,14 @@ func firstState(seed *fsm.State, now time.Time) (state *fsm.State, revision uint
 // a cluster that happens to be down.
 const preparedLasts = time.Hour
 
+func (o origin) expired() bool { return time.Since(o.Prepared) > preparedLasts }
+
+// outdatedBy reports whether a node has a leader, or has committed entries that the recovered log lacks.
+func (o origin) outdatedBy(other response) bool {
+	newer := o.LogEnd.Index > 0 && other.Cluster == cmp.Or(o.Replaces...) && o.LogEnd.Before(other.Committed)
+	return !o.Forced && (other.led() || newer)
+}
+
 // awaitPrecedence returns nil if this restored node may start a cluster alone.
 func (n *Node) awaitPrecedence(ctx context.Context) error {
 	seed := n.peers.seed
@@ -89,9 +98,9 @@ func (n *Node) awaitPrecedence(ctx context.Context) error {
 		}
 	}
 	n.prober.findClaimant(ctx)
-	err := n.yieldToClaimant(ctx, "%s was also restored or recovered, or its cluster has a leader again, so this node does not start another cluster: "+
+	err := n.yieldToClaimant(ctx, "%s was also restored or recovered, or its cluster has a leader again or newer data, so this node does not start another cluster: "+
 		"stop it, and run `leasehold repair --config` to add it to that cluster; to replace that cluster instead, stop its nodes and repeat the recovery or restore")
-	if err == nil && time.Since(seed.Prepared) > preparedLasts {
+	if err == nil && seed.expired() {
 		return errors.New("its recovery or restore was prepared more than an hour ago: if you still want to replace the cluster, repeat that command and start the node again")
 	}
 	return err
@@ -118,7 +127,7 @@ func generationOf(cluster string, state *fsm.State) trust.Generation {
 // generation describes this node's cluster, or the one that it is about to start alone.
 func (p *peers) generation() trust.Generation {
 	g := generationOf(p.clusterID(), p.node.State())
-	if g.Since == 0 && p.seed.Alone && p.Record().Claimant == "" {
+	if g.Since == 0 && p.seed.Alone && !p.seed.expired() && p.Record().Claimant == "" {
 		g.Replaces = p.seed.Replaces
 	}
 	return g
@@ -163,7 +172,7 @@ func (p *prober) findClaimant(ctx context.Context) {
 			if other.ReplacedBy != "" || other.Process == n.peers.process {
 				continue
 			}
-			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation(), other.led() && !n.peers.seed.Forced) {
+			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation(), n.peers.seed.outdatedBy(other)) {
 			case trust.Yield:
 				n.noteRefusal(other.ID, other.Incarnation)
 				n.peers.ClaimedBy(other.ID)

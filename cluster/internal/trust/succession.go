@@ -60,7 +60,7 @@ const (
 )
 
 // Precedence decides for node id, which is about to begin g. Each node responds to probes before it sends any, so at least one of two
-// sees the other. revived says that the other node has a leader, which the operator has not chosen to override.
+// sees the other. revived says that the other node has a leader or newer data, which the operator has not chosen to override.
 func (g Generation) Precedence(id, otherID string, other Generation, revived bool) Precedence {
 	switch {
 	case revived:
