@@ -99,10 +99,10 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		objection = errors.Join(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
 	} else {
 		names := cmp.Or(manifest.Ancestry, manifest.Cluster)
-		own := trust.Ancestry(replaced...)
+		own := nonEmpty(append(trust.Ancestry(replaced...), replaced[0].BackupID)...)
 		// Only the data of the backup's own cluster, or of a relative, lists the members that the restore may stop.
 		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(names, ","), func(id string) bool { return slices.Contains(own, id) })
-		if names == "" && len(own) == 0 {
+		if names == "" && dir.Cluster == "" {
 			notes = append(notes, "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them")
 		}
 		// Two restores of a backup that names no cluster must still recognize each other.

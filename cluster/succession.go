@@ -99,7 +99,8 @@ func (n *Node) awaitPrecedence(ctx context.Context) error {
 	}
 	n.prober.findClaimant(ctx)
 	err := n.yieldToClaimant(ctx, "%s was also restored or recovered, or its cluster has a leader again or newer data, so this node does not start another cluster: "+
-		"stop it, and run `leasehold repair --config` to add it to that cluster; to replace that cluster instead, stop its nodes and repeat the recovery or restore")
+		"if that cluster has no quorum, first recover from the node that `leasehold status` names; "+
+		"then stop this node and run `leasehold repair --config`; to discard that cluster's writes instead, stop its nodes and repeat the recovery or restore")
 	if err == nil && seed.expired() {
 		return errors.New("its recovery or restore was prepared more than an hour ago: if you still want to replace the cluster, repeat that command and start the node again")
 	}
