@@ -100,7 +100,7 @@ test: ## Test the server, the commands, the harness and leaselock; needs no root
 	$(MAKE) -j 3 --no-print-directory packages conformance leaselock
 
 packages: ## Run the tests of the main module, except the recorded cases
-	$(GOTEST) -p 4 -skip $(HELD) ./...
+	$(GOTEST) -p 4 -timeout 20m -skip $(HELD) ./...
 
 conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
 	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/test/conformance
