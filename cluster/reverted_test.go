@@ -22,6 +22,7 @@ type leaderRevert struct {
 	entries int  // that it replicated and acknowledged
 	applied bool // the followers know that they are committed
 	alone   bool // the followers are non-voters
+	lagging bool // the follower after the leader, by number, has not received the entries
 }
 
 // cause sends the followers entries in the leader's name, which leaves the leader as a revert would. The first creates "lease".
@@ -55,7 +56,7 @@ func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *c
 		req.LeaderCommitIndex = last + uint64(v.entries)
 	}
 	for follower := range wires {
-		if follower != id {
+		if follower != id && !(v.lagging && follower == c.Node(number%3+1).Status().ID) {
 			var resp raft.AppendEntriesResponse
 			require.NoError(t, wires[id].AppendEntries(raft.ServerID(follower), raft.ServerAddress(follower), req, &resp))
 			require.True(t, resp.Success)
@@ -63,6 +64,12 @@ func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *c
 	}
 	synctest.Wait()
 	return c, number
+}
+
+func campaignLate(t *testing.T, node *cluster.Node) {
+	slow := node.Raft().ReloadableConfig()
+	slow.HeartbeatTimeout, slow.ElectionTimeout = 3*time.Second, 3*time.Second
+	require.NoError(t, node.Raft().ReloadConfig(slow))
 }
 
 // It catches up, unless it has stored an entry since the revert.
@@ -73,19 +80,19 @@ func TestRevertedLeaderConfirmsNothing(t *testing.T) {
 		result, _ := node.Propose(ctx, create("lease", "bob"))
 		assert.NotEqual(t, fsm.Accepted, result.Outcome)
 	}
-	campaignLate := func(t *testing.T, node *cluster.Node) {
-		slow := node.Raft().ReloadableConfig()
-		slow.HeartbeatTimeout, slow.ElectionTimeout = 3*time.Second, 3*time.Second
-		require.NoError(t, node.Raft().ReloadConfig(slow))
-	}
 	electAnother := func(c *clustertest.Cluster, reverted int) {
 		c.Isolate(reverted)
 		time.Sleep(5 * time.Second)
 		c.Heal()
 	}
 	for name, next := range map[string]func(t *testing.T, c *clustertest.Cluster, reverted int){
-		"reads":                      func(*testing.T, *clustertest.Cluster, int) {},
-		"reads with a follower down": func(_ *testing.T, c *clustertest.Cluster, reverted int) { c.Crash(reverted%3 + 1) },
+		"reads": func(*testing.T, *clustertest.Cluster, int) {},
+		"reads with a follower down": func(t *testing.T, c *clustertest.Cluster, reverted int) {
+			c.Crash(reverted%3 + 1)
+			time.Sleep(20 * time.Second)
+			assert.ErrorContains(t, c.Node(reverted).Ready(), "must elect a leader without it")
+			c.Start(reverted%3 + 1)
+		},
 		"writes": func(t *testing.T, c *clustertest.Cluster, reverted int) {
 			bobFails(t, c.Node(reverted), 10*time.Second)
 		},
@@ -156,6 +163,71 @@ func TestRevertedLeaderConfirmsNothing(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestRevertedLeaderDoesNotVoteForAFollowerThatLacksItsLastWrite(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, reverted := leaderRevert{entries: 1, lagging: true}.cause(t, func(id string, err error) { t.Error(id, err) })
+			defer c.Close()
+			time.Sleep(300 * time.Millisecond) // for a heartbeat
+			c.Isolate((reverted+1)%3 + 1)
+			if restart {
+				c.Crash(reverted)
+				c.Start(reverted)
+			}
+			time.Sleep(20 * time.Second)
+			c.Heal()
+			for _, node := range c.Nodes() {
+				require.NoError(t, node.Barrier(patient(t)))
+				require.Equal(t, "alice", stored(node, "lease"))
+			}
+			time.Sleep(2 * time.Minute)
+			c.Crash(c.Leader())
+			require.NoError(t, c.Node(reverted).Barrier(patient(t)), "it votes again")
+		})
+	}
+}
+
+func TestRevertedLeaderExitsIfTheOthersHaveNoQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		exited := make(chan string, 3)
+		c, reverted := leaderRevert{entries: 1}.cause(t, func(id string, err error) {
+			assert.ErrorIs(t, err, cluster.ErrDiffers)
+			exited <- id
+		})
+		defer c.Close()
+		c.Crash(reverted%3 + 1)
+		for range 2 { // its log becomes the longest
+			c.Node(reverted).Raft().Barrier(0)
+		}
+		time.Sleep(2 * time.Minute)
+		require.Len(t, exited, 1)
+		assert.Equal(t, c.Node(reverted).Status().ID, <-exited)
+	})
+}
+
+// As after a rollback of two disks, the side with a majority serves.
+func TestRevertedLeaderThatHasCommittedOtherEntriesKeepsVoting(t *testing.T) {
+	for _, applied := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			exited := make(chan string, 3)
+			c, reverted := leaderRevert{entries: 1, lagging: true, applied: applied}.cause(t, func(id string, _ error) { exited <- id })
+			defer c.Close()
+			node, holder := c.Node(reverted), (reverted+1)%3+1
+			campaignLate(t, c.Node(reverted%3+1))
+			c.Isolate(holder)
+			_, err := node.Propose(patient(t), create("lease", "bob"))
+			require.NoError(t, err)
+			c.Heal()
+			time.Sleep(2 * time.Minute)
+			require.NoError(t, node.Barrier(patient(t)))
+			assert.Error(t, c.Node(holder).Ready())
+			for len(exited) > 0 {
+				assert.Equal(t, c.Node(holder).Status().ID, <-exited)
+			}
+		})
 	}
 }
 

@@ -86,6 +86,9 @@ func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error
 		if req.Term >= currentTerm() && history.Contradicts(req) {
 			p.diverge(from, "")
 		}
+		if req.Term >= currentTerm() && history.Compare(raftnet.Previous(req)) == lineage.Conflict { // the transport rejects the append
+			p.EndAbstention()
+		}
 	case *raft.InstallSnapshotRequest:
 		// Only the sender can tell whether its snapshot contains this node's history. Versions up to v0.3.1 cannot, and name no process.
 		if sender := p.LastContact(from); history.End.Index > 0 && sender.Process != "" {
@@ -95,9 +98,9 @@ func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error
 			p.diverge(from, "")
 		}
 	case *raft.RequestPreVoteRequest:
-		return cmp.Or(p.Disconnected(from), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
+		return cmp.Or(p.Disconnected(from), p.abstention(), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
 	case *raft.RequestVoteRequest:
-		return cmp.Or(p.Disconnected(from), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
+		return cmp.Or(p.Disconnected(from), p.abstention(), p.checkCandidate(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}))
 	}
 	return p.Disconnected(from)
 }
@@ -190,7 +193,7 @@ func (t *screenedTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddr
 }
 
 func (t *screenedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.node.peers.Disconnected(string(id)); err != nil {
+	if err := cmp.Or(t.node.peers.Disconnected(string(id)), t.node.peers.abstention()); err != nil {
 		return err
 	}
 	return t.Inner.RequestVote(id, to, req, resp)
@@ -199,6 +202,11 @@ func (t *screenedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 func (t *screenedTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if err := t.node.peers.Replaced(); err != nil {
 		return err
+	}
+	if req.Term > 0 { // term 0 only reports a slow write
+		if err := t.node.peers.checkCampaign(); err != nil {
+			return err
+		}
 	}
 	return t.Inner.RequestPreVote(id, to, req, resp)
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // peers applies the rules of package trust to a node: it gathers the facts, acts on the decision and stores what must outlast a restart.
-// This file does so for handshakes, rollback.go for logs, removed.go for verdicts, and succession.go for restored clusters.
+// This file does so for handshakes, rollback.go and abstain.go for logs, removed.go for verdicts, and succession.go for restores.
 type peers struct {
 	*trust.Peers
 	node    *Node
@@ -158,7 +158,7 @@ func (n *Node) explainedBarrier(ctx context.Context) error {
 	if err == nil || n.peers.suspended() != nil {
 		return err
 	}
-	if cause := cmp.Or(n.addresses.isolation(), n.peers.divergence(), n.peers.Obstacle.Err(), n.addresses.stranded()); cause != nil {
+	if cause := cmp.Or(n.addresses.isolation(), n.peers.divergence(), n.peers.abstention(), n.peers.Obstacle.Err(), n.addresses.stranded()); cause != nil {
 		return fmt.Errorf("%v: %w", cause, ErrUnavailable)
 	}
 	return err

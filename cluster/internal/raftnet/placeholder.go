@@ -29,11 +29,12 @@ func (t *Transport) checkOwnEntries(req *raft.AppendEntriesRequest) error {
 	if !hasPlaceholder(req) {
 		return nil
 	}
-	t.reportWrong(errPlaceholder)
+	t.ReportWrong(errPlaceholder)
 	return errPlaceholder
 }
 
-func (t *Transport) reportWrong(reason error) {
+// ReportWrong calls LogWrong, unless that has happened before.
+func (t *Transport) ReportWrong(reason error) {
 	if t.LogWrong != nil && !t.wrong.Swap(true) {
 		t.LogWrong(reason)
 	}

@@ -27,6 +27,7 @@ var (
 	// The first two travel between nodes by their text, which must not change.
 	errLeaderLacks  = errors.New("the leader lacks an entry of its own term")
 	errEntryDiffers = errors.New("the leader and a follower have different entries, as after a leader was reverted to a VM snapshot")
+	errOwnEntry     = errors.New("this follower has a wrong entry, and is about to exit")
 	errStillLeads   = errors.New("this node has not stepped down yet")
 )
 
@@ -106,6 +107,7 @@ func (t *Transport) sendWithSummary(id raft.ServerID, req *raft.AppendEntriesReq
 		if len(Voters(r)) > 1 && t.inTerm(req.Term) == nil && t.reverts.minTerm.Swap(req.Term+1) <= req.Term {
 			t.logger.Warn("stepping down: a follower has entries of this term that this node lacks, as after a revert to a VM snapshot",
 				"follower", id, "term", req.Term)
+			t.Reverted(id, req.Term)
 		}
 		return err
 	}
@@ -121,17 +123,8 @@ func (t *Transport) noteDispute(r *raft.Raft, by raft.ServerID, term uint64) {
 		}
 	}
 	if against > len(voters)/2 {
-		t.reportWrong(errEntryDiffers)
+		t.ReportWrong(errEntryDiffers)
 	}
-}
-
-// revertedErr returns an error until another node has begun a term after the one in which this leader was reverted. Until then it must
-// not campaign: its log can be as long as the others without having their entries.
-func (t *Transport) revertedErr() error {
-	if r := t.raft.Load(); r != nil && r.CurrentTerm() < t.reverts.minTerm.Load() {
-		return errLeaderLacks
-	}
-	return nil
 }
 
 // summarize names the previous entry if an earlier leader wrote it, and this leader's uncommitted entries after those of req that
@@ -215,11 +208,11 @@ func (t *Transport) checkEntries(req *raft.AppendEntriesRequest) error {
 		return nil
 	}
 	var theirs []lineage.Point
-	if named := decodeSummary(req.Leader).entries; len(named) > 0 && named[0].Index == req.PrevLogEntry {
+	if previous := Previous(req); previous.Index > 0 {
 		if r.State() == raft.Leader && req.PrevLogEntry > r.LastIndex() { // it may yet write that entry; the next heartbeat deposes it
 			return errStillLeads
 		}
-		theirs = named[:1]
+		theirs = append(theirs, previous)
 	}
 	for _, entry := range req.Entries {
 		if entry.Index <= r.LastIndex() {
@@ -231,16 +224,25 @@ func (t *Transport) checkEntries(req *raft.AppendEntriesRequest) error {
 			continue
 		}
 		err := fmt.Errorf("entry %d of term %d: %w", p.Index, p.Term, errEntryDiffers)
-		t.reverts.disputed, t.reverts.disputedTill = req.Term, time.Now().Add(disputeTimeouts*t.ElectionTimeout)
 		if reverted := p.Term+1 == t.reverts.minTerm.Load(); p.Index > r.CommitIndex() && (reverted || p.Index <= req.LeaderCommitIndex) {
-			t.reportWrong(err)
+			t.ReportWrong(err)
+			return errOwnEntry // it must not count against the leader
 		}
+		t.reverts.disputed, t.reverts.disputedTill = req.Term, time.Now().Add(disputeTimeouts*t.ElectionTimeout)
 		return err
 	}
 	if len(req.Entries) > 0 {
 		t.reverts.received = req
 	}
 	return nil
+}
+
+// Previous returns the entry before those of an append, with its checksum, or the zero value if the summary does not name it.
+func Previous(req *raft.AppendEntriesRequest) lineage.Point {
+	if named := decodeSummary(req.Leader).entries; len(named) > 0 && named[0].Index == req.PrevLogEntry {
+		return named[0]
+	}
+	return lineage.Point{}
 }
 
 // withoutSummary returns the request as the leader's Raft made it.

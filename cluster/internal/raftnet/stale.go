@@ -1,7 +1,6 @@
 package raftnet
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/vary"
@@ -11,10 +10,10 @@ import (
 // round of an election lasts at least twice as long.
 const staleWithin = 250 * time.Millisecond
 
-// sendFresh is repeatStale for a call that fails while this node is muted, or knows that it was reverted.
+// sendFresh is repeatStale for a call that fails while this node is muted.
 func (t *Transport) sendFresh(call func() error) error {
 	return t.repeatStale(func() error {
-		if err := cmp.Or(t.mutedErr(), t.revertedErr()); err != nil {
+		if err := t.mutedErr(); err != nil {
 			return err
 		}
 		return call()

@@ -23,6 +23,7 @@ type Peers struct {
 	mu       sync.Mutex // guards what follows
 	record   Record
 	contacts map[string]Contact // by ID
+	reverted time.Time          // of the last Abstain, or of this node's start
 }
 
 // Record is the part of Peers that outlasts a restart.
@@ -32,6 +33,7 @@ type Record struct {
 	Diverged map[string]string `json:"diverged,omitempty"` // incarnations by ID; the evidence goes when logs are compacted
 
 	ReplacedBy string `json:"replacedBy,omitempty"` // ID of the cluster that Succeeds this node's; never cleared
+	Reverted   uint64 `json:"reverted,omitempty"`   // the last term of which this node, as its leader, has lost entries
 }
 
 // Contact is the last contact with a member's process.
@@ -50,7 +52,7 @@ func NewPeers(stored Record, lasts time.Duration) *Peers {
 	}
 	p := &Peers{
 		Suspension: Condition{lasts: lasts}, Obstacle: Condition{lasts: lasts},
-		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact),
+		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact), reverted: time.Now(),
 	}
 	p.replaced.Store(stored.ReplacedBy != "")
 	return p
@@ -103,6 +105,31 @@ func (p *Peers) Replaced() error {
 		"stop this node; to add it to that cluster, run `leasehold repair --config` with its serve.yaml and start it again", p.Record().ReplacedBy)
 }
 
+// Abstain sets Record.Reverted, unless the witness that has the lost entries has diverged.
+func (p *Peers) Abstain(witness string, term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, diverged := p.record.Diverged[witness]; !diverged {
+		p.record.Reverted, p.reverted = term, time.Now()
+		p.signal()
+	}
+}
+
+// AbstainedFor returns the time since the last Abstain, or since NewPeers.
+func (p *Peers) AbstainedFor() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.reverted)
+}
+
+// EndAbstention is for a node that has committed other entries in place of the lost ones. It can never catch up, and its side has a majority.
+func (p *Peers) EndAbstention() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record.Reverted = 0
+	p.signal()
+}
+
 // Disconnected returns an error if this node must exchange no Raft traffic with a peer.
 func (p *Peers) Disconnected(id string) error { return cmp.Or(p.Replaced(), p.DivergedFrom(id)) }
 
@@ -139,13 +166,14 @@ func (p *Peers) Recent() map[string]Contact {
 	return recent
 }
 
-// Diverge records a conflict with a member's data directory, and reports whether it is new.
+// Diverge records a conflict with a member's data directory, and reports whether it is new. A new one implies EndAbstention.
 func (p *Peers) Diverge(id, incarnation string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, known := p.record.Diverged[id]
 	p.record.Diverged[id] = incarnation
 	if !known {
+		p.record.Reverted = 0
 		p.signal()
 	}
 	return !known
