@@ -90,24 +90,28 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	if dir.State != nil {
 		highest = dir.State.Revision()
 	}
+	var identified bool // the ID of the state's cluster is known
 	if state == nil {
 		if earlier := originOf(dir.State); dir.Prepared {
 			dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
 			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared")
 		}
-		state, o.LogEnd = dir.State, dir.LogEnd
+		state, o.LogEnd, identified = dir.State, dir.LogEnd, dir.Cluster != ""
 		objection = errors.Join(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
 	} else {
 		names := cmp.Or(manifest.Ancestry, manifest.Cluster)
 		own := nonEmpty(append(trust.Ancestry(replaced...), replaced[0].BackupID)...)
+		own = slices.DeleteFunc(own, func(id string) bool { return id == trust.Unidentified })
 		// Only the data of the backup's own cluster, or of a relative, lists the members that the restore may stop.
 		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(names, ","), func(id string) bool { return slices.Contains(own, id) })
+		identified = manifest.Ancestry != "" || !o.Blind && dir.Cluster != ""
 		if names == "" && dir.Cluster == "" {
 			notes = append(notes, "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them")
 		}
-		// Two restores of a backup that names no cluster must still recognize each other.
-		names = cmp.Or(names, fmt.Sprintf("backup-%d-%d", manifest.Saved.Unix(), manifest.Revision))
 		replaced = append(replaced, trust.Generation{Replaces: strings.Split(names, ",")})
+	}
+	if !identified { // another restored or recovered node must still recognize this one
+		replaced = append(replaced, trust.Generation{Replaces: []string{trust.Unidentified}})
 	}
 	if objection != nil && !r.Force {
 		return result, refusal{objection.Error(), ErrRefused}

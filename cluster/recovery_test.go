@@ -196,6 +196,31 @@ func TestABackupWithoutAncestryReplacesTheClusterIfAnythingIdentifiesIt(t *testi
 	}
 }
 
+func TestARecoveredNodeYieldsToTheRestoreOfABackupWithoutAncestry(t *testing.T) {
+	t.Parallel()
+	original, addresses := withWrite(t)
+	state := original.nodes["a"].State()
+	original.close("a", "b", "c")
+	for _, backupID := range []string{"", "of v0.4.0"} {
+		v := original.images("a", "b")
+		require.NoError(t, v.recoverFrom("a", addresses, false))
+		v.reopen(addresses, "a")
+		v.awaitReady("a")
+		v.close("a")
+		require.NoError(t, os.RemoveAll(v.dirs["b"]))
+		restore := v.recovery("b", addresses)
+		restore.Force = true
+		_, err := restore.FromBackup(patient(t), state, backup.Manifest{Cluster: backupID})
+		require.NoError(t, err)
+		v.reopen(addresses, "b")
+		v.awaitReady("b")
+		v.reopen(addresses, "a")
+		v.awaitNotReady("a", "was replaced")
+		assert.True(t, v.has("b", "held"))
+		v.close("a", "b")
+	}
+}
+
 func TestARestoreOnAWipedHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	v, addresses := withWrite(t)

@@ -11,6 +11,9 @@ type Generation struct {
 	BackupID string   // by which a backup of a version up to v0.4.0 names it; a node knows only its own
 }
 
+// Unidentified stands in Generation.Replaces for a cluster whose ID is unknown. It may be any cluster that another generation replaces.
+const Unidentified = "?"
+
 // maxReplaces bounds Generation.Replaces, which travels in every probe.
 const maxReplaces = 32
 
@@ -41,12 +44,16 @@ func (g Generation) names(other Generation) bool {
 	return slices.Contains(g.Replaces, other.Cluster) || slices.Contains(g.Replaces, other.BackupID)
 }
 
-// sibling reports whether two clusters replace the same one, but not each other.
+// sibling reports whether two clusters may replace the same one, but not each other.
 func (g Generation) sibling(other Generation) bool {
 	if g.Cluster != "" && g.Cluster == other.Cluster || g.names(other) || other.names(g) {
 		return false
 	}
-	return slices.ContainsFunc(g.Replaces, func(id string) bool { return slices.Contains(other.Replaces, id) })
+	return slices.ContainsFunc(g.Replaces, other.mayReplace) || slices.ContainsFunc(other.Replaces, g.mayReplace)
+}
+
+func (g Generation) mayReplace(id string) bool {
+	return slices.Contains(g.Replaces, id) || slices.Contains(g.Replaces, Unidentified)
 }
 
 // Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may. None
