@@ -39,7 +39,7 @@ func (p *prober) announce(ctx context.Context) {
 				calls.Go(func() { p.callMember(ctx, id) })
 			}
 		}
-		calls.Go(func() { p.findSuccessor(ctx) })
+		calls.Go(func() { p.probeFormerMembers(ctx) })
 		p.mu.Lock()
 		for _, rival := range p.rivals {
 			calls.Go(func() { p.callBack(ctx, rival) })

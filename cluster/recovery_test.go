@@ -221,6 +221,37 @@ func TestARecoveredNodeYieldsToTheRestoreOfABackupWithoutAncestry(t *testing.T) 
 	}
 }
 
+func TestTheFirstNodeWithoutItsVolumeDoesNotServeBesideARecoveredCluster(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	initial := v.alone()
+	addresses := v.grow(initial)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.reopen(initial, "a")
+	v.awaitReady("a")
+	v.reopen(addresses, "c")
+	v.awaitNotReady("c", "has a leader again")
+	v.close("a", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "c")
+	v.awaitReady("c")
+	v.reopen(initial, "a")
+	v.awaitNotReady("a", "bootstrapped its own cluster")
+
+	v.close("a")
+	v.rejoin("b", addresses)
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.reopen(initial, "a")
+	v.awaitNotReady("a", "expects")
+	v.close("a")
+	_, err := v.recovery("a", addresses).Rejoin(patient(t), true)
+	require.NoError(t, err)
+	v.reopen(initial, "a")
+	assert.True(t, v.has("a", "held"))
+}
+
 func TestARestoreOnAWipedHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	v, addresses := withWrite(t)

@@ -144,19 +144,33 @@ func (p *peers) noteSuccessor(found response) {
 	}
 }
 
-// findSuccessor probes the former members' addresses while a recovered node is alone. Its clients still use those hosts, and the operator
-// may have recovered there while this one was down.
-func (p *prober) findSuccessor(ctx context.Context) {
+// regrowsWithin is how long after a recovery the missing members are expected back. The cluster may stay smaller on purpose.
+const regrowsWithin = 30 * 24 * time.Hour
+
+// probeFormerMembers probes the former members' addresses until a recovered cluster has its size again. Its clients still use those hosts.
+// The operator may have recovered there while this node was down, and the first node of a grown cluster bootstraps if its volume is lost.
+func (p *prober) probeFormerMembers(ctx context.Context) {
 	n := p.node
-	if len(n.servers()) != 1 || n.admission.Load() != 0 {
+	o, size := originOf(n.State()), len(n.servers())
+	regrowing := size <= len(o.Others) && time.Since(time.UnixMicro(o.Started)) < regrowsWithin
+	if size != 1 && !regrowing || n.admission.Load() != 0 {
 		return
 	}
+	members := slices.Collect(maps.Values(n.addresses.known()))
 	var probes sync.WaitGroup
-	for _, address := range originOf(n.State()).Others {
+	for _, address := range o.Others {
+		if size != 1 && slices.Contains(members, address) {
+			continue
+		}
 		probes.Go(func() { // a silent host must not delay the others
-			for _, found := range p.askAll(ctx, []string{address}, n.newQuery(toProbe)) {
-				if found.Started != 0 { // only a Recovery in place has checked that this node was not serving
+			question := n.newQuery(toProbe)
+			for _, found := range p.askAll(ctx, []string{address}, question) {
+				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)
+				}
+				if found.ID != "" && n.peers.generation().Claims(found.generation()) {
+					question.Peer, question.Directory = found.ID, trust.Unidentified
+					p.locate(ctx, found.ID, found.Incarnation, []string{address}, question)
 				}
 			}
 		})

@@ -56,6 +56,13 @@ func (g Generation) mayReplace(id string) bool {
 	return slices.Contains(g.Replaces, id) || slices.Contains(g.Replaces, Unidentified)
 }
 
+// Claims reports whether g must treat the node at a former member's address as that member without its volume (see Claim). It never
+// claims a cluster that it may replace, because g could be a drill.
+func (g Generation) Claims(other Generation) bool {
+	restored := other.Since != 0 || len(other.Replaces) > 0
+	return !restored && (other.Cluster == "" || other.Cluster != g.Cluster && !g.mayReplace(other.Cluster))
+}
+
 // Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may. None
 // may if the old cluster has come back since the command: it would lose the writes that it has acknowledged meanwhile.
 type Precedence int

@@ -156,6 +156,25 @@ func TestWhichClusterSucceedsWhich(t *testing.T) {
 	}
 }
 
+func TestARecoveredClusterClaimsOnlyNodesThatCannotBeProduction(t *testing.T) {
+	for name, c := range map[string]struct {
+		replaces string
+		other    Generation
+		want     bool
+	}{
+		"an empty node":                 {"old", Generation{}, true},
+		"it has bootstrapped again":     {"old", Generation{Cluster: "x"}, true},
+		"the replaced cluster":          {"old", Generation{Cluster: "old"}, false},
+		"a member":                      {"old", Generation{Cluster: "own"}, false},
+		"a restored cluster":            {"old", Generation{Cluster: "x", Since: 5}, false},
+		"a restored node":               {"old", Generation{Replaces: []string{"old"}}, false},
+		"perhaps the replaced cluster":  {Unidentified, Generation{Cluster: "x"}, false},
+		"an empty node, origin unknown": {Unidentified, Generation{}, true},
+	} {
+		assert.Equal(t, c.want, Generation{Cluster: "own", Replaces: []string{c.replaces}}.Claims(c.other), name)
+	}
+}
+
 func TestAncestryKeepsTheLatestClusters(t *testing.T) {
 	var g Generation
 	for i := range 100 {
