@@ -30,6 +30,7 @@ const (
 	contest       accident = "several transfers requested at once"
 	rivalry       accident = "two voters asked to lead the same term"
 	rollback      accident = "members rolled back to older images"
+	leaderRevert  accident = "leader reverted to an earlier log"
 	slowDisks     accident = "leader lost while all disks are slow"
 	narrowCatchUp accident = "follower caught up over a narrow link"
 	twoRelocated  accident = "two members moved at once"
@@ -40,7 +41,10 @@ const (
 // A trial ends after one of finalAccidents. A repetition makes an accident likelier.
 var (
 	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry, drill}
-	finalAccidents = []accident{rollback, rollback, rollback, rollback, slowDisks, slowDisks, slowDisks, narrowCatchUp, twoRelocated, recovery, recovery, recovery}
+	finalAccidents = []accident{
+		rollback, rollback, rollback, rollback, leaderRevert, leaderRevert, slowDisks, slowDisks, slowDisks, narrowCatchUp, twoRelocated,
+		recovery, recovery, recovery,
+	}
 )
 
 // suffer causes an accident, lets the operator repair it, and demands that the cluster serves again.
@@ -93,6 +97,9 @@ func (t *trial) suffer(kind accident) {
 		t.drillRecovery(victim)
 	case recovery:
 		t.recoverAlone(voters)
+		return
+	case leaderRevert:
+		t.revertLeader(voters)
 		return
 	case rollback:
 		t.rollBack(voters)
@@ -296,61 +303,6 @@ func (t *trial) askTwoToLead(voters []*instance) {
 		})
 	}
 	t.awaitMajority(patience)
-}
-
-// rollBack restores some voters from older images. They forget votes and acknowledgements, so writes may be lost and the trial's
-// oracle no longer applies. But once all nodes are in contact, those that respond must agree, and the others keep what they had.
-func (t *trial) rollBack(voters []*instance) {
-	count := 1 + t.rand.IntN(len(voters)-1)
-	var images []*instance
-	for _, i := range voters[:count] {
-		images = append(images, t.newInstance(i.nodeID, *i.nextFlags.Load(), true, i))
-	}
-	t.underFaults(idle)
-	t.endOutage()
-	t.settle()
-	intact, acknowledged := voters[count:], t.oracle.known()
-	t.awaitAll(t.read)
-	t.rolledBack.Store(true)
-
-	apart := pick(t.rand, 0, time.Second, 4*time.Second)
-	for _, i := range intact {
-		t.bed.network.freeze(i.name, 1)
-	}
-	for _, image := range images {
-		t.displace(image)
-	}
-	sleep(t.ctx, apart)
-	for range t.rand.IntN(3) {
-		_ = t.call(images[0].name, 100*ms, t.put("a", 0))
-	}
-	for _, i := range intact {
-		t.bed.network.freeze(i.name, -1)
-	}
-	sleep(t.ctx, 4*time.Second)
-
-	if t.oracle.quorum(intact) {
-		for _, i := range slices.Concat(intact, images) {
-			t.await(time.Now().Add(patience), i.name+" is stuck after the rollback of a minority", func() error { return t.call(i.name, time.Second, barrier) })
-		}
-	}
-	since := newOracle()
-	for _, i := range slices.Concat(intact, images, intact) {
-		_ = t.call(i.name, 300*ms, func(ctx context.Context, p *process) error {
-			if !i.foreign {
-				if err := t.oracle.read(acknowledged, p.node.State()); err != nil {
-					t.fail(fmt.Errorf("%s loses its newer state after a rollback of others: %w", i.name, err))
-				}
-			}
-			if err := p.node.Barrier(ctx); err != nil {
-				return err
-			}
-			if err := since.read(since.known(), p.node.State()); err != nil {
-				t.fail(fmt.Errorf("%s disagrees with another node after a rollback: %w", i.name, err))
-			}
-			return t.put("b", 0)(ctx, p)
-		})
-	}
 }
 
 // slowAllDisks kills the leader while all fsyncs are equally slow.

@@ -35,6 +35,7 @@ const (
 	replicasCompared    rareState = "replicas compared"
 	watchExpired        rareState = "watch expired"
 	minorityAbsent      rareState = "majority served while a minority stayed away"
+	revertSurvived      rareState = "write survived although its leader had lost it and a follower lagged"
 	formerReturned      rareState = "replaced directory came back"
 	loserOutlivedWinner rareState = "leader failed while the loser of its election was still a candidate"
 )
@@ -49,6 +50,7 @@ var dueWithin = map[rareState]int{
 	minorityAbsent: 1000, formerReturned: 1000, growth: 1000, removal: 1000, replacement: 1000, relocation: 1000, emptied: 1000,
 	cloneOfOne: 1000, cloneOfAll: 1000, secondCluster: 1000, contest: 1000, rollback: 1000, slowDisks: 1000, narrowCatchUp: 5000,
 	rivalry: 1000, loserOutlivedWinner: 2000, recovery: 1000, drill: 2000, twoRelocated: 5000,
+	leaderRevert: 2000, revertSurvived: 5000,
 }
 
 // countTrials is 1 among the counts of a trial.
