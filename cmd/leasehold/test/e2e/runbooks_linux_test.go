@@ -115,6 +115,30 @@ func TestRunbookSavesAndSchedulesBackupsAndRestoresANewerAndAnOlderOne(t *testin
 	jobs.check()
 }
 
+func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.follow("backups.md", "Save a backup")
+
+	drill := newOperator(t)
+	drill.run(`leasehold init --name leases.example.org:7493 host1:7443 host2:7443 host3:7443 |
+		grep -E '^(scp|ssh|leasehold kubeconfig)' | sed 's/--now leasehold /--now /' >steps.sh
+		. ./steps.sh; cp ` + filepath.Join(o.dir, "leases.backup") + " .")
+	drill.edit = strings.NewReplacer("leasehold repair", "leasehold repair --data-is-lost")
+	drill.follow("backups.md", "Restore a backup")
+	drill.follow("backups.md", "Bring back the other hosts")
+	drill.assertServes(lease, 1, 2, 3)
+	drill.crash(1, 2, 3)
+	o.assertServes(lease, 1, 2, 3)
+
+	o.powerOff(1, 2, 3)
+	o.follow("backups.md", "Restore on a new host")
+	o.runPrinted("leasehold init --join host5 --replace n1")
+	assert.Equal(t, lease, o.awaitLease(4))
+	assert.Equal(t, lease, o.awaitLease(5))
+}
+
 func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 	t.Parallel()
 	o := installed(t)
