@@ -1,12 +1,15 @@
 package trust
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
@@ -215,4 +218,19 @@ func TestACallerIsACloneOnlyIfAnotherProcessResponds(t *testing.T) {
 	} {
 		assert.Equal(t, c.want, Identify("new", c.responding, c.found), name)
 	}
+}
+
+func TestAStoredAbstentionLastsUntilAConflict(t *testing.T) {
+	data, err := os.ReadFile("testdata/reverted.json")
+	require.NoError(t, err)
+	var stored Record
+	require.NoError(t, json.Unmarshal(data, &stored))
+	p := NewPeers(stored, time.Second)
+	assert.EqualValues(t, 7, p.Record().Reverted)
+	p.Diverge("b", "of b")
+	p.Abstain("b", 8)
+	assert.Zero(t, p.Record().Reverted)
+	p.Abstain("c", 9)
+	p.Diverge("b", "of b")
+	assert.EqualValues(t, 9, p.Record().Reverted, "that conflict is not new")
 }
