@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -108,3 +109,9 @@ func (n *Node) ExpireSuspension() { n.peers.Suspension.Set(nil) }
 
 // Probe returns once this node has looked for a member, and has acted on the result.
 func (n *Node) Probe(ctx context.Context, id string) { n.prober.callMember(ctx, id) }
+
+// NoteReverted acts as if a follower had rejected this node as the reverted leader of its term, and returns once that is stored.
+func (n *Node) NoteReverted(witness string) error {
+	n.peers.Abstain(witness, n.core().CurrentTerm())
+	return n.stores.Stable.Set([]byte(raftstore.KeyPeers), encodeJSON(n.peers.Record()))
+}

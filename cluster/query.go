@@ -105,6 +105,7 @@ type response struct {
 	Replaces   []string      `json:"replaces,omitempty"`
 	Started    int64         `json:"started,omitempty"`
 	ReplacedBy string        `json:"replacedBy,omitempty"`
+	Reverted   bool          `json:"reverted,omitempty"` // see Status
 }
 
 func (r response) generation() trust.Generation {
@@ -219,6 +220,7 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	own := n.peers.generation()
 	answer.Since, answer.Replaces, answer.Started = own.Since, own.Replaces, own.Started
 	answer.LogEnd, answer.ReplacedBy = logEnd(n.core()), n.peers.Record().ReplacedBy
+	answer.Reverted = n.peers.Record().Abstains(answer.LogEnd)
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 

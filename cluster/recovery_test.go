@@ -125,6 +125,27 @@ func TestRecoveryRefusesToDropWritesThatHaveSurvived(t *testing.T) {
 	assert.Equal(t, "by command", memberOf(t, v.nodes["b"], "c").Promotion)
 }
 
+func TestRecoveryPassesOverARevertedLeaderWithTheLongestLog(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.lead("a")
+	v.close("c")
+	v.put("b", "last")
+	v.close("b")
+	require.Error(t, v.nodes["a"].Raft().Barrier(0).Error())
+	require.NoError(t, v.nodes["a"].NoteReverted("b"))
+	v.close("a")
+	assert.ErrorContains(t, v.recoverFrom("a", addresses, false), "has lost log entries")
+	v.reopen(addresses, "a")
+	assert.True(t, v.nodes["a"].Status().Reverted)
+	require.NoError(t, v.recoverFrom("b", addresses, false))
+	v.reopen(addresses, "b")
+	v.awaitNotReady("a", "was replaced")
+	v.rejoin("a", addresses)
+	assert.True(t, v.has("a", "last"))
+	assert.False(t, v.nodes["a"].Status().Reverted)
+}
+
 func TestARestoreOnEveryHostStartsOneCluster(t *testing.T) {
 	t.Parallel()
 	v, addresses := withWrite(t)

@@ -95,7 +95,10 @@ func (s memberSurvey) betterThan(id string, data datadir.Contents) (err error) {
 		if own.Cluster == "" || other.Cluster != own.Cluster {
 			continue
 		}
-		running[other.ID], successor = true, cmp.Or(successor, other.ReplacedBy)
+		running[other.ID], successor = !other.Reverted, cmp.Or(successor, other.ReplacedBy)
+		if other.Reverted { // its other entries may have taken the place of acknowledged ones
+			other.LogEnd = other.Committed
+		}
 		if theirs := cmp.Or(other.LogEnd, other.Committed); end.Before(theirs) {
 			newest, end = other, theirs
 		}
@@ -105,6 +108,8 @@ func (s memberSurvey) betterThan(id string, data datadir.Contents) (err error) {
 	switch {
 	case successor != "":
 		err = fmt.Errorf("this node's cluster was already replaced by cluster %s, whose nodes have newer data: recover from one of them, unless they are lost", successor)
+	case data.Reverted:
+		err = errors.New("this node has lost log entries, as after a revert to a VM snapshot: recover from a node that has them, unless none is left")
 	case len(present) > len(voters)/2 && len(present) > 1:
 		err = fmt.Errorf("%s are a majority of the voters: start this node instead, and no write is lost", strings.Join(present, ", "))
 	}

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -23,6 +24,14 @@ type leaderRevert struct {
 	applied bool // the followers know that they are committed
 	alone   bool // the followers are non-voters
 	lagging bool // the follower after the leader, by number, has not received the entries
+	slow    bool // log writes take time, so a rejection overtakes an acknowledgement
+}
+
+type delayedLog struct{ raft.LogStore }
+
+func (l delayedLog) StoreLogs(entries []*raft.Log) error {
+	time.Sleep(5 * time.Millisecond)
+	return l.LogStore.StoreLogs(entries)
 }
 
 // cause sends the followers entries in the leader's name, which leaves the leader as a revert would. The first creates "lease".
@@ -30,6 +39,9 @@ func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *c
 	wires := make(map[string]raft.Transport)
 	c = clustertest.New(t, 3, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
 		id := config.ID
+		if v.slow {
+			config.Logs = delayedLog{config.Logs}
+		}
 		wires[id], config.Exit = config.Transport, func(err error) { exit(id, err) }
 	}})
 	c.WaitReady()
@@ -183,28 +195,30 @@ func TestRevertedLeaderDoesNotVoteForAFollowerThatLacksItsLastWrite(t *testing.T
 				require.NoError(t, node.Barrier(patient(t)))
 				require.Equal(t, "alice", stored(node, "lease"))
 			}
-			time.Sleep(2 * time.Minute)
 			c.Crash(c.Leader())
 			require.NoError(t, c.Node(reverted).Barrier(patient(t)), "it votes again")
 		})
 	}
 }
 
-func TestRevertedLeaderExitsIfTheOthersHaveNoQuorum(t *testing.T) {
+func TestRevertedLeaderIgnoresAnAcknowledgementAfterARejection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		exited := make(chan string, 3)
-		c, reverted := leaderRevert{entries: 1}.cause(t, func(id string, err error) {
-			assert.ErrorIs(t, err, cluster.ErrDiffers)
-			exited <- id
-		})
+		c, reverted := leaderRevert{entries: 1, lagging: true, slow: true}.cause(t, func(string, error) {})
 		defer c.Close()
-		c.Crash(reverted%3 + 1)
-		for range 2 { // its log becomes the longest
-			c.Node(reverted).Raft().Barrier(0)
+		lagging, holder := c.Node(reverted%3+1), c.Node((reverted+1)%3+1)
+		campaignLate(t, lagging)
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, err := c.Node(reverted).Propose(ctx, create("lease", "bob"))
+		require.Error(t, err)
+		c.Crash(reverted)
+		differ := lagging.Raft().LastIndex() == holder.Raft().LastIndex() // unless the rejection came before the append was sent
+		time.Sleep(20 * time.Second)
+		if differ {
+			assert.ErrorContains(t, errors.Join(holder.Ready(), lagging.Ready()), "After a rollback")
+		} else {
+			assert.Equal(t, "alice", stored(lagging, "lease"))
 		}
-		time.Sleep(2 * time.Minute)
-		require.Len(t, exited, 1)
-		assert.Equal(t, c.Node(reverted).Status().ID, <-exited)
 	})
 }
 
@@ -221,7 +235,7 @@ func TestRevertedLeaderThatHasCommittedOtherEntriesKeepsVoting(t *testing.T) {
 			_, err := node.Propose(patient(t), create("lease", "bob"))
 			require.NoError(t, err)
 			c.Heal()
-			time.Sleep(2 * time.Minute)
+			time.Sleep(30 * time.Second)
 			require.NoError(t, node.Barrier(patient(t)))
 			assert.Error(t, c.Node(holder).Ready())
 			for len(exited) > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -72,6 +73,14 @@ func (p *peers) conflicts() []string {
 func (p *peers) divergence() error {
 	if ids := p.conflicts(); len(ids) > 0 {
 		return trust.ConflictWith(strings.Join(ids, ", "))
+	}
+	return nil
+}
+
+// abstention returns an error while this node must stay out of elections.
+func (p *peers) abstention() error {
+	if p.Record().Abstains(logEnd(p.node.core())) {
+		return trust.ErrAbstains
 	}
 	return nil
 }
@@ -167,6 +176,9 @@ func (t *screenedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddres
 	before := t.held[id]
 	t.mu.Unlock()
 	if err := t.Inner.AppendEntries(id, to, req, resp); err != nil {
+		if raftnet.Disputed(err) { // neither entry need be committed, so probes may find no conflict
+			t.node.peers.Obstacle.Set(fmt.Errorf("%s says: %w: if this persists, see \"After a rollback\" in docs/operations/backups.md", id, err))
+		}
 		return err
 	}
 	t.mu.Lock()
@@ -200,13 +212,8 @@ func (t *screenedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 }
 
 func (t *screenedTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.node.peers.Replaced(); err != nil {
+	if err := cmp.Or(t.node.peers.Replaced(), t.node.peers.abstention()); err != nil {
 		return err
-	}
-	if req.Term > 0 { // term 0 only reports a slow write
-		if err := t.node.peers.checkCampaign(); err != nil {
-			return err
-		}
 	}
 	return t.Inner.RequestPreVote(id, to, req, resp)
 }

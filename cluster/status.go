@@ -43,6 +43,7 @@ type Status struct {
 	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // zero if this node has no log
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
+	Reverted   bool     `json:"reverted,omitempty"`   // it has lost entries as the leader, and does not vote until it has caught up
 }
 
 // LogEnd is the last entry of a log, committed or not. The newer of two logs has the higher term, or else the higher index.
@@ -111,7 +112,8 @@ func (n *Node) Summary() Status {
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
 	end := logEnd(r)
-	s.ReplacedBy = n.peers.Record().ReplacedBy
+	record := n.peers.Record()
+	s.ReplacedBy, s.Reverted = record.ReplacedBy, record.Abstains(end)
 	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflicts()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {

@@ -19,7 +19,7 @@ import (
 )
 
 // peers applies the rules of package trust to a node: it gathers the facts, acts on the decision and stores what must outlast a restart.
-// This file does so for handshakes, rollback.go and abstain.go for logs, removed.go for verdicts, and succession.go for restores.
+// This file does so for handshakes, rollback.go for logs, removed.go for verdicts, and succession.go for restored clusters.
 type peers struct {
 	*trust.Peers
 	node    *Node

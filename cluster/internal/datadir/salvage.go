@@ -27,6 +27,7 @@ type Contents struct {
 	LogEnd     lineage.Point // zero if nothing was ever written
 	Cluster    string
 	ReplacedBy string // see trust.Record; only a Replacement reads it
+	Reverted   bool   // likewise: trust.Record.Abstains
 	Servers    []raft.Server
 	Members    map[string]fsm.Member
 	Addresses  map[string]string // the last known of each member
@@ -125,7 +126,7 @@ func (c *Contents) readPeers(dir string) {
 	for key, into := range map[string]any{raftstore.KeyAddresses: &c.Addresses, raftstore.KeyPeers: &peers} {
 		_ = json.Unmarshal([]byte(raftstore.Peek(dir, key)), into)
 	}
-	c.Cluster, c.ReplacedBy = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy
+	c.Cluster, c.ReplacedBy, c.Reverted = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy, peers.Abstains(c.LogEnd)
 }
 
 // replay applies the newest snapshot and the log after it, and sets LogEnd and Servers.

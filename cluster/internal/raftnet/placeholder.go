@@ -29,12 +29,11 @@ func (t *Transport) checkOwnEntries(req *raft.AppendEntriesRequest) error {
 	if !hasPlaceholder(req) {
 		return nil
 	}
-	t.ReportWrong(errPlaceholder)
+	t.reportWrong(errPlaceholder)
 	return errPlaceholder
 }
 
-// ReportWrong calls LogWrong, unless that has happened before.
-func (t *Transport) ReportWrong(reason error) {
+func (t *Transport) reportWrong(reason error) {
 	if t.LogWrong != nil && !t.wrong.Swap(true) {
 		t.LogWrong(reason)
 	}

@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -95,11 +96,11 @@ func (t *Transport) sendWithSummary(id raft.ServerID, req *raft.AppendEntriesReq
 		}
 		sent.Leader = s.encode()
 		err := t.inner.AppendEntries(id, raft.ServerAddress(id), &sent, resp)
-		if err != nil && strings.HasSuffix(err.Error(), errEntryDiffers.Error()) {
+		if Disputed(err) {
 			t.noteDispute(r, id, req.Term)
 		}
 		if err == nil || err.Error() != errLeaderLacks.Error() {
-			return err
+			return cmp.Or(err, t.revertedIn(req.Term))
 		}
 		if r.LastIndex() != s.last { // a later append may have overtaken this request
 			continue
@@ -107,10 +108,23 @@ func (t *Transport) sendWithSummary(id raft.ServerID, req *raft.AppendEntriesReq
 		if len(Voters(r)) > 1 && t.inTerm(req.Term) == nil && t.reverts.minTerm.Swap(req.Term+1) <= req.Term {
 			t.logger.Warn("stepping down: a follower has entries of this term that this node lacks, as after a revert to a VM snapshot",
 				"follower", id, "term", req.Term)
-			t.Reverted(id, req.Term)
+			t.Reverted(string(id), req.Term)
 		}
 		return err
 	}
+}
+
+// revertedIn returns an error if this node has lost entries of a term. Responses that are still in flight must then confirm nothing.
+func (t *Transport) revertedIn(term uint64) error {
+	if t.reverts.minTerm.Load() > term {
+		return errFormerTerm
+	}
+	return nil
+}
+
+// Disputed reports whether a follower has rejected a request because it has another entry with the same index and term.
+func Disputed(err error) bool {
+	return err != nil && strings.HasSuffix(err.Error(), errEntryDiffers.Error())
 }
 
 // noteDispute stops a leader whose log differs from that of a majority. It could commit nothing, but would win every election.
@@ -123,7 +137,7 @@ func (t *Transport) noteDispute(r *raft.Raft, by raft.ServerID, term uint64) {
 		}
 	}
 	if against > len(voters)/2 {
-		t.ReportWrong(errEntryDiffers)
+		t.reportWrong(errEntryDiffers)
 	}
 }
 
@@ -225,7 +239,7 @@ func (t *Transport) checkEntries(req *raft.AppendEntriesRequest) error {
 		}
 		err := fmt.Errorf("entry %d of term %d: %w", p.Index, p.Term, errEntryDiffers)
 		if reverted := p.Term+1 == t.reverts.minTerm.Load(); p.Index > r.CommitIndex() && (reverted || p.Index <= req.LeaderCommitIndex) {
-			t.ReportWrong(err)
+			t.reportWrong(err)
 			return errOwnEntry // it must not count against the leader
 		}
 		t.reverts.disputed, t.reverts.disputedTill = req.Term, time.Now().Add(disputeTimeouts*t.ElectionTimeout)

@@ -41,6 +41,15 @@ func Agree(relation lineage.Relation, diverged bool, ownVoters, theirVoters []st
 	return Diverged
 }
 
+// ErrAbstains is why a node for which Record.Abstains holds neither votes nor campaigns.
+var ErrAbstains = errors.New("this node has lost log entries, as after a revert to a VM snapshot, so the other voters must elect a leader without it")
+
+// Abstains reports whether a reverted leader has yet to catch up. It has lost entries that it counted towards a majority, and cannot know
+// which follower has the last of them, so its vote could elect one that lacks it. A log with an entry of a later term has them all.
+func (r Record) Abstains(logEnd lineage.Point) bool {
+	return r.Reverted != 0 && logEnd.Term <= r.Reverted
+}
+
 // ErrCandidateBehind rejects a candidate that cannot win an ordinary election.
 var ErrCandidateBehind = errors.New("another member has a newer log than the candidate")
 

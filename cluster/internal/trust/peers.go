@@ -23,7 +23,6 @@ type Peers struct {
 	mu       sync.Mutex // guards what follows
 	record   Record
 	contacts map[string]Contact // by ID
-	reverted time.Time          // of the last Abstain, or of this node's start
 }
 
 // Record is the part of Peers that outlasts a restart.
@@ -52,7 +51,7 @@ func NewPeers(stored Record, lasts time.Duration) *Peers {
 	}
 	p := &Peers{
 		Suspension: Condition{lasts: lasts}, Obstacle: Condition{lasts: lasts},
-		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact), reverted: time.Now(),
+		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact),
 	}
 	p.replaced.Store(stored.ReplacedBy != "")
 	return p
@@ -110,16 +109,9 @@ func (p *Peers) Abstain(witness string, term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, diverged := p.record.Diverged[witness]; !diverged {
-		p.record.Reverted, p.reverted = term, time.Now()
+		p.record.Reverted = term
 		p.signal()
 	}
-}
-
-// AbstainedFor returns the time since the last Abstain, or since NewPeers.
-func (p *Peers) AbstainedFor() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return time.Since(p.reverted)
 }
 
 // EndAbstention is for a node that has committed other entries in place of the lost ones. It can never catch up, and its side has a majority.

@@ -24,7 +24,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		return "", ""
 	}
 	newest := slices.MaxFunc(survivors, compareLogs)
-	if hasQuorum(newest.Members, survivors) {
+	if hasQuorum(newest.Members, slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.Reverted })) {
 		return "", ""
 	}
 	if s := surveyed(nodes, answered(nodes)); s.unasked >= s.needed {
@@ -45,8 +45,13 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	return newest.ID, advice + recoverSteps(newest)
 }
 
-// compareLogs orders nodes by how up to date their logs are (the Raft paper, 5.4.1).
+// compareLogs orders nodes by how up to date their logs are (the Raft paper, 5.4.1). Of a reverted leader, only the committed entries count.
 func compareLogs(a, b admin.Node) int {
+	for _, n := range []*admin.Node{&a, &b} {
+		if n.Reverted {
+			n.LogEnd.Index, n.LastIndex = n.CommitIndex, 0
+		}
+	}
 	return cmp.Or(cmp.Compare(a.LogEnd.Term, b.LogEnd.Term), cmp.Compare(a.LogEnd.Index, b.LogEnd.Index), cmp.Compare(a.LastIndex, b.LastIndex))
 }
 

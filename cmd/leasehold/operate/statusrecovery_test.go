@@ -50,6 +50,7 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"nodes without data":       {func(n []admin.Node) { empty(&n[0]); empty(&n[4]) }, "n4", "^NOT SERVING: 0 of 5"},
 		"no node has data":         {func(n []admin.Node) { empty(&n[3]); empty(&n[4]) }, "", ""},
 		"a quorum responds":        {third, "", ""},
+		"a reverted leader":        {func(n []admin.Node) { third(n); n[3].Reverted = true }, "n1", ""},
 		"a node is ready":          {func(n []admin.Node) { n[4].Ready = true }, "", ""},
 		"older version":            {func(n []admin.Node) { n[3].LogEnd, n[3].Cluster = n[0].LogEnd, "" }, "", "upgrade and restart n4,"},
 		"log conflict":             {func(n []admin.Node) { n[4].Conflicts = []string{"n1"} }, "", "After a rollback"},
