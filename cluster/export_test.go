@@ -115,3 +115,6 @@ func (n *Node) NoteReverted(witness string) error {
 	n.peers.Abstain(witness, n.core().CurrentTerm())
 	return n.stores.Stable.Set([]byte(raftstore.KeyPeers), encodeJSON(n.peers.Record()))
 }
+
+// ProbeFormerMembers returns after one round of such probes.
+func (n *Node) ProbeFormerMembers(ctx context.Context) { n.prober.probeFormerMembers(ctx) }

@@ -102,7 +102,7 @@ func (n *Node) listenForCluster(ctx context.Context) error {
 	case <-time.After(2 * TimingOf(n.config.ElectionTimeout).Call):
 	}
 	return n.yieldToClaimant(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
-		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`; "+
+		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`, after a recovery with --config and --join; "+
 		"if that cluster is no longer in use, stop its nodes and restart this one with a new data directory")
 }
 

@@ -85,7 +85,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	}
 	now, objection, notes := time.Now(), others.serving(), others.failures
 	o := origin{Prepared: now.UTC(), Others: others.addresses, Alone: true, Clock: r.RevisionBump == 0}
-	o.Blind = dir.Prepared && originOf(dir.State).Blind
+	o.Blind, o.Place = dir.Prepared && originOf(dir.State).Blind, placeIn(dir.Contents, r.Node.ID)
 	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
 		highest = dir.State.Revision()
@@ -118,8 +118,11 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	} else if objection != nil {
 		notes = append(notes, "forced, although "+strings.ReplaceAll(objection.Error(), "\n", "; "))
 	}
+	o.Replaces = trust.Ancestry(replaced...)
 	for _, other := range others.responses {
-		replaced, highest = append(replaced, trust.Generation{Replaces: []string{other.Cluster}}), max(highest, other.Revision)
+		if highest = max(highest, other.Revision); !o.stray(other.response, o.Place) { // a stray would never look for its successor
+			replaced = append(replaced, trust.Generation{Replaces: []string{other.Cluster}})
+		}
 	}
 	o.Replaces, o.Forced = trust.Ancestry(replaced...), r.Force && (objection != nil || o.Blind)
 
@@ -196,4 +199,14 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 
 func generationIn(data datadir.Contents) trust.Generation {
 	return generationOf(data.Cluster, data.State)
+}
+
+// placeIn returns origin.Place for a node's data. A lone node keeps that of its last recovery, so a repeated drill remains one.
+func placeIn(data datadir.Contents, id string) string {
+	if earlier := originOf(data.State); earlier.Alone && len(data.Servers) <= 1 {
+		return earlier.Place
+	} else if data.Cluster == "" {
+		return ""
+	}
+	return cmp.Or(data.Members[id].Address, data.Addresses[id])
 }

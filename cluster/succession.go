@@ -26,6 +26,7 @@ type origin struct {
 	Replaces []string `json:"replaces,omitempty"` // see trust.Generation
 	Started  int64    `json:"started,omitempty"`  // likewise
 	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
+	Place    string   `json:"place,omitempty"`    // and the node's own, if its old data has both that and a cluster ID
 
 	// The rest is for the node that starts the cluster.
 	Alone    bool          `json:"alone,omitempty"`   // it ignores Config.Initial and Config.Join
@@ -82,10 +83,27 @@ const preparedLasts = time.Hour
 
 func (o origin) expired() bool { return time.Since(o.Prepared) > preparedLasts }
 
-// outdatedBy reports whether a node has a leader, or has committed entries that the recovered log lacks.
-func (o origin) outdatedBy(other response) bool {
+// standing judges a cluster with this origin whose members have these peer addresses.
+func (o origin) standing(addresses ...string) trust.Standing {
+	switch {
+	case o.Place != "" && slices.Contains(addresses, o.Place):
+		return trust.InOwnPlace
+	case o.Place == "" && !o.Forced:
+		return trust.Unopposed
+	}
+	return trust.Elsewhere
+}
+
+// stray reports whether, for a node at address, another one is a former member that has bootstrapped alone without its volume.
+func (o origin) stray(other response, address string) bool {
+	return o.standing(address) == trust.InOwnPlace && len(other.Voters) == 1 && other.Cluster != "" &&
+		trust.Generation{Replaces: o.Replaces}.Claims(other.generation(), trust.InOwnPlace)
+}
+
+// outdatedBy reports whether another node has a leader, or has committed entries that the recovered log lacks.
+func (o origin) outdatedBy(other response, address string) bool {
 	newer := o.LogEnd.Index > 0 && other.Cluster == cmp.Or(o.Replaces...) && o.LogEnd.Before(other.Committed)
-	return !o.Forced && (other.led() || newer)
+	return !o.Forced && (other.led() && !o.stray(other, address) || newer)
 }
 
 // awaitPrecedence returns nil if this restored node may start a cluster alone.
@@ -168,7 +186,7 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)
 				}
-				if found.ID != "" && n.peers.generation().Claims(found.generation()) {
+				if regrowing && found.ID != "" && n.peers.generation().Claims(found.generation(), o.standing(members...)) {
 					question.Peer, question.Directory = found.ID, trust.Unidentified
 					p.locate(ctx, found.ID, found.Incarnation, []string{address}, question)
 				}
@@ -187,7 +205,7 @@ func (p *prober) findClaimant(ctx context.Context) {
 			if other.ReplacedBy != "" || other.Process == n.peers.process {
 				continue
 			}
-			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation(), n.peers.seed.outdatedBy(other)) {
+			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation(), n.peers.seed.outdatedBy(other, n.config.Advertise)) {
 			case trust.Yield:
 				n.noteRefusal(other.ID, other.Incarnation)
 				n.peers.ClaimedBy(other.ID)
@@ -205,5 +223,6 @@ func (Simulation) Recovered(survivor *Node) *fsm.State {
 	others := nonEmpty(slices.Sorted(maps.Values(survivor.addresses.known()))...)
 	state := survivor.State()
 	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Prepared: time.Now(), Others: others, Alone: true, Clock: true, Forced: true}
+	o.Place = survivor.config.Advertise
 	return o.stamp(state, state.Revision())
 }

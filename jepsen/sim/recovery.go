@@ -79,6 +79,28 @@ func (t *trial) recoverAlone(voters []*instance) {
 		i.release()
 	}
 	t.await(time.Now().Add(patience), "after a restart without the successor", func() error { return t.allReplaced(lost) })
+	if len(successors) == 1 && len(lost) > 0 {
+		t.returnEmpty(lost, successors[0])
+	}
+}
+
+// returnEmpty starts a lost member without its volume, and with flags that name only itself. It must not serve beside the successor.
+func (t *trial) returnEmpty(lost []*instance, successor *instance) {
+	for _, i := range lost {
+		t.hold(i)
+	}
+	id, address := lost[0].nodeID, lost[0].address()
+	empty := t.newInstance(id, flags{address: address, initial: map[string]string{id: address}}, true, nil)
+	t.displace(empty)
+	sleep(t.ctx, pick(t.rand, 0, peersStored))
+	successor.release()
+	sleep(t.ctx, peersStored)
+	t.await(time.Now().Add(patience), "after a recovery", func() error {
+		if t.call(empty.name, time.Second, barrier) == nil {
+			return fmt.Errorf("%s serves from an empty directory", empty.name)
+		}
+		return t.call(successor.name, time.Second, t.continues)
+	})
 }
 
 // continues returns nil if a recovered node accepts writes, at revisions that the clock has raised.

@@ -56,11 +56,25 @@ func (g Generation) mayReplace(id string) bool {
 	return slices.Contains(g.Replaces, id) || slices.Contains(g.Replaces, Unidentified)
 }
 
+// Standing is what shows that a restored or recovered cluster is not a drill.
+type Standing int
+
+const (
+	Elsewhere  Standing = iota // nothing: it has another address than the old data records, or was forced on a host without data
+	Unopposed                  // it was restored on a host without data, and found no working cluster
+	InOwnPlace                 // it runs at the address that the old data records for its node
+)
+
 // Claims reports whether g must treat the node at a former member's address as that member without its volume (see Claim). It never
-// claims a cluster that it may replace, because g could be a drill.
-func (g Generation) Claims(other Generation) bool {
-	restored := other.Since != 0 || len(other.Replaces) > 0
-	return !restored && (other.Cluster == "" || other.Cluster != g.Cluster && !g.mayReplace(other.Cluster))
+// claims a cluster that it replaces: that one may be production, and must find its successor by itself.
+func (g Generation) Claims(other Generation, standing Standing) bool {
+	switch {
+	case standing == Elsewhere, other.Since != 0, len(other.Replaces) > 0:
+		return false
+	case other.Cluster == "":
+		return true
+	}
+	return other.Cluster != g.Cluster && !g.names(other) && (standing == InOwnPlace || !g.mayReplace(other.Cluster))
 }
 
 // Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may. None

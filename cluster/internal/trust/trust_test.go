@@ -174,7 +174,10 @@ func TestARecoveredClusterClaimsOnlyNodesThatCannotBeProduction(t *testing.T) {
 		"perhaps the replaced cluster":  {Unidentified, Generation{Cluster: "x"}, false},
 		"an empty node, origin unknown": {Unidentified, Generation{}, true},
 	} {
-		assert.Equal(t, c.want, Generation{Cluster: "own", Replaces: []string{c.replaces}}.Claims(c.other), name)
+		g := Generation{Cluster: "own", Replaces: []string{c.replaces}}
+		assert.Equal(t, c.want, g.Claims(c.other, Unopposed), name)
+		assert.Equal(t, c.want || c.replaces == Unidentified, g.Claims(c.other, InOwnPlace), name)
+		assert.False(t, g.Claims(c.other, Elsewhere), name)
 	}
 }
 
