@@ -245,7 +245,7 @@ func (n *Node) beginLog(members raft.Configuration) error {
 	if err != nil {
 		return err
 	}
-	state, revision := firstState(n.config.Seed, time.Now())
+	state, revision := firstState(n.config.Seed, n.config.Advertise, time.Now())
 	if err := fsm.Dump(sink, state, revision, index, term); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}

@@ -106,6 +106,7 @@ type response struct {
 	Started    int64         `json:"started,omitempty"`
 	ReplacedBy string        `json:"replacedBy,omitempty"`
 	Reverted   bool          `json:"reverted,omitempty"` // see Status
+	Suspends   bool          `json:"suspends,omitempty"` // that is its trust.Reaction to a claim
 }
 
 func (r response) generation() trust.Generation {
@@ -219,8 +220,8 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	answer.Committed, answer.Relation = history.Tip(), history.Compare(question.Committed)
 	own := n.peers.generation()
 	answer.Since, answer.Replaces, answer.Started = own.Since, own.Replaces, own.Started
-	answer.LogEnd, answer.ReplacedBy = logEnd(n.core()), n.peers.Record().ReplacedBy
-	answer.Reverted = n.peers.Record().Abstains(answer.LogEnd)
+	answer.ReplacedBy, answer.Suspends = n.peers.Record().ReplacedBy, n.peers.claim().Reaction() == trust.Suspend
+	answer.LogEnd, answer.Reverted = n.peers.reportedLogEnd()
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 

@@ -137,7 +137,10 @@ func TestRecoveryPassesOverARevertedLeaderWithTheLongestLog(t *testing.T) {
 	v.close("a")
 	assert.ErrorContains(t, v.recoverFrom("a", addresses, false), "has lost log entries")
 	v.reopen(addresses, "a")
-	assert.True(t, v.nodes["a"].Status().Reverted)
+	status := v.nodes["a"].Status()
+	assert.True(t, status.Reverted)
+	assert.Positive(t, status.LogEnd.Index)
+	assert.Less(t, status.LogEnd.Index, status.LastIndex)
 	require.NoError(t, v.recoverFrom("b", addresses, false))
 	v.reopen(addresses, "b")
 	v.awaitNotReady("a", "was replaced")
@@ -240,53 +243,6 @@ func TestARecoveredNodeYieldsToTheRestoreOfABackupWithoutAncestry(t *testing.T) 
 		assert.True(t, v.has("b", "held"))
 		v.close("a", "b")
 	}
-}
-
-func TestTheFirstNodeWithoutItsVolumeDoesNotServeBesideARecoveredCluster(t *testing.T) {
-	t.Parallel()
-	v := newVillage(t, "a", "b", "c")
-	initial := v.alone()
-	addresses := v.grow(initial)
-	state := v.nodes["c"].State()
-	v.close("a", "b", "c")
-	require.NoError(t, v.recoverFrom("c", addresses, false))
-	require.NoError(t, os.RemoveAll(v.dirs["a"]))
-	v.reopen(initial, "a")
-	v.awaitReady("a")
-
-	drill := v.images("c")
-	require.NoError(t, drill.recoverFrom("c", addresses, true))
-	drill.open("c", listenAt(t, "127.0.0.1:0"), nil)
-	drill.awaitReady("c")
-	drill.nodes["c"].ProbeFormerMembers(patient(t))
-	require.NoError(t, v.nodes["a"].Barrier(patient(t)), "a drill suspends nobody")
-	drill.close("c")
-
-	v.reopen(addresses, "c")
-	v.awaitReady("c")
-	v.awaitNotReady("a", "bootstrapped its own cluster")
-
-	v.close("c", "a")
-	v.reopen(initial, "a")
-	v.awaitReady("a")
-	forced := v.recovery("c", addresses)
-	forced.Force = true
-	_, err := forced.FromBackup(patient(t), state, backup.Manifest{})
-	require.NoError(t, err)
-	v.reopen(addresses, "c")
-	v.awaitReady("c")
-	v.awaitNotReady("a", "bootstrapped its own cluster")
-
-	v.close("a")
-	v.rejoin("b", addresses)
-	require.NoError(t, os.RemoveAll(v.dirs["a"]))
-	v.reopen(initial, "a")
-	v.awaitNotReady("a", "expects")
-	v.close("a")
-	_, err = v.recovery("a", addresses).Rejoin(patient(t), true)
-	require.NoError(t, err)
-	v.reopen(initial, "a")
-	assert.True(t, v.has("a", "held"))
 }
 
 func TestARestoreOnAWipedHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {

@@ -33,7 +33,7 @@ func TestNoSequenceOfRestoresLowersTheRevision(t *testing.T) {
 		require.Empty(t, result.Notes)
 		prepared = append(prepared, stateAt(t, origin{Clock: true}.stamp(backup, result.Revision), result.Revision))
 
-		state, revision := firstState(prepared[random.IntN(len(prepared))], now)
+		state, revision := firstState(prepared[random.IntN(len(prepared))], "", now)
 		require.Greater(t, revision, highest)
 		require.Less(t, revision, uint64(1<<53))
 		require.Equal(t, revision, ClusterIDOf(state).Since)

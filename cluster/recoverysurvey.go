@@ -96,9 +96,6 @@ func (s memberSurvey) betterThan(id string, data datadir.Contents) (err error) {
 			continue
 		}
 		running[other.ID], successor = !other.Reverted, cmp.Or(successor, other.ReplacedBy)
-		if other.Reverted { // its other entries may have taken the place of acknowledged ones
-			other.LogEnd = other.Committed
-		}
 		if theirs := cmp.Or(other.LogEnd, other.Committed); end.Before(theirs) {
 			newest, end = other, theirs
 		}

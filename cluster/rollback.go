@@ -85,6 +85,15 @@ func (p *peers) abstention() error {
 	return nil
 }
 
+// reportedLogEnd returns the entry by which a recovery compares this node's log. For a reverted leader that is the last one applied:
+// its later entries may have taken the place of acknowledged ones.
+func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
+	if end = logEnd(p.node.core()); !p.Record().Abstains(end) {
+		return end, false
+	}
+	return p.node.history().End, true
+}
+
 // screen implements raftnet.Transport.Screen.
 func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error {
 	n, from := p.node, string(call.GetRPCHeader().ID)

@@ -40,7 +40,7 @@ type Status struct {
 
 	// Versions up to v0.4.0 do not report the rest.
 	Cluster    string   `json:"cluster,omitempty"`    // the cluster ID, "" until this node knows it
-	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // zero if this node has no log
+	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // zero if this node has no log; with Reverted, the last applied entry
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
 	Reverted   bool     `json:"reverted,omitempty"`   // it has lost entries as the leader, and does not vote until it has caught up
@@ -111,9 +111,8 @@ func (n *Node) Summary() Status {
 	s.Term = r.CurrentTerm()
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
-	end := logEnd(r)
-	record := n.peers.Record()
-	s.ReplacedBy, s.Reverted = record.ReplacedBy, record.Abstains(end)
+	end, reverted := n.peers.reportedLogEnd()
+	s.ReplacedBy, s.Reverted = n.peers.Record().ReplacedBy, reverted
 	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflicts()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {

@@ -27,6 +27,7 @@ type origin struct {
 	Started  int64    `json:"started,omitempty"`  // likewise
 	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
 	Place    string   `json:"place,omitempty"`    // and the node's own, if its old data has both that and a cluster ID
+	First    string   `json:"first,omitempty"`    // the address at which it started the cluster; a clone has another
 
 	// The rest is for the node that starts the cluster.
 	Alone    bool          `json:"alone,omitempty"`   // it ignores Config.Initial and Config.Join
@@ -63,7 +64,7 @@ func clockRevision(now time.Time) uint64 {
 }
 
 // firstState returns what a cluster begins with. It reads the clock again: another cluster may have run since the seed was prepared.
-func firstState(seed *fsm.State, now time.Time) (state *fsm.State, revision uint64) {
+func firstState(seed *fsm.State, address string, now time.Time) (state *fsm.State, revision uint64) {
 	o, revision := originOf(seed), seed.Revision()
 	if !o.Clock && !o.Alone {
 		return seed, revision
@@ -72,7 +73,7 @@ func firstState(seed *fsm.State, now time.Time) (state *fsm.State, revision uint
 		revision = max(revision, clockRevision(now))
 	}
 	if o.Alone {
-		o.Started = now.UnixMicro()
+		o.Started, o.First = now.UnixMicro(), address
 	}
 	return o.stamp(seed, revision), revision
 }
@@ -88,7 +89,7 @@ func (o origin) standing(addresses ...string) trust.Standing {
 	switch {
 	case o.Place != "" && slices.Contains(addresses, o.Place):
 		return trust.InOwnPlace
-	case o.Place == "" && !o.Forced:
+	case o.Place == "" && !o.Forced && slices.Contains(addresses, o.First):
 		return trust.Unopposed
 	}
 	return trust.Elsewhere
@@ -96,7 +97,7 @@ func (o origin) standing(addresses ...string) trust.Standing {
 
 // stray reports whether, for a node at address, another one is a former member that has bootstrapped alone without its volume.
 func (o origin) stray(other response, address string) bool {
-	return o.standing(address) == trust.InOwnPlace && len(other.Voters) == 1 && other.Cluster != "" &&
+	return o.standing(address) == trust.InOwnPlace && other.Suspends &&
 		trust.Generation{Replaces: o.Replaces}.Claims(other.generation(), trust.InOwnPlace)
 }
 
@@ -182,6 +183,7 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		}
 		probes.Go(func() { // a silent host must not delay the others
 			question := n.newQuery(toProbe)
+			question.Led = question.Led && slices.Contains(members, cmp.Or(o.Place, o.First)) // a drill must not hold back a restore
 			for _, found := range p.askAll(ctx, []string{address}, question) {
 				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)

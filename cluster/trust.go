@@ -118,15 +118,21 @@ func (p *peers) acceptCalls(id string, peer peerport.Introduction) error {
 	return p.handshake(id, peer).AcceptCalls(!p.node.formed() || p.node.addresses.member(id))
 }
 
-// noteClaim handles a call from another cluster that has a member with this node's ID and address.
-func (p *peers) noteClaim(by string, caller peerport.Introduction) {
+// claim describes this node for noteClaim.
+func (p *peers) claim() trust.Claim {
 	n := p.node
 	var claim trust.Claim
 	if n.life.now().phase == waiting {
 		claim.WillForm = len(n.forms())
 	}
 	claim.Formed, claim.Members, claim.Restored = len(n.forming.known()), len(n.servers()), ClusterIDOf(n.State()).Since != 0
-	switch claim.Reaction() {
+	return claim
+}
+
+// noteClaim handles a call from another cluster that has a member with this node's ID and address.
+func (p *peers) noteClaim(by string, caller peerport.Introduction) {
+	n := p.node
+	switch p.claim().Reaction() {
 	case trust.NeverBootstrap:
 		n.noteRefusal(by, caller.Incarnation)
 		p.ClaimedBy(by)

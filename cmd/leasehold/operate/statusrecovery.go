@@ -42,16 +42,14 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	if unheard := unheardMembers(newest.Members, answered(nodes)); len(unheard) > 0 {
 		advice += fmt.Sprintf("Writes that reached only %s would be lost, so first start any node that still has its data, and check again.\n", strings.Join(unheard, ", "))
 	}
+	if newest.Reverted && newest.ConfigFile != "" {
+		advice += fmt.Sprintf("%s is known to have lost log entries, so add --force to the command.\n", newest.ID)
+	}
 	return newest.ID, advice + recoverSteps(newest)
 }
 
-// compareLogs orders nodes by how up to date their logs are (the Raft paper, 5.4.1). Of a reverted leader, only the committed entries count.
+// compareLogs orders nodes by how up to date their logs are (the Raft paper, 5.4.1).
 func compareLogs(a, b admin.Node) int {
-	for _, n := range []*admin.Node{&a, &b} {
-		if n.Reverted {
-			n.LogEnd.Index, n.LastIndex = n.CommitIndex, 0
-		}
-	}
 	return cmp.Or(cmp.Compare(a.LogEnd.Term, b.LogEnd.Term), cmp.Compare(a.LogEnd.Index, b.LogEnd.Index), cmp.Compare(a.LastIndex, b.LastIndex))
 }
 

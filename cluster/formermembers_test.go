@@ -1,0 +1,100 @@
+package cluster_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/fsm/backup"
+)
+
+func TestTheFirstNodeWithoutItsVolumeDoesNotServeBesideARecoveredCluster(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	initial := v.alone()
+	addresses := v.grow(initial)
+	state := v.nodes["c"].State()
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.reopen(initial, "a")
+	v.awaitReady("a")
+
+	drill := v.images("c")
+	require.NoError(t, drill.recoverFrom("c", addresses, true))
+	drill.open("c", listenAt(t, "127.0.0.1:0"), nil)
+	drill.awaitReady("c")
+	drill.nodes["c"].ProbeFormerMembers(patient(t))
+	require.NoError(t, v.nodes["a"].Barrier(patient(t)), "a drill suspends nobody")
+	drill.close("c")
+
+	v.reopen(addresses, "c")
+	v.awaitReady("c")
+	v.awaitNotReady("a", "bootstrapped its own cluster")
+
+	v.close("c", "a")
+	v.reopen(initial, "a")
+	v.awaitReady("a")
+	forced := v.recovery("c", addresses)
+	forced.Force = true
+	_, err := forced.FromBackup(patient(t), state, backup.Manifest{})
+	require.NoError(t, err)
+	v.reopen(addresses, "c")
+	v.awaitReady("c")
+	v.awaitNotReady("a", "bootstrapped its own cluster")
+
+	v.close("a")
+	v.rejoin("b", addresses)
+	require.NoError(t, os.RemoveAll(v.dirs["a"]))
+	v.reopen(initial, "a")
+	v.awaitNotReady("a", "expects")
+	v.close("a")
+	_, err = v.recovery("a", addresses).Rejoin(patient(t), true)
+	require.NoError(t, err)
+	v.reopen(initial, "a")
+	assert.True(t, v.has("a", "held"))
+}
+
+func TestARecoveredNodeYieldsToAClusterThatItCannotSuspend(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.dirs["a"], v.dirs["b"] = t.TempDir(), t.TempDir()
+	v.reopen(map[string]string{"a": addresses["a"]}, "a")
+	v.join("b", listenAt(t, addresses["b"]), addresses["a"], func(c *cluster.Config) { c.JoinAsNonvoter = true })
+	v.awaitReady("a", "b")
+	v.reopen(addresses, "c")
+	v.awaitNotReady("c", "has a leader")
+	v.close("a", "b")
+}
+
+func TestACloneOfARestoredNodeAffectsNoFormerMember(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a", "b", "c")
+	restore := func(id string) {
+		require.NoError(t, os.RemoveAll(v.dirs[id]))
+		_, err := v.recovery(id, addresses).FromBackup(patient(t), state, manifest)
+		require.NoError(t, err)
+		v.reopen(addresses, id)
+		v.put(id, "restored")
+		v.close(id)
+	}
+	restore("c")
+	drill := v.images("c")
+	ports, moved := drill.ports("c")
+	drill.open("c", ports["c"], moved)
+	drill.awaitReady("c")
+
+	restore("a")
+	require.NoError(t, os.RemoveAll(v.dirs["b"]))
+	v.reopen(map[string]string{"b": addresses["b"]}, "b")
+	v.awaitReady("b")
+	drill.nodes["c"].ProbeFormerMembers(patient(t))
+	assert.NoError(t, v.nodes["b"].Barrier(patient(t)))
+}
