@@ -72,7 +72,8 @@ func TestARecoveredNodeYieldsToAClusterThatItCannotSuspend(t *testing.T) {
 	v.close("a", "b")
 }
 
-func TestACloneOfARestoredNodeAffectsNoFormerMember(t *testing.T) {
+// It may be a clone, or the working cluster after a move.
+func TestARestoredNodeAtANewAddressSuspendsNobodyButIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
@@ -82,16 +83,17 @@ func TestACloneOfARestoredNodeAffectsNoFormerMember(t *testing.T) {
 		_, err := v.recovery(id, addresses).FromBackup(patient(t), state, manifest)
 		require.NoError(t, err)
 		v.reopen(addresses, id)
-		v.put(id, "restored")
-		v.close(id)
 	}
 	restore("c")
+	v.put("c", "restored")
+	v.close("c")
 	drill := v.images("c")
 	ports, moved := drill.ports("c")
 	drill.open("c", ports["c"], moved)
 	drill.awaitReady("c")
 
 	restore("a")
+	v.awaitNotReady("a", "has a leader")
 	require.NoError(t, os.RemoveAll(v.dirs["b"]))
 	v.reopen(map[string]string{"b": addresses["b"]}, "b")
 	v.awaitReady("b")

@@ -18,7 +18,7 @@ import (
 )
 
 // A cluster that was restored or recovered knows which clusters it replaces. It never tells them: an old node stops only if it finds
-// its successor at an address where it expects a member. So a drill at other addresses cannot affect production.
+// its successor at an address where it expects a member. So a drill at other addresses cannot stop production.
 
 // origin is the data of the backup ID's object in a cluster that begins with another one's state. Versions up to v0.4.0 store plain text
 // there, and ignore the content.
@@ -183,7 +183,6 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		}
 		probes.Go(func() { // a silent host must not delay the others
 			question := n.newQuery(toProbe)
-			question.Led = question.Led && slices.Contains(members, cmp.Or(o.Place, o.First)) // a drill must not hold back a restore
 			for _, found := range p.askAll(ctx, []string{address}, question) {
 				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)

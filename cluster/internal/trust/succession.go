@@ -60,7 +60,7 @@ func (g Generation) mayReplace(id string) bool {
 type Standing int
 
 const (
-	Elsewhere  Standing = iota // nothing: it has another address than the old data records, or was forced on a host without data
+	Elsewhere  Standing = iota // nothing: it has moved, or was forced on a host without data
 	Unopposed                  // it was restored on a host without data, and found no working cluster
 	InOwnPlace                 // it runs at the address that the old data records for its node
 )

@@ -50,6 +50,11 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 
 // compareLogs orders nodes by how up to date their logs are (the Raft paper, 5.4.1).
 func compareLogs(a, b admin.Node) int {
+	for _, n := range []*admin.Node{&a, &b} {
+		if n.Reverted { // it loses a tie
+			n.LastIndex = 0
+		}
+	}
 	return cmp.Or(cmp.Compare(a.LogEnd.Term, b.LogEnd.Term), cmp.Compare(a.LogEnd.Index, b.LogEnd.Index), cmp.Compare(a.LastIndex, b.LastIndex))
 }
 

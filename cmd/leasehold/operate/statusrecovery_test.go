@@ -52,6 +52,7 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"a quorum responds":        {third, "", ""},
 		"a reverted leader":        {func(n []admin.Node) { third(n); n[0].Reverted = true }, "n4", ""},
 		"it has the newest log":    {func(n []admin.Node) { n[3].Reverted = true }, "n4", "add --force"},
+		"it has an equal log":      {func(n []admin.Node) { n[3].Reverted, n[3].LogEnd = true, n[4].LogEnd }, "n5", ""},
 		"a node is ready":          {func(n []admin.Node) { n[4].Ready = true }, "", ""},
 		"older version":            {func(n []admin.Node) { n[3].LogEnd, n[3].Cluster = n[0].LogEnd, "" }, "", "upgrade and restart n4,"},
 		"log conflict":             {func(n []admin.Node) { n[4].Conflicts = []string{"n1"} }, "", "After a rollback"},
