@@ -100,3 +100,86 @@ func TestARestoredNodeAtANewAddressSuspendsNobodyButIsNotReplaced(t *testing.T) 
 	drill.nodes["c"].ProbeFormerMembers(patient(t))
 	assert.NoError(t, v.nodes["b"].Barrier(patient(t)))
 }
+
+// openElsewhere starts a node at a new address, which it returns, and waits until it serves.
+func (v *village) openElsewhere(id string) string {
+	v.t.Helper()
+	ports, addresses := v.ports(id)
+	v.open(id, ports[id], addresses)
+	v.awaitReady(id)
+	return addresses[id]
+}
+
+func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a", "b", "c")
+	emptied := v.images("c")
+	require.NoError(t, os.RemoveAll(emptied.dirs["c"]))
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "c")
+	v.put("c", "recovered")
+	v.close("c")
+	moved := v.openElsewhere("c")
+
+	require.NoError(t, v.recoverFrom("a", addresses, false))
+	for id, host := range map[string]*village{"b": v, "c": emptied} {
+		_, err := host.recovery(id, addresses).FromBackup(patient(t), state, manifest)
+		require.NoError(t, err)
+	}
+	v.reopen(addresses, "a", "b")
+	emptied.reopen(addresses, "c")
+	for id, host := range map[string]*village{"a": v, "b": v, "c": emptied} {
+		host.awaitNotReady(id, "c at "+moved)
+		host.close(id)
+	}
+
+	repair := v.recovery("a", addresses)
+	repair.Node.Join = []string{moved}
+	_, err := repair.Rejoin(patient(t), false)
+	require.NoError(t, err)
+	v.reopen(addresses, "a")
+	assert.True(t, v.has("a", "recovered"))
+}
+
+func TestForceOverridesAClusterToWhichARecoveryHasYielded(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, true))
+	moved := v.openElsewhere("c")
+	require.NoError(t, v.recoverFrom("a", addresses, true), "nothing to override yet")
+	v.reopen(addresses, "a")
+	v.awaitNotReady("a", "c at "+moved)
+	v.close("a")
+	require.NoError(t, v.recoverFrom("a", addresses, true))
+	require.NoError(t, v.recoverFrom("a", addresses, true), "repeated")
+	v.reopen(addresses, "a")
+	assert.True(t, v.has("a", "held"))
+	v.awaitNotReady("c", "was replaced")
+}
+
+func TestARunningDrillDoesNotBlockARecovery(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.lead("a")
+	v.close("c")
+	drill := v.images("c")
+	require.NoError(t, drill.recoverFrom("c", addresses, true))
+	drill.openElsewhere("c")
+	recoverProduction := func() {
+		v.close("a", "b")
+		require.NoError(t, v.recoverFrom("a", addresses, false))
+		v.reopen(addresses, "a")
+		require.True(t, v.has("a", "held"))
+	}
+	recoverProduction()
+
+	v.close("a")
+	clone := v.images("a")
+	v.reopen(addresses, "a")
+	v.awaitReady("a")
+	clone.openElsewhere("a")
+	recoverProduction()
+}

@@ -122,9 +122,14 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	for _, other := range others.responses {
 		if highest = max(highest, other.Revision); !o.stray(other.response, o.Place) { // a stray would never look for its successor
 			replaced = append(replaced, trust.Generation{Replaces: []string{other.Cluster}})
+			o.Opposed = o.Opposed || other.led()
 		}
 	}
-	o.Replaces, o.Forced = trust.Ancestry(replaced...), r.Force && (objection != nil || o.Blind)
+	if r.Force && dir.Claimant != "" {
+		notes = append(notes, "forced, although "+dir.Claimant+" kept this node from starting: stop that cluster's nodes, unless it is a drill")
+	}
+	overrides := objection != nil || o.Blind || dir.Claimant != "" || dir.Prepared && originOf(dir.State).Forced
+	o.Replaces, o.Forced = trust.Ancestry(replaced...), r.Force && overrides
 
 	if result, err = r.plan(state, highest, manifest.Saved, now); err != nil {
 		return result, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
+	"github.com/leasehold/leasehold/cluster/internal/placement"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -28,6 +29,7 @@ type origin struct {
 	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
 	Place    string   `json:"place,omitempty"`    // and the node's own, if its old data has both that and a cluster ID
 	First    string   `json:"first,omitempty"`    // the address at which it started the cluster; a clone has another
+	Opposed  bool     `json:"opposed,omitempty"`  // it was forced while the old cluster had a leader
 
 	// The rest is for the node that starts the cluster.
 	Alone    bool          `json:"alone,omitempty"`   // it ignores Config.Initial and Config.Join
@@ -95,6 +97,11 @@ func (o origin) standing(addresses ...string) trust.Standing {
 	return trust.Elsewhere
 }
 
+// drill reports whether the cluster began with a copy of a working cluster's node, and has never taken that node's address.
+func (o origin) drill(addresses ...string) bool {
+	return o.Opposed && o.Place != "" && o.First != o.Place && !slices.Contains(addresses, o.Place)
+}
+
 // stray reports whether, for a node at address, another one is a former member that has bootstrapped alone without its volume.
 func (o origin) stray(other response, address string) bool {
 	return o.standing(address) == trust.InOwnPlace && other.Suspends &&
@@ -110,28 +117,29 @@ func (o origin) outdatedBy(other response, address string) bool {
 // awaitPrecedence returns nil if this restored node may start a cluster alone.
 func (n *Node) awaitPrecedence(ctx context.Context) error {
 	seed := n.peers.seed
-	if seed.Blind && !seed.Forced {
+	if !seed.Forced {
 		select { // for a round of probes and its pause: see noteProbe
 		case <-ctx.Done():
-		case <-time.After(4 * announceEvery):
+		case <-time.After(2*TimingOf(n.config.ElectionTimeout).Call + 2*announceEvery):
 		}
 	}
 	n.prober.findClaimant(ctx)
 	err := n.yieldToClaimant(ctx, "%s was also restored or recovered, or its cluster has a leader again or newer data, so this node does not start another cluster: "+
 		"if that cluster has no quorum, first recover from the node that `leasehold status` names; "+
-		"then stop this node and run `leasehold repair --config`; to discard that cluster's writes instead, stop its nodes and repeat the recovery or restore")
+		"then stop this node and run `leasehold repair --config`, with --join if that cluster has new addresses; "+
+		"to discard that cluster's writes instead, stop its nodes and repeat the recovery or restore")
 	if err == nil && seed.expired() {
 		return errors.New("its recovery or restore was prepared more than an hour ago: if you still want to replace the cluster, repeat that command and start the node again")
 	}
 	return err
 }
 
-// noteProbe makes a working cluster the claimant of a restored node that could not ask it. Only a cluster that probes this node can be
-// stopped by it.
+// noteProbe makes a working cluster the claimant of a restored node that may not know its address. Only a cluster that probes this node
+// can be stopped by it.
 func (p *peers) noteProbe(from query) {
-	if from.Led && p.seed.Blind && !p.seed.Forced && p.node.life.now().phase == restoring {
+	if from.Led && p.seed.Alone && !p.seed.Forced && p.node.life.now().phase == restoring {
 		p.node.noteRefusal(from.ID, from.Incarnation)
-		p.ClaimedBy(from.ID)
+		p.ClaimedBy(from.ID + " at " + from.Address)
 	}
 }
 
@@ -176,20 +184,31 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		return
 	}
 	members := slices.Collect(maps.Values(n.addresses.known()))
+	if n.addresses.placement.State() != placement.Settled && o.standing(members...) == trust.Elsewhere {
+		return // these may be production's addresses
+	}
+	question := n.newQuery(toProbe)
+	question.Led = question.Led && !o.drill(members...)
 	var probes sync.WaitGroup
+	if o.First != "" && !slices.Contains(members, o.First) {
+		probes.Go(func() {
+			for range p.askAll(ctx, []string{o.First}, question) { // only for noteProbe: the address may be a drill's by now
+			}
+		})
+	}
 	for _, address := range o.Others {
 		if size != 1 && slices.Contains(members, address) {
 			continue
 		}
 		probes.Go(func() { // a silent host must not delay the others
-			question := n.newQuery(toProbe)
 			for _, found := range p.askAll(ctx, []string{address}, question) {
 				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)
 				}
 				if regrowing && found.ID != "" && n.peers.generation().Claims(found.generation(), o.standing(members...)) {
-					question.Peer, question.Directory = found.ID, trust.Unidentified
-					p.locate(ctx, found.ID, found.Incarnation, []string{address}, question)
+					claim := question
+					claim.Peer, claim.Directory = found.ID, trust.Unidentified
+					p.locate(ctx, found.ID, found.Incarnation, []string{address}, claim)
 				}
 			}
 		})
@@ -202,14 +221,14 @@ func (p *prober) findClaimant(ctx context.Context) {
 	n := p.node
 	for waiting := true; waiting && ctx.Err() == nil; {
 		waiting = false
-		for _, other := range p.askAll(ctx, n.peers.seed.Others, n.newQuery(toProbe)) {
+		for address, other := range p.askAll(ctx, n.peers.seed.Others, n.newQuery(toProbe)) {
 			if other.ReplacedBy != "" || other.Process == n.peers.process {
 				continue
 			}
 			switch n.peers.generation().Precedence(n.config.ID, other.ID, other.generation(), n.peers.seed.outdatedBy(other, n.config.Advertise)) {
 			case trust.Yield:
 				n.noteRefusal(other.ID, other.Incarnation)
-				n.peers.ClaimedBy(other.ID)
+				n.peers.ClaimedBy(other.ID + " at " + address)
 				return
 			case trust.Wait:
 				waiting = true
@@ -220,10 +239,17 @@ func (p *prober) findClaimant(ctx context.Context) {
 }
 
 // Recovered returns the Config.Seed with which a node replaces the cluster of survivor, as after a forced Recovery in place.
-func (Simulation) Recovered(survivor *Node) *fsm.State {
+func (Simulation) Recovered(survivor *Node) *fsm.State { return simulatedRecovery(survivor, true) }
+
+// RecoveredUnforced is like Recovered, for a Recovery to which no other member has responded.
+func (Simulation) RecoveredUnforced(survivor *Node) *fsm.State {
+	return simulatedRecovery(survivor, false)
+}
+
+func simulatedRecovery(survivor *Node, forced bool) *fsm.State {
 	others := nonEmpty(slices.Sorted(maps.Values(survivor.addresses.known()))...)
 	state := survivor.State()
-	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Prepared: time.Now(), Others: others, Alone: true, Clock: true, Forced: true}
-	o.Place = survivor.config.Advertise
+	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Prepared: time.Now(), Others: others, Alone: true, Clock: true}
+	o.Place, o.Forced, o.Opposed = survivor.config.Advertise, forced, forced
 	return o.stamp(state, state.Revision())
 }

@@ -35,6 +35,7 @@ const (
 	narrowCatchUp accident = "follower caught up over a narrow link"
 	twoRelocated  accident = "two members moved at once"
 	recovery      accident = "cluster replaced by a recovery"
+	twoRecoveries accident = "recovery beside an earlier one"
 	drill         accident = "recovery drill at a new address"
 )
 
@@ -43,7 +44,7 @@ var (
 	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry, drill}
 	finalAccidents = []accident{
 		rollback, rollback, rollback, rollback, leaderRevert, leaderRevert, slowDisks, slowDisks, slowDisks, narrowCatchUp, twoRelocated,
-		recovery, recovery, recovery,
+		recovery, recovery, recovery, twoRecoveries,
 	}
 )
 
@@ -97,6 +98,9 @@ func (t *trial) suffer(kind accident) {
 		t.drillRecovery(victim)
 	case recovery:
 		t.recoverAlone(voters)
+		return
+	case twoRecoveries:
+		t.recoverTwice(voters)
 		return
 	case leaderRevert:
 		t.revertLeader(voters)

@@ -49,7 +49,7 @@ var dueWithin = map[rareState]int{
 	allRestarted: 2000, replicasCompared: 1000, watchExpired: 1000, slowLeaderYielded: 2000, lossyLeaderReplaced: 15_000,
 	minorityAbsent: 1000, formerReturned: 1000, growth: 1000, removal: 1000, replacement: 1000, relocation: 1000, emptied: 1000,
 	cloneOfOne: 1000, cloneOfAll: 1000, secondCluster: 1000, contest: 1000, rollback: 1000, slowDisks: 1000, narrowCatchUp: 5000,
-	rivalry: 1000, loserOutlivedWinner: 2000, recovery: 1000, drill: 2000, twoRelocated: 5000,
+	rivalry: 1000, loserOutlivedWinner: 2000, recovery: 1000, drill: 2000, twoRelocated: 5000, twoRecoveries: 5000,
 	leaderRevert: 2000, revertSurvived: 5000,
 }
 

@@ -15,12 +15,16 @@ import (
 const peersStored = 3 * time.Second
 
 // recovered returns a new directory with the state and flags of a running member, as after leasehold recover.
-func (t *trial) recovered(survivor *instance) *instance {
+func (t *trial) recovered(survivor *instance, forced bool) *instance {
+	seed := cluster.Simulation{}.RecoveredUnforced
+	if forced {
+		seed = cluster.Simulation{}.Recovered
+	}
 	next := t.newInstance(survivor.nodeID, *survivor.nextFlags.Load(), true, nil)
 	t.await(time.Now().Add(patience), survivor.name+" has no state", func() error {
 		return t.call(survivor.name, time.Second, func(ctx context.Context, p *process) error {
 			err := p.node.Barrier(ctx)
-			next.seed.Store(cluster.Simulation{}.Recovered(p.node))
+			next.seed.Store(seed(p.node))
 			return err
 		})
 	})
@@ -29,7 +33,7 @@ func (t *trial) recovered(survivor *instance) *instance {
 
 // drillRecovery recovers from an image of a member at a new address. The cluster must go on.
 func (t *trial) drillRecovery(i *instance) {
-	next := t.recovered(i)
+	next := t.recovered(i, true)
 	next.moveTo(t.newAddress())
 	next.release()
 	t.underFaults(idle)
@@ -43,7 +47,7 @@ func (t *trial) recoverAlone(voters []*instance) {
 	lost := t.instancesWith(func(i *instance) bool { return i.present() && !slices.Contains(survivors, i) })
 	var successors []*instance
 	for _, i := range survivors {
-		successors = append(successors, t.recovered(i))
+		successors = append(successors, t.recovered(i, true))
 	}
 	t.rolledBack.Store(true)
 	for _, i := range lost {
@@ -82,6 +86,39 @@ func (t *trial) recoverAlone(voters []*instance) {
 	if len(successors) == 1 && len(lost) > 0 {
 		t.returnEmpty(lost, successors[0])
 	}
+}
+
+// recoverTwice recovers an old host without force while a recovered node serves at a new address. The old host must yield, unless that
+// node is a drill.
+func (t *trial) recoverTwice(voters []*instance) {
+	t.withoutFaults(peersStored)
+	isDrill := t.rand.IntN(3) == 0
+	first, second := t.recovered(voters[0], isDrill), t.recovered(voters[len(voters)-1], false)
+	serves := func(i *instance) {
+		t.await(time.Now().Add(patience), i.name+" after a recovery", func() error { return t.call(i.name, time.Second, t.continues) })
+	}
+	t.rolledBack.Store(true)
+	for _, i := range t.instancesWith((*instance).up) {
+		t.hold(i)
+	}
+	for range 1 + t.rand.IntN(2) { // it may move again after its first start
+		if first.up() {
+			t.hold(first)
+		}
+		first.moveTo(t.newAddress())
+		first.release()
+		serves(first)
+	}
+	second.release()
+	if isDrill {
+		serves(second)
+		return
+	}
+	sleep(t.ctx, patience)
+	if t.call(second.name, time.Second, barrier) == nil {
+		t.fail(fmt.Errorf("%s serves without the writes of %s", second.name, first.name))
+	}
+	serves(first)
 }
 
 // returnEmpty starts a lost member without its volume, and with flags that name only itself. It must not serve beside the successor.

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,7 +15,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
-	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -101,9 +99,8 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 		return fmt.Errorf("%s says that the directory was prepared for node %s", filepath.Join(r.dir, rejoinFile), r.begun.ID)
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
-		var peers trust.Record
-		if json.Unmarshal([]byte(raftstore.Peek(r.dir, raftstore.KeyPeers)), &peers) == nil && peers.Claimant != "" {
-			r.fault, r.known = fmt.Errorf("the restored state was not used, because %s was already running", peers.Claimant), r.recall()
+		if claimant := claimantIn(r.dir); claimant != "" {
+			r.fault, r.known = fmt.Errorf("the restored state was not used, because %s was already running", claimant), r.recall()
 			return nil
 		}
 		return fmt.Errorf("%s exists: the directory was prepared for a new cluster; to rejoin the existing cluster instead, move the directory aside and repair an empty one", seed)

@@ -30,10 +30,11 @@ const (
 // Replacement is the locked data directory of a stopped node whose cluster is being replaced. After an error or a crash, a new
 // Replacement completes the work.
 type Replacement struct {
-	Contents         // without a State if the directory has no readable data
-	Unreadable error // why its data cannot be read
-	Prepared   bool  // Contents is only a restored state, with which no cluster has begun
-	Rejoining  bool  // an earlier command has prepared it to join a cluster
+	Contents          // without a State if the directory has no readable data
+	Unreadable error  // why its data cannot be read
+	Prepared   bool   // Contents is only a restored state, with which no cluster has begun
+	Claimant   string // with Prepared: see claimantIn
+	Rejoining  bool   // an earlier command has prepared it to join a cluster
 
 	dir    string
 	unlock func() error
@@ -56,7 +57,9 @@ func BeginReplacement(dir string, logger hclog.Logger) (*Replacement, error) {
 	if errors.Is(r.Unreadable, fs.ErrPermission) {
 		return nil, errors.Join(r.Unreadable, unlock())
 	}
-	if !r.Prepared && durable.Exists(r.path(raftstore.BoltFile)) {
+	if r.Prepared {
+		r.Claimant = claimantIn(dir)
+	} else if durable.Exists(r.path(raftstore.BoltFile)) {
 		r.readPeers(dir)
 	}
 	return r, nil

@@ -129,6 +129,13 @@ func (c *Contents) readPeers(dir string) {
 	c.Cluster, c.ReplacedBy, c.Reverted = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy, peers.Abstains(c.LogEnd)
 }
 
+// claimantIn returns the node that has kept this one from starting a cluster, "" if the closed stable store names none.
+func claimantIn(dir string) string {
+	var peers trust.Record
+	_ = json.Unmarshal([]byte(raftstore.Peek(dir, raftstore.KeyPeers)), &peers)
+	return peers.Claimant
+}
+
 // replay applies the newest snapshot and the log after it, and sets LogEnd and Servers.
 func (c *Contents) replay(s *raftstore.Stores, machine *fsm.Machine) error {
 	snapshots, err := s.Snapshots.List()
