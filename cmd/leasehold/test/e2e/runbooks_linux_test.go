@@ -134,9 +134,23 @@ func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
 
 	o.powerOff(1, 2, 3)
 	o.follow("backups.md", "Restore on a new host")
-	o.runPrinted("leasehold init --join host5 --replace n1")
 	assert.Equal(t, lease, o.awaitLease(4))
-	assert.Equal(t, lease, o.awaitLease(5))
+	o.run("leasehold lock scheduler --kubeconfig admin.kubeconfig -n " + lease.Namespace + " -- true")
+	newer := o.awaitLease(4)
+	require.NotEqual(t, lease, newer)
+
+	// An old host returns, and is recovered by mistake.
+	o.powerOn(2)
+	onStopped := func(command string) {
+		o.run("ssh -t host2 'sudo systemctl stop leasehold && sudo leasehold " + command + " --config /etc/leasehold/serve.yaml && sudo systemctl start leasehold'")
+	}
+	onStopped("recover")
+	yielded := regexp.MustCompile("n4 at host4:7543 was also restored")
+	out, _ := o.await("leasehold status --kubeconfig admin.kubeconfig", yielded)
+	require.Regexp(t, yielded, out)
+	onStopped("repair --join host4:7543")
+	o.runPrinted("leasehold init --join host5 --replace n1")
+	o.assertServes(newer, 2, 4, 5)
 }
 
 func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
