@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"crypto/rand"
 	"os"
 	"testing"
 
@@ -101,10 +102,13 @@ func TestARestoredNodeAtANewAddressSuspendsNobodyButIsNotReplaced(t *testing.T) 
 	assert.NoError(t, v.nodes["b"].Barrier(patient(t)))
 }
 
-// openElsewhere starts a node at a new address, which it returns, and waits until it serves.
-func (v *village) openElsewhere(id string) string {
+// openElsewhere starts a node at a new address, which it returns, and waits until it serves. Its flags also move the others.
+func (v *village) openElsewhere(id string, others ...string) string {
 	v.t.Helper()
-	ports, addresses := v.ports(id)
+	ports, addresses := v.ports(append(others, id)...)
+	for _, other := range others {
+		require.NoError(v.t, ports[other].Close())
+	}
 	v.open(id, ports[id], addresses)
 	v.awaitReady(id)
 	return addresses[id]
@@ -117,11 +121,13 @@ func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
 	v.close("a", "b", "c")
 	emptied := v.images("c")
 	require.NoError(t, os.RemoveAll(emptied.dirs["c"]))
-	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.dirs["c"] = t.TempDir()
+	_, err := v.recovery("c", addresses).FromBackup(patient(t), state, manifest)
+	require.NoError(t, err)
 	v.reopen(addresses, "c")
 	v.put("c", "recovered")
 	v.close("c")
-	moved := v.openElsewhere("c")
+	moved := v.openElsewhere("c", "a", "b")
 
 	require.NoError(t, v.recoverFrom("a", addresses, false))
 	for id, host := range map[string]*village{"b": v, "c": emptied} {
@@ -137,7 +143,7 @@ func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
 
 	repair := v.recovery("a", addresses)
 	repair.Node.Join = []string{moved}
-	_, err := repair.Rejoin(patient(t), false)
+	_, err = repair.Rejoin(patient(t), false)
 	require.NoError(t, err)
 	v.reopen(addresses, "a")
 	assert.True(t, v.has("a", "recovered"))
@@ -160,26 +166,36 @@ func TestForceOverridesAClusterToWhichARecoveryHasYielded(t *testing.T) {
 	v.awaitNotReady("c", "was replaced")
 }
 
-func TestARunningDrillDoesNotBlockARecovery(t *testing.T) {
+func TestAForcedRecoveryOfAMovedDiskIsNotADrill(t *testing.T) {
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.lead("a")
 	v.close("c")
-	drill := v.images("c")
-	require.NoError(t, drill.recoverFrom("c", addresses, true))
-	drill.openElsewhere("c")
-	recoverProduction := func() {
-		v.close("a", "b")
+	newHost := v.images("c")
+	require.NoError(t, newHost.recoverFrom("c", addresses, true))
+	v.close("a", "b")
+	moved := newHost.openElsewhere("c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "c")
+	v.awaitNotReady("c", "c at "+moved)
+}
+
+func TestARunningDrillDoesNotBlockARecovery(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	for range 2 { // production has three members, and then one
+		v.close("a")
+		drill, clone := v.images("a"), v.images("a")
+		v.reopen(addresses, "a")
+		v.put("a", rand.Text())
+		require.NoError(t, drill.recoverFrom("a", addresses, true))
+		require.NoError(t, drill.recoverFrom("a", addresses, true), "repeated")
+		drill.openElsewhere("a")
+		clone.open("a", listenAt(t, "127.0.0.1:0"), nil)
+
+		v.close("a", "b", "c")
 		require.NoError(t, v.recoverFrom("a", addresses, false))
 		v.reopen(addresses, "a")
 		require.True(t, v.has("a", "held"))
 	}
-	recoverProduction()
-
-	v.close("a")
-	clone := v.images("a")
-	v.reopen(addresses, "a")
-	v.awaitReady("a")
-	clone.openElsewhere("a")
-	recoverProduction()
 }

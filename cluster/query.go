@@ -74,7 +74,7 @@ type query struct {
 	Committed lineage.Point `json:"committed,omitzero"`
 	Peer      string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects here
 	Directory string        `json:"directory,omitempty"` // and its incarnation
-	Led       bool          `json:"led,omitempty"`       // the sender has a leader, may serve and is no drill; not sent up to v0.4.0
+	Led       bool          `json:"led,omitempty"`       // the sender has a leader and may serve; not sent up to v0.4.0
 }
 
 func (q query) introduction() peerport.Introduction {

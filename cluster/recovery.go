@@ -79,20 +79,21 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	if state == nil && dir.State == nil {
 		return result, cmp.Or(dir.Unreadable, fmt.Errorf("%s contains no data: check that its volume is mounted, or use another survivor or a backup", r.Node.Dir))
 	}
-	others, err := surveyMembers(ctx, r.Node, dir.Contents)
+	earlier, place := originOf(dir.State), placeIn(dir.Contents, r.Node.ID)
+	others, err := surveyMembers(ctx, r.Node, dir.Contents, place, dir.Addresses[r.Node.ID], earlier.First, earlier.Original)
 	if err != nil {
 		return result, err
 	}
 	now, objection, notes := time.Now(), others.serving(), others.failures
 	o := origin{Prepared: now.UTC(), Others: others.addresses, Alone: true, Clock: r.RevisionBump == 0}
-	o.Blind, o.Place = dir.Prepared && originOf(dir.State).Blind, placeIn(dir.Contents, r.Node.ID)
+	o.Blind, o.Place = dir.Prepared && earlier.Blind, place
 	replaced, highest := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
 		highest = dir.State.Revision()
 	}
 	var identified bool // the ID of the state's cluster is known
 	if state == nil {
-		if earlier := originOf(dir.State); dir.Prepared {
+		if dir.Prepared {
 			dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
 			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared")
 		}
@@ -122,14 +123,16 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	for _, other := range others.responses {
 		if highest = max(highest, other.Revision); !o.stray(other.response, o.Place) { // a stray would never look for its successor
 			replaced = append(replaced, trust.Generation{Replaces: []string{other.Cluster}})
-			o.Opposed = o.Opposed || other.led()
 		}
 	}
 	if r.Force && dir.Claimant != "" {
 		notes = append(notes, "forced, although "+dir.Claimant+" kept this node from starting: stop that cluster's nodes, unless it is a drill")
 	}
-	overrides := objection != nil || o.Blind || dir.Claimant != "" || dir.Prepared && originOf(dir.State).Forced
+	overrides := objection != nil || o.Blind || dir.Claimant != "" || dir.Prepared && earlier.Forced
 	o.Replaces, o.Forced = trust.Ancestry(replaced...), r.Force && overrides
+	if o.Original = others.original(o.Replaces); o.Original != "" {
+		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+": at any other address, this node runs as a drill")
+	}
 
 	if result, err = r.plan(state, highest, manifest.Saved, now); err != nil {
 		return result, err

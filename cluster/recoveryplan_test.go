@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"time"
 
@@ -63,4 +65,15 @@ func TestTheFirstRevisionWithAWrongClockOrAnExplicitBump(t *testing.T) {
 		assert.Equal(t, c.want, result.Revision, name)
 		assert.Regexp(t, c.note, fmt.Sprint(result.Notes), name)
 	}
+}
+
+func TestAStoredDrillRemainsOneUntilItTakesItsOriginalsAddress(t *testing.T) {
+	stored, err := os.ReadFile("testdata/drill-origin.json")
+	require.NoError(t, err)
+	var o origin
+	require.NoError(t, json.Unmarshal(stored, &o))
+	assert.True(t, o.drill("clone3:7543", "clone1:7543"))
+	assert.False(t, o.drill("host3:7543"))
+	o.First = "host3:7543"
+	assert.False(t, o.drill("host4:7543"), "it has moved after taking that address")
 }

@@ -20,9 +20,10 @@ const surveyTimeout = 8 * time.Second
 
 // memberSurvey is what the other members tell a Recovery. The queries have no effect on them.
 type memberSurvey struct {
-	addresses []string // that were asked
+	addresses []string // of the other members
 	responses []surveyed
-	failures  []string // why the other addresses did not respond
+	failures  []string   // why the other addresses did not respond
+	sameID    []surveyed // responses with the stopped node's own ID
 }
 
 // surveyed is the response of one process.
@@ -33,8 +34,9 @@ type surveyed struct {
 	admits bool // and its cluster has no data directory on record for the stopped node
 }
 
-// surveyMembers asks at every address that a stopped node knows. The only error is that of ctx.
-func surveyMembers(ctx context.Context, d Directory, data datadir.Contents) (s memberSurvey, err error) {
+// surveyMembers asks at every address that a stopped node knows. At own, the addresses that the node itself may have had, it only looks
+// for its original. The only error is that of ctx.
+func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own ...string) (s memberSurvey, err error) {
 	places := slices.Clone(d.Join)
 	if len(data.Servers) <= 1 {
 		places = append(places, originOf(data.State).Others...)
@@ -55,12 +57,18 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents) (s m
 	defer cancel()
 	// Any cluster gives its verdict on a new directory.
 	question := query{Version: helloVersion, ID: d.ID, Incarnation: rand.Text(), purposeFlags: toGetVerdict.flags()}
-	answers, errs := make([]response, len(s.addresses)), make([]error, len(s.addresses))
+	all := nonEmpty(slices.Concat(s.addresses, own)...)
+	answers, errs := make([]response, len(all)), make([]error, len(all))
 	var queries sync.WaitGroup
-	for i, address := range s.addresses {
+	for i, address := range all {
 		queries.Go(func() { answers[i], errs[i] = question.send(asking, port.DialJoin, address) })
 	}
 	queries.Wait()
+	for i, address := range all {
+		if answers[i].ID == d.ID {
+			s.sameID = append(s.sameID, surveyed{response: answers[i], at: address})
+		}
+	}
 	for i, address := range s.addresses {
 		if answers[i].ID == "" {
 			s.failures = append(s.failures, fmt.Sprintf("%s did not respond: %v", address, errs[i]))
@@ -70,6 +78,16 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents) (s m
 		s.responses = append(s.responses, surveyed{answers[i], address, admits || errors.Is(errs[i], ErrWiped), admits})
 	}
 	return s, ctx.Err()
+}
+
+// original returns the address at which the stopped node's ID is serving in one of these clusters, "" if there is none.
+func (s memberSurvey) original(clusters []string) string {
+	for _, other := range s.sameID {
+		if other.led() && slices.Contains(clusters, other.Cluster) {
+			return other.at
+		}
+	}
+	return ""
 }
 
 // serving returns an error if a cluster still works at one of the addresses.

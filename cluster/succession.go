@@ -29,7 +29,7 @@ type origin struct {
 	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
 	Place    string   `json:"place,omitempty"`    // and the node's own, if its old data has both that and a cluster ID
 	First    string   `json:"first,omitempty"`    // the address at which it started the cluster; a clone has another
-	Opposed  bool     `json:"opposed,omitempty"`  // it was forced while the old cluster had a leader
+	Original string   `json:"original,omitempty"` // if its old data was a copy: where the Recovery found the original serving
 
 	// The rest is for the node that starts the cluster.
 	Alone    bool          `json:"alone,omitempty"`   // it ignores Config.Initial and Config.Join
@@ -97,9 +97,9 @@ func (o origin) standing(addresses ...string) trust.Standing {
 	return trust.Elsewhere
 }
 
-// drill reports whether the cluster began with a copy of a working cluster's node, and has never taken that node's address.
+// drill reports whether the cluster began with a copy of a serving node, and has not taken that node's address.
 func (o origin) drill(addresses ...string) bool {
-	return o.Opposed && o.Place != "" && o.First != o.Place && !slices.Contains(addresses, o.Place)
+	return o.Original != "" && o.First != o.Original && !slices.Contains(addresses, o.Original)
 }
 
 // stray reports whether, for a node at address, another one is a former member that has bootstrapped alone without its volume.
@@ -184,31 +184,28 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		return
 	}
 	members := slices.Collect(maps.Values(n.addresses.known()))
-	if n.addresses.placement.State() != placement.Settled && o.standing(members...) == trust.Elsewhere {
-		return // these may be production's addresses
+	if n.addresses.placement.State() == placement.Copy || o.drill(members...) {
+		return // these are production's addresses
 	}
-	question := n.newQuery(toProbe)
-	question.Led = question.Led && !o.drill(members...)
 	var probes sync.WaitGroup
-	if o.First != "" && !slices.Contains(members, o.First) {
-		probes.Go(func() {
-			for range p.askAll(ctx, []string{o.First}, question) { // only for noteProbe: the address may be a drill's by now
-			}
-		})
-	}
+	probes.Go(func() {
+		vacated := slices.DeleteFunc(nonEmpty(o.First, o.Place), func(address string) bool { return slices.Contains(members, address) })
+		for range p.askAll(ctx, vacated, n.newQuery(toProbe)) { // only for noteProbe: the address may be a drill's by now
+		}
+	})
 	for _, address := range o.Others {
 		if size != 1 && slices.Contains(members, address) {
 			continue
 		}
 		probes.Go(func() { // a silent host must not delay the others
+			question := n.newQuery(toProbe)
 			for _, found := range p.askAll(ctx, []string{address}, question) {
 				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)
 				}
 				if regrowing && found.ID != "" && n.peers.generation().Claims(found.generation(), o.standing(members...)) {
-					claim := question
-					claim.Peer, claim.Directory = found.ID, trust.Unidentified
-					p.locate(ctx, found.ID, found.Incarnation, []string{address}, claim)
+					question.Peer, question.Directory = found.ID, trust.Unidentified
+					p.locate(ctx, found.ID, found.Incarnation, []string{address}, question)
 				}
 			}
 		})
@@ -249,7 +246,10 @@ func (Simulation) RecoveredUnforced(survivor *Node) *fsm.State {
 func simulatedRecovery(survivor *Node, forced bool) *fsm.State {
 	others := nonEmpty(slices.Sorted(maps.Values(survivor.addresses.known()))...)
 	state := survivor.State()
-	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Prepared: time.Now(), Others: others, Alone: true, Clock: true}
-	o.Place, o.Forced, o.Opposed = survivor.config.Advertise, forced, forced
+	o := origin{Replaces: trust.Ancestry(survivor.peers.generation()), Prepared: time.Now(), Others: others, Alone: true, Clock: true, Forced: forced}
+	o.Place = survivor.config.Advertise
+	if forced {
+		o.Original = o.Place
+	}
 	return o.stamp(state, state.Revision())
 }
