@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"os"
 	"testing"
 
@@ -191,11 +192,46 @@ func TestARunningDrillDoesNotBlockARecovery(t *testing.T) {
 		require.NoError(t, drill.recoverFrom("a", addresses, true))
 		require.NoError(t, drill.recoverFrom("a", addresses, true), "repeated")
 		drill.openElsewhere("a")
-		clone.open("a", listenAt(t, "127.0.0.1:0"), nil)
+		ports, moved := clone.ports("a", "b", "c")
+		require.NoError(t, errors.Join(ports["b"].Close(), ports["c"].Close()))
+		clone.open("a", ports["a"], moved)
 
 		v.close("a", "b", "c")
 		require.NoError(t, v.recoverFrom("a", addresses, false))
 		v.reopen(addresses, "a")
 		require.True(t, v.has("a", "held"))
 	}
+}
+
+func TestDrillsOfAClusterThatHasNotRegrownDoNotBlockARecovery(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a", "b", "c")
+	v.dirs["a"] = t.TempDir()
+	_, err := v.recovery("a", addresses).FromBackup(patient(t), state, manifest)
+	require.NoError(t, err)
+	v.reopen(addresses, "a")
+	v.awaitReady("a")
+	v.close("a")
+	drill := v.images("a")
+	v.reopen(addresses, "a")
+	v.awaitReady("a")
+	for range 2 {
+		require.NoError(t, drill.recoverFrom("a", addresses, true))
+	}
+	drill.openElsewhere("a")
+
+	v.rejoin("b", addresses)
+	v.await("a", "b", "voter")
+	v.close("a", "b")
+	clones := v.images("a", "b")
+	ports, moved := clones.ports("a", "b")
+	for id, port := range ports {
+		clones.open(id, port, moved)
+	}
+	clones.awaitReady("a", "b")
+	require.NoError(t, v.recoverFrom("b", addresses, false))
+	v.reopen(addresses, "b")
+	assert.True(t, v.has("b", "held"))
 }

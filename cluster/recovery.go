@@ -131,7 +131,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	overrides := objection != nil || o.Blind || dir.Claimant != "" || dir.Prepared && earlier.Forced
 	o.Replaces, o.Forced = trust.Ancestry(replaced...), r.Force && overrides
 	if o.Original = others.original(o.Replaces); o.Original != "" {
-		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+": at any other address, this node runs as a drill")
+		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+": at an address that no member has had, this node runs as a drill")
 	}
 
 	if result, err = r.plan(state, highest, manifest.Saved, now); err != nil {

@@ -77,3 +77,21 @@ func TestAStoredDrillRemainsOneUntilItTakesItsOriginalsAddress(t *testing.T) {
 	o.First = "host3:7543"
 	assert.False(t, o.drill("host4:7543"), "it has moved after taking that address")
 }
+
+func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
+	led := []string{"a"}
+	for name, c := range map[string]struct {
+		found response
+		want  string
+	}{
+		"same cluster":   {response{Cluster: "old", Voters: led}, "host"},
+		"its successor":  {response{Cluster: "new", Replaces: []string{"old"}, Voters: led}, "host"},
+		"no leader":      {response{Cluster: "old"}, ""},
+		"replaced":       {response{Cluster: "old", Voters: led, ReplacedBy: "new"}, ""},
+		"without volume": {response{Cluster: "new", Voters: led}, ""},
+		"unidentified":   {response{Cluster: "new", Replaces: []string{"?"}, Voters: led}, ""},
+	} {
+		survey := memberSurvey{sameID: []surveyed{{response: c.found, at: "host"}}}
+		assert.Equal(t, c.want, survey.original([]string{"old", "?"}), name)
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
 // surveyTimeout leaves time for a DNS lookup, a handshake and stillMemberTimeout.
@@ -80,11 +81,13 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 	return s, ctx.Err()
 }
 
-// original returns the address at which the stopped node's ID is serving in one of these clusters, "" if there is none.
+// original returns the address at which the stopped node's ID is serving in one of these clusters or in a successor, or "".
 func (s memberSurvey) original(clusters []string) string {
 	for _, other := range s.sameID {
-		if other.led() && slices.Contains(clusters, other.Cluster) {
-			return other.at
+		for _, id := range trust.Ancestry(other.generation()) {
+			if other.led() && id != trust.Unidentified && slices.Contains(clusters, id) {
+				return other.at
+			}
 		}
 	}
 	return ""

@@ -184,8 +184,9 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		return
 	}
 	members := slices.Collect(maps.Values(n.addresses.known()))
-	if n.addresses.placement.State() == placement.Copy || o.drill(members...) {
-		return // these are production's addresses
+	// These may be production's addresses. Only a lone Relocated node has looked for its original.
+	if placed := n.addresses.placement.State(); placed == placement.Copy || placed == placement.Relocated && size != 1 || o.drill(members...) {
+		return
 	}
 	var probes sync.WaitGroup
 	probes.Go(func() {
