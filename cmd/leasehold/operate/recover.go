@@ -135,6 +135,7 @@ members with empty data directories, and give all the same --initial-cluster.`,
 type restoreFlags struct {
 	config, dir, id string
 	initial         map[string]string
+	former          []string
 	bump            uint64
 	force           bool
 }
@@ -144,6 +145,7 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags.StringVar(&f.dir, dir, "", "without --config: data directory to prepare, which must be new or empty")
 	flags.StringVar(&f.id, "id", "", "without --config: ID of this node, which must be the lowest in --initial-cluster")
 	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
+	setting.List(flags, &f.former, "former-members", "with --config: peer addresses (host:port) of old members that neither the file nor the data directory lists")
 	flags.Uint64Var(&f.bump, "revision-bump", 0, "begin at the data's revision plus this amount (default: begin at the Unix time in microseconds)")
 	flags.BoolVar(&f.force, "force", false, "with --config: continue even if other nodes have a leader or newer data, which is then lost")
 }
@@ -153,8 +155,17 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	if f.bump == 0 && cmd.Flags().Changed("revision-bump") {
 		return r, errors.New("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
 	}
+	for _, at := range f.former {
+		if !r.InPlace {
+			return r, errors.New("--former-members needs --config")
+		}
+		if err := admin.CheckAddress(at); err != nil {
+			return r, fmt.Errorf("--former-members: %w", err)
+		}
+	}
 	if r.InPlace {
 		r.Node, err = stoppedNode(cmd, f.config)
+		r.Node.Join = append(r.Node.Join, f.former...)
 		return r, err
 	}
 	if err := admin.CheckMembers(f.initial); err != nil {

@@ -133,22 +133,26 @@ func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
 	o.assertServes(lease, 1, 2, 3)
 
 	o.powerOff(1, 2, 3)
+	o.run("cp admin.kubeconfig former.kubeconfig")
 	o.follow("backups.md", "Restore on a new host")
 	assert.Equal(t, lease, o.awaitLease(4))
 	o.run("leasehold lock scheduler --kubeconfig admin.kubeconfig -n " + lease.Namespace + " -- true")
 	newer := o.awaitLease(4)
 	require.NotEqual(t, lease, newer)
 
-	// An old host returns, and is recovered by mistake.
-	o.powerOn(2)
-	onStopped := func(command string) {
-		o.run("ssh -t host2 'sudo systemctl stop leasehold && sudo leasehold " + command + " --config /etc/leasehold/serve.yaml && sudo systemctl start leasehold'")
+	onStopped := func(k int, command string) {
+		o.run(fmt.Sprintf("ssh -t host%d 'sudo systemctl stop leasehold && sudo leasehold %s --config /etc/leasehold/serve.yaml && "+
+			"sudo systemctl start leasehold'", k, command))
 	}
-	onStopped("recover")
 	yielded := regexp.MustCompile("n4 at host4:7543 was also restored")
-	out, _ := o.await("leasehold status --kubeconfig admin.kubeconfig", yielded)
-	require.Regexp(t, yielded, out)
-	onStopped("repair --join host4:7543")
+	for _, k := range []int{3, 2} { // an old host returns, and is recovered by mistake
+		o.powerOn(k)
+		onStopped(k, "recover")
+		out, _ := o.await("leasehold status --kubeconfig former.kubeconfig", yielded)
+		require.Regexp(t, yielded, out)
+		o.run(fmt.Sprintf("ssh -t host%d sudo systemctl stop leasehold", k))
+	}
+	onStopped(2, "repair --join host4:7543")
 	o.runPrinted("leasehold init --join host5 --replace n1")
 	o.assertServes(newer, 2, 4, 5)
 }
