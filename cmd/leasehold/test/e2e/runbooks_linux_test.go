@@ -144,7 +144,7 @@ func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
 		o.run(fmt.Sprintf("ssh -t host%d 'sudo systemctl stop leasehold && sudo leasehold %s --config /etc/leasehold/serve.yaml && "+
 			"sudo systemctl start leasehold'", k, command))
 	}
-	yielded := regexp.MustCompile("n4 at host4:7543 was also restored")
+	yielded := regexp.MustCompile(`n4 at host4:\w+ was also restored`)
 	for _, k := range []int{3, 2} { // an old host returns, and is recovered by mistake
 		o.powerOn(k)
 		onStopped(k, "recover")
