@@ -148,6 +148,17 @@ func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
 	require.NoError(t, err)
 	v.reopen(addresses, "a")
 	assert.True(t, v.has("a", "recovered"))
+
+	v.await("c", "a", "voter")
+	v.close("a", "c")
+	ports, together := v.ports("a", "c")
+	for id, port := range ports {
+		v.open(id, port, together)
+	}
+	v.awaitReady("a", "c")
+	require.NoError(t, v.recoverFrom("b", addresses, false))
+	v.reopen(addresses, "b")
+	v.awaitNotReady("b", "was also restored")
 }
 
 func TestForceOverridesAClusterToWhichARecoveryHasYielded(t *testing.T) {
@@ -226,11 +237,14 @@ func TestDrillsOfAClusterThatHasNotRegrownDoNotBlockARecovery(t *testing.T) {
 	v.await("a", "b", "voter")
 	v.close("a", "b")
 	clones := v.images("a", "b")
+	v.reopen(addresses, "a", "b")
+	v.awaitReady("a", "b")
 	ports, moved := clones.ports("a", "b")
 	for id, port := range ports {
 		clones.open(id, port, moved)
 	}
 	clones.awaitReady("a", "b")
+	v.close("a", "b")
 	require.NoError(t, v.recoverFrom("b", addresses, false))
 	v.reopen(addresses, "b")
 	assert.True(t, v.has("b", "held"))

@@ -184,9 +184,8 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		return
 	}
 	members := slices.Collect(maps.Values(n.addresses.known()))
-	// These may be production's addresses. Only a lone Relocated node has looked for its original.
-	if placed := n.addresses.placement.State(); placed == placement.Copy || placed == placement.Relocated && size != 1 || o.drill(members...) {
-		return
+	if n.addresses.placement.State() == placement.Copy || o.drill(members...) {
+		return // these are production's addresses
 	}
 	var probes sync.WaitGroup
 	probes.Go(func() {

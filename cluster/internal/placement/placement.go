@@ -61,11 +61,7 @@ type Decision struct {
 func (s Start) Former() string { return cmp.Or(s.Last.Advertise, s.Stored[s.ID]) }
 
 // NeedsProbe reports whether Decide must know if this data directory is still running at Former.
-func (s Start) NeedsProbe() bool {
-	inherited, changed := s.compareFlags()
-	alone := len(s.Stored) == 1 // then the other entries in the flags are not members
-	return s.moved() && s.Last.State() != Copy && (alone || len(changed) == 0 || len(inherited) > 0 || len(s.omitted()) > 0)
-}
+func (s Start) NeedsProbe() bool { return s.moved() && s.Last.State() != Copy }
 
 // Decide compares this start with the last one. A node with a new address forgets the former addresses if its flags move another member
 // too, or if it is a copy. The start must fail if a node that may not be a copy would forget a member's only address.

@@ -34,13 +34,14 @@ func TestWhatAStartAtAnAddressMeans(t *testing.T) {
 		"two move":                          {last, "a2", "a2 b2 c1", true, false, Relocated, "a1"},
 		"two move, the third flag is stale": {Record{Advertise: "a1", Given: at("a1 b1 c0")}, "a2", "a2 b2 c0", true, false, Relocated, "a1 c1"},
 		"two are copied without the third":  {last, "a2", "a2 b2", true, true, Copy, "a1"},
-		"all move":                          {last, "a2", "a2 b2 c2", false, false, Relocated, "a1"},
+		"all move":                          {last, "a2", "a2 b2 c2", true, false, Relocated, "a1"},
+		"all are copied":                    {last, "a2", "a2 b2 c2", true, true, Copy, "a1"},
 		"one is copied":                     {last, "a2", first, true, true, Copy, "a1"},
 		"two are copied":                    {last, "a2", "a2 b2 c1", true, true, Copy, "a1"},
 		"a copy moves on":                   {copied, "a3", first, false, false, Copy, "a2"},
 		"a copy takes the original's place": {copied, "a1", first, false, false, Relocated, first},
 		"no record, flags not rewritten":    {Record{}, "a2", "a1 b2 c2", true, false, Settled, first},
-		"no record, flags rewritten":        {Record{}, "a2", "a2 b2 c2", false, false, Relocated, "a1"},
+		"no record, flags rewritten":        {Record{}, "a2", "a2 b2 c2", true, false, Relocated, "a1"},
 	} {
 		start := Start{ID: "a", Advertise: c.advertise, HasData: true, Given: at(c.given), Stored: at(first), Last: c.last}
 		assert.Equal(t, c.probes, start.NeedsProbe(), name)
