@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
-	"github.com/leasehold/leasehold/cluster/internal/placement"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -184,7 +183,7 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		return
 	}
 	members := slices.Collect(maps.Values(n.addresses.known()))
-	if n.addresses.placement.State() == placement.Copy || o.drill(members...) {
+	if n.addresses.placement.Cloned() || o.drill(members...) {
 		return // these are production's addresses
 	}
 	var probes sync.WaitGroup

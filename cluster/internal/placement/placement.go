@@ -28,7 +28,11 @@ type Record struct {
 	Relocated bool              `json:"relocated,omitempty"` // also set for a Copy
 	Original  string            `json:"original,omitempty"`  // where the original of a Copy was running
 	Ignored   map[string]string `json:"ignored,omitempty"`   // flags that a Copy has inherited
+	Source    string            `json:"source,omitempty"`    // like Original, for a Relocated node whose flags gave every member a new address
 }
+
+// Cloned reports whether the node has found its original running, and has not taken its address.
+func (r Record) Cloned() bool { return r.Original != "" || r.Source != "" }
 
 // State returns the node's state.
 func (r Record) State() State {
@@ -83,8 +87,13 @@ func (s Start) Decide(originalRuns bool) (Decision, error) {
 		return d, nil
 	case s.Advertise == s.Last.Original: // it takes the original's place
 		d.Record.Original, d.Record.Ignored = "", nil
+	case originalRuns && len(changed) > 0 && len(inherited) == 0 && len(s.omitted()) == 0: // the flags isolate it
+		d.Record.Source = s.Former()
 	case originalRuns:
 		d.Record.Original, d.Record.Ignored = s.Former(), inherited
+	}
+	if s.Advertise == d.Record.Source {
+		d.Record.Source = ""
 	}
 	copied := d.Record.State() == Copy
 	if len(changed) == 0 && !copied {

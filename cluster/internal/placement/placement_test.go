@@ -1,10 +1,13 @@
 package placement
 
 import (
+	"encoding/json"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // at maps each address, such as a1, to the member that its first letter names.
@@ -35,7 +38,7 @@ func TestWhatAStartAtAnAddressMeans(t *testing.T) {
 		"two move, the third flag is stale": {Record{Advertise: "a1", Given: at("a1 b1 c0")}, "a2", "a2 b2 c0", true, false, Relocated, "a1 c1"},
 		"two are copied without the third":  {last, "a2", "a2 b2", true, true, Copy, "a1"},
 		"all move":                          {last, "a2", "a2 b2 c2", true, false, Relocated, "a1"},
-		"all are copied":                    {last, "a2", "a2 b2 c2", true, true, Copy, "a1"},
+		"all are copied":                    {last, "a2", "a2 b2 c2", true, true, Relocated, "a1"},
 		"one is copied":                     {last, "a2", first, true, true, Copy, "a1"},
 		"two are copied":                    {last, "a2", "a2 b2 c1", true, true, Copy, "a1"},
 		"a copy moves on":                   {copied, "a3", first, false, false, Copy, "a2"},
@@ -63,4 +66,24 @@ func TestNodesThatMoveTogetherMustListEveryMember(t *testing.T) {
 	start := Start{ID: "a", Advertise: "a2", HasData: true, Given: at("a2 b2 c1"), Stored: at("a1 b1 d1 e1"), Last: Record{Advertise: "a1", Given: at("a1 b1 c1")}}
 	_, err := start.Decide(false)
 	assert.ErrorContains(t, err, "add d=d1,e=e1,")
+}
+
+func TestAMemberOfAClonedClusterMovesLikeAnyOther(t *testing.T) {
+	start := Start{ID: "a", Advertise: "a2", HasData: true, Given: at("a2 b2 c2"), Stored: at("a1 b1 c1")}
+	cloned, err := start.Decide(true)
+	require.NoError(t, err)
+	stored, err := os.ReadFile("testdata/cloned.json")
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(stored, &start.Last))
+	require.Equal(t, start.Last, cloned.Record)
+
+	start.Stored = at("a2 b3 c2")
+	for address, stillCloned := range map[string]bool{"a3": true, "a1": false} {
+		start.Advertise = address
+		assert.True(t, start.NeedsProbe(), address)
+		d, err := start.Decide(false)
+		require.NoError(t, err)
+		assert.Equal(t, start.Stored, d.Stored, address)
+		assert.Equal(t, stillCloned, d.Record.Cloned(), address)
+	}
 }
