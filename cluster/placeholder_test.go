@@ -46,6 +46,13 @@ func (d *timedDisk) GetLog(index uint64, entry *raft.Log) error {
 }
 
 func TestACompactionDuringReplicationLosesNoWrite(t *testing.T) {
+	for attempt := 1; !compactDuringReplication(t); attempt++ {
+		require.Less(t, attempt, 5, "no compaction has overlapped the replication")
+	}
+}
+
+// compactDuringReplication always checks the writes. The two do not overlap if the replicator has read its entries before the snapshot.
+func compactDuringReplication(t *testing.T) (overlapped bool) {
 	synctest.Test(t, func(t *testing.T) {
 		var disks []*timedDisk
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
@@ -80,6 +87,9 @@ func TestACompactionDuringReplicationLosesNoWrite(t *testing.T) {
 		write(300, 1)
 		c.Heal()
 		require.NoError(t, c.Node(away).Barrier(patient(t)))
+		if overlapped = disks[leader-1].reached.Swap(true); !overlapped {
+			close(disks[leader-1].finish)
+		}
 		var lost []string
 		for _, name := range acknowledged {
 			if stored(c.Node(away), name) == "" {
@@ -89,6 +99,7 @@ func TestACompactionDuringReplicationLosesNoWrite(t *testing.T) {
 		assert.Empty(t, lost, "acknowledged writes that a linearizable read lacks")
 		assert.Equal(t, c.Node(leader).State().Revision(), c.Node(away).State().Revision())
 	})
+	return overlapped
 }
 
 // withPlaceholder returns entries with a no-op in place of the write of "first holder", as a leader of v0.2.0 could send them.
