@@ -249,3 +249,29 @@ func TestDrillsOfAClusterThatHasNotRegrownDoNotBlockARecovery(t *testing.T) {
 	v.reopen(addresses, "b")
 	assert.True(t, v.has("b", "held"))
 }
+
+func TestARecoveryMakesAClonedMemberProduction(t *testing.T) {
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	clones := v.images("a", "b", "c")
+	v.reopen(addresses, "a", "b", "c")
+	ports, moved := clones.ports("a", "b", "c")
+	for id, port := range ports {
+		clones.open(id, port, moved)
+	}
+	clones.put("c", "cloned")
+	clones.close("a", "b", "c")
+	v.close("a", "b", "c")
+
+	promotion := clones.recovery("c", moved)
+	promotion.Node.Join = []string{addresses["a"], addresses["b"], addresses["c"]} // as with --former-members
+	_, err := promotion.FromData(patient(t), "", backup.Manifest{})
+	require.NoError(t, err)
+	clones.reopen(moved, "c")
+	clones.awaitReady("c")
+	require.NoError(t, v.recoverFrom("a", addresses, false))
+	v.reopen(addresses, "a")
+	v.awaitNotReady("a", "c at "+moved["c"])
+	assert.True(t, clones.has("c", "cloned"))
+}
