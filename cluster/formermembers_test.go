@@ -152,6 +152,7 @@ func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
 	v.await("c", "a", "voter")
 	v.close("a", "c")
 	ports, together := v.ports("a", "c")
+	together["b"] = addresses["b"] // a has just joined, and may still have stored this entry of its flags
 	for id, port := range ports {
 		v.open(id, port, together)
 	}
