@@ -53,7 +53,8 @@ type backend struct {
 // backends is the set of nodes and the choice among them.
 type backends struct {
 	config Config
-	all    []*backend
+	list   atomic.Pointer[[]*backend] // written by set
+	idle   atomic.Bool                // health checks are stopped for lack of clients; written by checker
 
 	mu      sync.Mutex    // guards what follows; taken before a backend's
 	next    int           // where the search for the least used node begins
@@ -62,18 +63,49 @@ type backends struct {
 
 func newBackends(config Config) *backends {
 	s := &backends{config: config, changed: make(chan struct{})}
-	for i, address := range config.Backends {
-		if slices.Contains(config.Backends[:i], address) {
+	s.list.Store(new([]*backend))
+	s.set(config.Backends)
+	return s
+}
+
+// all returns the nodes. The caller must not change the slice.
+func (s *backends) all() []*backend { return *s.list.Load() }
+
+// set replaces the list of nodes, and keeps the backends whose addresses stay.
+func (s *backends) set(addresses []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var next []*backend
+	for i, address := range addresses {
+		if slices.Contains(addresses[:i], address) {
 			continue // named twice
 		}
-		b := &backend{address: address, forward: config.forwardAddress(i), open: map[*client]bool{}}
-		b.dialer = &dial.Dialer{Timeout: config.Timeout, Lookup: config.lookup}
+		if known := slices.IndexFunc(s.all(), func(b *backend) bool { return b.address == address }); known >= 0 {
+			next = append(next, s.all()[known])
+			continue
+		}
+		b := &backend{address: address, forward: s.config.forwardAddress(i, address), open: map[*client]bool{}}
+		b.dialer = &dial.Dialer{Timeout: s.config.Timeout, Lookup: s.config.lookup}
 		b.client = &http.Client{Transport: &http.Transport{MaxIdleConns: 1, DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return b.dialTLS(ctx, config.TLS(), config.Timeout)
+			return b.dialTLS(ctx, s.config.tlsFor(address), s.config.Timeout)
 		}}}
-		s.all = append(s.all, b)
+		next = append(next, b)
 	}
-	return s
+	s.list.Store(&next)
+}
+
+// forget discards the condition of a node that is no longer checked. It closes the node's connections, which nothing would protect.
+func (s *backends) forget(b *backend) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b.asked.Store(nil)
+	b.mu.Lock()
+	b.condition, b.why = dead, ""
+	if len(b.open) > 0 {
+		s.drainAfter(b, 0)
+	}
+	b.mu.Unlock()
+	s.planCuts(b)
 }
 
 // pick returns the ready node with the fewest connections, in turn among equals; or nil and a channel that is closed
@@ -84,8 +116,9 @@ func (s *backends) pick() (*backend, <-chan struct{}) {
 	defer s.mu.Unlock()
 	var best *backend
 	least := 0
-	for i := range s.all {
-		b := s.all[(s.next+i)%len(s.all)]
+	all := s.all()
+	for i := range all {
+		b := all[(s.next+i)%len(all)]
 		b.mu.Lock()
 		load := len(b.open)
 		if time.Since(b.success) > s.config.Interval+s.config.Timeout/4 {
@@ -139,8 +172,8 @@ func (s *backends) report(b *backend, found condition, why string) {
 // planCuts starts and stops the drain timers after the condition of one node has changed. None runs while no node is ready, as during
 // a long election: the clients have nowhere to go. The caller holds s.mu.
 func (s *backends) planCuts(changed *backend) {
-	anyReady := slices.ContainsFunc(s.all, func(b *backend) bool { return b.condition == ready })
-	for _, b := range s.all {
+	anyReady := slices.ContainsFunc(s.all(), func(b *backend) bool { return b.condition == ready })
+	for _, b := range s.all() {
 		b.mu.Lock()
 		if b.drain != nil && (b == changed || !anyReady) {
 			b.cancelDrain()

@@ -15,7 +15,7 @@ import (
 // twoBackends returns two ready nodes that nothing checks, and whether the one connection to the first has been cut.
 func twoBackends(t *testing.T, electionTimeout time.Duration) (s *backends, a, b *backend, cut *atomic.Bool) {
 	s = newBackends(Config{Backends: []string{"a:1", "b:1"}, ElectionTimeout: electionTimeout}.withDefaults())
-	a, b, cut = s.all[0], s.all[1], new(atomic.Bool)
+	a, b, cut = s.all()[0], s.all()[1], new(atomic.Bool)
 	s.report(a, ready, "")
 	s.report(b, ready, "")
 	require.True(t, a.hold(&client{accepted: time.Now(), cut: func() { cut.Store(true) }}))

@@ -20,8 +20,9 @@ const shutdownCheck = "[-]shutdown failed"
 // watch checks a node's health until ctx ends.
 func (s *backends) watch(ctx context.Context, b *backend) {
 	defer b.client.CloseIdleConnections()
-	silent := false                            // the last reported check has timed out
-	host, _, _ := net.SplitHostPort(b.address) // validate has checked it
+	silent := false                               // the last reported check has timed out
+	host, _, _ := net.SplitHostPort(b.address)    // validate has checked it
+	b.dialer.Renew(ctx, host, s.config.Timeout/2) // the node may have moved while the proxy was idle
 	b.dialer.Resolve(ctx, host)
 	for ctx.Err() == nil {
 		found, why := b.ask(ctx, s.config.Timeout)

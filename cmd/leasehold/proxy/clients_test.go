@@ -114,7 +114,7 @@ func (f from) Close() error         { return nil }
 func TestAWaitingConnectionOfTheLargestSourceDoesNotKeepOthersOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		config := Config{MaxConnections: 2, Patience: time.Hour}.withDefaults() // without backends nothing is dialled
-		p := &Proxy{config: config, backends: newBackends(config), clients: newClients(config)}
+		p := newProxy(config)
 		r := &room{t: t, clients: p.clients}
 		first, second := r.enter("10.0.0.1", "busy"), r.enter("10.0.0.1", "busy")
 		listener := make(backlog, 2)

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -25,10 +26,12 @@ func Command() *cobra.Command {
 		listen, caFile   string
 		level, format    string
 		observe          string
+		nodes            nodeFile
+		idleChecks       bool
 		untilStdinCloses bool
 	)
 	command := &cobra.Command{
-		Use:   "proxy --ca-file FILE --backends HOST:PORT,...",
+		Use:   "proxy (--kubeconfig FILE | --ca-file FILE --backends HOST:PORT,...)",
 		Short: "Run a load balancer in front of the nodes",
 		Long: `Run a TCP load balancer in front of the nodes of a cluster.
 
@@ -41,8 +44,7 @@ TLS is passed through, so the nodes' certificates must include the name or addre
 The load balancer is configured only by flags. It does not read the LEASEHOLD_* environment variables or the configuration file of
 "leasehold serve".`,
 		Example: `  # Serve the clients on this host, at 127.0.0.1:7493
-  leasehold proxy --ca-file pki/ca.crt \
-    --backends host1:7443,host2:7443,host3:7443
+  leasehold proxy --kubeconfig scheduler.kubeconfig
 
   # Serve clients on other hosts too
   leasehold proxy --listen :7493 --ca-file pki/ca.crt \
@@ -64,12 +66,11 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 					return err
 				}
 			}
-			if caFile == "" {
-				return errors.New("--ca-file: is required; specify the CA certificate of the nodes, such as pki/ca.crt")
+			if err := chooseBackends(&config, &nodes, caFile); err != nil {
+				return err
 			}
-			var err error
-			if config.TLS, err = trustIn(caFile); err != nil {
-				return fmt.Errorf("--ca-file: %w", err)
+			if !idleChecks {
+				config.idleAfter = idleAfter
 			}
 			most, err := process.MaxConnections(process.CarriedFiles)
 			if err != nil {
@@ -94,7 +95,11 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 			if untilStdinCloses {
 				ctx = process.UntilClosed(ctx, os.Stdin)
 			}
-			defer process.Background(ctx, process.OnHangup(hangup, func() { logAuthorities(caFile, logger) }))()
+			reload := process.OnHangup(hangup, func() { logAuthorities(caFile, logger) })
+			if nodes.path != "" {
+				reload = func(ctx context.Context) { nodes.follow(ctx, balancer, hangup) }
+			}
+			defer process.StopWithin(process.Background(ctx, reload), process.ReadGrace, "reload", logger)()
 			logger.Info("load balancer started", "listen", listener.Addr().String(), "backends", config.Backends, "max_connections", config.MaxConnections)
 			defer process.NotifySystemd(ctx, balancer.backends.progress, logger)()
 			return balancer.Run(ctx, listener)
@@ -102,9 +107,12 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	}
 	flags := command.Flags()
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
-	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required)")
+	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig whose node-* contexts provide the backends and their CA; reloaded when it changes; its credentials are not used")
+	flags.StringVar(&nodes.context, "context", "", "context in --kubeconfig that selects the cluster (default the current context)")
+	flags.BoolVar(&idleChecks, "idle-checks", true, "check the nodes even without clients; if false, health checks stop about 10s after the last client, and resume with the next")
+	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
 	setting.List(flags, &config.ForwardPorts, "forward-port", "node port to forward connections to, such as the etcd port: one for all backends, or one for each; health checks still use --backends (default the ports of --backends)")
-	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required)")
+	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")
 	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections, lowered to fit the open file limit; at the limit, a new connection replaces an idle one or waits")
 	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the load balancer derives its timeouts")
 	flags.DurationVar(&config.Interval, "interval", 0, "interval between health checks of a node (default half of --election-timeout)")
@@ -114,6 +122,29 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	flags.StringVar(&format, "log-format", "text", "log format: text or json")
 	process.AddStdinFlag(flags, &untilStdinCloses)
 	return command
+}
+
+// chooseBackends completes config from --kubeconfig or --ca-file.
+func chooseBackends(config *Config, nodes *nodeFile, caFile string) (err error) {
+	switch {
+	case nodes.path == "" && nodes.context != "":
+		return errors.New("--context: requires --kubeconfig")
+	case nodes.path == "" && caFile == "":
+		return errors.New("--ca-file: is required; specify the CA certificate of the nodes, such as pki/ca.crt, or use --kubeconfig")
+	case nodes.path == "":
+		if config.TLS, err = trustIn(caFile); err != nil {
+			return fmt.Errorf("--ca-file: %w", err)
+		}
+		return nil
+	case caFile != "" || len(config.Backends) > 0:
+		return errors.New("--kubeconfig: cannot be combined with --backends or --ca-file")
+	case len(config.ForwardPorts) > 1:
+		return errors.New("--forward-port: specify one port with --kubeconfig, because the list of backends can change")
+	}
+	if err := nodes.configure(config); err != nil {
+		return fmt.Errorf("--kubeconfig: %w", err)
+	}
+	return nil
 }
 
 // trustIn returns a function that returns the TLS configuration for a connection to a node. It reads the authorities from file each

@@ -46,7 +46,9 @@ type Config struct {
 	// Logger gets each backend's first condition, each change, and reminders while a backend is not ready. Default: none.
 	Logger hclog.Logger
 
-	lookup func(ctx context.Context, host string) ([]net.IPAddr, error) // replaces DNS in tests
+	idleAfter time.Duration                                                // health checks stop this long after the last client; zero means never
+	tlsOf     func(address string) *tls.Config                             // replaces TLS
+	lookup    func(ctx context.Context, host string) ([]net.IPAddr, error) // replaces DNS in tests
 }
 
 func (c Config) validate() error {
@@ -98,11 +100,18 @@ func (c Config) withDefaults() Config {
 
 func (c Config) timing() cluster.Timing { return cluster.TimingOf(c.ElectionTimeout) }
 
-// forwardAddress returns where the connections for Backends[i] go.
-func (c Config) forwardAddress(i int) string {
-	if len(c.ForwardPorts) == 0 {
-		return c.Backends[i]
+func (c Config) tlsFor(address string) *tls.Config {
+	if c.tlsOf != nil {
+		return c.tlsOf(address)
 	}
-	host, _, _ := net.SplitHostPort(c.Backends[i]) // validate has checked it
+	return c.TLS()
+}
+
+// forwardAddress returns where the connections go for the backend with that index and address.
+func (c Config) forwardAddress(i int, address string) string {
+	if len(c.ForwardPorts) == 0 {
+		return address
+	}
+	host, _, _ := net.SplitHostPort(address) // validate has checked it
 	return net.JoinHostPort(host, c.ForwardPorts[i%len(c.ForwardPorts)])
 }

@@ -33,7 +33,7 @@ func explain(err error) (condition, string) {
 	case errors.As(err, &otherName):
 		return untrusted, fmt.Sprintf("its certificate is valid for %s, not for %s", namesOf(otherName.Certificate), otherName.Host)
 	case errors.As(err, &otherAuthority):
-		return untrusted, "its certificate is not signed by a CA in --ca-file"
+		return untrusted, "its certificate is not signed by a CA in --ca-file or --kubeconfig"
 	case errors.As(err, &unusable) && unusable.Reason == x509.Expired:
 		return untrusted, fmt.Sprintf("its certificate has expired or is not yet valid (valid from %s to %s)",
 			unusable.Cert.NotBefore.UTC().Format(time.RFC3339), unusable.Cert.NotAfter.UTC().Format(time.RFC3339))

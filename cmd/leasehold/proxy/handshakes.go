@@ -37,7 +37,7 @@ func (h *handshakes) failing() bool { return h.failedInARow >= failedHandshakes 
 
 // handshaking returns how many handshakes are in progress.
 func (s *backends) handshaking() (n int) {
-	for _, b := range s.all {
+	for _, b := range s.all() {
 		n += int(b.inProgress.Load())
 	}
 	return n

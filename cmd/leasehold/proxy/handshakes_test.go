@@ -42,7 +42,7 @@ func TestABackendWhoseHandshakesFailBlocksNoClient(t *testing.T) {
 					} else {
 						response.Body.Close()
 					}
-					require.Eventually(t, func() bool { return failed(p.backends.all[0]) == failures }, patience, time.Millisecond)
+					require.Eventually(t, func() bool { return failed(p.backends.all()[0]) == failures }, patience, time.Millisecond)
 				}
 				assert.LessOrEqual(t, failures, failedHandshakes+40/trialEvery)
 				assert.Greater(t, failures, failedHandshakes, "a repair would go unnoticed")

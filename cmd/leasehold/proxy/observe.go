@@ -1,9 +1,11 @@
 package proxy
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -41,7 +43,7 @@ func (p *Proxy) Describe(descs chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (p *Proxy) Collect(metrics chan<- prometheus.Metric) {
-	for _, b := range p.backends.all {
+	for _, b := range p.backends.all() {
 		b.mu.Lock()
 		up, success, open, taken, failed := 0.0, 0.0, len(b.open), b.taken, b.failed
 		if b.condition == ready {
@@ -51,8 +53,10 @@ func (p *Proxy) Collect(metrics chan<- prometheus.Metric) {
 			success = float64(b.success.UnixMilli()) / 1000
 		}
 		b.mu.Unlock()
-		metrics <- prometheus.MustNewConstMetric(upMetric, prometheus.GaugeValue, up, b.address)
-		metrics <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, success, b.address)
+		if !p.backends.idle.Load() { // an idle proxy does not know, and a 0 would raise an alert
+			metrics <- prometheus.MustNewConstMetric(upMetric, prometheus.GaugeValue, up, b.address)
+			metrics <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, success, b.address)
+		}
 		metrics <- prometheus.MustNewConstMetric(openMetric, prometheus.GaugeValue, float64(open), b.address)
 		metrics <- prometheus.MustNewConstMetric(takenMetric, prometheus.CounterValue, float64(taken), b.address)
 		metrics <- prometheus.MustNewConstMetric(handshakesMetric, prometheus.CounterValue, float64(failed), b.address)
@@ -71,8 +75,12 @@ func (p *Proxy) Handler(registry *prometheus.Registry) (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if away := p.backends.away(); len(away) == len(p.backends.all) {
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		defer p.checker.use()()
+		if p.config.idleAfter > 0 {
+			p.backends.awaitReady(r.Context())
+		}
+		if away := p.backends.away(); len(away) == len(p.backends.all()) {
 			http.Error(w, "no backend is ready\n"+strings.Join(away, "\n"), http.StatusServiceUnavailable)
 			return
 		}
@@ -82,9 +90,20 @@ func (p *Proxy) Handler(registry *prometheus.Registry) (http.Handler, error) {
 	return mux, nil
 }
 
+// awaitReady gives health checks that may have just resumed the time to find a ready node.
+func (s *backends) awaitReady(ctx context.Context) {
+	if b, changed := s.pick(); b == nil {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case <-time.After(s.config.Timeout):
+		}
+	}
+}
+
 // away returns a line for each node that is not ready.
 func (s *backends) away() (lines []string) {
-	for _, b := range s.all {
+	for _, b := range s.all() {
 		b.mu.Lock()
 		if b.condition != ready {
 			lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s is %s: %s", b.address, b.condition, printable.Line(b.why))))

@@ -113,6 +113,6 @@ func TestHealthAndMetricsTellWhichBackendsAreUp(t *testing.T) {
 
 func TestReadyzEscapesWhatABackendResponded(t *testing.T) {
 	s := newBackends(Config{Backends: []string{"a:1"}}.withDefaults())
-	s.report(s.all[0], unready, "500: \x1b[2J\u009b\nb:1 is ready")
+	s.report(s.all()[0], unready, "500: \x1b[2J\u009b\nb:1 is ready")
 	assert.Equal(t, []string{`a:1 is not ready: 500: \x1b[2J\u009b\nb:1 is ready`}, s.away())
 }

@@ -13,10 +13,13 @@ const checkSlack = 5 * time.Second
 func (s *backends) progress() (status string, stuck error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, b := range s.all {
+	if s.idle.Load() {
+		return "idle", nil
+	}
+	for _, b := range s.all() {
 		if asked := b.asked.Load(); asked != nil && time.Since(*asked) > s.config.Timeout+s.config.Interval+checkSlack {
 			return "", fmt.Errorf("%s has not been checked for %s", b.address, time.Since(*asked).Round(time.Second))
 		}
 	}
-	return fmt.Sprintf("%d of %d nodes ready", len(s.all)-len(s.away()), len(s.all)), nil
+	return fmt.Sprintf("%d of %d nodes ready", len(s.all())-len(s.away()), len(s.all())), nil
 }

@@ -16,7 +16,7 @@ func TestABalancerIsStuckOnlyIfItsHealthChecksStop(t *testing.T) {
 		unknown := func(context.Context, string) ([]net.IPAddr, error) { return nil, &net.DNSError{Err: "no such host"} }
 		s := newBackends(Config{Backends: []string{"no host:1"}, lookup: unknown}.withDefaults())
 		ctx, stop := context.WithCancel(t.Context())
-		go s.watch(ctx, s.all[0])
+		go s.watch(ctx, s.all()[0])
 		time.Sleep(time.Minute)
 		status, err := s.progress()
 		assert.NoError(t, err)

@@ -22,6 +22,7 @@ const dialEvery = time.Millisecond / 2
 type Proxy struct {
 	config   Config
 	backends *backends
+	checker  *checker
 	clients  *clients
 	failed   atomic.Int64 // client connections for which no node was ready
 	unserved atomic.Int64 // client connections that wait for a ready node
@@ -32,8 +33,12 @@ func New(config Config) (*Proxy, error) {
 	if err := config.validate(); err != nil {
 		return nil, err
 	}
-	config = config.withDefaults()
-	return &Proxy{config: config, backends: newBackends(config), clients: newClients(config)}, nil
+	return newProxy(config.withDefaults()), nil
+}
+
+func newProxy(config Config) *Proxy {
+	s := newBackends(config)
+	return &Proxy{config: config, backends: s, checker: &checker{backends: s, stops: map[*backend]func(){}}, clients: newClients(config)}
 }
 
 // Run balances the connections that listener accepts, until ctx ends. Then it cuts the open connections and returns nil.
@@ -42,9 +47,7 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer stop()
-	for _, b := range p.backends.all {
-		tasks.Go(func() { p.backends.watch(ctx, b) })
-	}
+	tasks.Go(func() { p.checker.run(ctx) })
 	tasks.Go(func() {
 		<-ctx.Done()
 		listener.Close()
@@ -91,6 +94,7 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 
 // carry connects one client to a node, and moves bytes until either side or ctx ends.
 func (p *Proxy) carry(ctx context.Context, c *client) {
+	defer p.checker.use()()
 	b, node := p.connect(ctx, c)
 	if node == nil {
 		if ctx.Err() == nil {
@@ -155,7 +159,7 @@ func (o observed) Read(buffer []byte) (int, error) {
 func (p *Proxy) connect(ctx context.Context, c *client) (*backend, net.Conn) {
 	for round := 1; ; round++ {
 		b, node := p.tryBackends(ctx, c)
-		if node != nil || round == 3 || !slices.ContainsFunc(p.backends.all, func(b *backend) bool { return b.is(electing) }) {
+		if node != nil || round == 3 || !slices.ContainsFunc(p.backends.all(), func(b *backend) bool { return b.is(electing) }) {
 			return b, node
 		}
 	}

@@ -28,13 +28,14 @@ const patience = 30 * time.Second
 type node struct {
 	*httptest.Server
 	ready atomic.Bool
+	open  atomic.Int32 // connections
 }
 
 func startNode(t *testing.T, name string) *node {
 	t.Helper()
 	n := &node{}
 	n.ready.Store(true)
-	n.Server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" {
 			if !n.ready.Load() {
 				http.Error(w, "no quorum", http.StatusServiceUnavailable)
@@ -43,6 +44,10 @@ func startNode(t *testing.T, name string) *node {
 		}
 		_, _ = io.WriteString(w, name)
 	}))
+	n.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		n.open.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[state])
+	}
+	n.StartTLS()
 	t.Cleanup(n.Close)
 	return n
 }
@@ -139,7 +144,7 @@ func TestConnectErrorFailsOverToAnotherNode(t *testing.T) {
 func TestOneDialThatTimesOutCutsNoOtherClient(t *testing.T) {
 	p, err := New(Config{Backends: []string{startNode(t, "a").address()}, Timeout: time.Nanosecond, Patience: 50 * time.Millisecond})
 	require.NoError(t, err)
-	b := p.backends.all[0]
+	b := p.backends.all()[0]
 	p.backends.report(b, ready, "")
 	_, node := p.connect(t.Context(), new(client))
 	require.Nil(t, node)

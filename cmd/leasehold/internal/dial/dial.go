@@ -71,6 +71,14 @@ func (d *Dialer) Resolve(ctx context.Context, host string) {
 	}
 }
 
+// Renew looks host up again, and waits for the result until the lookup has run for limit. It is for a caller that has not dialed for a
+// long time.
+func (d *Dialer) Renew(ctx context.Context, host string, limit time.Duration) {
+	if isName(host) && !d.Unverified {
+		d.refresh(host).await(ctx, limit)
+	}
+}
+
 // ResolveAll calls Resolve on all servers at once, so that a later failover needs no DNS. It returns when the first call has ended.
 // servers must not be empty.
 func ResolveAll[Server interface{ Resolve(context.Context) }](ctx context.Context, servers []Server) {
