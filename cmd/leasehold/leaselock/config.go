@@ -1,0 +1,247 @@
+package leaselock
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+)
+
+const (
+	// maxAttempts bounds the connections that one request tries.
+	maxAttempts = 3
+	// reloadPeriod is the least time between two reads of the kubeconfig.
+	reloadPeriod = 2 * time.Second
+	// searchPause follows a search that found no ready server, to limit TLS handshakes during an outage.
+	searchPause = time.Second
+)
+
+// LoadConfig reads the kubeconfig at a path, and returns a client configuration that fails over between the nodes of its cluster. These
+// are the contexts named node-* with the user and CAs of the current context. The current context's own server is tried last, unless that
+// context is named node-* too. No server has to be reachable yet.
+//
+//   - Clients leave a node that is unavailable, and an HTTP/2 connection that is silent for 2 s. Its watches end, and can be resumed.
+//   - A write is sent again only if it had no effect. If its outcome is unknown, the caller gets the error.
+//   - While clients send requests, changes to the kubeconfig and the files that it names take effect within seconds. A change that does not
+//     work, or that keeps no former CA or no former node, is logged with klog and ignored.
+//
+// All clients of the result share one connection. You may set fields such as Timeout, QPS and WrapTransport. The servers and credentials
+// are inside Transport, so leave it, Host, Dial, Proxy, and the TLS and authentication fields unchanged.
+func LoadConfig(kubeconfig string) (*rest.Config, error) {
+	return loadConfig(kubeconfig, newDialer())
+}
+
+func loadConfig(kubeconfig string, d *dialer) (*rest.Config, error) {
+	if kubeconfig == "" { // the default kubeconfig is usually that of Kubernetes, which has another Lease of the same name
+		return nil, errors.New("load kubeconfig: the path is empty")
+	}
+	path, err := filepath.Abs(kubeconfig)
+	var c *cluster
+	if err == nil {
+		c, err = readCluster(path, "")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("load kubeconfig %q: %w", kubeconfig, err)
+	}
+	d.prefetch(c)
+	url := c.servers[0].url
+	return &rest.Config{Host: url.String(), Transport: &failover{path: path, host: url.Host, dialer: d, cluster: c}}, nil
+}
+
+// failover sends requests over one connection, and replaces it after a failure or a change of the kubeconfig.
+type failover struct {
+	path, host string
+	dialer     *dialer
+
+	mu        sync.Mutex // guards the fields below
+	cluster   *cluster
+	current   *connection // nil before the first
+	search    *search     // nil while none runs
+	searchAt  time.Time   // the earliest start of the next search
+	reloading chan struct{}
+	reloadAt  time.Time
+	warnAt    time.Time
+}
+
+// search is the search for a connection. It outlives the requests that wait for it, so that short timeouts cannot starve it.
+type search struct {
+	done  chan struct{} // closed after the other fields are set
+	found *connection
+	err   error
+}
+
+func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
+	var body []byte
+	if request.Body != nil {
+		var err error
+		body, err = io.ReadAll(request.Body)
+		if request.Body.Close(); err != nil {
+			return nil, err
+		}
+	}
+	if request.URL.Host != f.host {
+		return nil, fmt.Errorf("%q is not the server of kubeconfig %q", request.URL.Host, f.path)
+	}
+	for attempt := 1; ; attempt++ {
+		c, err := f.connection(request.Context())
+		if err != nil {
+			return nil, err
+		}
+		response, repeatable, err := send(c, request, body)
+		if !repeatable || !c.ready() || attempt == maxAttempts || request.Context().Err() != nil {
+			return response, err
+		}
+		if response != nil {
+			response.Body.Close()
+		}
+	}
+}
+
+// CancelRequest keeps client-go from logging a warning at each timeout. The request's context cancels it.
+func (f *failover) CancelRequest(*http.Request) {}
+
+// send makes one attempt, and retires c if its server has failed. repeatable means that the attempt failed and had no effect.
+func send(c *connection, original *http.Request, body []byte) (response *http.Response, repeatable bool, err error) {
+	var connected atomic.Bool
+	ctx := httptrace.WithClientTrace(original.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	request := original.Clone(ctx)
+	request.URL.Host, request.Host = c.server.url.Host, ""
+	read := request.Method == http.MethodGet || request.Method == http.MethodHead
+	// HTTP/2 resends a request after a PROTOCOL_ERROR, which does not prove that it had no effect, unless it cannot rewind the body.
+	request.Body, request.GetBody = nil, nil
+	if !read || len(body) > 0 {
+		request.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	response, err = c.authenticated.RoundTrip(request)
+	switch {
+	case err != nil && errors.Is(ctx.Err(), context.Canceled):
+		return nil, false, err
+	case err != nil:
+		c.retire()
+		return nil, read || !connected.Load(), fmt.Errorf("%s: %w", c.server.url.Host, err)
+	case response.StatusCode == http.StatusServiceUnavailable:
+		c.retire()
+		return response, read || response.Header.Get("Retry-After") != "", nil // see docs/concepts/consistency.md
+	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusUnauthorized:
+		c.retire()
+		if !read {
+			response.Header.Del("Retry-After") // client-go resends after any 5xx that has it
+		}
+	}
+	return response, false, nil
+}
+
+// connection returns the connection in use, or waits for a new one.
+func (f *failover) connection(ctx context.Context) (*connection, error) {
+	f.mu.Lock()
+	if f.reloading == nil && time.Now().After(f.reloadAt) {
+		f.reloading = make(chan struct{})
+		go f.reload(f.cluster)
+	}
+	if c := f.current; c.usable() {
+		f.mu.Unlock()
+		return c, nil
+	}
+	if f.search == nil {
+		f.search = &search{done: make(chan struct{})}
+		go f.find(f.search, f.searchAt, f.reloading)
+	}
+	s := f.search
+	f.mu.Unlock()
+	select {
+	case <-s.done:
+		return s.found, s.err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("no server of the kubeconfig has responded: %w", ctx.Err())
+	}
+}
+
+func (f *failover) find(s *search, start time.Time, reloading <-chan struct{}) {
+	defer close(s.done)
+	time.Sleep(time.Until(start))
+	if reloading != nil { // after an idle period, the former credentials may have expired
+		select {
+		case <-reloading:
+		case <-time.After(2 * stagger):
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if c, failed := f.cluster, f.current; !failed.usable() {
+		f.mu.Unlock()
+		s.found, s.err = connect(f.dialer, c.order(failed))
+		f.mu.Lock()
+	}
+	if f.current.usable() { // from a reload
+		s.found.retire()
+		s.found, s.err = f.current, nil
+	}
+	if s.err == nil {
+		f.current = s.found
+	}
+	if s.err != nil || !s.found.ready() {
+		f.searchAt = time.Now().Add(searchPause)
+	}
+	f.search = nil
+}
+
+// reload has its own goroutine, so that a slow file system or a faulty kubeconfig does not delay requests.
+func (f *failover) reload(current *cluster) {
+	f.dialer.prefetch(current)
+	next, c, err := f.readChange(current)
+	f.mu.Lock()
+	warn := err != nil && time.Now().After(f.warnAt)
+	if warn {
+		f.warnAt = time.Now().Add(time.Minute)
+	}
+	if next != nil {
+		f.current.retire()
+		f.cluster, f.current, f.warnAt = next, c, time.Time{}
+	}
+	close(f.reloading)
+	f.reloading, f.reloadAt = nil, time.Now().Add(reloadPeriod)
+	f.mu.Unlock()
+	if warn {
+		klog.ErrorS(err, "Did not reload the kubeconfig", "path", f.path)
+	} else if next != nil {
+		klog.InfoS("Reloaded the kubeconfig", "path", f.path)
+	}
+}
+
+// readChange returns the changed kubeconfig with a connection that proves it to work, or nil if nothing has changed.
+func (f *failover) readChange(current *cluster) (*cluster, *connection, error) {
+	if info, err := os.Stat(f.path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return nil, nil, err
+	}
+	name := current.servers[0].context // also after kubectl config use-context
+	next, err := readCluster(f.path, name)
+	if err != nil || next.digest == current.digest {
+		return nil, nil, err
+	}
+	if again, err := readCluster(f.path, name); err != nil || again.digest != next.digest { // next may mix two versions of the files
+		return nil, nil, err
+	}
+	if err := current.checkSuccessor(next); err != nil {
+		return nil, nil, err
+	}
+	c, err := connect(f.dialer, next.order(nil))
+	if err != nil {
+		return nil, nil, err
+	}
+	if c.status == http.StatusUnauthorized {
+		c.retire()
+		return nil, nil, fmt.Errorf("%s rejects its credentials", c.server.url.Host)
+	}
+	return next, c, nil
+}
