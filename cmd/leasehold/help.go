@@ -26,7 +26,7 @@ var commandGroups = help.Groups{"leasehold": {
 	{Title: "Cluster Management", Names: "status cluster"},
 	{Title: "Backup and Recovery", Names: "snapshot repair recover"},
 	{Title: "Certificate", Names: "kubeconfig pki"},
-	{Title: "Kubernetes", Names: "kubernetes move"},
+	{Title: "Kubernetes", Names: "kubernetes move chart"},
 }}
 
 var flagGroups = help.Groups{"leasehold serve": {
@@ -43,6 +43,7 @@ var flagGroups = help.Groups{"leasehold serve": {
 	{Title: "Logging and Tracing", Names: "log-level log-format tracing-endpoint tracing-sampling-rate-per-million debug-listen"},
 	{Title: "Audit", Names: "audit-log-path audit-log-maxage audit-log-maxbackup audit-log-maxsize"},
 	{Title: "Kubernetes Storage (etcd Port)", Names: "etcd-listen etcd-cert-file etcd-key-file etcd-client-ca-file etcd-client-names etcd-prefix"},
+	{Title: "Helm Chart", Names: "pod-uid pod-kubeconfig"},
 	{Title: "Migration", Names: "move-etcd-endpoints move-etcd-cacert move-etcd-cert move-etcd-key"},
 	{Title: "Aggregated API", Names: `requestheader-client-ca-file requestheader-allowed-names requestheader-username-headers
 		requestheader-group-headers requestheader-uid-headers requestheader-extra-headers-prefix`},

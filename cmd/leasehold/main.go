@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/chart"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
@@ -64,6 +65,7 @@ func rootCommand() *cobra.Command {
 	}
 	root.AddCommand(
 		bench.Command(),
+		chart.Command(),
 		operate.ClusterCommand(serve.NodeFlags),
 		dev.Command(),
 		pki.InitCommand(),

@@ -200,7 +200,9 @@ func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.Recov
 	for _, note := range result.Notes {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", printable.Line(note))
 	}
-	if r.InPlace {
+	if r.InPlace && inPod() {
+		fmt.Fprintf(out, "%s now starts by itself, and the other Pods join it\n", id)
+	} else if r.InPlace {
 		fmt.Fprintf(out, "now start %s as usual: it serves alone until you repair or replace the other nodes\n", id)
 	} else {
 		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n", id, dir)

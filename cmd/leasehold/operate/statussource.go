@@ -65,7 +65,21 @@ func (f statusFlags) source() (statusSource, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context) ([]admin.Node, error) { return admin.AskNodes(ctx, contexts), nil }, nil
+	balancer := admin.Balancer(config, contexts)
+	return func(ctx context.Context) ([]admin.Node, error) {
+		// A Pod's node knows the members before the kubelet has updated the kubeconfig, unless its volume is empty.
+		if inPod() && f.kube.Path+f.kube.Context == "" {
+			nodes, _ := admin.AskLocally(ctx, os.Getenv(setting.Variable("data-dir")))
+			if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 0 }) {
+				return nodes, nil
+			}
+		}
+		nodes := admin.AskNodes(ctx, contexts)
+		if len(answered(nodes)) == 0 && balancer != nil {
+			return admin.AskNodes(ctx, balancer), nil
+		}
+		return nodes, nil
+	}, nil
 }
 
 // statusContexts returns one context for each node, of the cluster of the named context if there is one.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/pod"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
@@ -70,8 +71,14 @@ func stoppedNode(cmd *cobra.Command, config string) (node cluster.Directory, err
 		return node, fmt.Errorf("--config: %w", err)
 	}
 	node.Certificate, node.Roots, node.DialPeer = func() *tls.Certificate { return pair }, roots.Pool, new(dial.Dialer).DialContext
+	if inPod() {
+		return node, pod.Pause(cmd.Context(), node.Dir, node.ID)
+	}
 	return node, nil
 }
+
+// inPod reports whether the command runs in a node's container of the Helm chart.
+func inPod() bool { return os.Getenv(setting.Variable("pod-uid")) != "" }
 
 // giveBack only warns, because the command's work is done: root in a container may lack the right to give files away.
 func giveBack(borrowed *process.Borrowed, cmd *cobra.Command) {

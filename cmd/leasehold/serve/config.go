@@ -75,6 +75,9 @@ type Config struct {
 	PromoteAt int
 	// BootstrapMarker is a file. While it is missing, the node bootstraps InitialCluster instead of using Join; then it creates the file.
 	BootstrapMarker string
+
+	podUID, podKubeconfig string // see package pod
+
 	// SharedCA says that PeerCAFile is also the CA of the clients, on purpose, and makes each holder of its certificates an administrator.
 	SharedCA bool
 	// file is the value of --config.
@@ -203,6 +206,9 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"promote all non-voters once this many members respond; with --join-as-nonvoter, 3 avoids a cluster of two voters (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
 		"with --join, bootstrap --initial-cluster only if this file does not exist, and then create the file; keep it outside the data volume")
+	flags.StringVar(&c.podUID, "pod-uid", "",
+		"UID of this node's Pod in a StatefulSet; the node then replaces its own member if its volume is lost, and rejoins after a recovery")
+	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "with --pod-uid, an administrator's kubeconfig that has a context for each Pod")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
 		"use the same CA for --peer-ca-file and --client-ca-file, as with kubeadm's etcd CA; "+
 			"every client certificate from that CA is an administrator")

@@ -82,6 +82,12 @@ func tellRemoval(node *cluster.Node, config Config, logger hclog.Logger) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, cluster.ErrNotMember) && config.podUID != "":
+		if err := config.pod(logger).Rejoin(); err != nil {
+			logger.Info("this node is not a member and exits", "reason", err)
+			return nil
+		}
+		return errRejoin
 	case errors.Is(err, cluster.ErrNotMember):
 		logger.Info("this node was removed from the cluster and exits; to add it again, start it with --join and a new, empty data directory",
 			"reason", err, "directory", config.DataDir)

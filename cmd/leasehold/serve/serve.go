@@ -88,7 +88,7 @@ Certificates, tokens, RBAC manifests and the authentication configuration are re
 			process.LogLibraries(logger.Named("library"))
 			tellUnknownVariables(cmd.Flags(), logger)
 			err := serve(ctx, config, hangup, logger)
-			if errors.Is(err, errStillMember) || diskFull(err) { // a disk can fill up again during the start
+			if errors.Is(err, errStillMember) || errors.Is(err, errRejoin) || diskFull(err) { // a disk can fill up again during the start
 				process.Restart(ctx, err, logger)
 			}
 			return err
@@ -183,6 +183,11 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	directory.Exit = func(err error) { exitFatally(ctx, err, logger) }
 	directory.Leave = leaving.leave
 	directory.AwaitDisk = entrance.awaitDisk
+	if config.podUID != "" {
+		if self.emptyPod, err = preparePod(ctx, config.pod(logger), &directory.Config, entrance.awaitPod); err != nil {
+			return unlessStopped(ctx, err, logger)
+		}
+	}
 	stopTelling := process.TellSystemdOfWait(ctx, entrance.awaited, logger)
 	node, err := cluster.OpenDirectory(ctx, directory)
 	stopTelling()
@@ -200,6 +205,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.add("backups", stopBackups)
 	if config.mayBootstrap() {
 		parts.addWithin(process.ReadGrace, "bootstrap marker", process.Background(ctx, func(ctx context.Context) { markBootstrap(ctx, &config, node, logger) }))
+	}
+	if config.podUID != "" {
+		parts.addWithin(process.ReadGrace, "Pod", watchPod(ctx, config.pod(logger), node))
 	}
 	disks := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
@@ -257,6 +265,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		logger.Info("stopping")
 	case err = <-failed:
 	case <-leaving.asked:
+		if config.podUID != "" {
+			_ = config.pod(logger).RecordService() // it may not have been ready yet; if this fails, it joins again
+		}
 		depart(departForRemoval)
 		leaving.empty(func() { drain(server, stopEtcd, config, logger) })
 		err = awaitRemoval(ctx, node)

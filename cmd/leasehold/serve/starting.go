@@ -16,7 +16,10 @@ type doorway struct {
 	who   *identities
 	door  atomic.Pointer[http.Handler] // nil until opened
 	fault atomic.Pointer[error]        // why the disk takes no writes, nil if it does
+	pod   atomic.Value                 // string: what the node of a Pod waits for
 }
+
+func (d *doorway) awaitPod(reason string) { d.pod.Store(reason) }
 
 // awaitDisk records why the node waits for its disk, or nil when the disk accepts writes again.
 func (d *doorway) awaitDisk(reason error) {
@@ -51,6 +54,9 @@ func (d *doorway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		reason := "the data directory is being opened"
+		if awaited, _ := d.pod.Load().(string); awaited != "" && d.informs(r) {
+			reason = awaited
+		}
 		if fault := d.fault.Load(); fault != nil {
 			reason = "waiting until the disk accepts writes"
 			if d.informs(r) {

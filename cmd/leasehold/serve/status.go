@@ -28,6 +28,8 @@ type account struct {
 	file      string // of --config
 	quota     int64  // bytes
 	etcdPort  bool
+	inPod     bool
+	emptyPod  bool              // the Pod's volume was empty at the start; written before node
 	files     map[string]string // Config.files
 	alone     func() bool       // Config.bootstrapsAlone
 	keeper    *trust.Keeper
@@ -39,7 +41,7 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", files: config.files(), alone: config.bootstrapsAlone, keeper: keeper, who: who}
+	return &account{url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", inPod: config.podUID != "", files: config.files(), alone: config.bootstrapsAlone, keeper: keeper, who: who}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -63,6 +65,9 @@ func (a *account) status() (admin.NodeStatus, error) {
 	}
 	status := admin.NodeStatus{Status: node.Status(), URL: a.url, Version: version.Number, ConfigFile: a.file, Unusable: a.who.unusable()}
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
+	if a.inPod {
+		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting"}
+	}
 	state := node.State()
 	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}
 	status.Usage.LargestNamespace, status.Usage.LargestBytes = state.LargestNamespace()

@@ -48,6 +48,7 @@ func (c *Config) Validate() error {
 	c.validateUsers(&found)
 	c.validatePeers(&found)
 	c.validateBootstrapMarker(&found)
+	c.validatePod(&found)
 	c.validateNewNames(&found)
 	c.validateStorage(&found)
 	c.validateLimits(&found)

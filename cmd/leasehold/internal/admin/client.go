@@ -44,7 +44,27 @@ func StaticPod(path string) *staticpod.Local {
 type Client struct {
 	Kubeconfig kubeflags.Flags
 
-	nodes []kubeconfig.Context // read once, because the file may be a pipe
+	nodes    []kubeconfig.Context // read once, because the file may be a pipe
+	balancer []kubeconfig.Context // see Balancer
+}
+
+// ClientOf returns a client for these nodes of one cluster.
+func ClientOf(nodes []kubeconfig.Context) *Client { return &Client{nodes: nodes} }
+
+// Balancer returns the context "cluster" if the nodes are Pods and it leads to them from outside their Kubernetes cluster, as through a
+// port forward. Their own names do not resolve there. Otherwise it returns nothing.
+func Balancer(config *kubeconfig.Config, nodes []kubeconfig.Context) []kubeconfig.Context {
+	internal := func(c kubeconfig.Context) bool {
+		return strings.Contains(c.URL, ".svc.") || strings.Contains(c.URL, ".svc:")
+	}
+	if !slices.ContainsFunc(nodes, internal) {
+		return nil
+	}
+	all, err := config.SameCluster("")
+	if err != nil || len(all) < 2 || all[0].Name != "cluster" || internal(all[0]) || all[1].URL != nodes[0].URL {
+		return nil
+	}
+	return all[:1]
 }
 
 // readyFirst returns the nodes in the order in which to ask them.
@@ -56,7 +76,7 @@ func (c *Client) readyFirst(ctx context.Context) ([]kubeconfig.Context, error) {
 		}
 		c.nodes = nodes
 	}
-	return readyFirst(ctx, c.nodes), nil
+	return readyFirst(ctx, slices.Concat(c.nodes, c.balancer)), nil
 }
 
 // loadNodes returns the nodes of the selected cluster. A named context never selects the static Pod.
@@ -73,7 +93,9 @@ func (c *Client) loadNodes() ([]kubeconfig.Context, error) {
 	if c.Kubeconfig.Context != "" {
 		return ClusterOf(config, c.Kubeconfig.Context)
 	}
-	return config.NodesOfOneCluster()
+	nodes, err := config.NodesOfOneCluster()
+	c.balancer = Balancer(config, nodes)
+	return nodes, err
 }
 
 // ClusterOf returns a context, followed by the other nodes of its cluster. Clusters can share a CA and a user, so the nodes count only for

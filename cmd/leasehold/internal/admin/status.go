@@ -48,6 +48,8 @@ type NodeStatus struct {
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
 	// ConfigFile is the node's --config, which may be relative to its working directory.
 	ConfigFile string `json:"configFile,omitempty"`
+	// Pod is set if the node runs with --pod-uid.
+	Pod *PodStatus `json:"pod,omitempty"`
 	// ExpiringClients are the users whose last request had a certificate that expires soon or has expired: at most 100, the earliest first.
 	ExpiringClients []ClientCertificate `json:"expiringClientCertificates,omitempty"`
 	// CertificateProblems are reasons other than expiry for which clients or peers may reject the node's certificates.
@@ -66,6 +68,11 @@ type NodeStatus struct {
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
 	// Members whose clock may agree are absent.
 	Clocks map[string]float64 `json:"clocks,omitempty"`
+}
+
+// PodStatus describes a node in a StatefulSet.
+type PodStatus struct {
+	Empty bool `json:"empty"` // its volume has neither data nor a restored state
 }
 
 // Usage is how much of its quota a node uses, in bytes.

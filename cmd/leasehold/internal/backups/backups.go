@@ -69,6 +69,18 @@ func New(store Store, identify Identify, config Config, logger hclog.Logger) *Sc
 	}
 }
 
+// Save saves one backup of a cluster's state, and removes that cluster's oldest ones. It ignores config.Interval.
+func Save(state *fsm.State, id cluster.ClusterID, config Config, logger hclog.Logger) error {
+	b := New(fixedState{state}, nil, config, logger)
+	b.cluster = id
+	return b.save(time.Now())
+}
+
+type fixedState struct{ state *fsm.State }
+
+func (s fixedState) State() *fsm.State { return s.state }
+func (fixedState) Ready() error        { return nil }
+
 // Collectors returns the metrics of the backups.
 func (b *Schedule) Collectors() []prometheus.Collector {
 	interval := prometheus.GaugeOpts{Name: "leasehold_backup_interval_seconds", Help: "Time between two backups: --backup-interval."}

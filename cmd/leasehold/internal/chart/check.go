@@ -1,0 +1,186 @@
+package chart
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/leasehold/pki"
+	"github.com/leasehold/leasehold/httpapi/auth"
+	"github.com/leasehold/leasehold/httpapi/controllers"
+)
+
+const (
+	templateAnnotation = "checksum/template"
+	checkTimeout       = 3 * time.Minute // within Helm's default --timeout
+)
+
+// check is the hook that runs before an upgrade or a rollback.
+type check struct {
+	change
+	namespace, selector, domain, caDir string
+	wait                               time.Duration
+	api                                *kubeAPI
+}
+
+func checkCommand() *cobra.Command {
+	var c check
+	command := &cobra.Command{
+		Use:   "check",
+		Short: "Check that a change of the release keeps the quorum",
+		Long:  "Fail if a change of the StatefulSet would cost the quorum. Otherwise remove the members whose Pods the change deletes.",
+		Example: `  # Prepare a change to three replicas
+  leasehold chart check -n locks --name leasehold --selector app=leasehold \
+    --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \
+    --replicas 3 --template 9d3719f1`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if c.replicas < 0 || c.replicas > maxReplicas {
+				return fmt.Errorf("--replicas: must be between 0 and %d", maxReplicas)
+			}
+			if c.api, err = inCluster(); err != nil {
+				return err
+			}
+			if err := c.run(cmd.Context(), cmd.OutOrStdout()); err != nil {
+				return fmt.Errorf("%w\nto make this change anyway, add --no-hooks to the helm command, or set quorumCheck=false", err)
+			}
+			return nil
+		},
+	}
+	flags := command.Flags()
+	flags.StringVarP(&c.namespace, "namespace", "n", "", "namespace of the release")
+	flags.StringVar(&c.name, "name", "", "name of the StatefulSet")
+	flags.StringVarP(&c.selector, "selector", "l", "", "label selector of its Pods")
+	flags.StringVar(&c.domain, "domain", "", "DNS domain of its Pods")
+	flags.StringVar(&c.caDir, "ca-dir", "", "directory with the Secret of the client CA")
+	flags.IntVar(&c.replicas, "replicas", 0, "number of replicas after the change")
+	flags.StringVar(&c.template, "template", "", "checksum of the Pod template after the change")
+	flags.VisitAll(func(flag *pflag.Flag) { _ = command.MarkFlagRequired(flag.Name) }) // fails only for an unknown flag
+	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the change to become safe")
+	return command
+}
+
+// run plans again after each removal, so it can also continue an interrupted run.
+func (c *check) run(ctx context.Context, out io.Writer) error {
+	limit := time.Now().Add(checkTimeout)
+	for progress := time.Now(); ; {
+		now, client, err := c.observe(ctx)
+		var remove []string
+		if err == nil {
+			remove, err = c.plan(now)
+		}
+		if err == nil && len(remove) == 0 {
+			fmt.Fprintln(out, "the change may proceed")
+			return nil
+		}
+		if err == nil {
+			err = client.Request(ctx, http.MethodDelete, admin.MembersPath+"/"+url.PathEscape(remove[0]), nil, new(admin.MemberList))
+		}
+		if err == nil {
+			fmt.Fprintln(out, "removed the member", remove[0])
+			progress = time.Now()
+			continue
+		}
+		if len(remove) > 0 || errors.Is(err, errRollout) {
+			progress = time.Now()
+		}
+		if time.Since(progress) >= c.wait || time.Now().After(limit) || ctx.Err() != nil {
+			return err
+		}
+		controllers.Pause(ctx, time.Second)
+	}
+}
+
+// observe also returns a client for the Pods that stay.
+func (c *check) observe(ctx context.Context) (now release, client *admin.Client, err error) {
+	var set struct {
+		Spec struct {
+			Replicas int
+			Template corev1.PodTemplateSpec
+		}
+		Status struct{ UpdateRevision string }
+	}
+	if err := c.api.do(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+c.namespace+"/statefulsets/"+c.name, &set); err != nil && !errors.Is(err, errNotFound) {
+		return now, nil, err
+	}
+	var pods corev1.PodList
+	if err := c.api.do(ctx, http.MethodGet, "/api/v1/namespaces/"+c.namespace+"/pods?labelSelector="+url.QueryEscape(c.selector), &pods); err != nil {
+		return now, nil, err
+	}
+	now = release{template: set.Spec.Template.Annotations[templateAnnotation], replicas: set.Spec.Replicas, pods: map[string]pod{}}
+	contexts, err := c.contexts(now.replicas)
+	now.noQuorum = err // the CA is missing during an installation
+	nodes := admin.AskNodes(ctx, contexts)
+	var ready []kubeconfig.Context
+	for _, item := range pods.Items {
+		p := pod{
+			template: item.Annotations[templateAnnotation],
+			updated:  item.Labels["controller-revision-hash"] == set.Status.UpdateRevision,
+			age:      time.Since(item.CreationTimestamp.Time),
+			running: slices.ContainsFunc(item.Status.Conditions, func(c corev1.PodCondition) bool {
+				return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+			}),
+		}
+		if i := c.ordinal(item.Name); i >= 0 && i < len(nodes) {
+			p.running, p.serving = p.running || len(nodes[i].Members) > 0, nodes[i].Ready && item.DeletionTimestamp == nil
+			if !p.serving {
+				now.noQuorum = errors.Join(now.noQuorum, fmt.Errorf("%s: %s", item.Name, cmp.Or(nodes[i].Error, nodes[i].NotReady, "terminating")))
+			} else if i < c.replicas {
+				ready = append(ready, contexts[i])
+			}
+		}
+		now.pods[item.Name] = p
+	}
+	if len(ready) == 0 {
+		now.noQuorum = errors.Join(errors.New("none of the remaining Pods is ready"), now.noQuorum)
+		return now, nil, nil
+	}
+	client = admin.ClientOf(ready)
+	var list admin.MemberList
+	now.noQuorum = client.Request(ctx, http.MethodGet, admin.MembersPath, nil, &list)
+	now.members = list.Members
+	return now, client, nil
+}
+
+// contexts returns one for each Pod. It issues its own certificate: the running release may have no Secret of an administrator.
+func (c *check) contexts(replicas int) ([]kubeconfig.Context, error) {
+	if replicas == 0 {
+		return nil, nil
+	}
+	files := pki.KeyPair{Cert: filepath.Join(c.caDir, corev1.TLSCertKey), Key: filepath.Join(c.caDir, corev1.TLSPrivateKeyKey)}
+	ca, err := pki.OpenAuthority(files)
+	if err != nil {
+		return nil, err
+	}
+	cert, key, err := ca.Issue(x509.Certificate{
+		Subject:     pkix.Name{CommonName: "leasehold-chart", Organization: []string{auth.Masters}},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, 1, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	config := api.NewConfig()
+	config.AuthInfos["user"] = &api.AuthInfo{ClientCertificateData: cert, ClientKeyData: key}
+	for i := range replicas {
+		config.CurrentContext = fmt.Sprint("node-", i)
+		config.Clusters[config.CurrentContext] = &api.Cluster{Server: "https://" + c.pod(i) + "." + c.domain + ":7443", CertificateAuthority: files.Cert}
+		config.Contexts[config.CurrentContext] = &api.Context{Cluster: config.CurrentContext, AuthInfo: "user"}
+	}
+	return kubeconfig.New(*config, c.caDir).Nodes()
+}

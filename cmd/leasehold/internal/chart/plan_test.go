@@ -1,0 +1,101 @@
+package chart
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster"
+)
+
+// releaseOf has the template "now", and a letter for each Pod:
+//
+//	u up    d down    s just started    m missing    n up, but a non-voter    p pending, and never a member
+//	o up with the template "old"
+func releaseOf(pods string) release {
+	now := release{template: "now", replicas: len(pods), pods: map[string]pod{}, noQuorum: errors.New("no leader")}
+	voters, ready := 0, 0
+	for i, state := range pods {
+		name, up := change{name: "l"}.pod(i), strings.ContainsRune("uno", state)
+		p := pod{template: "now", updated: true, age: time.Hour, running: up, serving: up}
+		member := cluster.MemberStatus{ID: name, Role: "voter", Responding: up}
+		switch state {
+		case 'o':
+			p.template, p.updated = "old", false
+		case 's':
+			p.age = 0
+		case 'n':
+			member.Role = "non-voter"
+		}
+		if state != 'm' {
+			now.pods[name] = p
+		}
+		if state != 'p' {
+			now.members = append(now.members, member)
+		}
+		voters += strings.Count("udsmo", string(state))
+		ready += strings.Count("uo", string(state))
+	}
+	if 2*ready <= voters {
+		now.members = nil
+	}
+	return now
+}
+
+func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
+	for name, test := range map[string]struct {
+		pods     string
+		replicas int
+		template string
+		remove   string
+		err      string
+	}{
+		"installation":                         {pods: "", replicas: 3, template: "next"},
+		"fix of an installation":               {pods: "ppppp", replicas: 3, template: "next"},
+		"upgrade":                              {pods: "uuu", replicas: 3, template: "next"},
+		"upgrade, first Pod down":              {pods: "duu", replicas: 3, template: "next", err: "restarting l-2 would leave no quorum: 2 of 3 voters are ready; first bring back l-0"},
+		"upgrade, second Pod missing":          {pods: "umu", replicas: 3, template: "next", err: "first bring back l-1"},
+		"upgrade, last Pod down":               {pods: "uud", replicas: 3, template: "next"},
+		"upgrade of five, one down":            {pods: "duuuu", replicas: 5, template: "next"},
+		"upgrade of five, two down":            {pods: "duduu", replicas: 5, template: "next", err: "l-0 and l-2"},
+		"upgrade of four, one down":            {pods: "duuu", replicas: 4, template: "next", err: "restarting l-3"},
+		"upgrade during a replacement":         {pods: "nuu", replicas: 3, template: "next", err: "only 2 of the Pods are voters"},
+		"upgrade without a quorum":             {pods: "ddu", replicas: 3, template: "next", err: "no leader"},
+		"upgrade of a single replica":          {pods: "u", replicas: 1, template: "next"},
+		"upgrade and growth":                   {pods: "u", replicas: 3, template: "next"},
+		"upgrade between two restarts":         {pods: "oou", replicas: 3, template: "next", err: "earlier rollout"},
+		"upgrade during a restart":             {pods: "oos", replicas: 3, template: "next", err: "earlier rollout"},
+		"fix of a failed rollout":              {pods: "ood", replicas: 3, template: "next"},
+		"rollback of a failed rollout":         {pods: "ood", replicas: 3, template: "old"},
+		"rollback of a rollout that is stuck":  {pods: "odu", replicas: 3, template: "old", err: "restarting l-2"},
+		"new user, one down":                   {pods: "duu", replicas: 3, template: "now"},
+		"new user without a quorum":            {pods: "ddu", replicas: 3, template: "now"},
+		"shrinking":                            {pods: "uuuuu", replicas: 3, template: "next", remove: "l-3 l-4"},
+		"shrinking removes the dead first":     {pods: "uuuud", replicas: 3, template: "now", remove: "l-4 l-3"},
+		"shrinking, one that stays down":       {pods: "duuuu", replicas: 3, template: "now", remove: "l-3 l-4"},
+		"shrinking and upgrade, one down":      {pods: "duuuu", replicas: 3, template: "next", err: "restarting l-2"},
+		"shrinking, two that stay down":        {pods: "dduuu", replicas: 3, template: "now", err: "remaining Pods would have no quorum"},
+		"shrinking to a Pod that is no voter":  {pods: "nuu", replicas: 1, template: "now", err: "remaining Pods would have no quorum"},
+		"shrinking without a quorum":           {pods: "uuddd", replicas: 3, template: "now", err: "no leader"},
+		"rollback of growth that had no hosts": {pods: "uuupp", replicas: 3, template: "now"},
+		"shrinking that resumes a rollout":     {pods: "doopp", replicas: 3, template: "now", err: "restarting l-2"},
+		"restore":                              {pods: "", template: "next"},
+		"restore over a release":               {pods: "ddd", template: "now", err: "restore.enabled"},
+	} {
+		remove, err := change{"l", test.replicas, test.template}.plan(releaseOf(test.pods))
+		assert.Equal(t, test.remove, strings.Join(remove, " "), name)
+		if test.err == "" {
+			assert.NoError(t, err, name)
+		} else {
+			assert.ErrorContains(t, err, test.err, name)
+		}
+	}
+}
+
+func TestARenamedReleaseDoesNotReplaceTheRunningPods(t *testing.T) {
+	_, err := change{"other", 3, "next"}.plan(release{pods: releaseOf("uuu").pods})
+	assert.ErrorContains(t, err, "keep fullnameOverride")
+}

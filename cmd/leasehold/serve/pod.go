@@ -1,0 +1,59 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/pod"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+)
+
+var errRejoin = errors.New("the volume is that of a removed member, so this node joins again as a new one")
+
+func (c *Config) validatePod(found *faults) {
+	if (c.podUID == "") != (c.podKubeconfig == "") {
+		found.add("pod-uid", "must be set together with --pod-kubeconfig")
+	}
+	if c.podUID != "" && (len(c.InitialCluster) < 2 || c.BootstrapMarker != "") {
+		found.add("pod-uid", "requires an --initial-cluster with several members, and no --bootstrap-marker-file")
+	}
+}
+
+func (c *Config) pod(logger hclog.Logger) *pod.Pod {
+	return &pod.Pod{UID: c.podUID, Kubeconfig: c.podKubeconfig, ID: c.ID, URL: c.AdvertiseURL, Dir: c.DataDir, Logger: logger.Named("pod")}
+}
+
+// preparePod waits until the node of a Pod may open its directory, and lets it replace its member if the volume is lost.
+func preparePod(ctx context.Context, p *pod.Pod, node *cluster.Config, report func(string)) (empty bool, err error) {
+	exit := node.Exit
+	node.Exit = func(err error) {
+		if empty && errors.Is(err, cluster.ErrWiped) {
+			if err = p.RemoveFormerMember(ctx); err == nil {
+				restartPod(ctx, errors.New("the volume was lost, so this node has removed its former member and joins as a new one"), p.Logger)
+			}
+			err = fmt.Errorf("the volume was lost, and this node cannot replace its former member: %w", err)
+		}
+		exit(err)
+	}
+	return p.Prepare(ctx, node, report)
+}
+
+func watchPod(ctx context.Context, p *pod.Pod, node *cluster.Node) (stop func()) {
+	return process.Background(ctx, func(watching context.Context) {
+		if reason := p.Watch(watching, node); reason != nil {
+			restartPod(ctx, reason, p.Logger)
+		}
+	})
+}
+
+// restartPod does not return. It keeps the container, whose exit would kill a command under kubectl exec.
+func restartPod(ctx context.Context, reason error, logger hclog.Logger) {
+	process.Restart(ctx, reason, logger)
+	logger.Error("exiting for a restart", "reason", reason)
+	os.Exit(1)
+}
