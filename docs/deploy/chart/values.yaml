@@ -15,10 +15,21 @@ fullnameOverride: ""
 selectByName: false
 clusterDomain: cluster.local
 
-# Number of nodes, 3 to 9. Before you lower it, remove the members with `leasehold cluster remove`.
+# Number of nodes: 3 to 9, or 1 for development.
 replicas: 3
-# Whether the first three pods form a new cluster if their volumes are empty. With false, every pod with an empty volume joins the others.
+# Whether the Pods form a new, empty cluster if all their volumes are empty. With false, they wait for a restore.
 bootstrap: true
+# A hook that stops an upgrade or rollback that would cost the quorum, and removes the members whose Pods it deletes.
+quorumCheck: true
+
+# `leasehold proxy` on each Kubernetes node. Unmodified Kubernetes clients need it to keep their Leases when a host fails.
+proxy:
+  enabled: false
+  # These must cover every Kubernetes node that runs such a client.
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations: [{operator: Exists}]
+  resources:
+    requests: {cpu: 50m, memory: 48Mi}
 
 # Additional flags of `leasehold serve`, as in serve.yaml. A change restarts the pods one by one.
 config:
@@ -28,6 +39,8 @@ config:
 # Users and their groups. Each gets a client certificate in the Secret NAME-user-USER.
 users:
   admin: [system:masters]
+# Existing namespaces that get a user's Secret and the ConfigMap NAME-client, such as {app: [team-a]}. The chart renews the copies.
+userNamespaces: {}
 # RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path).
 rights: []
 
@@ -42,18 +55,27 @@ certificates:
   dnsNames: []
   ipAddresses: []
 
-# The Service leaves open connections with a frozen pod. See "Add a load balancer" in docs/operations/helm.md.
+# The Service NAME, which leads directly to the nodes.
 service:
   type: ClusterIP
   port: 7443
   annotations: {}
 
-# Kubernetes does not let an upgrade change these. Every write waits for an fsync, so prefer local SSDs.
+# Kubernetes does not let an upgrade change these. In a cloud, use network SSDs, which outlive their host.
 persistence:
   # The default quota is at most a fifth of this.
   size: 2Gi
   # Default: the cluster's default class.
   storageClass: ""
+
+# A CronJob that saves backups.
+backups:
+  enabled: false
+  # An existing volume, such as {persistentVolumeClaim: {claimName: backups}}.
+  volume: {}
+  schedule: "7 * * * *"
+  # Backups of a cluster that was lost or replaced are never deleted.
+  retain: 24
 
 # Instead of starting the nodes, fill the first one's new volume from a backup.
 restore:
@@ -69,6 +91,11 @@ serviceMonitor:
   # Labels that match the serviceMonitorSelector of your Prometheus.
   labels: {}
   relabelings: []
+# The alert rules. They need serviceMonitor, and cover all releases that one Prometheus scrapes.
+prometheusRule:
+  enabled: false
+  # Labels that match the ruleSelector of your Prometheus.
+  labels: {}
 
 # Store the Leases of the cluster that the pods run in. THE CLUSTER THEN CANNOT RECOVER BY ITSELF from the loss of a majority of
 # the pods. Read "Join the cluster" in docs/operations/helm.md first.
@@ -104,13 +131,13 @@ jobs:
   podAnnotations: {}
   podLabels: {}
 
-# The remaining values apply to the jobs too.
+# The remaining values apply to the jobs too, and priorityClassName and podSecurityContext to the proxies.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 # Set no CPU limit: the others replace a leader that is throttled for half a second.
 resources:
-  requests: {cpu: 250m, memory: 256Mi}
+  requests: {cpu: 250m, memory: 512Mi}
 # If the cluster assigns user and group IDs, set the three numbers to null.
 podSecurityContext:
   runAsNonRoot: true

@@ -12,18 +12,21 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 )
 
-// apiServer stands in for kube-apiserver: it has Secrets, and reviews that allow the user scheduler everything. A token is the name of a
+// apiServer stands in for kube-apiserver: it has Secrets, the StatefulSet and its Pods, and reviews that allow the user scheduler everything. A token is the name of a
 // ServiceAccount, which has only the rights that the chart gives it.
 type apiServer struct {
 	authority []byte
-	mu        sync.Mutex // guards the maps
-	secrets   map[string]corev1.Secret
-	rules     map[string][]rbacv1.PolicyRule
+	mu        sync.Mutex                     // guards what follows
+	secrets   map[string]corev1.Secret       // by NAMESPACE/NAME
+	rules     map[string][]rbacv1.PolicyRule // by NAMESPACE/ACCOUNT
+	set       appsv1.StatefulSet
+	pods      corev1.PodList
 }
 
 func newAPIServer(t *testing.T, hub *host) *apiServer {
@@ -42,7 +45,12 @@ func newAPIServer(t *testing.T, hub *host) *apiServer {
 			handler(w, r)
 		})
 	}
-	const secrets = "/api/v1/namespaces/" + namespace + "/secrets"
+	const secrets = "/api/v1/namespaces/{namespace}/secrets"
+	encode := func(object any) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(object) }
+	}
+	handle("GET /api/v1/namespaces/{namespace}/pods", "list", "pods", encode(&a.pods))
+	handle("GET /apis/apps/v1/namespaces/{namespace}/statefulsets/{name}", "get", "statefulsets", encode(&a.set))
 	handle("GET "+secrets+"/{name}", "get", "secrets", a.read)
 	handle("PUT "+secrets+"/{name}", "update", "secrets", a.write)
 	handle("POST "+secrets, "create", "secrets", a.write)
@@ -60,38 +68,58 @@ func newAPIServer(t *testing.T, hub *host) *apiServer {
 func (a *apiServer) grant(t *testing.T, all objects) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	roles := map[string][]rbacv1.PolicyRule{"system:auth-delegator": {{Verbs: []string{"create"}, Resources: []string{"subjectaccessreviews"}}}}
+	roles := map[string][]rbacv1.PolicyRule{"/system:auth-delegator": {{Verbs: []string{"create"}, Resources: []string{"subjectaccessreviews"}}}}
 	for _, role := range ofKind[rbacv1.Role](t, all, "Role") {
-		roles[role.Name] = role.Rules
+		roles[role.Namespace+"/"+role.Name] = role.Rules
 	}
 	a.rules = map[string][]rbacv1.PolicyRule{}
 	for _, binding := range append(ofKind[rbacv1.RoleBinding](t, all, "RoleBinding"), ofKind[rbacv1.RoleBinding](t, all, "ClusterRoleBinding")...) {
-		a.rules[binding.Subjects[0].Name] = roles[binding.RoleRef.Name]
+		a.rules[binding.Namespace+"/"+binding.Subjects[0].Name] = roles[binding.Namespace+"/"+binding.RoleRef.Name]
+	}
+	for _, secret := range ofKind[corev1.Secret](t, all, "Secret") {
+		if key := secret.Namespace + "/" + secret.Name; a.secrets[key].Name == "" {
+			a.secrets[key] = secret
+		}
+	}
+}
+
+// publish shows a StatefulSet whose Pods all have its template.
+func (a *apiServer) publish(set appsv1.StatefulSet, nodes []*pod) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.set, a.pods.Items = set, make([]corev1.Pod, len(nodes))
+	for i, node := range nodes {
+		a.pods.Items[i].Name, a.pods.Items[i].Annotations = node.name, set.Spec.Template.Annotations
 	}
 }
 
 func (a *apiServer) secret(t *testing.T, name string) files {
+	data := a.secretIn(namespace, name)
+	require.NotNil(t, data, "no Secret %s", name)
+	return data
+}
+
+func (a *apiServer) secretIn(namespace, name string) files {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	require.NotNil(t, a.secrets[name].Data, "no Secret %s", name)
-	return a.secrets[name].Data
+	return a.secrets[namespace+"/"+name].Data
 }
 
 func (a *apiServer) put(name string, data files) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.secrets[name] = corev1.Secret{Data: data}
+	a.secrets[namespace+"/"+name] = corev1.Secret{Data: data}
 }
 
 func (a *apiServer) allows(r *http.Request, verb, resource string) bool {
-	return slices.ContainsFunc(a.rules[strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")], func(rule rbacv1.PolicyRule) bool {
+	return slices.ContainsFunc(a.rules[r.PathValue("namespace")+"/"+strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")], func(rule rbacv1.PolicyRule) bool {
 		return slices.Contains(rule.Verbs, verb) && slices.Contains(rule.Resources, resource) &&
 			(rule.ResourceNames == nil || slices.Contains(rule.ResourceNames, r.PathValue("name")))
 	})
 }
 
 func (a *apiServer) read(w http.ResponseWriter, r *http.Request) {
-	secret, ok := a.secrets[r.PathValue("name")]
+	secret, ok := a.secrets[r.PathValue("namespace")+"/"+r.PathValue("name")]
 	if !ok {
 		w.WriteHeader(http.StatusNotFound)
 		return
@@ -106,7 +134,7 @@ func (a *apiServer) write(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	secret.ResourceVersion = "1"
-	a.secrets[secret.Name] = secret
+	a.secrets[r.PathValue("namespace")+"/"+secret.Name] = secret
 }
 
 func review(w http.ResponseWriter, r *http.Request) {

@@ -1,8 +1,11 @@
 package chart
 
 import (
+	"cmp"
+	"crypto/rand"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"testing"
 
@@ -28,28 +31,51 @@ func newCluster(t *testing.T) *cluster {
 	return &cluster{hub: hub, api: newAPIServer(t, hub), claims: map[string]string{}}
 }
 
-// apply installs or upgrades the release, and runs its jobs. It starts no node.
+// apply installs or upgrades the release, and runs its jobs. It starts no node. Like Argo CD, it also runs the hook at first.
 func (c *cluster) apply(t *testing.T, values ...string) {
-	c.objects = render(t, values...)
-	c.set = only[appsv1.StatefulSet](t, c.objects, "StatefulSet")
-	require.Equal(t, appsv1.ParallelPodManagement, c.set.Spec.PodManagementPolicy)
-	c.api.grant(t, c.objects)
+	c.check(t, nil, values...).succeeds(t)
+	c.objects = slices.DeleteFunc(render(t, values...), isHook)
+	for _, c.set = range ofKind[appsv1.StatefulSet](t, c.objects, "StatefulSet") {
+		require.Equal(t, appsv1.ParallelPodManagement, c.set.Spec.PodManagementPolicy)
+	}
 	c.issueCertificates(t)
 	for _, job := range ofKind[batchv1.Job](t, c.objects, "Job") {
 		c.run(t, job.Spec)
 	}
-	for _, node := range c.nodes {
-		node.mount(t)
+	for i, node := range c.nodes {
+		if node.mount(t); i >= int(*c.set.Spec.Replicas) {
+			node.kill()
+		}
 	}
 }
 
+// check starts the hook that precedes a change to these values.
+func (c *cluster) check(t *testing.T, flags []string, values ...string) *pod {
+	all := render(t, values...)
+	c.api.grant(t, all)
+	c.api.publish(c.set, c.nodes[:min(len(c.nodes), int(*cmp.Or(c.set.Spec.Replicas, new(int32))))])
+	spec := only[batchv1.Job](t, hooks(all), "Job").Spec.Template.Spec
+	spec.Containers[0].Args = append(spec.Containers[0].Args, flags...)
+	return c.startJob(t, spec)
+}
+
 // run returns the log of a job that has to succeed.
-func (c *cluster) run(t *testing.T, job batchv1.JobSpec) string {
+func (c *cluster) run(t *testing.T, job batchv1.JobSpec) (log string) {
+	spec := job.Template.Spec
+	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
+		spec.Containers = []corev1.Container{container}
+		p := c.startJob(t, spec)
+		p.succeeds(t)
+		log += p.log.String()
+	}
+	return log
+}
+
+func (c *cluster) startJob(t *testing.T, spec corev1.PodSpec) *pod {
 	c.jobs++
 	p := c.newPod(t, "job", podAddress(100+c.jobs))
-	p.start(t, job.Template.Spec)
-	p.succeeds(t)
-	return p.log.String()
+	p.start(t, spec)
+	return p
 }
 
 // startNodes starts the nodes that have not run yet, and waits until all are ready.
@@ -71,17 +97,21 @@ func (c *cluster) startNode(t *testing.T, ordinal int) *pod {
 		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + node.name}
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
 	}
+	node.uid = rand.Text()
 	node.start(t, *spec)
 	return node
 }
 
-const asAdmin = "--kubeconfig=/client/kubeconfig"
-
-// admin runs leasehold with the chart's kubeconfig and the files of the user admin.
-func (c *cluster) admin(t *testing.T, args ...string) []byte {
-	c.nodes[0].write(t, "/client", c.configMap(t, name+"-client"), 0o644)
-	c.nodes[0].write(t, "/client", c.user(t, "admin"), 0o644)
-	return c.nodes[0].exec(t, append(args, asAdmin)...)
+// loseVolumes replaces Pods by ones with empty volumes.
+func (c *cluster) loseVolumes(t *testing.T, ordinals ...int) {
+	for _, i := range ordinals {
+		c.nodes[i].kill()
+		require.NoError(t, os.RemoveAll(c.claims["data-"+c.nodes[i].name]))
+		delete(c.claims, "data-"+c.nodes[i].name)
+	}
+	for _, i := range ordinals {
+		c.startNode(t, i)
+	}
 }
 
 func (c *cluster) user(t *testing.T, user string) files { return c.api.secret(t, name+"-user-"+user) }

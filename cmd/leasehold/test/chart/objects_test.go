@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -14,7 +15,11 @@ import (
 
 func TestSelectorsMatchTheNodesAndNoJob(t *testing.T) {
 	for variant, all := range variants(t) {
+		if variant == "restore" { // it has no StatefulSet
+			continue
+		}
 		set := only[appsv1.StatefulSet](t, all, "StatefulSet").Spec
+		proxies := podsOf(t, all, "DaemonSet")
 		apart := set.Template.Spec.Affinity.PodAntiAffinity
 		terms := apart.RequiredDuringSchedulingIgnoredDuringExecution
 		for _, preferred := range apart.PreferredDuringSchedulingIgnoredDuringExecution {
@@ -24,6 +29,12 @@ func TestSelectorsMatchTheNodesAndNoJob(t *testing.T) {
 		assert.Equal(t, 1, budget.MaxUnavailable.IntValue())
 		selectors := []map[string]string{set.Selector.MatchLabels, budget.Selector.MatchLabels, terms[0].LabelSelector.MatchLabels}
 		for _, service := range ofKind[corev1.Service](t, all, "Service") {
+			if strings.HasSuffix(service.Name, "-proxy") && len(proxies) > 0 {
+				assert.True(t, selects(service.Spec.Selector, proxies[0].Labels), variant)
+				assert.False(t, selects(service.Spec.Selector, set.Template.Labels), variant)
+				assert.Equal(t, corev1.ServiceInternalTrafficPolicyLocal, *service.Spec.InternalTrafficPolicy)
+				continue
+			}
 			selectors = append(selectors, service.Spec.Selector)
 		}
 		for _, spread := range set.Template.Spec.TopologySpreadConstraints {
@@ -31,7 +42,7 @@ func TestSelectorsMatchTheNodesAndNoJob(t *testing.T) {
 		}
 		for _, selector := range selectors {
 			assert.True(t, selects(selector, set.Template.Labels), variant)
-			for _, pod := range jobPods(t, all) {
+			for _, pod := range append(jobPods(t, all), proxies...) {
 				assert.False(t, selects(selector, pod.Labels), variant)
 			}
 		}
@@ -61,14 +72,15 @@ podLabels: {app: leases, sidecar.istio.io/inject: "false"}
 podAnnotations: {vault.hashicorp.com/agent-inject: "true", linkerd.io/inject: disabled, scrape: "false"}
 jobs: {podLabels: {team: blue, app.kubernetes.io/component: node}, podAnnotations: {owner: ann, scrape: ""}}`
 	all := render(t, values, restoring)
-	assert.Len(t, jobPods(t, all), 3)
+	assert.Len(t, jobPods(t, all), 5)
 	for _, pod := range jobPods(t, all) {
 		assert.Subset(t, pod.Labels, map[string]string{"team": "blue", "sidecar.istio.io/inject": "false"})
 		assert.NotContains(t, pod.Labels, "app")
 		assert.NotEqual(t, "node", pod.Labels["app.kubernetes.io/component"])
+		maps.DeleteFunc(pod.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, "helm.sh/") })
 		assert.Equal(t, map[string]string{"owner": "ann", "linkerd.io/inject": "disabled", "scrape": ""}, pod.Annotations)
 	}
-	nodes := only[appsv1.StatefulSet](t, all, "StatefulSet").Spec.Template
+	nodes := only[appsv1.StatefulSet](t, render(t, values), "StatefulSet").Spec.Template
 	assert.NotContains(t, nodes.Labels, "team")
 	assert.Equal(t, "false", nodes.Annotations["scrape"])
 }
@@ -94,8 +106,33 @@ func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
 	assert.Equal(t, pod(), pod("users: {ann: []}", "bootstrap: false"))
 }
 
+func TestScalingRestartsNoPod(t *testing.T) {
+	for _, kind := range []string{"StatefulSet", "DaemonSet"} {
+		usual := podsOf(t, render(t, "proxy: {enabled: true}"), kind)
+		assert.Len(t, usual, 1)
+		for _, replicas := range []string{"1", "5", "9"} {
+			assert.Equal(t, usual, podsOf(t, render(t, "proxy: {enabled: true}", "replicas: "+replicas), kind))
+		}
+	}
+}
+
 func TestAChangedJobHasANewName(t *testing.T) {
-	assert.NotEqual(t, only[batchv1.Job](t, render(t), "Job").Name, only[batchv1.Job](t, render(t, "users: {ann: []}"), "Job").Name)
+	changed := ofKind[batchv1.Job](t, render(t, "users: {ann: []}", "replicas: 5"), "Job")
+	assert.Len(t, changed, 2)
+	for i, job := range ofKind[batchv1.Job](t, render(t), "Job") {
+		assert.NotEqual(t, job.Name, changed[i].Name)
+	}
+}
+
+func TestOnlyFalseDisablesTheQuorumCheck(t *testing.T) {
+	assert.Len(t, podsOf(t, hooks(render(t, "quorumCheck: null")), "Job"), 1, "as with --reuse-values from an older chart")
+	assert.Empty(t, podsOf(t, hooks(render(t, "quorumCheck: false")), "Job"))
+}
+
+func TestTheChartHasTheTestedAlertRules(t *testing.T) {
+	tested := parse(t, string(readFile(t, repository, "docs/deploy/monitoring/rules.yaml")))[0].Object
+	rule := only[struct{ Spec map[string]any }](t, render(t, "prometheusRule: {enabled: true}"), "PrometheusRule")
+	assert.Equal(t, tested, rule.Spec, "copy docs/deploy/monitoring/rules.yaml to docs/deploy/chart")
 }
 
 func TestDefaultImageHasTheProgramsVersion(t *testing.T) {
@@ -106,7 +143,10 @@ func TestDefaultImageHasTheProgramsVersion(t *testing.T) {
 func TestBadValuesAreRefused(t *testing.T) {
 	for values, want := range map[string]string{
 		"replica: 5":                                    "'replica' not allowed",
-		"replicas: 1":                                   "/replicas",
+		"userNamespaces: {ann: [a]}":                    `"ann" is not in users`,
+		"users: {leasehold-chart: []}":                  "uses this name itself",
+		"backups: {enabled: true}":                      "needs backups.volume",
+		"replicas: 2":                                   "/replicas",
 		"certificates: {source: vault}":                 "/certificates/source",
 		"certificates: {ipAddresses: [host]}":           "/certificates/ipAddresses/0",
 		"users: {Ann: []}":                              "Ann",

@@ -24,6 +24,7 @@ type pod struct {
 	cluster             *cluster
 	host                *host
 	name, address, root string
+	uid                 string
 	spec                corev1.PodSpec
 	process             *os.Process
 	ended               chan struct{}
@@ -40,6 +41,7 @@ func (c *cluster) newPod(t *testing.T, name, address string) *pod {
 		output(t, "cp", "--parents", library, p.root)
 	}
 	output(t, "chmod", "-R", "a+rX", p.root)
+	require.NoError(t, os.Symlink("/leasehold", p.place(t, "/proc/self/exe"))) // for a restart in place
 	t.Cleanup(func() {
 		p.kill()
 		if t.Failed() {
@@ -68,8 +70,8 @@ func (p *pod) command(t *testing.T, args ...string) *exec.Cmd {
 	cmd.Dir, cmd.Env = "/", []string{"KUBERNETES_SERVICE_HOST=" + hubAddress, "KUBERNETES_SERVICE_PORT=443"}
 	for _, variable := range p.spec.Containers[0].Env {
 		if variable.ValueFrom != nil {
-			require.Equal(t, "metadata.name", variable.ValueFrom.FieldRef.FieldPath)
-			variable.Value = p.name
+			variable.Value = map[string]string{"metadata.name": p.name, "metadata.uid": p.uid}[variable.ValueFrom.FieldRef.FieldPath]
+			require.NotEmpty(t, variable.Value)
 		}
 		cmd.Env = append(cmd.Env, variable.Name+"="+variable.Value)
 		for i, arg := range cmd.Args {
@@ -118,13 +120,26 @@ func (p *pod) await(t *testing.T, try func() error) {
 }
 
 // succeeds waits until the pod ends with status 0.
-func (p *pod) succeeds(t *testing.T) {
+func (p *pod) succeeds(t *testing.T) { require.NoError(t, p.wait(t), p.name) }
+
+func (p *pod) wait(t *testing.T) error {
 	select {
 	case <-p.ended:
-		require.NoError(t, p.exit, p.name)
 	case <-time.After(patience):
 		require.Fail(t, p.name+" does not end")
 	}
+	return p.exit
+}
+
+// prints repeats a command until its output contains the text, whatever its exit status.
+func (p *pod) prints(t *testing.T, text string, args ...string) {
+	p.await(t, func() error {
+		out, err := p.execOnce(t, args...)
+		if all := fmt.Sprint(string(out), err); !strings.Contains(all, text) {
+			return fmt.Errorf("want %q in: %s", text, all)
+		}
+		return nil
+	})
 }
 
 func (p *pod) kill() {

@@ -3,7 +3,6 @@ package chart
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -36,7 +35,7 @@ func TestPodsServeClientsProbesAndPrometheus(t *testing.T) {
 			container := alone.spec.Containers[0]
 			alone.probe(t, container.StartupProbe, http.StatusOK)
 			alone.probe(t, container.LivenessProbe, http.StatusOK)
-			alone.probe(t, container.ReadinessProbe, http.StatusInternalServerError)
+			alone.probe(t, container.ReadinessProbe, http.StatusServiceUnavailable)
 
 			c.startNodes(t)
 			c.createLock(t, "app")
@@ -49,6 +48,7 @@ func TestPodsServeClientsProbesAndPrometheus(t *testing.T) {
 			}
 			assert.Contains(t, string(c.nodes[1].exec(t, "status")), name+"-2")
 			c.awaitVoters(t, 3)
+			c.startJob(t, only[corev1.Pod](t, hooks(render(t)), "Pod").Spec).succeeds(t)
 		})
 	}
 }
@@ -68,29 +68,37 @@ func TestANewCertificateNeedsNoRestart(t *testing.T) {
 	}
 }
 
-func TestNodesCanBeAddedReplacedAndRemoved(t *testing.T) {
+func TestCredentialsAreDeliveredAndRenewedInOtherNamespaces(t *testing.T) {
 	t.Parallel()
-	const noDelay = "config: {shutdown-delay: 0s}"
+	for _, source := range []string{"job", "cert-manager"} {
+		c := newCluster(t)
+		c.apply(t, withClients, "certificates: {source: "+source+"}", "userNamespaces: {app: [a, b, locks]}")
+		first := c.user(t, "app")
+		assert.Equal(t, first, c.api.secretIn("a", name+"-user-app"))
+		assert.Nil(t, c.api.secretIn("a", name+"-user-admin"))
+
+		c.api.mu.Lock()
+		delete(c.api.secrets, namespace+"/"+name+"-user-app")
+		c.api.mu.Unlock()
+		c.issueCertificates(t)
+		c.run(t, only[batchv1.CronJob](t, c.objects, "CronJob").Spec.JobTemplate.Spec)
+		assert.NotEqual(t, first, c.user(t, "app"))
+		assert.Equal(t, c.user(t, "app"), c.api.secretIn("b", name+"-user-app"))
+	}
+}
+
+func TestCommandsWorkThroughAPortForwardWhereThePodsNamesDoNotResolve(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
-	c.apply(t, noDelay)
+	c.apply(t, "replicas: 1")
 	c.startNodes(t)
-	c.createLock(t, "admin")
-
-	c.apply(t, noDelay, "replicas: 5", "bootstrap: false")
-	c.startNodes(t)
-	c.awaitVoters(t, 5)
-
-	c.nodes[1].kill()
-	c.remove(t, name+"-1")
-	require.NoError(t, os.RemoveAll(c.claims["data-"+name+"-1"]))
-	delete(c.claims, "data-"+name+"-1")
-	c.startNode(t, 1).answers(t, leases(t, c.user(t, "admin"), "/lock"), http.StatusOK, "")
-	c.awaitVoters(t, 5)
-
-	c.remove(t, name+"-4")
-	c.nodes[4].succeeds(t)
-	c.startNode(t, 4).succeeds(t) // the kubelet restarts it, and it must not join again
-	c.awaitVoters(t, 4)
+	outside := strings.NewReplacer(name+"."+namespace+".svc:", "127.0.0.1:", "cluster.local", "invalid")
+	node := c.nodes[0]
+	node.write(t, "/client", files{"kubeconfig": []byte(outside.Replace(string(c.configMap(t, name+"-client")["kubeconfig"])))}, 0o644)
+	node.write(t, "/client", c.user(t, "admin"), 0o644)
+	for _, command := range []string{"status", "cluster members", "snapshot save -"} {
+		assert.Contains(t, string(node.exec(t, append(strings.Fields(command), "--kubeconfig=/client/kubeconfig")...)), node.name)
+	}
 }
 
 func TestAReleaseCanBeginWithABackup(t *testing.T) {
@@ -99,11 +107,11 @@ func TestAReleaseCanBeginWithABackup(t *testing.T) {
 	former.apply(t)
 	former.startNodes(t)
 	former.createLock(t, "admin")
-	former.admin(t, "snapshot", "save", "/var/lib/leasehold/saved")
+	former.nodes[0].exec(t, "snapshot", "save", "/var/lib/leasehold/saved")
 	c.api.put("backup", files{"leases.backup": readFile(t, former.nodes[0].root, "/var/lib/leasehold/saved")})
 
 	c.apply(t, restoring)
-	require.Zero(t, *c.set.Spec.Replicas)
+	require.Empty(t, c.set.Name, "kubectl apply must leave a running StatefulSet alone")
 	claim := only[corev1.PersistentVolumeClaim](t, c.objects, "PersistentVolumeClaim")
 	assert.Contains(t, c.claims, claim.Name)
 	assert.Equal(t, "keep", claim.Annotations["helm.sh/resource-policy"])
@@ -135,21 +143,10 @@ func (c *cluster) createLock(t *testing.T, user string) {
 
 func (c *cluster) awaitVoters(t *testing.T, want int) {
 	c.nodes[0].await(t, func() error {
-		table := c.admin(t, "cluster", "members")
+		table := c.nodes[0].exec(t, "cluster", "members")
 		if len(regexp.MustCompile(`(?m)^`+name+`-\d +\S+ +(voter|leader)`).FindAll(table, -1)) != want {
 			return fmt.Errorf("want %d voters:\n%s", want, table)
 		}
 		return nil
-	})
-}
-
-// remove asks until the member is no longer listed: a removal that reports a failure may still happen.
-func (c *cluster) remove(t *testing.T, id string) {
-	c.nodes[0].await(t, func() error {
-		if !strings.Contains(string(c.admin(t, "cluster", "members")), id) {
-			return nil
-		}
-		_, err := c.nodes[0].execOnce(t, "cluster", "remove", id, asAdmin)
-		return err
 	})
 }

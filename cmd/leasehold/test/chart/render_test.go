@@ -79,6 +79,14 @@ func ofKind[T any](t *testing.T, all objects, kind string) (found []T) {
 	return found
 }
 
+func isHook(object unstructured.Unstructured) bool {
+	return object.GetAnnotations()["helm.sh/hook"] != ""
+}
+
+func hooks(all objects) objects {
+	return slices.DeleteFunc(slices.Clone(all), func(object unstructured.Unstructured) bool { return !isHook(object) })
+}
+
 func only[T any](t *testing.T, all objects, kind string) T {
 	found := ofKind[T](t, all, kind)
 	require.Len(t, found, 1, kind)

@@ -2,6 +2,7 @@ package chart
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -31,6 +32,8 @@ func variants(t *testing.T) map[string]objects {
 	return map[string]objects{
 		"defaults":     render(t),
 		"nulls":        render(t, "{config: null, users: null, resources: null, podLabels: null, jobs: null, certificates: {dnsNames: null, ipAddresses: null}}"),
+		"reused":       render(t, "{proxy: null, backups: null, prometheusRule: null, userNamespaces: null, quorumCheck: null}"),
+		"single":       render(t, "replicas: 1"),
 		"options":      render(t, options),
 		"cert-manager": render(t, options, certManager),
 		"restore":      render(t, options, restoring, "bootstrap: true"),
@@ -59,7 +62,7 @@ func TestPodsMeetTheRestrictedStandard(t *testing.T) {
 	require.NoError(t, err)
 	restricted := security.LevelVersion{Level: security.LevelRestricted, Version: security.LatestVersion()}
 	for variant, all := range variants(t) {
-		for _, pod := range append(jobPods(t, all), only[appsv1.StatefulSet](t, all, "StatefulSet").Spec.Template) {
+		for _, pod := range slices.Concat(jobPods(t, all), podsOf(t, all, "StatefulSet"), podsOf(t, all, "DaemonSet")) {
 			result := policy.AggregateCheckResults(evaluator.EvaluatePod(restricted, &pod.ObjectMeta, &pod.Spec))
 			assert.True(t, result.Allowed, "%s: %s", variant, result.ForbiddenDetail())
 		}
@@ -67,11 +70,16 @@ func TestPodsMeetTheRestrictedStandard(t *testing.T) {
 }
 
 func jobPods(t *testing.T, all objects) (pods []corev1.PodTemplateSpec) {
-	for _, job := range ofKind[batchv1.Job](t, all, "Job") {
-		pods = append(pods, job.Spec.Template)
-	}
+	pods = append(podsOf(t, all, "Job"), ofKind[corev1.PodTemplateSpec](t, all, "Pod")...)
 	for _, job := range ofKind[batchv1.CronJob](t, all, "CronJob") {
 		pods = append(pods, job.Spec.JobTemplate.Spec.Template)
+	}
+	return pods
+}
+
+func podsOf(t *testing.T, all objects, kind string) (pods []corev1.PodTemplateSpec) {
+	for _, owner := range ofKind[appsv1.DaemonSet](t, all, kind) { // each kind has spec.template
+		pods = append(pods, owner.Spec.Template)
 	}
 	return pods
 }
@@ -90,6 +98,7 @@ func publishedSchemas(t *testing.T) func(schema.GroupVersionKind) *jsonschema.Sc
 		"deploy/crds/cert-manager.io_certificates.yaml":                              certManagerModule,
 		"deploy/crds/cert-manager.io_issuers.yaml":                                   certManagerModule,
 		"example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml": operatorModule,
+		"example/prometheus-operator-crd/monitoring.coreos.com_prometheusrules.yaml": operatorModule,
 	} {
 		var custom customResource
 		require.NoError(t, yaml.Unmarshal(moduleFile(t, module, file), &custom))

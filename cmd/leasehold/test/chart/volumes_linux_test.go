@@ -26,6 +26,8 @@ func (p *pod) mount(t *testing.T) {
 		i := slices.IndexFunc(p.spec.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })
 		require.NotEqual(t, -1, i, "no volume %s", mount.Name)
 		switch volume := p.spec.Volumes[i]; {
+		case volume.Secret != nil && volume.Secret.Optional != nil:
+			p.write(t, mount.MountPath, p.cluster.api.secretIn(namespace, volume.Secret.SecretName), 0o644)
 		case volume.Secret != nil:
 			p.write(t, mount.MountPath, p.cluster.api.secret(t, volume.Secret.SecretName), 0o644)
 		case volume.Projected != nil:

@@ -11,6 +11,7 @@ peer-advertise: $(LEASEHOLD_ID).{{ include "leasehold.podDomain" . }}:7543
 peer-cert-file: /etc/leasehold/$(LEASEHOLD_ID)/tls.crt
 peer-key-file: /etc/leasehold/$(LEASEHOLD_ID)/tls.key
 peer-ca-file: /etc/leasehold/$(LEASEHOLD_ID)/ca.crt
+pod-kubeconfig: /etc/leasehold-admin/kubeconfig
 initial-cluster: {{ include "leasehold.initialCluster" . }}
 {{- if .Values.rights }}
 rbac-path: /etc/leasehold/rights.yaml

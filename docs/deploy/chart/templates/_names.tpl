@@ -14,6 +14,10 @@ app.kubernetes.io/instance: {{ quote .Release.Name }}
 app.kubernetes.io/component: {{ include "leasehold.component" . }}
 {{- end }}
 
+{{- define "leasehold.proxySelector" -}}
+{{ set (include "leasehold.selector" . | fromYaml) "app.kubernetes.io/component" (print "proxy-" (include "leasehold.name" .)) | toYaml }}
+{{- end }}
+
 {{/* A further label would not do: the selectors of a chart without it would match these pods too. */}}
 {{- define "leasehold.component" -}}
 node{{ if .Values.selectByName }}-{{ include "leasehold.name" . }}{{ end }}
@@ -46,6 +50,10 @@ metadata:
 {{ include "leasehold.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- define "leasehold.proxyHost" -}}
+{{ include "leasehold.name" . }}-proxy.{{ .Release.Namespace }}.svc
+{{- end }}
+
 {{- define "leasehold.podDomain" -}}
 {{ include "leasehold.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
@@ -62,6 +70,10 @@ metadata:
 {{- define "leasehold.dnsNames" -}}
 {{- $host := include "leasehold.host" . -}}
 {{- $service := list (include "leasehold.name" .) (trimSuffix ".svc" $host) $host (print $host "." .Values.clusterDomain) -}}
+{{- if (.Values.proxy).enabled -}}
+{{- $proxy := include "leasehold.proxyHost" . -}}
+{{- $service = concat $service (list $proxy (print $proxy "." .Values.clusterDomain)) -}}
+{{- end -}}
 {{- concat $service (list (print "*." (include "leasehold.podDomain" .)) "localhost") (.Values.certificates.dnsNames | default list) | toJson -}}
 {{- end }}
 
@@ -71,5 +83,29 @@ metadata:
 {{- if .Values.serviceMonitor.enabled -}}
 {{- $_ := set $users "prometheus" (append ($users.prometheus | default list) "system:monitoring" | uniq) -}}
 {{- end -}}
+{{- $own := dict "leasehold-chart" (list "system:masters") -}}
+{{- if (.Values.proxy).enabled -}}
+{{- $_ := set $own "leasehold-proxy" list -}}
+{{- end -}}
+{{- range $user, $groups := $own -}}
+{{- if hasKey $users $user -}}
+{{- fail (printf "users.%s: the chart uses this name itself" $user) -}}
+{{- end -}}
+{{- $_ := set $users $user $groups -}}
+{{- end -}}
 {{- toJson $users -}}
+{{- end }}
+
+{{/* The Secrets that each other namespace gets, in JSON. */}}
+{{- define "leasehold.deliveries" -}}
+{{- $all := dict -}}
+{{- range $user, $namespaces := .Values.userNamespaces -}}
+{{- if not (hasKey ($.Values.users | default dict) $user) -}}
+{{- fail (printf "userNamespaces: %q is not in users" $user) -}}
+{{- end -}}
+{{- range without (uniq $namespaces) $.Release.Namespace -}}
+{{- $_ := set $all . (append (get $all . | default list) (printf "%s-user-%s" (include "leasehold.name" $) $user)) -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $all -}}
 {{- end }}

@@ -52,3 +52,17 @@ resources:
 storageClassName: {{ quote . }}
 {{- end }}
 {{- end }}
+
+{{/* The kubeconfig of the chart's own administrator. */}}
+{{- define "leasehold.adminVolume" -}}
+{{- $name := include "leasehold.name" . -}}
+{name: leasehold-admin, projected: {defaultMode: 288, sources: [{configMap: {name: {{ $name }}-client}}, {secret: {name: {{ $name }}-user-leasehold-chart}}]}}
+{{- end }}
+
+{{- define "leasehold.adminMount" -}}
+{name: leasehold-admin, mountPath: /etc/leasehold-admin, readOnly: true}
+{{- end }}
+
+{{- define "leasehold.adminEnv" -}}
+{name: KUBECONFIG, value: /etc/leasehold-admin/kubeconfig}
+{{- end }}

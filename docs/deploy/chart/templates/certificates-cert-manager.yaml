@@ -44,7 +44,7 @@ spec:
   dnsNames: {{ include "leasehold.dnsNames" . }}
   ipAddresses: {{ concat (list "127.0.0.1" "::1") (.Values.certificates.ipAddresses | default list) | toJson }}
   usages: [digital signature, server auth]
-{{- range until (int .Values.replicas) }}
+{{- range until 9 }}
 ---
 {{ include "leasehold.leaf" (list $ (printf "-%d-peer" .) "-peer-ca") }}
   commonName: {{ $name }}-{{ . }}

@@ -1,5 +1,6 @@
 {{- define "leasehold.pkiJob" -}}
 {{- $name := include "leasehold.name" . -}}
+{{- $deliveries := include "leasehold.deliveries" . | fromJson -}}
 activeDeadlineSeconds: 3600
 template:
   metadata: {{- include "leasehold.jobPodMetadata" (list . "pki") | nindent 4 }}
@@ -7,7 +8,8 @@ template:
     {{- include "leasehold.pod" . | nindent 4 }}
     serviceAccountName: {{ $name }}-pki
     restartPolicy: Never
-    containers:
+    {{- if eq .Values.certificates.source "job" }}
+    {{ if $deliveries }}initContainers{{ else }}containers{{ end }}:
     - {{ include "leasehold.container" . | indent 6 | trim }}
       args:
       - pki
@@ -15,7 +17,7 @@ template:
       - --namespace={{ .Release.Namespace }}
       - --prefix={{ $name }}
       - --days={{ .Values.certificates.days }}
-      {{- range until (int .Values.replicas) }}
+      {{- range until 9 }}
       - --id={{ $name }}-{{ . }}
       {{- end }}
       {{- range concat (include "leasehold.dnsNames" . | fromJsonArray) (.Values.certificates.ipAddresses | default list) }}
@@ -24,9 +26,24 @@ template:
       {{- range $user, $groups := include "leasehold.users" . | fromJson }}
       - {{ printf "--user=%s=%s" $user (join "," $groups) | quote }}
       {{- end }}
+    {{- end }}
+    {{- if $deliveries }}
+    containers:
+    - {{ set (include "leasehold.container" . | fromYaml) "name" "deliver" | toYaml | indent 6 | trim }}
+      args:
+      - chart
+      - deliver
+      - {{ quote .Release.Namespace }}
+      {{- range $namespace, $secrets := $deliveries }}
+      {{- range $secrets }}
+      - {{ $namespace }}/{{ . }}
+      {{- end }}
+      {{- end }}
+    {{- end }}
 {{- end }}
 
-{{- if eq .Values.certificates.source "job" }}
+{{- $deliveries := include "leasehold.deliveries" . | fromJson }}
+{{- if or (eq .Values.certificates.source "job") $deliveries }}
 {{- $name := include "leasehold.name" . }}
 {{- $job := include "leasehold.pkiJob" . -}}
 apiVersion: v1
@@ -37,6 +54,11 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "leasehold.metadata" (list . "-pki") }}
 rules:
+{{- if ne .Values.certificates.source "job" }}
+{{- range $deliveries }}
+- {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: {{ toJson . }}}
+{{- end }}
+{{- else }}
 # RBAC cannot limit a create to names.
 - {apiGroups: [""], resources: [secrets], verbs: [create]}
 - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-ca, {{ $name }}-peer-ca]}
@@ -45,12 +67,13 @@ rules:
   verbs: [get, update]
   resourceNames:
   - {{ $name }}-server
-  {{- range until (int .Values.replicas) }}
+  {{- range until 9 }}
   - {{ $name }}-{{ . }}-peer
   {{- end }}
   {{- range $user, $_ := include "leasehold.users" . | fromJson }}
   - {{ $name }}-user-{{ $user }}
   {{- end }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -1,7 +1,12 @@
+{{- $name := include "leasehold.name" . }}
+{{- $deliveries := include "leasehold.deliveries" . | fromJson }}
+{{- range $namespace := prepend (keys $deliveries | sortAlpha) .Release.Namespace }}
+{{- $metadata := dict "namespace" $namespace "labels" (include "leasehold.labels" $ | fromYaml) }}
+---
 # A kubeconfig for any user: it belongs in one directory with the files of the user's Secret.
 apiVersion: v1
 kind: ConfigMap
-{{ include "leasehold.metadata" (list . "-client") }}
+metadata: {{- set $metadata "name" (print $name "-client") | toYaml | nindent 2 }}
 data:
   kubeconfig: |
     apiVersion: v1
@@ -9,10 +14,48 @@ data:
     current-context: cluster
     contexts:
     - {name: cluster, context: {cluster: cluster, user: user}}
+    {{- range until (int $.Values.replicas) }}
+    - {name: node-{{ . }}, context: {cluster: node-{{ . }}, user: user}}
+    {{- end }}
     clusters:
     - name: cluster
       cluster:
-        server: https://{{ include "leasehold.host" . }}:{{ .Values.service.port }}
+        {{- if ($.Values.proxy).enabled }}
+        server: https://{{ include "leasehold.proxyHost" $ }}:{{ $.Values.service.port }}
+        {{- /* The nodes get the certificate with the proxy's name up to a minute later. */}}
+        tls-server-name: {{ include "leasehold.host" $ }}
+        {{- else }}
+        server: https://{{ include "leasehold.host" $ }}:{{ $.Values.service.port }}
+        {{- end }}
         certificate-authority: ca.crt
+    {{- range until (int $.Values.replicas) }}
+    - name: node-{{ . }}
+      cluster:
+        server: https://{{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $ }}:7443
+        certificate-authority: ca.crt
+    {{- end }}
     users:
     - {name: user, user: {client-certificate: tls.crt, client-key: tls.key}}
+{{- with get $deliveries $namespace }}
+{{- range . }}
+---
+# The Job fills it. It may not create Secrets here, because RBAC cannot limit that to names.
+apiVersion: v1
+kind: Secret
+metadata: {{- set $metadata "name" . | toYaml | nindent 2 }}
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- set $metadata "name" (print $name "-delivery") | toYaml | nindent 2 }}
+rules:
+- {apiGroups: [""], resources: [secrets], verbs: [get, update], resourceNames: {{ toJson . }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- toYaml $metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-delivery}
+subjects:
+- {kind: ServiceAccount, name: {{ $name }}-pki, namespace: {{ quote $.Release.Namespace }}}
+{{- end }}
+{{- end }}

@@ -1,6 +1,6 @@
 {{- $name := include "leasehold.name" . }}
 {{- $config := .Values.config | default dict }}
-{{- range concat (include "leasehold.flags" . | fromYaml | keys) (list "id" "data-dir" "join") }}
+{{- range concat (include "leasehold.flags" . | fromYaml | keys) (list "id" "data-dir" "join" "pod-uid") }}
 {{- if hasKey $config . }}
 {{- fail (printf "config.%s: the chart sets this flag itself" .) }}
 {{- end }}
@@ -14,9 +14,11 @@ data:
   {{- range $i := $ordinals }}
   {{ $name }}-{{ $i }}.yaml: |
     id: {{ $name }}-{{ $i }}
-    {{- if or (ge $i 3) (not $.Values.bootstrap) }}
+    {{- /* For `leasehold recover --config`. Only keys that v0.4.0 knows: its Pods read this file during an upgrade. */}}
+    {{- pick (include "leasehold.flags" $ | replace "$(LEASEHOLD_ID)" (printf "%s-%d" $name $i) | fromYaml) "peer-cert-file" "peer-key-file" "peer-ca-file" "initial-cluster" | toYaml | nindent 4 }}
+    {{- if or $i (not $.Values.bootstrap) }}
     join:
-    {{- range without $ordinals $i }}
+    {{- range without (until (int (max 3 $.Values.replicas))) $i }}
     - {{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $ }}:7543
     {{- end }}
     {{- end }}

@@ -22,3 +22,19 @@ spec:
   ports:
   - {name: https, port: 7443, targetPort: https}
   - {name: peer, port: 7543, targetPort: peer}
+---
+# Without proxies it leads to the nodes, so that running clients survive a rollback to such a revision.
+apiVersion: v1
+kind: Service
+{{ include "leasehold.metadata" (list . "-proxy") }}
+spec:
+  {{- if (.Values.proxy).enabled }}
+  # A proxy on another host could die with that host, and leave its clients' connections open.
+  internalTrafficPolicy: Local
+  selector: {{- include "leasehold.proxySelector" . | nindent 4 }}
+  {{- else }}
+  internalTrafficPolicy: Cluster
+  selector: {{- include "leasehold.selector" . | nindent 4 }}
+  {{- end }}
+  ports:
+  - {name: https, port: {{ .Values.service.port }}, targetPort: https}
