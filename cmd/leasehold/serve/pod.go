@@ -1,16 +1,19 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/pod"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
 var errRejoin = errors.New("the volume is that of a removed member, so this node joins again as a new one")
@@ -41,6 +44,21 @@ func preparePod(ctx context.Context, p *pod.Pod, node *cluster.Config, report fu
 		exit(err)
 	}
 	return p.Prepare(ctx, node, report)
+}
+
+// watchPodConfig restarts a node without data when its configuration file changes, which says whether it may form a cluster.
+func watchPodConfig(ctx context.Context, self *account, logger hclog.Logger) (stop func()) {
+	first, _ := os.ReadFile(self.file)
+	return process.Background(ctx, func(watching context.Context) {
+		for ; watching.Err() == nil; controllers.Pause(watching, time.Second) {
+			if node := self.node.Load(); node != nil && (!self.emptyPod || node.Summary().Role != "waiting") {
+				return
+			}
+			if current, err := os.ReadFile(self.file); err == nil && !bytes.Equal(current, first) {
+				restartPod(ctx, errors.New("the configuration has changed"), logger)
+			}
+		}
+	})
 }
 
 func watchPod(ctx context.Context, p *pod.Pod, node *cluster.Node) (stop func()) {

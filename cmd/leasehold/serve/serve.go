@@ -184,6 +184,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	directory.Leave = leaving.leave
 	directory.AwaitDisk = entrance.awaitDisk
 	if config.podUID != "" {
+		parts.addWithin(process.ReadGrace, "configuration of the Pod", watchPodConfig(ctx, self, logger))
 		if self.emptyPod, err = preparePod(ctx, config.pod(logger), &directory.Config, entrance.awaitPod); err != nil {
 			return unlessStopped(ctx, err, logger)
 		}

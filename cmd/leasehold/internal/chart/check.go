@@ -8,10 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,8 +79,13 @@ func checkCommand() *cobra.Command {
 // run plans again after each removal, so it can also continue an interrupted run.
 func (c *check) run(ctx context.Context, out io.Writer) error {
 	limit := time.Now().Add(checkTimeout)
-	for progress := time.Now(); ; {
+	var seen map[string]pod
+	for progress, changed := time.Now(), time.Now(); ; {
 		now, client, err := c.observe(ctx)
+		if !maps.Equal(now.pods, seen) {
+			seen, changed = now.pods, time.Now()
+		}
+		now.quiet = time.Since(changed)
 		var remove []string
 		if err == nil {
 			remove, err = c.plan(now)
@@ -97,7 +102,7 @@ func (c *check) run(ctx context.Context, out io.Writer) error {
 			progress = time.Now()
 			continue
 		}
-		if len(remove) > 0 || errors.Is(err, errRollout) {
+		if len(remove) > 0 || errors.Is(err, errUnsettled) {
 			progress = time.Now()
 		}
 		if time.Since(progress) >= c.wait || time.Now().After(limit) || ctx.Err() != nil {
@@ -129,13 +134,12 @@ func (c *check) observe(ctx context.Context) (now release, client *admin.Client,
 	nodes := admin.AskNodes(ctx, contexts)
 	var ready []kubeconfig.Context
 	for _, item := range pods.Items {
-		p := pod{
-			template: item.Annotations[templateAnnotation],
-			updated:  item.Labels["controller-revision-hash"] == set.Status.UpdateRevision,
-			age:      time.Since(item.CreationTimestamp.Time),
-			running: slices.ContainsFunc(item.Status.Conditions, func(c corev1.PodCondition) bool {
-				return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-			}),
+		p := pod{template: item.Annotations[templateAnnotation]}
+		p.updated = p.template == now.template && item.Labels["controller-revision-hash"] == set.Status.UpdateRevision
+		for _, condition := range item.Status.Conditions {
+			if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionTrue {
+				p.running, p.available = true, time.Since(condition.LastTransitionTime.Time) > minReady
+			}
 		}
 		if i := c.ordinal(item.Name); i >= 0 && i < len(nodes) {
 			p.running, p.serving = p.running || len(nodes[i].Members) > 0, nodes[i].Ready && item.DeletionTimestamp == nil

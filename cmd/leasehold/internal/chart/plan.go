@@ -14,10 +14,12 @@ import (
 // maxReplicas is the limit in the chart's values.schema.json.
 const maxReplicas = 9
 
-// stuckAfter is the age at which an updated Pod that is not ready no longer counts as a rollout in progress.
-const stuckAfter = 45 * time.Second
+const (
+	minReady   = 12 * time.Second // the StatefulSet's minReadySeconds, and a margin for clocks
+	stuckAfter = 30 * time.Second // a rollout that changes no Pod for this long is waiting for one
+)
 
-var errRollout = errors.New("an earlier rollout is still restarting Pods")
+var errUnsettled = errors.New("the Pods have not settled")
 
 // change is the StatefulSet that is about to be applied.
 type change struct {
@@ -31,16 +33,17 @@ type release struct {
 	template string                 // checksum of the StatefulSet's Pod template, "" up to v0.4.0
 	replicas int                    // of the StatefulSet
 	pods     map[string]pod         // by name
+	quiet    time.Duration          // how long pods has been seen unchanged
 	members  []cluster.MemberStatus // nil without a quorum
 	noQuorum error                  // why members is nil
 }
 
 type pod struct {
-	template string
-	updated  bool // it has the StatefulSet's current revision
-	age      time.Duration
-	running  bool // Kubernetes reports it ready, or its node reports data
-	serving  bool // its node is ready, and the Pod is not terminating
+	template  string
+	updated   bool // it has the StatefulSet's current revision
+	available bool // Kubernetes has reported it ready for minReady
+	running   bool // Kubernetes reports it ready, or its node reports data
+	serving   bool // its node is ready, and the Pod is not terminating
 }
 
 func (c change) pod(ordinal int) string { return c.name + "-" + strconv.Itoa(ordinal) }
@@ -65,11 +68,11 @@ func (c change) plan(now release) (remove []string, err error) {
 	switch {
 	case c.replicas == 0 && shrinks:
 		return nil, errors.New("restore.enabled would stop the running nodes: uninstall the release and delete its volumes first")
-	case c.replicas == 0, !running:
-		return nil, nil
-	case !own:
+	case !own && len(now.pods) > 0:
 		return nil, fmt.Errorf("the running Pods would be replaced by a new, empty cluster named %s: keep fullnameOverride, or set selectByName for a second cluster", c.name)
-	case now.members == nil && (rolls || shrinks):
+	case c.replicas == 0:
+		return nil, nil
+	case now.members == nil && (rolls && running || shrinks):
 		return nil, fmt.Errorf("the change restarts or deletes Pods, and the cluster has no quorum or is unreachable: %w", now.noQuorum)
 	case now.members == nil:
 		return nil, nil
@@ -90,18 +93,18 @@ func (c change) plan(now release) (remove []string, err error) {
 			}
 		}
 	}
-	switch {
+	switch unsettled := c.unsettled(now); {
 	case !rolls && !shrinks && len(remove) == 0:
 		return nil, nil
-	case c.rolling(now):
-		return nil, errRollout
+	case unsettled != nil:
+		return nil, unsettled
 	case 2*len(down) >= voters:
 		return nil, fmt.Errorf("the remaining Pods would have no quorum: %s", describe(voters, down))
 	case c.replicas == 1: // a single node cannot restart without an outage
 		return remove, nil
 	}
 	// Kubernetes replaces the Pods from the highest ordinal down, and waits for each. With the policy Parallel, it ignores lower
-	// ordinals that are not ready (updateStatefulSet in stateful_set_control.go). New Pods have joined by then.
+	// ordinals that are not ready, unless MaxUnavailableStatefulSet is on (stateful_set_control.go). New Pods have joined by then.
 	for i := c.replicas - 1; i >= 0; i-- {
 		name := c.pod(i)
 		p, exists := now.pods[name]
@@ -119,17 +122,18 @@ func (c change) plan(now release) (remove []string, err error) {
 	return remove, nil
 }
 
-// rolling reports whether Kubernetes may delete a Pod at any moment. A new template would then take down a second one.
-func (c change) rolling(now release) bool {
-	outdated := false
+// unsettled returns an error if Kubernetes could take down several Pods at once for the change.
+func (c change) unsettled(now release) error {
 	for i := range now.replicas {
-		p, exists := now.pods[c.pod(i)]
-		if outdated && p.updated && !p.serving && p.age > stuckAfter {
-			return false
+		switch p, exists := now.pods[c.pod(i)]; {
+		case exists && !p.updated && now.quiet < stuckAfter:
+			return fmt.Errorf("%w: an earlier rollout is about to restart %s", errUnsettled, c.pod(i))
+		// With the feature gate MaxUnavailableStatefulSet, all outdated Pods that are not available are deleted together.
+		case p.serving && !p.available && p.template != c.template:
+			return fmt.Errorf("%w: Kubernetes has not seen %s ready for %s", errUnsettled, c.pod(i), minReady)
 		}
-		outdated = outdated || exists && !p.updated
 	}
-	return outdated
+	return nil
 }
 
 func describe(voters int, down []string) string {

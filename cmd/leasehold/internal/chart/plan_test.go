@@ -13,20 +13,20 @@ import (
 
 // releaseOf has the template "now", and a letter for each Pod:
 //
-//	u up    d down    s just started    m missing    n up, but a non-voter    p pending, and never a member
+//	u up    d down    s just ready    m missing    n up, but a non-voter    p pending, and never a member
 //	o up with the template "old"
 func releaseOf(pods string) release {
 	now := release{template: "now", replicas: len(pods), pods: map[string]pod{}, noQuorum: errors.New("no leader")}
 	voters, ready := 0, 0
 	for i, state := range pods {
-		name, up := change{name: "l"}.pod(i), strings.ContainsRune("uno", state)
-		p := pod{template: "now", updated: true, age: time.Hour, running: up, serving: up}
+		name, up := change{name: "l"}.pod(i), strings.ContainsRune("unos", state)
+		p := pod{template: "now", updated: true, available: up, running: up, serving: up}
 		member := cluster.MemberStatus{ID: name, Role: "voter", Responding: up}
 		switch state {
 		case 'o':
 			p.template, p.updated = "old", false
 		case 's':
-			p.age = 0
+			p.available = false
 		case 'n':
 			member.Role = "non-voter"
 		}
@@ -37,7 +37,7 @@ func releaseOf(pods string) release {
 			now.members = append(now.members, member)
 		}
 		voters += strings.Count("udsmo", string(state))
-		ready += strings.Count("uo", string(state))
+		ready += strings.Count("uos", string(state))
 	}
 	if 2*ready <= voters {
 		now.members = nil
@@ -50,11 +50,16 @@ func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
 		pods     string
 		replicas int
 		template string
+		quiet    time.Duration
 		remove   string
 		err      string
 	}{
 		"installation":                         {pods: "", replicas: 3, template: "next"},
-		"fix of an installation":               {pods: "ppppp", replicas: 3, template: "next"},
+		"fix of an installation":               {pods: "ppp", replicas: 3, template: "next"},
+		"shrinking while all Pods are down":    {pods: "ddd", replicas: 1, template: "now", err: "no leader"},
+		"upgrade right after the installation": {pods: "sss", replicas: 3, template: "next", err: "has not seen l-0 ready"},
+		"rollback after a Pod was rejected":    {pods: "oom", quiet: time.Minute, replicas: 3, template: "old"},
+		"rollback, stuck at the first Pod":     {pods: "doooo", quiet: time.Minute, replicas: 5, template: "old"},
 		"upgrade":                              {pods: "uuu", replicas: 3, template: "next"},
 		"upgrade, first Pod down":              {pods: "duu", replicas: 3, template: "next", err: "restarting l-2 would leave no quorum: 2 of 3 voters are ready; first bring back l-0"},
 		"upgrade, second Pod missing":          {pods: "umu", replicas: 3, template: "next", err: "first bring back l-1"},
@@ -67,10 +72,10 @@ func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
 		"upgrade of a single replica":          {pods: "u", replicas: 1, template: "next"},
 		"upgrade and growth":                   {pods: "u", replicas: 3, template: "next"},
 		"upgrade between two restarts":         {pods: "oou", replicas: 3, template: "next", err: "earlier rollout"},
-		"upgrade during a restart":             {pods: "oos", replicas: 3, template: "next", err: "earlier rollout"},
-		"fix of a failed rollout":              {pods: "ood", replicas: 3, template: "next"},
-		"rollback of a failed rollout":         {pods: "ood", replicas: 3, template: "old"},
-		"rollback of a rollout that is stuck":  {pods: "odu", replicas: 3, template: "old", err: "restarting l-2"},
+		"upgrade during a restart":             {pods: "ood", replicas: 3, template: "next", err: "earlier rollout"},
+		"fix of a failed rollout":              {pods: "ood", quiet: time.Minute, replicas: 3, template: "next"},
+		"rollback of a failed rollout":         {pods: "ood", quiet: time.Minute, replicas: 3, template: "old"},
+		"rollback of a rollout that is stuck":  {pods: "odu", quiet: time.Minute, replicas: 3, template: "old", err: "restarting l-2"},
 		"new user, one down":                   {pods: "duu", replicas: 3, template: "now"},
 		"new user without a quorum":            {pods: "ddu", replicas: 3, template: "now"},
 		"shrinking":                            {pods: "uuuuu", replicas: 3, template: "next", remove: "l-3 l-4"},
@@ -81,11 +86,13 @@ func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
 		"shrinking to a Pod that is no voter":  {pods: "nuu", replicas: 1, template: "now", err: "remaining Pods would have no quorum"},
 		"shrinking without a quorum":           {pods: "uuddd", replicas: 3, template: "now", err: "no leader"},
 		"rollback of growth that had no hosts": {pods: "uuupp", replicas: 3, template: "now"},
-		"shrinking that resumes a rollout":     {pods: "doopp", replicas: 3, template: "now", err: "restarting l-2"},
+		"shrinking that resumes a rollout":     {pods: "doopp", quiet: time.Minute, replicas: 3, template: "now", err: "restarting l-2"},
 		"restore":                              {pods: "", template: "next"},
 		"restore over a release":               {pods: "ddd", template: "now", err: "restore.enabled"},
 	} {
-		remove, err := change{"l", test.replicas, test.template}.plan(releaseOf(test.pods))
+		now := releaseOf(test.pods)
+		now.quiet = test.quiet
+		remove, err := change{"l", test.replicas, test.template}.plan(now)
 		assert.Equal(t, test.remove, strings.Join(remove, " "), name)
 		if test.err == "" {
 			assert.NoError(t, err, name)

@@ -1,7 +1,7 @@
 // Package pod lets a node in a StatefulSet manage its own membership, since nobody can stop its process and work on its volume.
 //
-// It does only what the operator's commands do. A member is replaced or its data given up only after a quorum has confirmed that the
-// data directory is not a member's. The package starts no goroutine.
+// It does only what the operator's commands do. A member is replaced, or its data moved aside, only while a cluster that
+// does not count on that data has a quorum. The package starts no goroutine.
 package pod
 
 import (
@@ -24,7 +24,10 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-const checkEvery = 500 * time.Millisecond
+const (
+	checkEvery  = 500 * time.Millisecond
+	surveyEvery = 5 * time.Second // the other nodes may be overloaded
+)
 
 // Pod describes the node of this process.
 type Pod struct {
@@ -166,8 +169,9 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Watch returns why the running node must start again, or nil when ctx ends. It never interrupts a node that is ready.
+// Watch returns why the running node must start again, or nil when ctx ends. It acts only on a node that it finds not ready.
 func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
+	var surveyed time.Time
 	for recorded := false; ctx.Err() == nil; controllers.Pause(ctx, checkEvery) {
 		if node.Ready() == nil {
 			recorded = recorded || p.RecordService() == nil
@@ -176,16 +180,22 @@ func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 		if paused(p.Dir) {
 			return errPaused
 		}
-		if successor := node.Summary().ReplacedBy; successor != "" && p.serves(ctx, successor) {
-			return errors.Join(errors.New("joining the cluster that has replaced this node's"), p.retire(replacedFile))
+		if own := node.Summary(); own.Cluster != "" && time.Since(surveyed) > surveyEvery {
+			if p.superseded(ctx, own) {
+				return errors.Join(errors.New("joining the cluster that has replaced this node's"), p.retire(replacedFile))
+			}
+			surveyed = time.Now()
 		}
 	}
 	return nil
 }
 
-func (p *Pod) serves(ctx context.Context, clusterID string) bool {
+// superseded reports whether another Pod serves a later cluster. One that began empty names no predecessor, but has higher revisions.
+func (p *Pod) superseded(ctx context.Context, own cluster.Status) bool {
 	others, _ := p.otherPods() // without them, the node keeps its data
-	return slices.ContainsFunc(admin.AskNodes(ctx, others), func(n admin.Node) bool { return n.Ready && n.Cluster == clusterID })
+	return slices.ContainsFunc(admin.AskNodes(ctx, others), func(n admin.Node) bool {
+		return n.Ready && n.Cluster != "" && n.Cluster != own.Cluster && (n.Cluster == own.ReplacedBy || n.Revision > own.Revision)
+	})
 }
 
 // Rejoin prepares a node whose removal a quorum has confirmed to join at its next start. That is for the old volume of a StatefulSet

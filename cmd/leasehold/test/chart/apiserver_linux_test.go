@@ -83,13 +83,14 @@ func (a *apiServer) grant(t *testing.T, all objects) {
 	}
 }
 
-// publish shows a StatefulSet whose Pods all have its template.
+// publish shows a StatefulSet whose Pods all have its template, and have long been ready. The kubeadm test has real rollouts.
 func (a *apiServer) publish(set appsv1.StatefulSet, nodes []*pod) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.set, a.pods.Items = set, make([]corev1.Pod, len(nodes))
 	for i, node := range nodes {
 		a.pods.Items[i].Name, a.pods.Items[i].Annotations = node.name, set.Spec.Template.Annotations
+		a.pods.Items[i].Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
 }
 

@@ -157,7 +157,21 @@ func TestWithoutBootstrapEmptyPodsWaitForARestore(t *testing.T) {
 	c.nodes[1].write(t, "/", files{"backup": readFile(t, c.nodes[0].root, "/var/lib/leasehold/.saved")}, 0o644)
 	c.apply(t, noDelay, "bootstrap: false")
 	c.loseVolumes(t, 0, 1, 2)
-	c.nodes[0].answers(t, request{scheme: "https", port: "https", path: "/leasehold/v1/status", tls: leases(t, c.user(t, "admin"), "").tls}, http.StatusOK, "waiting to join")
+	c.nodes[0].prints(t, "waiting to join", "status", "--data-dir=/var/lib/leasehold")
 	c.nodes[1].exec(t, "snapshot", "restore", "/backup", c.nodes[1].config())
 	c.awaitLock(t, http.StatusOK)
+}
+
+func TestWaitingPodsFormAClusterWhenBootstrapIsSetAndAKeptVolumeJoinsIt(t *testing.T) {
+	c := running(t, "replicas: 4")
+	c.apply(t, noDelay, "bootstrap: false")
+	c.loseVolumes(t, 0, 1, 2)
+	c.nodes[0].prints(t, "waiting to join", "status", "--data-dir=/var/lib/leasehold")
+	c.apply(t, noDelay)
+	c.awaitLock(t, http.StatusNotFound)
+
+	c.apply(t, noDelay, "replicas: 4")
+	c.startNode(t, 3)
+	c.awaitLock(t, http.StatusNotFound)
+	assert.Len(t, c.nodes[3].keptData(t), 1)
 }

@@ -6,7 +6,7 @@ apiVersion: batch/v1
 kind: CronJob
 {{ include "leasehold.metadata" (list . "-backup") }}
 spec:
-  schedule: {{ quote .Values.backups.schedule }}
+  schedule: {{ .Values.backups.schedule | default "7 * * * *" | quote }}
   concurrencyPolicy: Forbid
   successfulJobsHistoryLimit: 1
   jobTemplate:
@@ -23,7 +23,7 @@ spec:
           restartPolicy: Never
           containers:
           - {{ include "leasehold.container" . | indent 12 | trim }}
-            args: [chart, backup, --dir=/backup, --name={{ include "leasehold.name" . }}, --retain={{ int .Values.backups.retain }}]
+            args: [chart, backup, --dir=/backup, --name={{ include "leasehold.name" . }}, --retain={{ .Values.backups.retain | default 24 | int }}]
             env: [{{ include "leasehold.adminEnv" . }}]
             volumeMounts:
             - {{ include "leasehold.adminMount" . }}
