@@ -5,7 +5,7 @@
 #   cluster.sh up DIR          host0 (switch, balancer of the API) and host1..3 (control planes that also run Pods); provide.sh filled DIR
 #   cluster.sh hosts DIR [previous]   the same without Kubernetes, which `init OVERRIDES` and `join N [FLAGS]` then create; `add 4` adds a host
 #   cluster.sh upgrade N DIR   upgrades hostN from the previous release
-#   cluster.sh power_cycle     cuts the power of host1..3, and boots them
+#   cluster.sh power_off N...  cuts the power of these hosts; `restore_power N...` boots them, and starts the services that ran
 #   cluster.sh on N CMD...     runs CMD on hostN; kubectl works there, and /shared is $CLUSTER/shared on all hosts
 #   cluster.sh dns             adds CoreDNS
 #   cluster.sh down            ends all processes, and removes the cgroups and $CLUSTER
@@ -111,7 +111,7 @@ power_on() {
   ) > "$r.log" 2>&1 < /dev/null &
   retry 20 test -e "$r/booted" || { cat "$r.log"; exit 1; }
   if [ "$n" = 0 ]; then on 0 ip link add eth0 address 02:00:00:00:00:10 type bridge; else
-    nsenter -t "$(init_of 0)" -n ip link add "to$n" master eth0 up type veth peer eth0 netns "$(init_of "$n")"
+    nsenter -t "$(init_of 0)" -n ip link add "to$n" master eth0 up type veth peer eth0 address "02:00:00:00:00:1$n" netns "$(init_of "$n")"
   fi
   on "$n" sh -ec "ip addr add $NET.1$n/24 dev eth0; ip link set eth0 up"
   for d in 1 2 3 4; do [ $d = "$n" ] || on "$n" ip route add 10.244.$d.0/24 via $NET.1$d; done
@@ -227,15 +227,20 @@ upgrade() { # N DIR
 }
 
 # Every process is killed at once. Unlike a real power loss, this keeps the page cache.
-power_cycle() {
+power_off() {
   local c n
-  find "$(head -1 "$W/cgroups")"/host{1,2,3} -name cgroup.procs -exec cat {} + | xargs -r kill -KILL || :
-  for n in 1 2 3; do
-    while read -r c; do retry 60 remove_cgroup "$c/host$n"; done < "$W/cgroups"
-    on 0 ip link delete "to$n" 2> /dev/null || :
-  done
-  make_cgroups 1 2 3; for n in 1 2 3; do power_on $n; done
-  for n in 1 2 3; do retry 60 on $n ctr version; on $n systemctl start kubelet kube-proxy; done
+  for n; do on "$n" sh -c 'basename -s .on /run/*.on' > "$W/host$n.units"; done
+  # TRAP: the kernel closes the connections of a killed process, which a dead host cannot do. So the link goes first.
+  printf 'link delete to%s\n' "$@" | on 0 ip -batch -
+  for n; do find "$(head -1 "$W/cgroups")/host$n" -name cgroup.procs -exec cat {} +; done | xargs -r kill -KILL || :
+  for n; do while read -r c; do retry 60 remove_cgroup "$c/host$n"; done < "$W/cgroups"; done
+}
+
+restore_power() {
+  local n
+  for n; do [ -e "$W/host$n.units" ] || { echo "host$n is not powered off" >&2; exit 1; }; done
+  make_cgroups "$@"; for n; do power_on "$n"; done
+  for n; do retry 60 on "$n" ctr version; on "$n" systemctl start $(cat "$W/host$n.units"); rm "$W/host$n.units"; done
 }
 
 dns() {
@@ -258,4 +263,4 @@ down() {
 
 guard() { cat > /dev/null; down; }
 up() { hosts "$@"; rm "$W/ready"; kubernetes; touch "$W/ready"; say ready; }
-case ${1:-} in up | hosts | init | join | add | upgrade | power_cycle | on | dns | down | guard | boot) "$@"; exit ;; *) sed -n '2,15p' "$self"; exit 2 ;; esac
+case ${1:-} in up | hosts | init | join | add | upgrade | power_off | restore_power | on | dns | down | guard | boot) "$@"; exit ;; *) sed -n '2,15p' "$self"; exit 2 ;; esac

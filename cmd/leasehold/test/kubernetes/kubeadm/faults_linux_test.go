@@ -49,6 +49,24 @@ func faults(t *testing.T, o *operator, w *witness) {
 	}
 }
 
+// hostLoss powers each control plane host off, and on again. Only clients that call nothing but that host may lose their Leases.
+func hostLoss(t *testing.T, o *operator, w *witness) {
+	for _, host := range hosts {
+		_, losses := w.endure(t, o, func() {
+			stop := startElectors(t, o.cluster)
+			o.do(t, "power_off", fmt.Sprint(host))
+			time.Sleep(faultLasts)
+			o.do(t, "restore_power", fmt.Sprint(host))
+			o.await(t, host, nodeReady+"\n"+etcdMember.ready+"\n"+apiServerReady)
+			o.await(t, host, "kubectl wait --for=condition=Ready node/$(hostname)")
+			assert.Equal(t, map[int]int{host: 1}, stop(), "lost Leases, by the host that the electors call")
+		})
+		for _, lost := range losses {
+			assert.Equal(t, host, lost.host, "%v", lost)
+		}
+	}
+}
+
 // outage shows that other resources work through the API's balancer while Leasehold has no majority.
 func outage(t *testing.T, o *operator, w *witness) {
 	w.settle(t)

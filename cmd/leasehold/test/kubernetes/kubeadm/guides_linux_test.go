@@ -14,10 +14,11 @@ func TestPagesHaveTheStepsThatTheTestsRun(t *testing.T) {
 	t.Run("StaticPod", func(t *testing.T) {
 		guide := readPodGuide(t)
 		assert.Equal(t, podOverride, guide.override)
+		// Both counts leave out loading the image and checking the result.
 		const editOfTheFlag = 1
-		assert.LessOrEqual(t, guide.create.commandLines()+editOfTheFlag, 4, "a new cluster must stay simple")
+		assert.LessOrEqual(t, guide.create.commandLines()+editOfTheFlag+guide.installCLI.commandLines(), 8, "a new cluster must stay simple")
 		restart := procedure{{guide.restart, hosts}}
-		assert.LessOrEqual(t, guide.installCLI.commandLines()+guide.migrate.commandLines()+restart.commandLines(), 15, "a migration must stay simple")
+		assert.LessOrEqual(t, guide.installCLI.commandLines()+guide.migrate.commandLines()+restart.commandLines(), 19, "a migration must stay simple")
 	})
 	t.Run("Package", func(t *testing.T) { readPackageGuide(t) })
 	t.Run("Offline", func(t *testing.T) { readOfflineGuide(t) })

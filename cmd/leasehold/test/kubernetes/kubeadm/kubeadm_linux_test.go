@@ -30,6 +30,7 @@ func TestPackage(t *testing.T) {
 		{"Prepare", prepare},
 		{"There", there},
 		{"Faults", faults},
+		{"HostLoss", hostLoss},
 		{"Outage", outage},
 		{"LostFlag", lostFlag},
 		{"ProxyDown", proxyDown},

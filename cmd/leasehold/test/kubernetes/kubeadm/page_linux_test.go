@@ -79,15 +79,11 @@ func (p page) procedure(t *testing.T, heading string, steps int) (all procedure)
 	return all
 }
 
-// commandLines counts the command lines on all hosts, apart from kubeadm's own.
+// commandLines counts the command lines on all hosts.
 func (p procedure) commandLines() (count int) {
 	for _, step := range p {
 		_, commands, _ := strings.Cut(strings.ReplaceAll(step.block, "\\\n", ""), "\n")
-		for line := range strings.Lines(commands) {
-			if !strings.HasPrefix(line, "kubeadm ") {
-				count += len(step.hosts)
-			}
-		}
+		count += strings.Count(commands, "\n") * len(step.hosts)
 	}
 	return count
 }

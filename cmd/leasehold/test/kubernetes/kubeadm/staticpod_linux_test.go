@@ -3,6 +3,7 @@ package kubeadm
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,7 @@ func TestNewCluster(t *testing.T) {
 		{"RenewCertificates", p.renewCertificates},
 		{"UpgradeLeasehold", p.upgradeLeasehold},
 		{"AddAndRetireHost", p.addAndRetireHost},
+		{"HostLoss", func(t *testing.T) { hostLoss(t, p.operator, p.witness) }},
 		{"PowerLoss", p.powerLoss},
 		{"LostDirectory", p.lostDirectory},
 		{"LostQuorum", p.lostQuorum},
@@ -155,9 +157,15 @@ func (p *podTest) renewCertificates(t *testing.T) {
 	p.awaitHealthy(t, 3)
 }
 
-// upgradeLeasehold uses the same program under another tag.
+// upgradeLeasehold uses the same program under another tag. No leader may change, even on the host that is upgraded.
 func (p *podTest) upgradeLeasehold(t *testing.T) {
-	p.witness.endure(t, p.operator, func() {
+	manifest := p.on(t, 1, "cat "+staticpod.ManifestFile)
+	_, err := p.try(1, "set +e\n"+strings.Replace(p.guide.upgrade, p.guide.nextImage, "'|typo'", 1)) // as in an interactive shell
+	require.ErrorContains(t, err, "sed: ")
+	require.Equal(t, manifest, p.on(t, 1, "cat "+staticpod.ManifestFile), "without a new manifest, the old one must stay")
+
+	p.witness.observe(t, p.operator, func() {
+		stop := startElectors(t, p.cluster)
 		for _, host := range hosts {
 			before := p.on(t, host, process)
 			p.on(t, host, fmt.Sprintf("ctr -n k8s.io images tag --force %s %s", staticpod.Default().Image, p.guide.nextImage))
@@ -165,6 +173,7 @@ func (p *podTest) upgradeLeasehold(t *testing.T) {
 			assert.NotEqual(t, before, p.on(t, host, process), "the old Pod still runs")
 			p.on(t, host, nodeReady)
 		}
+		assert.Empty(t, stop(), "lost Leases, by the host that the electors call")
 	})
 	p.awaitHealthy(t, 3)
 }
@@ -183,7 +192,8 @@ func (p *podTest) addAndRetireHost(t *testing.T) {
 }
 
 func (p *podTest) powerLoss(t *testing.T) {
-	p.do(t, "power_cycle")
+	p.do(t, "power_off", "1", "2", "3")
+	p.do(t, "restore_power", "1", "2", "3")
 	began := time.Now()
 	p.witness.settle(t)
 	t.Logf("the controller manager and the scheduler lead %v after the boot", time.Since(began).Round(time.Second))
