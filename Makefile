@@ -172,7 +172,7 @@ kubernetes: $(OTHER:%=%/kube-apiserver) $(OLDETCD) ## Run all storage tests, the
 	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) LEASEHOLD_KUBETEST_OLD_ETCD=$(abspath $(OLDETCD)) \
 		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
-kubeadm: ## Run the guides in docs/migrate on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package; PARTS; KEEP=DIR; KUBE_BIN=DIR)
+kubeadm: ## Run the guides in docs/migrate and the Helm chart on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package|Chart; PARTS; KEEP=DIR; KUBE_BIN=DIR)
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \

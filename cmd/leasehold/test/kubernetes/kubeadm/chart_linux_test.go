@@ -2,56 +2,65 @@ package kubeadm
 
 import (
 	"fmt"
-	"path/filepath"
-	"runtime"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
-// volume is a PersistentVolume on one host. fsGroup works on local volumes, but not on a hostPath.
-const volume = `mkdir /var/volume; kubectl apply -f - <<E
-apiVersion: v1
-kind: PersistentVolume
-metadata: {name: host%[1]d}
-spec:
-  capacity: {storage: 10Gi}
-  accessModes: [ReadWriteOnce]
-  storageClassName: local
-  local: {path: /var/volume}
-  nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [host%[1]d]}]}]}}
-E`
+const adminVolume = "projected: {sources: [{configMap: {name: leasehold-client}}, {secret: {name: leasehold-user-admin}}]}"
 
-const storageClass = `kubectl apply -f - <<E
-apiVersion: storage.k8s.io/v1
-kind: StorageClass
-metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}
-provisioner: kubernetes.io/no-provisioner
-volumeBindingMode: WaitForFirstConsumer
-E`
-
-// chart installs the chart by the commands of helm.md, with the image of the Dockerfile, and restarts its pods.
-func chart(t *testing.T, o *operator, _ *witness) {
-	o.do(t, "dns")
-	buildImage(t, o.shared("image.tar"), "registry.example.org/leasehold:"+strings.Fields(o.on(t, 1, "leasehold version"))[1])
-	o.on(t, 1, storageClass)
-	for _, host := range hosts {
-		o.on(t, host, "ctr -n k8s.io images import image.tar\n"+fmt.Sprintf(volume, host))
+// TestChart follows docs/operations/helm.md. Each part leaves a healthy release of three Pods for the next, so the first that fails ends it.
+func TestChart(t *testing.T) {
+	c := startChartTest(t)
+	for _, part := range []podPart{
+		{"Install", c.install},
+		{"Drain", c.drain},
+		{"DeadWorker", c.deadWorker},
+	} {
+		if !t.Run(part.name, part.run) {
+			return
+		}
 	}
-	o.on(t, 1, `mkdir -p docs/deploy; cp admin.conf chart.conf
-		kubectl create namespace leasehold; kubectl label namespace leasehold pod-security.kubernetes.io/enforce=restricted`)
-	local(t, "cp", "-r", filepath.Join(repository, "docs/deploy/chart"), o.shared("docs/deploy"))
-
-	const own = "export KUBECONFIG=chart.conf\n" // the page changes the context's namespace
-	o.run(t, own+readChartInstallation(t), 1)
-	o.run(t, own+`kubectl rollout restart statefulset/leasehold
-kubectl rollout status statefulset/leasehold --timeout 5m
-kubectl exec leasehold-0 -- /leasehold status`, 1)
 }
 
-// buildImage builds what make image does, in a store of its own.
-func buildImage(t *testing.T, archive, name string) {
-	store := t.TempDir()
-	local(t, "buildah", "--storage-driver", "vfs", "--root", store+"/root", "--runroot", store+"/run", "build", "--isolation", "chroot",
-		"--build-arg", "TARGETARCH="+runtime.GOARCH, "-f", filepath.Join(repository, "docs/deploy/Dockerfile"),
-		"-t", "docker-archive:"+archive+":"+name, filepath.Join(repository, "dist/image"))
+// startAdminElectors starts both groups of electors in the namespace of a healthy release.
+func (c *chartTest) startAdminElectors(t *testing.T) *electors {
+	t.Helper()
+	c.awaitHealthy(t, 3)
+	return c.startElectors(t, "leasehold", adminVolume, withClientGo, withLeaselock)
+}
+
+func (c *chartTest) install(t *testing.T) {
+	c.resetNamespace(t, "leasehold")
+	assert.Contains(t, c.follow(t, "Install"), "healthy: all 3 nodes are ready")
+	c.startAdminElectors(t)
+}
+
+// drain drains each worker. Its Pod has a local volume, and so stays pending until the worker is uncordoned.
+func (c *chartTest) drain(t *testing.T) {
+	const drain = "kubectl drain host%d --ignore-daemonsets --delete-emptydir-data"
+	e := c.startAdminElectors(t)
+	for i, worker := range workers {
+		e.keepsLeases(t, func() {
+			c.succeeds(t, fmt.Sprintf(drain, worker))
+			next := workers[(i+1)%len(workers)]
+			assert.Contains(t, c.fails(t, fmt.Sprintf(drain+" --timeout 4s", next)), "disruption budget")
+			c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d host%d", worker, next))
+			c.awaitHealthy(t, 3)
+		})
+	}
+}
+
+// deadWorker keeps each Pod's worker off for as long as the Service still sends connections there.
+func (c *chartTest) deadWorker(t *testing.T) {
+	e := c.startAdminElectors(t)
+	for _, pod := range []string{"leasehold-0", "leasehold-1", "leasehold-2"} {
+		worker := c.workerOf(t, pod)
+		e.keepsLeases(t, func() {
+			c.powerOff(t, worker)
+			c.succeeds(t, "kubectl wait --for condition=Ready=false --timeout 3m pod/"+pod)
+			c.powerOn(t, worker)
+			c.awaitHealthy(t, 3)
+		})
+	}
 }

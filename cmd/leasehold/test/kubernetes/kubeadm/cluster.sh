@@ -7,7 +7,7 @@
 #   cluster.sh upgrade N DIR   upgrades hostN from the previous release
 #   cluster.sh power_off N...  cuts the power of these hosts; `restore_power N...` boots them, and starts the services that ran
 #   cluster.sh on N CMD...     runs CMD on hostN; kubectl works there, and /shared is $CLUSTER/shared on all hosts
-#   cluster.sh dns             adds CoreDNS
+#   cluster.sh with_workers DIR   instead of `up`: host1 (control plane, CoreDNS) and the workers host2..4; `volumes` adds PersistentVolumes
 #   cluster.sh down            ends all processes, and removes the cgroups and $CLUSTER
 #   cluster.sh guard           does so when its input ends
 #
@@ -143,9 +143,10 @@ binary_image() { # NAME BINARY [ENTRYPOINT]. TRAP: a position-independent binary
 hosts() { local n; tools "$@"; cgroups; for n in 0 1 2 3; do host $n; done; retry 60 on 3 ctr version; images; balancer; touch "$W/ready"; }
 add() { ON=$1; host "$1"; retry 60 on "$1" ctr version; images; }
 
+pause_image() { binary_image pause /bin/true '["sh", "-c", "trap exit TERM; sleep 9999999 & wait"]'; }
+
 images() {
-  local n; say images
-  binary_image pause /bin/true '["sh", "-c", "trap exit TERM; sleep 9999999 & wait"]'
+  local n; say images; pause_image
   binary_image etcd "$BIN/etcd"
   for n in kube-{apiserver,controller-manager,scheduler}; do binary_image $n "$BIN/$n"; done
 }
@@ -252,6 +253,33 @@ dns() {
   on 0 kubectl -n kube-system rollout status deployment/coredns --timeout 3m
 }
 
+with_workers() {
+  local n; tools "$1"; cgroups; for n in 0 1 2 3 4; do host $n; done; retry 60 on 4 ctr version
+  ON=1 images; ON="2 3 4" pause_image; balancer; init '/events#https://localhost:2379'
+  ON=1 dns # before the workers join, so that no worker's failure affects it
+  on 1 kubectl taint node host1 node-role.kubernetes.io/control-plane:NoSchedule
+  for n in 2 3 4; do on $n $(on 1 kubeadm token create --print-join-command) --skip-phases preflight; on $n systemctl start kube-proxy; done
+  on 1 kubectl wait --for condition=Ready nodes --all --timeout 3m; touch "$W/ready"; say ready
+}
+
+# Tops each worker up to 20 unused volumes, since a released one is not bound again. fsGroup works on local volumes, but not on a hostPath.
+volumes() {
+  local n i v
+  { echo '---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer,
+ metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}'
+    for n in 2 3 4; do
+      i=$(on 1 kubectl get pv -l host=host$n -o json | jq '[.items[] | select(.spec.claimRef == null)] | length')
+      for ((; i < 20; i++)); do
+        v=host$n-$(openssl rand -hex 4); install -d -m 700 "$W/host$n/var/volumes/$v/lost+found" # as on a new ext4 disk
+        echo "---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: $v, labels: {host: host$n}}, spec: {capacity: {storage: 100Gi},
+ accessModes: [ReadWriteOnce], storageClassName: local, local: {path: /var/volumes/$v},
+ nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [host$n]}]}]}}}}"
+      done
+    done; } | on 1 kubectl apply -f -
+}
+
 # Only members of the cluster's own cgroups are killed, so a stale file of a process ID does no harm.
 remove_cgroup() { [ ! -d "$1" ] || { find "$1" -name cgroup.procs -exec cat {} + | xargs -r kill -KILL; find "$1" -depth -type d -delete; }; }
 
@@ -263,4 +291,4 @@ down() {
 
 guard() { cat > /dev/null; down; }
 up() { hosts "$@"; rm "$W/ready"; kubernetes; touch "$W/ready"; say ready; }
-case ${1:-} in up | hosts | init | join | add | upgrade | power_off | restore_power | on | dns | down | guard | boot) "$@"; exit ;; *) sed -n '2,15p' "$self"; exit 2 ;; esac
+case ${1:-} in up | hosts | init | join | add | upgrade | power_off | restore_power | on | with_workers | volumes | down | guard | boot) "$@"; exit ;; *) sed -n '2,15p' "$self"; exit 2 ;; esac

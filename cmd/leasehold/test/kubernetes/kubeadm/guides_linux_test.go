@@ -23,7 +23,11 @@ func TestPagesHaveTheStepsThatTheTestsRun(t *testing.T) {
 	t.Run("Package", func(t *testing.T) { readPackageGuide(t) })
 	t.Run("Offline", func(t *testing.T) { readOfflineGuide(t) })
 	t.Run("Aggregated", func(t *testing.T) { readAggregatedGuide(t) })
-	t.Run("Chart", func(t *testing.T) { readChartInstallation(t) })
+	t.Run("Chart", func(t *testing.T) {
+		for heading := range chartSections {
+			readChartSection(t, heading)
+		}
+	})
 }
 
 type podGuide struct {
@@ -109,8 +113,14 @@ func readAggregatedGuide(t *testing.T) aggregatedGuide {
 	}
 }
 
-func readChartInstallation(t *testing.T) string {
-	return readPage(t, "operations/helm.md").section(t, "Install").block(t, "helm install")
+// chartSections has the headings of helm.md that TestChart follows, and the number of blocks of commands under each.
+var chartSections = map[string]int{"Install": 1}
+
+func readChartSection(t *testing.T, heading string) []string {
+	require.Contains(t, chartSections, heading, "add the heading to chartSections")
+	blocks := readPage(t, "operations/helm.md").section(t, heading).actions()
+	require.Len(t, blocks, chartSections[heading], "blocks in %q", heading)
+	return blocks
 }
 
 // capture returns what the pattern's first group matches.

@@ -16,7 +16,7 @@ const installDeb = "dpkg --force-depends -i leasehold.deb"
 
 type steps func(*testing.T, *operator, *witness)
 
-// TestPackage has parts that build on each other, so the first that fails ends it. Chart needs none of the others.
+// TestPackage has parts that build on each other, so the first that fails ends it.
 func TestPackage(t *testing.T) {
 	guide := readPackageGuide(t)
 	o := &operator{cluster: startCluster(t, "up"), variables: guide.variables, restartBlock: guide.restart}
@@ -41,7 +41,6 @@ func TestPackage(t *testing.T) {
 		{"ThereAgain", there},
 		{"BackAgain", back},
 		{"Remove", func(t *testing.T, o *operator, _ *witness) { o.follow(t, guide.remove) }},
-		{"Chart", chart},
 		{"ByBackup", unlessShort(byBackup)},
 		{"BackByBackup", unlessShort(backByBackup)},
 		{"Aggregated", unlessShort(aggregated)},

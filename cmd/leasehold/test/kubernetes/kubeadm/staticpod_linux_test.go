@@ -2,7 +2,6 @@ package kubeadm
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -36,9 +35,7 @@ type podPart struct {
 func startPodTest(t *testing.T, verb string, args ...string) *podTest {
 	guide := readPodGuide(t)
 	p := &podTest{operator: &operator{cluster: startCluster(t, verb, args...), restartBlock: guide.restart}, guide: guide}
-	archive := p.shared("leasehold-" + version.Number + ".tar")
-	require.NoError(t, os.RemoveAll(archive))
-	buildImage(t, archive, staticpod.Default().Image)
+	releaseImage(staticpod.Default().Image).build(t, p.shared("leasehold-"+version.Number+".tar"))
 	p.run(t, p.guide.loadImage, hosts...)
 	return p
 }

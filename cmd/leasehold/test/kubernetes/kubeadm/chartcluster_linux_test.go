@@ -1,0 +1,129 @@
+package kubeadm
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+)
+
+const (
+	// chartRepository is the one in helm.md. The checkout's image has the tag version.Number.
+	chartRepository = "registry.example.org/leasehold"
+	// The release v0.4.0: its commit, its chart's directory on the hosts, and its image's tag, which must differ from the checkout's.
+	formerCommit = "b7129371f918001f5df44b66e4b87bf15eb03e29"
+	formerChart  = "former-chart"
+	formerTag    = "v0.4.0-released"
+	// chartShell selects a copy of the kubeconfig, since helm.md changes its namespace.
+	chartShell = "export KUBECONFIG=/shared/chart.conf\n"
+)
+
+var workers = []int{2, 3, 4}
+
+// chartTest is a cluster with workers. Its scripts run on host1, with the CLI, the chart in docs/deploy/chart, and the namespace leasehold.
+type chartTest struct{ *cluster }
+
+// startChartTest also updates the files and images of a kept cluster, and brings back its workers. It leaves the release as it is.
+func startChartTest(t *testing.T) *chartTest {
+	c := &chartTest{startCluster(t, "with_workers")}
+	for _, worker := range workers {
+		if _, err := os.Stat(filepath.Join(c.dir, fmt.Sprintf("host%d.units", worker))); err == nil {
+			c.powerOn(t, worker)
+		}
+	}
+	current := releaseImage(chartRepository + ":" + version.Number)
+	c.importImage(t, current, 1, 2, 3, 4)
+	c.importImage(t, c.formerImage(t, chartRepository+":"+formerTag, formerCommit), 1, 2, 3, 4)
+	c.importImage(t, c.electorsImage(t), 1)
+	local(t, "cp", filepath.Join(current.context, releaseBinary), c.shared("cli"))
+	c.on(t, 1, `install cli /usr/bin/leasehold; rm -rf cli docs; mkdir docs; kubectl uncordon host2 host3 host4
+		cp admin.conf chart.conf; kubectl --kubeconfig chart.conf config set-context --current --namespace leasehold`)
+	local(t, "cp", "-r", filepath.Join(repository, "docs/deploy"), c.shared("docs"))
+	extract(t, formerCommit+":docs/deploy/chart", c.shared(formerChart))
+	c.do(t, "volumes")
+	return c
+}
+
+// resetNamespace replaces a namespace with an empty one that enforces the restricted Pod Security Standard.
+func (c *chartTest) resetNamespace(t *testing.T, name string) {
+	t.Helper()
+	c.on(t, 1, fmt.Sprintf(`helm -n %[1]s list -q | xargs -r helm -n %[1]s uninstall --no-hooks # a release may have objects elsewhere
+		kubectl -n %[1]s delete statefulsets,daemonsets,jobs,pods,pvc --all # otherwise the namespace waits for the grace period
+		kubectl delete namespace %[1]s --ignore-not-found; kubectl create namespace %[1]s
+		kubectl label namespace %[1]s pod-security.kubernetes.io/enforce=restricted
+		kubectl -n %[1]s wait --for create serviceaccount/default`, name))
+}
+
+// follow runs each block under a heading of helm.md, and returns the last one's output. placeholders are pairs of a word and its value.
+func (c *chartTest) follow(t *testing.T, heading string, placeholders ...string) (out string) {
+	t.Helper()
+	for _, block := range readChartSection(t, heading) {
+		out = c.succeeds(t, strings.NewReplacer(placeholders...).Replace(block))
+	}
+	return out
+}
+
+// succeeds requires that all commands of a script succeed, and returns their output.
+func (c *chartTest) succeeds(t *testing.T, script string) string {
+	t.Helper()
+	out, err := c.logged(t, script)
+	require.NoError(t, err)
+	return out
+}
+
+// fails requires that a command of a script fails, and returns the output.
+func (c *chartTest) fails(t *testing.T, script string) string {
+	t.Helper()
+	out, err := c.logged(t, script)
+	require.Error(t, err, "the script must fail")
+	return out
+}
+
+// eventually repeats a script until it succeeds.
+func (c *chartTest) eventually(t *testing.T, script string) {
+	t.Helper()
+	c.await(t, 1, chartShell+script)
+}
+
+func (c *chartTest) logged(t *testing.T, script string) (string, error) {
+	t.Helper()
+	began := time.Now()
+	t.Logf("%s\n%s", began.Format(time.TimeOnly), strings.TrimSpace(script))
+	out, err := c.try(1, chartShell+script)
+	t.Logf("took %v\n%s", time.Since(began).Round(time.Second), lastLines(out, 12))
+	return out, err
+}
+
+// awaitHealthy waits until the Pods of the nodes and of any proxies are ready, and status has no warning.
+func (c *chartTest) awaitHealthy(t *testing.T, replicas int) {
+	t.Helper()
+	c.eventually(t, fmt.Sprintf(`kubectl wait statefulset/leasehold --for jsonpath={.status.readyReplicas}=%d
+		kubectl rollout status daemonsets --timeout 30s
+		said=$(kubectl exec leasehold-0 -- /leasehold status || :); echo "$said"; [[ $said = healthy:* ]]`, replicas))
+}
+
+// powerOff kills a worker without closing its connections. Kubernetes notices only about 50 s later.
+func (c *chartTest) powerOff(t *testing.T, worker int) {
+	t.Helper()
+	c.do(t, "power_off", fmt.Sprint(worker))
+}
+
+// powerOn boots a worker, and does not wait for its Pods.
+func (c *chartTest) powerOn(t *testing.T, worker int) {
+	t.Helper()
+	c.do(t, "restore_power", fmt.Sprint(worker))
+}
+
+// workerOf returns the host of a Pod.
+func (c *chartTest) workerOf(t *testing.T, pod string) int {
+	t.Helper()
+	name := c.on(t, 1, chartShell+"kubectl get pod -o jsonpath={.spec.nodeName} "+pod)
+	require.NotEmpty(t, name, "%s is not scheduled", pod)
+	return hostOf(name)
+}

@@ -1,0 +1,4 @@
+FROM scratch
+COPY electors /
+USER 65532:65532
+ENTRYPOINT ["/electors"]
