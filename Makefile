@@ -72,6 +72,9 @@ help: ## Show what can be made
 build: ## Build bin/leasehold and bin/jepsen
 	$(BUILD) -o bin/ ./cmd/leasehold ./cmd/jepsen
 
+electors: ## Build bin/electors, the chaos harness's electors that use leaselock
+	cd $(E2E) && $(GO) build -o $(CURDIR)/bin/ ./electors
+
 instrumented: ## Build bin/leasehold-instrumented, with seeded faults and a clock to be set: for the chaos harness only
 	$(BUILD) -tags $(SEEDED) -o bin/leasehold-instrumented ./cmd/leasehold
 
@@ -195,8 +198,8 @@ sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the m
 jepsen: build ## Test a cluster under faults for four minutes; the reports are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
-holders: build ## Judge that electors keep their Leases through each fault of one node, a failed DNS server and each flood (FAULTS; LIMIT=1h for more passes)
-	bin/jepsen run $(HOLDERS)
+holders: build electors ## Judge that electors keep their Leases through each fault of one node, a failed DNS server and each flood (FAULTS; LIMIT=1h for more passes)
+	bin/jepsen run $(HOLDERS) --direct-electors bin/electors
 
 holders-kubernetes: FAULTS = one-node,flood
 holders-kubernetes: build ## Do the same behind a kube-apiserver: with etcd, etcd behind HAProxy, and Leasehold (FAULTS, LIMIT; needs haproxy)
@@ -212,9 +215,9 @@ fleet: build ## Check that a fleet stays connected through a failover and a roll
 locks: build ## Judge that no two commands under leasehold lock overlap, in five minutes of faults of nodes and wrappers (SEED)
 	bin/jepsen run $(LOCKS) --seed $(SEED)
 
-jepsen-night: build instrumented ## Two hours of clusters under faults, an hour of holders, the locks, every seeded bug, thirty simulated days; fills the ledger
+jepsen-night: build electors instrumented ## Two hours of clusters under faults, an hour of holders, the locks, every seeded bug, thirty simulated days; fills the ledger
 	bin/jepsen matrix --budget 2h --keep-going --ledger jepsen/ledger.jsonl || test $$? = 3
-	bin/jepsen run --workload holders --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
+	bin/jepsen run --workload holders --direct-electors bin/electors --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
 	bin/jepsen run $(LOCKS) --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 	bin/jepsen selftest --slow --seeds 10 --ledger jepsen/ledger.jsonl
 	bin/jepsen sim --hours 720 --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/internal/flood"
@@ -42,6 +45,8 @@ type Holders struct {
 	Hosts        int  `json:"hosts,omitempty"`
 	HostsWatch   bool `json:"hostsWatch,omitempty"`
 	EagerPercent int  `json:"eagerPercent,omitempty"`
+	// DirectElectors is the path of the program whose electors use leaselock and no proxy, or "".
+	DirectElectors string `json:"directElectors,omitempty"`
 }
 
 func (s *Spec) holds() bool { return slices.Contains(s.Workloads, HoldersWorkload) }
@@ -51,6 +56,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	if !s.holds() {
 		require(h.APIServer+h.Etcd+h.Store == "" && h.PacketLoss == 0, "--kube-apiserver, --etcd, --lease-store and --packet-loss need --workload holders")
 		require(h.HAProxy == "" && h.Hosts == 0, "--haproxy and --hosts need --workload holders")
+		require(h.DirectElectors == "", "--direct-electors needs --workload holders")
 		return
 	}
 	require(len(s.Workloads) == 1, "--workload: holders runs alone")
@@ -63,6 +69,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	require(h.HAProxy == "" || h.Store == storeEtcd, "--haproxy needs --lease-store etcd")
 	require(h.Hosts >= 0 && h.Hosts <= 100_000, "--hosts: %d is not from 0 to 100,000", h.Hosts)
 	require(h.Hosts == 0 || h.APIServer == "", "--hosts and --kube-apiserver exclude each other")
+	require(h.DirectElectors == "" || h.APIServer == "" && h.Hosts == 0, "--direct-electors takes neither --kube-apiserver nor --hosts")
 	require(h.Hosts == 0 || len(s.Nemesis) > 0, "--hosts needs --nemesis")
 	require(h.EagerPercent >= 0 && h.EagerPercent <= 100, "--ignore-retry-after: %d is not from 0 to 100", h.EagerPercent)
 	require(h.PacketLoss >= 0 && h.PacketLoss <= 100, "--packet-loss: %d is not from 0 to 100", h.PacketLoss)
@@ -98,7 +105,31 @@ func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error, e
 	if r.spec.Holders.Hosts > 0 {
 		return r.withFleet(hooks, holders)
 	}
+	if r.spec.Holders.DirectElectors != "" {
+		return r.withDirect(holders)
+	}
 	return holders.Run, nil
+}
+
+// withDirect runs the program of --direct-electors beside the other electors.
+func (r *run) withDirect(holders *workload.Holders) (func(context.Context) error, error) {
+	bed := r.cluster.bed
+	kubeconfigs, err := holders.AddDirect(filepath.Dir(bed.CAFile()), bed.DirectURL)
+	if err != nil {
+		return nil, err
+	}
+	r.progress.say("%d electors with leaselock.LoadConfig and no proxy, and contenders with leaselock.Lead", len(kubeconfigs))
+	return func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		output, err := bed.StreamClient(ctx, "electors", append([]string{r.spec.Holders.DirectElectors}, kubeconfigs...)...)
+		if err != nil {
+			return err
+		}
+		defer output.Close()
+		group.Go(func() error { return holders.Run(ctx) })
+		group.Go(func() error { return holders.RecordDirect(ctx, output) })
+		return group.Wait()
+	}, nil
 }
 
 // FloodCommand is the command with which a run starts its own program again, for a flood. That command must call Flood.
@@ -133,6 +164,9 @@ func Flood(ctx context.Context) (string, error) {
 // holdersOptions returns the checker's options for a run of the workload holders.
 func (s *Spec) holdersOptions(f facts) check.HoldersOptions {
 	o := check.HoldersOptions{Electors: workload.HolderCount(s.Nodes), Nodes: f.Nodes, Kinds: f.Kinds, Balanced: s.Holders.APIServer == ""}
+	if s.Holders.DirectElectors != "" {
+		o.Electors, o.Contenders = o.Electors+workload.DirectHolderCount(s.Nodes), true
+	}
 	for _, overload := range f.Overloads {
 		if overload.Stall > 0 {
 			o.Stalls = append(o.Stalls, check.Stall{End: overload.At, Length: overload.Stall})

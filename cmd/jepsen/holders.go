@@ -19,6 +19,7 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	flags.StringVar(&h.Etcd, "etcd", "", "for holders: the binary of kube-apiserver's main etcd, and of the members of --lease-store etcd")
 	flags.StringVar(&h.Store, "lease-store", "", "for holders: the Lease store behind --kube-apiserver, leasehold or etcd (default leasehold)")
 	flags.StringVar(&h.HAProxy, "haproxy", "", "for holders with --lease-store etcd: kube-apiserver reaches the members through this HAProxy binary, with health checks")
+	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for holders: also run electors that use leaselock and no proxy, with this binary (make electors builds bin/electors)")
 	flags.IntVar(&h.Hosts, "hosts", 0, "for holders: also run this many hosts, each with its own certificate, connection and 40 s Lease, on other CPUs than the servers")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
@@ -42,7 +43,8 @@ func (f *runFlags) completeHolders(c *cobra.Command) (err error) {
 	if !c.Flags().Changed("time-limit") && len(s.Nemesis) > 0 {
 		s.Duration = time.Second // the first pass is always whole
 	}
-	for flag, path := range map[string]*string{"--kube-apiserver": &s.Holders.APIServer, "--etcd": &s.Holders.Etcd, "--haproxy": &s.Holders.HAProxy} {
+	for flag, path := range map[string]*string{"--kube-apiserver": &s.Holders.APIServer, "--etcd": &s.Holders.Etcd, "--haproxy": &s.Holders.HAProxy,
+		"--direct-electors": &s.Holders.DirectElectors} {
 		if *path == "" {
 			continue
 		}

@@ -28,6 +28,8 @@ type HoldersOptions struct {
 	// Balanced means that each call names its node, so that the history shows whether a fault met any elector.
 	Balanced bool
 	Stalls   []Stall
+	// Contenders means that callbacks of leaselock.Lead competed for further Leases.
+	Contenders bool
 }
 
 // Stall is a time in which the harness's process did not run, in nanoseconds on the history's clock.
@@ -53,6 +55,9 @@ func JudgeHolders(h *history.History, o HoldersOptions) Report {
 	}
 	j.judgeRun(report.Counts["holders"])
 	report.Results = []Result{j.done(), judgeHashes(l)}
+	if o.Contenders {
+		report.Results = append(report.Results, judgeContenders(l.reporter("contenders", "E2"), h.Tenures))
+	}
 	report.Sum()
 	return report
 }
@@ -76,7 +81,7 @@ func holdersOf(h *history.History) (all []*holder) {
 	byKey := make(map[string]*holder)
 	for i := range h.Tenures {
 		t := h.Tenures[i].Tenure
-		if t == nil {
+		if t == nil || t.Token != 0 {
 			continue
 		}
 		if byKey[t.Key] == nil {

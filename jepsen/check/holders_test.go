@@ -111,3 +111,25 @@ func TestLossesAndGapsCountForTheLastFault(t *testing.T) {
 	}, table)
 	assert.Regexp(t, `leader-frozen +1 +0 of 1 +1.0 s +1 of 1 \(2 times\) +15.0 s`, table.String())
 }
+
+func TestCallbacksMustNotOverlapAndTokensMustRise(t *testing.T) {
+	line := func(holder string, what history.Type, token uint64) history.Event {
+		return history.Event{Time: sec(60), Process: holder, Type: what, Tenure: &history.Tenure{Key: "shared", Holder: holder, Token: token}}
+	}
+	began, returned := line("a", history.Lead, 5), line("a", history.Yield, 5)
+	for sentence, c := range map[string]struct {
+		lines   []history.Event
+		verdict check.Verdict
+	}{
+		"none of 1 elector":             {[]history.Event{began, returned, line("b", history.Lead, 6)}, check.Pass},
+		"before that of a had returned": {[]history.Event{began, line("b", history.Lead, 6), returned}, check.Broken},
+		"token 5 after 5":               {[]history.Event{began, returned, line("b", history.Lead, 5)}, check.Broken},
+		"no Lease passed":               {[]history.Event{began, returned}, check.Invalid},
+	} {
+		r := newHolding()
+		r.Tenures, r.options.Contenders = append(r.Tenures, c.lines...), true
+		report := check.JudgeHolders(&r.History, r.options)
+		assert.Equal(t, c.verdict, report.Verdict, report.Sentence)
+		assert.Contains(t, report.Sentence, sentence)
+	}
+}

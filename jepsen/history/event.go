@@ -240,6 +240,7 @@ type Tenure struct {
 	Cut      bool   `json:"cut,omitempty"`
 	Duration int64  `json:"duration,omitempty"` // leaseDuration in nanoseconds
 	Reason   string `json:"reason,omitempty"`   // set in Yield; older histories have none
+	Token    uint64 `json:"token,omitempty"`    // the fencing token, if this is a callback of leaselock.Lead
 }
 
 // The reasons for which an elector stops believing that it holds its lease.

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -66,6 +67,11 @@ type front struct {
 // FrontURL returns the URL of the Front, and CAFile the file with the authority of its certificates.
 func (t *Testbed) FrontURL() string { return "https://" + t.front.address }
 func (t *Testbed) CAFile() string   { return filepath.Join(t.secrets(), caFile) }
+
+// DirectURL returns the URL at which the proxy reaches a node.
+func (t *Testbed) DirectURL(node string) string {
+	return "https://" + t.named(node, t.net.addresses(node).public)
+}
 
 // Route says in words how clients reach the nodes through the Front.
 func (t *Testbed) Route() string { return t.front.route }
@@ -210,6 +216,21 @@ func (t *Testbed) RunClient(ctx context.Context, name string, env []string, argv
 		return "", fmt.Errorf("%s: %w: %s", name, p.err, last)
 	}
 	return last, nil
+}
+
+// StreamClient is like RunClient, but returns the program's standard output at once. The program gets the proxy's environment.
+func (t *Testbed) StreamClient(ctx context.Context, name string, argv ...string) (io.ReadCloser, error) {
+	output, theirs, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer theirs.Close()
+	p, err := startConnected(t.front.thread, argv, t.options.environment(), t.frontLog(name), theirs, func(*process) {})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("start %s: %w", name, err), output.Close())
+	}
+	context.AfterFunc(ctx, func() { _ = p.signal(syscall.SIGKILL) }) // the signal fails only if the process has ended
+	return output, nil
 }
 
 func (t *Testbed) closeFront() (err error) {

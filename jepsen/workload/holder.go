@@ -26,6 +26,9 @@ type holder struct {
 	timing  Timing
 	home    string // the node that it uses when a fault begins
 
+	kubeconfig string    // only of a direct holder
+	touched    time.Time // when Settle last changed the kubeconfig
+
 	using      sync.Mutex                 // held during a call, and while connection changes
 	connection atomic.Pointer[connection] // nil between two runs of the elector
 	renewed    atomic.Pointer[renewal]    // the last one; nil between two runs

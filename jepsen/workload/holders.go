@@ -48,6 +48,7 @@ type HoldersOptions struct {
 type Holders struct {
 	options HoldersOptions
 	all     []*holder
+	direct  map[string]*holder // those of all that run in another process, by name
 }
 
 // NewHolders returns holders that have not started yet.
@@ -68,6 +69,9 @@ func (h *Holders) Run(ctx context.Context) error {
 	}
 	var all sync.WaitGroup
 	for _, one := range h.all {
+		if h.direct[one.name] != nil {
+			continue
+		}
 		all.Go(func() {
 			for wait.For(ctx, rand.N(one.timing.RetryPeriod)) {
 				one.hold(ctx)
@@ -103,6 +107,9 @@ func (h *Holders) settle(ctx context.Context, atHome bool) error {
 				settleWithin, strings.Join(unsettled, ", "))
 		}
 		if atHome {
+			if err := h.spreadDirect(); err != nil {
+				return err
+			}
 			h.spread(patient)
 		}
 		wait.For(patient, 100*time.Millisecond)

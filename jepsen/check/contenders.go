@@ -1,0 +1,39 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/jepsen/history"
+)
+
+// judgeContenders checks that the callbacks of leaselock.Lead never overlap, and that their tokens rise (E2). They run in one process,
+// so the order of their lines is exact.
+func judgeContenders(r *reporter, tenures []history.Event) Result {
+	last, running := map[string]*history.Event{}, map[string]bool{} // by Lease and by holder
+	for i := range tenures {
+		line := &tenures[i]
+		t := line.Tenure
+		if t == nil || t.Token == 0 {
+			continue
+		}
+		if running[t.Holder] = line.Type == history.Lead; !running[t.Holder] {
+			continue
+		}
+		if former := last[t.Key]; former != nil {
+			r.result.Checked++
+			proof := between(former.Time, line.Time, former.Index, line.Index).about(t.Key)
+			if running[former.Tenure.Holder] {
+				r.broke("E2", proof, "the callback of %s began at %s, before that of %s had returned", t.Holder, seconds(line.Time), former.Tenure.Holder)
+			}
+			if t.Token <= former.Tenure.Token {
+				r.broke("E2", proof, "%s got the fencing token %d after %d", t.Holder, t.Token, former.Tenure.Token)
+			}
+		}
+		last[t.Key] = line
+	}
+	if r.result.Checked == 0 {
+		r.invalid("no Lease passed from one contender to another")
+	}
+	r.result.Note = fmt.Sprintf("%d handovers between callbacks of leaselock.Lead", r.result.Checked)
+	return r.done()
+}
