@@ -11,7 +11,8 @@ import (
 )
 
 // Both returns a lock that an elector holds only while it holds from and to. It therefore excludes electors that use either alone.
-// Roll out Both to all replicas, and only then to alone.
+// To migrate, roll out Both to all replicas, and only then to alone. A controller in several Kubernetes clusters keeps Both(local, shared)
+// permanently, so that a leader that cannot reach its own cluster gives way.
 //
 //   - Both servers must answer. The two writes of a renewal together get an eighth of the lease duration.
 //   - A release clears only this elector's holds. After a failed renewal it clears nothing, and the locks expire.

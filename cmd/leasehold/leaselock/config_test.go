@@ -187,7 +187,7 @@ func TestDialerFollowsAPod(t *testing.T) {
 		return err
 	}
 	assert.ErrorContains(t, dial(true), "no such host")
-	assert.ErrorContains(t, dial(true, "::1"), "[::1]")
+	assert.ErrorContains(t, dial(true, "[former"), "[former", "an address that cannot be dialed")
 	assert.NoError(t, dial(true, "127.0.0.1"), "the new address")
 	assert.NoError(t, dial(true), "the remembered address")
 	assert.ErrorContains(t, dial(false), "no such host", "without TLS, it may be another cluster's")

@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
@@ -27,6 +26,44 @@ func newLock(config *rest.Config, identity string) resourcelock.Interface {
 	}
 }
 
+func ExampleLead() {
+	config, err := leaselock.LoadConfig("/etc/leasehold/kubeconfig")
+	if err != nil {
+		log.Fatal(err)
+	}
+	election := leaselock.Election{Namespace: "kube-system", Name: "my-controller"}
+	err = leaselock.Lead(context.Background(), config, election, func(ctx context.Context, term leaselock.Term) error {
+		log.Println("working with fencing token", term.Token)
+		<-ctx.Done()
+		return nil
+	})
+	log.Fatal(err)
+}
+
+func ExampleLoadConfig() {
+	ctx, work := context.Background(), func(ctx context.Context) { <-ctx.Done() }
+	var random [16]byte
+	if _, err := rand.Read(random[:]); err != nil {
+		log.Fatal(err)
+	}
+	identity := fmt.Sprintf("%x", random)
+	leaseConfig, err := leaselock.LoadConfig("/etc/leasehold/kubeconfig")
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
+		Lock:          newLock(leaseConfig, identity),
+		LeaseDuration: 25 * time.Second,
+		RenewDeadline: 10 * time.Second,
+		RetryPeriod:   2 * time.Second,
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: work,
+			OnStoppedLeading: func() { log.Fatal("no longer the leader") },
+		},
+	})
+}
+
 func ExampleBoth() {
 	ctx, work := context.Background(), func(ctx context.Context) { <-ctx.Done() }
 	var random [16]byte
@@ -38,7 +75,7 @@ func ExampleBoth() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	leaseConfig, err := clientcmd.BuildConfigFromFlags("", "/etc/leasehold/kubeconfig")
+	leaseConfig, err := leaselock.LoadConfig("/etc/leasehold/kubeconfig")
 	if err != nil {
 		log.Fatal(err)
 	}

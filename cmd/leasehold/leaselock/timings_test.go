@@ -184,12 +184,16 @@ func TestReleaseAfterAFailedRenewalOverlapsWithAnyTimings(t *testing.T) {
 	assert.Empty(t, overlaps(both))
 }
 
-func TestExampleProgramUsesTheAdvisedTimings(t *testing.T) {
+func TestLeadAndTheExampleUseTheAdvisedTimings(t *testing.T) {
 	want := advised(t)[0]
-	_, program, _ := strings.Cut(page(t, "leader-election.md"), "```go\npackage main\n")
+	_, program, _ := strings.Cut(page(t, "leader-election.md"), "```go\nleaderelection.RunOrDie")
 	program, _, _ = strings.Cut(program, "```")
+	lead, err := os.ReadFile("lead.go")
+	require.NoError(t, err)
+	program += string(lead)
 	for field, d := range map[string]time.Duration{
-		"LeaseDuration:": want.lease, "RenewDeadline:": want.renew, "RetryPeriod:": want.retry, "Timeout =": want.timeout,
+		"LeaseDuration:": want.lease, "RenewDeadline:": want.renew, "RetryPeriod:": want.retry,
+		"leaseDuration +=": want.lease, "renewDeadline +=": want.renew, "retryPeriod +=": want.retry, "requestTimeout =": want.timeout,
 	} {
 		assert.Regexp(t, fmt.Sprintf(`%s +%d \* time.Second`, field, d/time.Second), program)
 	}
@@ -197,7 +201,7 @@ func TestExampleProgramUsesTheAdvisedTimings(t *testing.T) {
 }
 
 func TestPageShowsCompiledCode(t *testing.T) {
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t, "leader-election.md")+page(t, "migrate-a-controller.md"), -1)
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t, "leader-election.md")+page(t, "migrate-a-controller.md")+page(t, "multi-cluster.md"), -1)
 	require.NotEmpty(t, blocks)
 	var sources string
 	for _, file := range []string{"example_test.go", "../test/e2e/mover/main.go"} {

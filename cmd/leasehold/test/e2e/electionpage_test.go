@@ -40,14 +40,13 @@ func TestDocumentedElectorHandsOverAndExitsWhenItCannotRenew(t *testing.T) {
 	first := devtest.Start(t, documented("./elect"))
 	firstToken := awaitToken(t, first)
 	second := devtest.Start(t, documented("./elect"))
-	leader := awaitSubmatch(t, first, `starting as (\S+)\n`)
-	assert.Equal(t, leader, awaitSubmatch(t, second, `the leader is (\S+)\n`))
+	leader := awaitSubmatch(t, first, `(\S+) is working`)
+	awaitSubmatch(t, second, `(?i)(attempting) to acquire`)
 	assert.Equal(t, leader, holder())
 	assert.NotContains(t, second.Output(), "working")
 
 	require.NoError(t, first.Command.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, first.Wait(t))
-	assert.Contains(t, first.Output(), "stopped working")
 	assert.NotEqual(t, leader, holder(), "the Lease was not released")
 	assert.Greater(t, awaitToken(t, second), firstToken)
 

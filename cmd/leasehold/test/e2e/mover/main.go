@@ -42,7 +42,7 @@ func run(cluster, leasehold, lock, name string) error {
 	if err != nil {
 		return err
 	}
-	leaseConfig, err := clientcmd.BuildConfigFromFlags("", leasehold)
+	leaseConfig, err := leaselock.LoadConfig(leasehold)
 	if err != nil {
 		return err
 	}
