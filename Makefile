@@ -61,7 +61,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes kubeadm fleet
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes kubeadm fleet host-loss
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -212,6 +212,10 @@ holders-kubernetes: build ## Do the same behind a kube-apiserver: with etcd, etc
 fleet: build ## Check that a fleet stays connected through a failover and a rolling restart, and recovers from an outage (HOSTS)
 	bin/jepsen run --workload holders --hosts $(HOSTS) --nemesis leader-killed,leader-frozen,all-nodes --interval 14s
 
+host-loss: export TEST_LEASEHOLD_BINARY := $(SERVER)
+host-loss: test-server ## Power off each host under electors in every recommended setup, three times (as root; needs keepalived and nft)
+	cd $(E2E) && LEASEHOLD_E2E_HOST_LOSS=3 $(GOTEST) -count=1 -v -parallel 2 -timeout 60m -run '^TestHostLoss$$' .
+
 locks: build ## Judge that no two commands under leasehold lock overlap, in five minutes of faults of nodes and wrappers (SEED)
 	bin/jepsen run $(LOCKS) --seed $(SEED)
 
@@ -239,7 +243,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm and fleet, also after one has failed
+nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm, fleet and host-loss, also after one has failed
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.

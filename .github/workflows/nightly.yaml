@@ -18,6 +18,7 @@ jobs:
           - nightly-sim
           - nightly-fuzz
           - nightly-kubernetes
+          - host-loss
           - vulncheck
     uses: ./.github/workflows/steps.yaml
     with:

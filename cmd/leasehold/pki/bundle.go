@@ -81,15 +81,16 @@ func (b *bundle) addConfiguration(serverCA []byte) {
 		return
 	}
 	const ca = "/etc/leasehold-proxy/ca.crt"
-	env := func(name, flags string) {
-		b.add("leasehold-proxy/"+name+".env", fmt.Appendf(nil, "# The flags of leasehold-%s.service; see leasehold-proxy(1).\nPROXY_FLAGS=%q\n", name, flags), 0o644)
-	}
 	b.add("leasehold-proxy/ca.crt", serverCA, 0o644)
-	env("proxy", b.proxyFlags(b.site.proxy(), ca))
+	b.addProxyEnv("proxy", b.proxyFlags(b.site.proxy(), ca))
 	if b.kubeadm {
 		ports := b.site.list(func(n siteNode) string { return strconv.Itoa(n.API.port + etcdOffset) })
-		env("etcd-proxy", b.proxyFlags(address{"127.0.0.1", etcdProxyPort}, ca)+" --forward-port "+ports)
+		b.addProxyEnv("etcd-proxy", b.proxyFlags(address{"127.0.0.1", etcdProxyPort}, ca)+" --forward-port "+ports)
 	}
+}
+
+func (b *bundle) addProxyEnv(name, flags string) {
+	b.add("leasehold-proxy/"+name+".env", fmt.Appendf(nil, "# The flags of leasehold-%s.service; see leasehold-proxy(1).\nPROXY_FLAGS=%q\n", name, flags), 0o644)
 }
 
 func (b *bundle) proxyFlags(listen address, ca string) string {

@@ -85,7 +85,7 @@ To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, 
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &i.balancers, "name", "NAME[:PORT] of a load balancer in front of the nodes, on port 7493 if omitted; kubeconfigs use the first")
+	setting.List(flags, &i.balancers, "name", "NAME[:PORT] of a virtual IP address or shared load balancer, on port 7493 if omitted; kubeconfigs use the first; not needed with a proxy on each client's machine")
 	flags.StringVar(&i.kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = kubeadmPKI
 	flags.BoolVar(&i.noPackage, "no-package", false, "create bundles that run without the package, systemd or root, in any directory")
@@ -396,6 +396,6 @@ func (i *installation) tell(out io.Writer, bundles []*bundle) {
 		fmt.Fprintf(out, "warning: %d nodes tolerate no more failures than %d; use an odd number\n", count, count-1)
 	}
 	if len(i.site.Balancers) == 0 && len(i.site.Nodes) > 1 && i.kubeadm == "" && !i.join {
-		fmt.Fprintln(out, i.site.withoutBalancer())
+		fmt.Fprintf(out, "note: with %s, kubectl uses only the first node; if it is down, use kubectl --context %s\n", adminFile, i.site.contextName(1))
 	}
 }

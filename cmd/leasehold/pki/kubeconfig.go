@@ -27,6 +27,7 @@ func KubeconfigCommand() *cobra.Command {
 		file      string
 		locks     []string
 		namespace string
+		local     bool
 	)
 	command := &cobra.Command{
 		Use:   "kubeconfig --user NAME [--lock [NAMESPACE/]LEASE]...",
@@ -36,6 +37,9 @@ copy the file to the client. To get a certificate and key as separate files, use
 
 --lock names a Lease that the client may hold: the name that you pass to "leasehold lock". Use one Lease for each job. The client is
 denied access to all other Leases. The certificate carries this permission, so the nodes need no change.
+
+leasehold commands, and Go programs that use leaselock.LoadConfig, fail over between the nodes by themselves. For any other client, add
+--local-proxy, and start the proxy on its machine with the printed command.
 
 To renew the certificate, which expires after one year by default, run the command again with --user and --force. This keeps the locks,
 groups and namespace, updates the list of nodes, and replaces the file atomically. A running "leasehold lock" reloads the file
@@ -48,6 +52,9 @@ balancer or the first server. Each node also has its own context, such as node-2
 
   # Renew its certificate
   leasehold kubeconfig --user backup --force
+
+  # Create a kubeconfig for a client library, and set up its proxy
+  leasehold kubeconfig --user app --lock app --local-proxy
 
   # Create a kubeconfig for another administrator, valid for 90 days
   leasehold kubeconfig --user alice --group system:masters --days 90`,
@@ -70,6 +77,12 @@ balancer or the first server. Each node also has its own context, such as node-2
 			noted, err := readSite(place.dir)
 			if err != nil {
 				return err
+			}
+			proxy := localProxy{noted, file}
+			if local {
+				if servers, err = proxy.servers(servers); err != nil {
+					return fmt.Errorf("--local-proxy: %w", err)
+				}
 			}
 			contexts, err := chooseServers(servers, former.servers, noted)
 			if err != nil {
@@ -95,6 +108,11 @@ balancer or the first server. Each node also has its own context, such as node-2
 				return err
 			}
 			out := output{force: place.force, files: []outputFile{{file, data, 0o600}}}
+			if local {
+				if err := proxy.addBundle(&out, by); err != nil {
+					return fmt.Errorf("--local-proxy: %w", err)
+				}
+			}
 			if err := out.tell(cmd); err != nil {
 				return err
 			}
@@ -105,7 +123,13 @@ balancer or the first server. Each node also has its own context, such as node-2
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until a binding in the nodes' --rbac-path names it; "+
 					"to let it hold a Lease, run this command again with --lock LEASE --force")
 			}
-			if noted != nil && len(noted.Nodes) > 1 && contexts[0].URL == noted.Nodes[0].url() {
+			switch {
+			case local:
+				proxy.tell(cmd.ErrOrStderr())
+			case noted == nil:
+			case former.cert != nil && !noted.NoPackage && contexts[0].URL == noted.loopbackProxy().url():
+				fmt.Fprintln(cmd.ErrOrStderr(), "note: if the nodes or the CA have changed, add --local-proxy to update the proxy on the client's machine too")
+			case len(noted.Nodes) > 1 && contexts[0].URL == noted.Nodes[0].url():
 				fmt.Fprintln(cmd.ErrOrStderr(), noted.withoutBalancer())
 			}
 			return nil
@@ -117,6 +141,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
 		"(default none; --force keeps the previous ones unless --group is set)")
 	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one with --force, else \"default\")")
+	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a leasehold proxy on the client's machine; for the package, also write its configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
 	place.register(command.Flags(), certificateDays)
 	return command

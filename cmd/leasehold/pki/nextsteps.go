@@ -3,6 +3,7 @@ package pki
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -48,6 +49,9 @@ func (i *installation) tellSteps(out io.Writer, bundles []*bundle) {
 		line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
 		line("# Run the job like this, on any host that has a copy of that file:")
 		line("#   leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
+		line("# leasehold lock and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
+		line("# This creates the kubeconfig of such a client, and prints how to start its proxy:")
+		line("#   leasehold kubeconfig%s --user app --lock app --local-proxy", dir)
 		line("# To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
 		line(`export KUBECONFIG="$PWD/%s"`, adminFile)
 	}
@@ -130,7 +134,7 @@ func (i *installation) tellBackendSteps(line func(string, ...any), added siteNod
 		line("# The address of the node is unchanged, so the load balancers need no change.")
 		return
 	}
-	if i.site.proxiesBalance() && !i.site.NoPackage {
+	if i.startsProxies() && !i.site.NoPackage {
 		line("# Update the load balancers on the other hosts. Their clients reconnect.")
 		for _, member := range i.members {
 			update := i.site.on(member, fmt.Sprintf(`sudo sed -i "s/--backends [^ \"]*/--backends %s/" /etc/leasehold-proxy/proxy.env && `+
@@ -144,6 +148,7 @@ func (i *installation) tellBackendSteps(line func(string, ...any), added siteNod
 	if i.kubeadm != "" {
 		line("# Copy /etc/leasehold-proxy/etcd-proxy.env from %s to the other hosts, and restart leasehold-etcd-proxy on one at a time.", added.API.host)
 	}
+	line("# For each client with a proxy on its own machine, repeat leasehold kubeconfig with --local-proxy --force, and install its files again.")
 	line("# If you run a load balancer of your own, set its backends to these nodes. For leasehold proxy, restart it with:")
 	line("#   --backends %s", printable.ShellWord(i.site.backends()))
 }
@@ -157,7 +162,7 @@ func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles [
 	case i.kubeadm != "":
 		start = copyEtcdClient + " && sudo systemctl enable --now leasehold-etcd-proxy"
 	}
-	if i.site.proxiesBalance() {
+	if i.startsProxies() {
 		start += " leasehold-proxy"
 	}
 	line("# Install the leasehold package on each host. Then copy and unpack the bundles, and start the services:")
@@ -183,6 +188,17 @@ func (i *installation) tellStepsWithPackage(line func(string, ...any), bundles [
 	} else if len(i.site.Balancers) > 0 {
 		line("# Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", i.site.Balancers[0].host)
 	}
+	if len(i.site.Balancers) > 0 {
+		line("# Clients of that address need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
+	}
+}
+
+// startsProxies reports whether the nodes' hosts run leasehold-proxy: behind a shared address, or else for their own clients.
+func (i *installation) startsProxies() bool {
+	if len(i.site.Balancers) > 0 {
+		return i.site.proxiesBalance()
+	}
+	return i.kubeadm == "" && !slices.ContainsFunc(i.site.Nodes, func(node siteNode) bool { return node.uses(proxyPort) })
 }
 
 // tellStepsWithoutPackage keeps unpacking and starting apart, so that a restart does not replace renewed certificates.

@@ -178,8 +178,8 @@ func (s *site) contextName(index int) string {
 
 // withoutBalancer returns a note for a site of several nodes.
 func (s *site) withoutBalancer() string {
-	return "note: without a load balancer, kubectl and client libraries use only the first node; if it is down, use kubectl --context " +
-		s.contextName(1) + " (leasehold commands fail over automatically)"
+	return "note: with this kubeconfig, leasehold commands and leaselock.LoadConfig fail over, but other clients use only the first node; " +
+		"add --local-proxy for those, or use kubectl --context " + s.contextName(1) + " while that node is down"
 }
 
 // contexts returns the context cluster for a URL, and one for each node.
@@ -194,7 +194,7 @@ func (s *site) contexts(current string) []kubeconfig.Server {
 // serves reports whether a server is a node, a balancer, or a bundle's proxy on the client's own host.
 func (s *site) serves(server kubeconfig.Server) bool {
 	at := addressOf(server)
-	return s.hasNode(server) || slices.Contains(s.Balancers, at) || at == address{"127.0.0.1", s.proxy().port}
+	return s.hasNode(server) || slices.Contains(s.Balancers, at) || at == s.loopbackProxy()
 }
 
 func (s *site) hasNode(server kubeconfig.Server) bool {
@@ -226,6 +226,9 @@ func (s *site) proxy() address {
 	}
 	return s.Balancers[0].listener()
 }
+
+// loopbackProxy returns where a client finds the proxy on its own machine.
+func (s *site) loopbackProxy() address { return address{"127.0.0.1", s.proxy().port} }
 
 func (s *site) proxiesBalance() bool {
 	return len(s.Balancers) > 0 && s.Balancers[0].port >= firstFreePort &&

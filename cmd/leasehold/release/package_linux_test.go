@@ -75,6 +75,7 @@ const (
 	fedAndReady      = "^WATCHDOG=1\nSTATUS=(leader|follower), ready$"
 	fedAndNotReady   = "^WATCHDOG=1\nSTATUS=\\w+, not ready"
 	allConfiguration = "cat /etc/leasehold/*.* /etc/leasehold/rights/* /etc/leasehold-proxy/*"
+	throughProxy     = "leasehold snapshot save --force through.backup --kubeconfig local.kubeconfig --context cluster" // does not fail over
 	enabledUnits     = "find /etc/systemd -type l -name 'leasehold*'"
 )
 
@@ -96,6 +97,11 @@ func lifeOfPackage(t *testing.T, install, version, remove string) {
 	n1.await(t, fedAndReady)
 	balancer.await(t, "3 of 3 nodes ready")
 	checkClient(t)
+	balancer.stop(t)
+	sh(t, "umask 077"+oneMachine+commandsOf(t, "Run a proxy on the client's machine"))
+	balancer = startUnit(t, "leasehold-proxy")
+	balancer.await(t, "3 of 3 nodes ready")
+	sh(t, throughProxy)
 	n3.stop(t)
 
 	configuration := sh(t, allConfiguration)
@@ -131,7 +137,7 @@ func checkInstallation(t *testing.T) {
 
 // oneMachine stands in for the three hosts: they unpack into the same /etc, and what a host has when it starts its node is kept in /srv.
 const oneMachine = `
-	scp() { install -D -m 600 "$1" "/home/${2%:}/$1"; }
+	scp() { for to; do :; done; while [ $# -gt 1 ]; do install -D -m 600 "$1" "/home/${to%:}/$1"; shift; done; }
 	ssh() { (host=$2; cd "/home/$host"; eval "$3"); }
 	sudo() { "$@"; }
 	systemctl() { test "$2" = --now; shift 2; command systemctl enable "$@"; mkdir -p /srv; cp -a /etc/leasehold "/srv/$host"; }
@@ -161,7 +167,6 @@ func configure(t *testing.T) {
 		cp -a /srv/host1/. /etc/leasehold
 		sed -i 's/0\.0\.0\.0/127.0.0.1/' /etc/leasehold/serve.yaml
 		chmod 755 /srv
-		echo 127.0.0.3 leases.example.org >>/etc/hosts
 		systemctl enable leasehold-etcd-proxy
 		for i in 2 3; do
 			install -d -o leasehold /srv/data$i
@@ -171,11 +176,10 @@ func configure(t *testing.T) {
 
 func checkClient(t *testing.T) {
 	assert.Contains(t, sh(t, commandsOf(t, "Check the cluster")), "all 3 nodes are ready")
-	sh(t, "leasehold snapshot save --force through.backup --kubeconfig admin.kubeconfig --context cluster") // only through the load balancer
 	assert.Contains(t, sh(t, commandsOf(t, "Create a client")), "holding the lock")
 	assert.Contains(t, sh(t, "! leasehold lock other --kubeconfig scheduler.kubeconfig -- true"), "forbidden")
-	sh(t, `leasehold kubeconfig --user local --lock local --server https://127.0.0.1:7493
-		leasehold lock local --kubeconfig local.kubeconfig -- true`)
+	sh(t, "leasehold kubeconfig --user local --group system:masters --local-proxy")
+	sh(t, throughProxy)
 }
 
 func startOther(t *testing.T, number string) *service {

@@ -274,3 +274,24 @@ func TestWithTimeoutEndsADialThatHasNoDeadline(t *testing.T) {
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
+
+func TestRenewWaitsForASlowLookupButNotForASilentOne(t *testing.T) {
+	for delay, want := range map[time.Duration]string{2 * headStart: "192.0.2.2", 5 * time.Second: "192.0.2.1"} {
+		synctest.Test(t, func(t *testing.T) {
+			var lookups byte
+			d := &Dialer{Lookup: func(context.Context, string) ([]net.IPAddr, error) {
+				time.Sleep(delay)
+				lookups++
+				return []net.IPAddr{{IP: net.IPv4(192, 0, 2, lookups)}}, nil
+			}}
+			d.Resolve(t.Context(), "node")
+			time.Sleep(time.Hour)
+			d.Renew(t.Context(), "node", time.Second)
+			latest := d.refresh("node")
+			addresses, err := latest.addresses(t.Context())
+			require.NoError(t, err)
+			assert.Equal(t, []string{want}, addresses)
+			<-latest.done
+		})
+	}
+}

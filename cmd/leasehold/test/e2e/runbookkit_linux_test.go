@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,6 +34,7 @@ type operator struct {
 	port       int // of the API
 	group      int // of all processes
 	env        []string
+	enter      []string // the command that enters the workstation's namespaces, if it has any
 
 	toReal, toPage *strings.Replacer // names and ports
 	edit           *strings.Replacer // what the reader changes in the page's examples
@@ -99,7 +101,7 @@ func (o *operator) startGroup() {
 // installed returns an operator who has installed three nodes by the steps that init prints. The Lease scheduler has been held once.
 func installed(t *testing.T) *operator {
 	o := newOperator(t)
-	o.runPrinted("leasehold init --name leases.example.org:7493 host1:7443 host2:7443 host3:7443")
+	o.runPrinted("leasehold init host1:7443 host2:7443 host3:7443")
 	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- true; rm ./*.tar")
 	return o
 }
@@ -115,7 +117,8 @@ func (o *operator) try(script string) (string, error) {
 	defer cancel()
 	// set -e would ignore a failure within a list, such as A && B.
 	strict := listEnd.ReplaceAllString(script, " || exit$1")
-	command := exec.CommandContext(ctx, "bash", "-eo", "pipefail", "-c", o.toReal.Replace(strict))
+	words := slices.Concat(o.enter, []string{"bash", "-eo", "pipefail", "-c", o.toReal.Replace(strict)})
+	command := exec.CommandContext(ctx, words[0], words[1:]...)
 	command.Dir, command.Env, command.WaitDelay = o.dir, o.env, time.Second
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: o.group}
 	out, err := command.CombinedOutput()
@@ -231,12 +234,11 @@ func (o *operator) powerOn(hosts ...int) {
 	}
 }
 
-// through returns the configuration of a client whose DNS lookup of leases.example.org has returned host k.
+// through returns the configuration of a client of the proxy on host k.
 func (o *operator) through(k int, kubeconfig string) *rest.Config {
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(o.dir, kubeconfig))
 	require.NoError(o.t, err)
-	require.Equal(o.t, "https://leases.example.org:7493", o.toPage.Replace(config.Host))
-	config.Host, config.ServerName, config.Timeout = strings.Replace(config.Host, hostAddress(0), hostAddress(k), 1), hostAddress(0), patience
+	config.Host, config.ServerName, config.Timeout = fmt.Sprintf("https://%s:%d", hostAddress(k), o.port+balancerOffset), "127.0.0.1", patience
 	config.Proxy = http.ProxyURL(nil) // client-go then does not share the connections of an earlier client
 	return config
 }

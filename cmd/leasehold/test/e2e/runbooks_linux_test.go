@@ -196,7 +196,7 @@ func TestRunbookRenewsCertificates(t *testing.T) {
 
 	config, err := rest.TLSConfigFor(former)
 	require.NoError(t, err)
-	for k, name := range map[int]string{1: "locks.example.org", 2: hostAddress(0), 3: hostAddress(0)} {
+	for k, name := range map[int]string{1: "locks.example.org", 2: hostAddress(2), 3: hostAddress(3)} {
 		files := filepath.Join(o.dir, "pki", fmt.Sprint("n", k), "server")
 		renewed, err := tls.LoadX509KeyPair(files+".crt", files+".key")
 		require.NoError(t, err)

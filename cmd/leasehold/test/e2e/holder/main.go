@@ -1,0 +1,58 @@
+// Command holder holds one Lease with client-go's elector at its default timings, and with the request timeout of controller-runtime.
+// After each renewal it prints "held" and the seconds since the previous one. It exits when it loses the Lease.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
+)
+
+func main() {
+	kubeconfig := flag.String("kubeconfig", "", "path of the kubeconfig")
+	failover := flag.Bool("failover", false, "read it with leaselock.LoadConfig")
+	flag.Parse()
+	lease := flag.Arg(0)
+
+	config, err := clientcmd.BuildConfigFromFlags("", *kubeconfig)
+	if *failover {
+		config, err = leaselock.LoadConfig(*kubeconfig)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	config.Timeout = 5 * time.Second
+	leaderelection.RunOrDie(context.Background(), leaderelection.LeaderElectionConfig{
+		Lock: &reporting{last: time.Now(), Interface: &resourcelock.LeaseLock{
+			LeaseMeta:  metav1.ObjectMeta{Namespace: "default", Name: lease},
+			Client:     coordination.NewForConfigOrDie(config),
+			LockConfig: resourcelock.ResourceLockConfig{Identity: lease},
+		}},
+		LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
+		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {}},
+	})
+}
+
+type reporting struct {
+	resourcelock.Interface
+	last time.Time
+}
+
+func (r *reporting) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	err := r.Interface.Update(ctx, record)
+	if err == nil {
+		fmt.Printf("held %.1f\n", time.Since(r.last).Seconds())
+		r.last = time.Now()
+	}
+	return err
+}
