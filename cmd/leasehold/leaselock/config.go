@@ -25,13 +25,16 @@ const (
 	reloadPeriod = 2 * time.Second
 	// searchPause follows a search that found no ready server, to limit TLS handshakes during an outage.
 	searchPause = time.Second
+	// overloadPatience is the least age of a connection that is left after a 429, for the same reason.
+	overloadPatience = 3 * time.Second
 )
 
 // LoadConfig reads the kubeconfig at a path, and returns a client configuration that fails over between the nodes of its cluster. These
 // are the contexts named node-* with the user and CAs of the current context. The current context's own server is tried last, unless that
-// context is named node-* too. No server has to be reachable yet.
+// context is named node-* too. The local proxy at port 7493 is not used. No server has to be reachable yet.
 //
-//   - Clients leave a node that is unavailable, and an HTTP/2 connection that is silent for 2 s. Its watches end, and can be resumed.
+//   - Clients leave a node that is unavailable or overloaded, and an HTTP/2 connection that is silent for about 2 s. Its watches end, and
+//     can be resumed. The round-trip time to the nodes must be below 1 s.
 //   - A write is sent again only if it had no effect. If its outcome is unknown, the caller gets the error.
 //   - While clients send requests, changes to the kubeconfig and the files that it names take effect within seconds. A change that does not
 //     work, or that keeps no former CA or no former node, is logged with klog and ignored.
@@ -138,6 +141,8 @@ func send(c *connection, original *http.Request, body []byte) (response *http.Re
 		if !read {
 			response.Header.Del("Retry-After") // client-go resends after any 5xx that has it
 		}
+	case response.StatusCode == http.StatusTooManyRequests && time.Since(c.opened) > overloadPatience:
+		c.retire()
 	}
 	return response, false, nil
 }

@@ -72,6 +72,12 @@ func TestRejectedWriteGoesToAnotherNode(t *testing.T) {
 	assert.Equal(t, "payload", s.must("PUT"))
 }
 
+func TestAnOverloadedNodeIsLeft(t *testing.T) {
+	s := newScene(t).connect()
+	s.a.serve(status(http.StatusTooManyRequests, "1"))
+	assert.Equal(t, "alice@b", s.must("PUT"))
+}
+
 func TestWriteWithAnUnknownOutcomeIsNotResent(t *testing.T) {
 	for name, fail := range map[string]func(*node){
 		"504":                     func(n *node) { n.serve(status(504, "")) },

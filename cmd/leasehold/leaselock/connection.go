@@ -31,13 +31,16 @@ type connection struct {
 	base          *http.Transport
 	authenticated http.RoundTripper
 	status        int // of /readyz, when the connection was opened
+	opened        time.Time
 	retired       atomic.Bool
 }
 
 // order returns the servers in the order in which to try them. That of the nodes is random, to spread the clients. failed may be nil.
 func (c *cluster) order(failed *connection) (servers []*server) {
 	for _, i := range rand.Perm(len(c.servers)) {
-		servers = append(servers, c.servers[i])
+		if s := c.servers[i]; len(c.servers) == 1 || !s.localProxy() {
+			servers = append(servers, s)
+		}
 	}
 	rank := func(s *server) int {
 		switch {
@@ -110,7 +113,7 @@ func open(ctx context.Context, d *dialer, s *server) (*connection, error) {
 
 // newConnection builds its own http.Transport, because client-go takes the ping timeouts only from the process's environment.
 func newConnection(d *dialer, s *server) (*connection, error) {
-	c, config := &connection{server: s}, *s.config
+	c, config := &connection{server: s, opened: time.Now()}, *s.config
 	config.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		conn, err := d.dial(ctx, address, s.url.Scheme == "https" && !s.config.Insecure)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"sort"
@@ -31,6 +32,17 @@ type server struct {
 	config  *rest.Config // names no files
 	cas     []string     // the public keys of the trusted CAs, sorted; empty for the system's
 	node    bool         // a node-* context has this URL
+}
+
+// localProxy reports whether s has the URL that the kubeconfigs of all clusters share, so that it may lead to another one.
+func (s *server) localProxy() bool {
+	host := s.url.Hostname()
+	return !s.node && s.url.Port() == "7493" && (host == "localhost" || net.ParseIP(host).IsLoopback())
+}
+
+func (s *server) anonymous() bool {
+	c := s.config
+	return len(c.CertData) == 0 && c.BearerToken+c.Username == "" && c.ExecProvider == nil && c.AuthProvider == nil
 }
 
 // readCluster reads the named context, or the current one for "" and for a removed node, and the nodes of its cluster.
@@ -63,7 +75,11 @@ func readCluster(path, context string) (*cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("context %q: %w", context, err)
 	}
-	servers, hash := withNodes(file, first), sha256.New()
+	servers, err := withNodes(file, first)
+	if err != nil {
+		return nil, err
+	}
+	hash := sha256.New()
 	hash.Write(data)
 	for _, s := range servers {
 		hash.Write(bytes.Join([][]byte{nil, s.config.CAData, s.config.CertData, s.config.KeyData, []byte(s.config.BearerToken)}, []byte{0}))
@@ -117,7 +133,7 @@ func readServer(file *api.Config, context string) (*server, error) {
 
 // withNodes returns first and the other nodes of its cluster, by the rules of kubeconfig.SameCluster in the main module: a node has the same
 // user, CAs and path. If another context could own the nodes too, they count only for one that is named cluster or has a node's URL.
-func withNodes(file *api.Config, first *server) []*server {
+func withNodes(file *api.Config, first *server) ([]*server, error) {
 	servers, rival := []*server{first}, false
 	seen := map[string]bool{}
 	for name, entry := range file.Contexts {
@@ -126,6 +142,8 @@ func withNodes(file *api.Config, first *server) []*server {
 		}
 		other, err := readServer(file, name)
 		switch {
+		case err != nil && isNode(name):
+			return nil, fmt.Errorf("context %q: %w", name, err)
 		case err != nil, strings.Join(other.cas, "") != strings.Join(first.cas, ""), other.url.Path != first.url.Path, other.url.Scheme != first.url.Scheme:
 		case other.url.Host == first.url.Host:
 			first.node = first.node || other.node
@@ -136,9 +154,9 @@ func withNodes(file *api.Config, first *server) []*server {
 		}
 	}
 	if rival && !first.node && first.context != "cluster" {
-		return servers[:1]
+		return servers[:1], nil
 	}
-	return servers
+	return servers, nil
 }
 
 // checkSuccessor returns an error unless next shares a CA and a server with c. Either alone proves little: clusters can share a CA, and
@@ -147,6 +165,9 @@ func (c *cluster) checkSuccessor(next *cluster) error {
 	const remedy = ", so it may be another cluster; restart the program to use it"
 	if a, b := c.servers[0].cas, next.servers[0].cas; len(a)+len(b) > 0 && !intersect(a, b) {
 		return errors.New("it trusts none of the former CAs" + remedy)
+	}
+	if next.servers[0].anonymous() && !c.servers[0].anonymous() { // /readyz would accept it
+		return errors.New("it has no credentials")
 	}
 	nodesOnly := len(c.urls(true)) > 0 && len(next.urls(true)) > 0
 	if !intersect(c.urls(nodesOnly), next.urls(nodesOnly)) {

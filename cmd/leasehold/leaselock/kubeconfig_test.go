@@ -41,12 +41,28 @@ func TestOnlyNodesOfTheSameClusterAreUsed(t *testing.T) {
 	}
 }
 
+func TestTheLocalProxyIsUsedOnlyWithoutNodes(t *testing.T) {
+	s := newScene(t)
+	for file, want := range map[string]string{
+		kubeconfigOf("cluster", "https://127.0.0.1:7493", "node-0", "https://a"): "a",
+		kubeconfigOf("cluster", "https://localhost:7493", "node-0", "https://a"): "a",
+		kubeconfigOf("cluster", "https://localhost:7493"):                        "localhost",
+	} {
+		s.files["kubeconfig"] = file
+		c, err := readCluster(s.project(), "")
+		require.NoError(t, err)
+		require.Len(t, c.order(nil), 1, file)
+		assert.Equal(t, want, c.order(nil)[0].url.Hostname())
+	}
+}
+
 var badFiles = map[string]func(*scene){
 	"no such file":               func(s *scene) { delete(s.files, "kubeconfig") },
 	"current-context is not set": func(s *scene) { s.files["kubeconfig"] = "" },
 	"yaml":                       func(s *scene) { s.files["kubeconfig"] = "a: [" },
 	`user "u" not found`:         func(s *scene) { s.edit("name: u", "name: v") },
 	`cluster "x" not found`:      func(s *scene) { s.edit("cluster: node-0", "cluster: x") },
+	`context "node-1"`:           func(s *scene) { s.edit("cluster: node-1", "cluster: x") },
 	`ca.crt" is empty`:           func(s *scene) { s.files["ca.crt"] = "" },
 	"does not match":             func(s *scene) { s.files["tls.key"] = s.ca.key },
 }
@@ -132,6 +148,7 @@ func TestReloadIgnoresAnotherClusterAndRejectedCredentials(t *testing.T) {
 		"another current context": func(s *scene) {
 			s.files["kubeconfig"] = kubeconfigOf("other", startNode(s.t, "other", s.ca).URL, "node-0", s.a.URL)
 		},
+		"no credentials":       func(s *scene) { s.edit(userFiles, "") },
 		"rejected credentials": func(s *scene) { s.issue("revoked") },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -38,6 +38,10 @@ const (
 // ErrLost means that [Lead] lost the Lease, and that its function is not running. Test for it with errors.Is.
 var ErrLost = errors.New("lost the Lease")
 
+// ErrStillRunning means that [Lead] lost the Lease, and that its function did not return in time. The process must exit. Such an error does
+// not match [ErrLost].
+var ErrStillRunning = errors.New("the work is still running, so the process must exit")
+
 // Election describes the election that [Lead] joins.
 type Election struct {
 	// Namespace and Name identify the Lease, and are required. Lead creates the Lease if necessary.
@@ -58,11 +62,11 @@ type Term struct {
 
 // Lead waits until it holds a Lease, and then calls work once, in another goroutine. It renews the Lease until work returns, even after
 // ctx is canceled. Then it releases the Lease and returns work's error. If ctx is canceled before work starts, it returns ctx.Err().
-// It logs failed requests with klog, and retries them.
+// It logs failed requests with klog and retries them, even after 401 or 403. It ignores the Timeout and RateLimiter of config.
 //
 // The context of work is canceled with ctx, and when the Lease is lost. After a loss, work has 5 s to return, during which the Lease does
-// not expire. Lead then returns [ErrLost], and may be called again. If work takes longer, Lead returns another error without waiting for
-// it, and the process must exit.
+// not expire. Lead then returns [ErrLost], with only the text of work's error, and may be called again. It can also do so before work has
+// started. If work takes longer, Lead returns [ErrStillRunning] without waiting for it.
 //
 // The lease duration is 25 s. Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only
 // Term.Token protects against that.
@@ -135,7 +139,7 @@ func newCandidate(config *rest.Config, election Election) (*candidate, error) {
 		return nil, fmt.Errorf("invalid name %q: %s", election.Name, causes[0])
 	}
 	limited := *config
-	limited.Timeout = requestTimeout
+	limited.Timeout, limited.RateLimiter = requestTimeout, nil
 	client, err := coordination.NewForConfig(&limited)
 	if err != nil {
 		return nil, err
@@ -164,7 +168,16 @@ func (c *candidate) supervise(ctx context.Context, work func(context.Context, Te
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	returned := make(chan error, 1)
-	go func() { returned <- work(ctx, Term{Token: token, Identity: c.lock.Identity()}) }()
+	go func() {
+		err := errors.New("the work called runtime.Goexit") // as t.Fatal does
+		defer func() {
+			if cause := recover(); cause != nil { // its other goroutines may still be working, so the Lease is not released
+				panic(cause)
+			}
+			returned <- err
+		}()
+		err = work(ctx, Term{Token: token, Identity: c.lock.Identity()})
+	}()
 	for c.leads() {
 		select {
 		case err := <-returned:
@@ -185,7 +198,7 @@ func (c *candidate) supervise(ctx context.Context, work func(context.Context, Te
 		}
 		return true, loss
 	case <-time.After(stopTimeout):
-		return true, fmt.Errorf("%v, and the work did not stop within %v: the process must exit", loss, stopTimeout)
+		return true, fmt.Errorf("%v, and after %v %w", loss, stopTimeout, ErrStillRunning)
 	}
 }
 

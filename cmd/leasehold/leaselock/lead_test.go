@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"testing"
 	"time"
 
@@ -120,7 +121,7 @@ func TestLeadReturnsBeforeAStandbyStarts(t *testing.T) {
 				assert.Equal(t, []string{"a"}, w.after(20*time.Second))
 				a.set(silent)
 				if err := a.result(); stopping == time.Hour {
-					assert.ErrorContains(t, err, "the process must exit")
+					assert.ErrorIs(t, err, leaselock.ErrStillRunning)
 					assert.NotErrorIs(t, err, leaselock.ErrLost)
 				} else {
 					assert.ErrorIs(t, err, leaselock.ErrLost)
@@ -184,5 +185,7 @@ func TestLeadReturnsTheErrorOfTheWorkOrOfItsArguments(t *testing.T) {
 		assert.Nil(t, w.to.lease)
 		assert.Equal(t, assert.AnError, leaselock.Lead(ctx, config, election, work))
 		assert.Empty(t, w.holders()[1])
+		work = func(context.Context, leaselock.Term) error { runtime.Goexit(); return nil }
+		assert.ErrorContains(t, leaselock.Lead(ctx, config, election, work), "Goexit")
 	})
 }

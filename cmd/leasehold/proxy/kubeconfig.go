@@ -32,16 +32,23 @@ func (l nodeList) addresses() []string { return slices.Sorted(maps.Keys(l)) }
 // nodeFile is the file of --kubeconfig.
 type nodeFile struct {
 	path    string
-	context string                   // "" is the current one
+	context string                   // "" is the current one, until configure has read its name
 	nodes   atomic.Pointer[nodeList] // the last valid content
 	failure string                   // the error that reload logged last
 }
 
 // configure reads the file, and sets the backends of config.
 func (f *nodeFile) configure(config *Config) error {
-	nodes, err := readNodes(f.path, f.context)
+	raw, err := kubeconfig.ReadFile(f.path)
 	if err != nil {
 		return err
+	}
+	nodes, err := nodesIn(raw, f.path, f.context)
+	if err != nil {
+		return err
+	}
+	if !kubeconfig.IsNode(raw.CurrentContext) { // a node's context goes with its member
+		f.context = raw.CurrentContext
 	}
 	f.nodes.Store(&nodes)
 	config.Backends = nodes.addresses()
@@ -64,7 +71,13 @@ func (f *nodeFile) follow(ctx context.Context, p *Proxy, hangup <-chan os.Signal
 }
 
 func (f *nodeFile) reload(p *Proxy) {
+	if info, err := os.Stat(f.path); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
+		return
+	}
 	next, err := readNodes(f.path, f.context)
+	if err == nil && !slices.ContainsFunc(f.nodes.Load().addresses(), func(address string) bool { return next[address] != nil }) {
+		err = errors.New("it names none of the former nodes, so it may be another cluster; restart the proxy to use it")
+	}
 	if err != nil {
 		if err.Error() != f.failure {
 			p.config.Logger.Error("failed to reload the kubeconfig; still using the previous backends", "error", printable.Line(err.Error()))
@@ -85,6 +98,10 @@ func readNodes(path, contextName string) (nodeList, error) {
 	if err != nil {
 		return nil, err
 	}
+	return nodesIn(raw, path, contextName)
+}
+
+func nodesIn(raw *api.Config, path, contextName string) (nodeList, error) {
 	if raw.CurrentContext = cmp.Or(contextName, raw.CurrentContext); raw.CurrentContext == "" {
 		return nil, fmt.Errorf("%q has no current context; select one with --context", path)
 	}

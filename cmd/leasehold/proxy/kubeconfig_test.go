@@ -70,6 +70,23 @@ func TestBackendsFollowTheKubeconfig(t *testing.T) {
 	}
 }
 
+func TestAReloadNeverSwitchesToAnotherCluster(t *testing.T) {
+	a, b, dir := startNode(t, "a"), startNode(t, "b"), t.TempDir()
+	two := strings.Replace(listing(a.address(), b.address()), "node-1, user: u", "node-1, user: v", 1)
+	file, config := &nodeFile{path: mount(t, dir, a, two)}, Config{Timeout: patience, Patience: patience}
+	require.NoError(t, file.configure(&config))
+	p, err := New(config)
+	require.NoError(t, err)
+	address := run(t, p)
+	for _, content := range []string{strings.Replace(two, "current-context: cluster", "current-context: node-1", 1), listing(b.address())} {
+		mount(t, dir, a, content)
+		file.reload(p)
+		reached, err := ask(t, a, address)
+		require.NoError(t, err)
+		assert.Equal(t, "a", reached)
+	}
+}
+
 func TestOnlyTheNodesOfTheCurrentClusterAreBackends(t *testing.T) {
 	a, two := startNode(t, "a"), listing("a:1", "b")
 	for content, want := range map[string][]string{
