@@ -61,8 +61,8 @@ To roll back:
 If you can stop all kube-apiservers, you can migrate with a backup instead: see "leasehold snapshot from-etcd" and
 "leasehold snapshot to-etcd".` + staticPodHelp,
 		Example: `  # Start a migration, and add the override to kubeadm's configuration
-  leasehold move start
-  kubectl -n kube-system get configmap kubeadm-config -o yaml |
+  leasehold move start &&
+    kubectl -n kube-system get configmap kubeadm-config -o yaml |
     leasehold kubernetes patch config | kubectl replace -f -
 
   # Complete it, after all kube-apiservers have restarted with the override
