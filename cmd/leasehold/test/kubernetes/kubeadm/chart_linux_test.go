@@ -16,6 +16,13 @@ func TestChart(t *testing.T) {
 		{"Install", c.install},
 		{"Drain", c.drain},
 		{"DeadWorker", c.deadWorker},
+		{"Credentials", c.credentials},
+		{"UnsafeUpgrade", c.unsafeUpgrade},
+		{"LostVolumes", c.lostVolumes},
+		{"Scale", c.scale},
+		{"Restore", c.restore},
+		{"Rendered", c.rendered},
+		{"FormerRelease", c.formerRelease},
 	} {
 		if !t.Run(part.name, part.run) {
 			return
@@ -38,7 +45,7 @@ func (c *chartTest) install(t *testing.T) {
 
 // drain drains each worker. Its Pod has a local volume, and so stays pending until the worker is uncordoned.
 func (c *chartTest) drain(t *testing.T) {
-	const drain = "kubectl drain host%d --ignore-daemonsets --delete-emptydir-data"
+	const drain = "kubectl drain host%d --ignore-daemonsets"
 	e := c.startAdminElectors(t)
 	for i, worker := range workers {
 		e.keepsLeases(t, func() {

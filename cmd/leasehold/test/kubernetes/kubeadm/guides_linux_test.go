@@ -114,7 +114,10 @@ func readAggregatedGuide(t *testing.T) aggregatedGuide {
 }
 
 // chartSections has the headings of helm.md that TestChart follows, and the number of blocks of commands under each.
-var chartSections = map[string]int{"Install": 1}
+var chartSections = map[string]int{
+	"Install": 1, "Connect a client": 1, "From your workstation": 1, "Upgrade": 1, "Scale the cluster": 1, "Save a backup": 1,
+	"Schedule backups": 1, "Replace one volume": 1, "Recover from a lost quorum": 1, "Restore a backup": 1, "Apply rendered manifests": 1,
+}
 
 func readChartSection(t *testing.T, heading string) []string {
 	require.Contains(t, chartSections, heading, "add the heading to chartSections")

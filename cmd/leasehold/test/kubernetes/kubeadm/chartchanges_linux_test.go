@@ -1,0 +1,199 @@
+package kubeadm
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+)
+
+const (
+	helmUpgrade = "helm upgrade leasehold docs/deploy/chart --reset-then-reuse-values "
+	inFirstPod  = "kubectl exec leasehold-0 -- /leasehold "
+	restoreFlag = "--set restore.enabled=true,restore.volume.secret.secretName=backup"
+)
+
+// processes identifies the running containers of some Pods.
+func (c *chartTest) processes(t *testing.T, pods string) string {
+	return c.succeeds(t, "kubectl get pods -o jsonpath='{.items[*].status.containerStatuses[0].containerID}' "+pods)
+}
+
+func (c *chartTest) awaitVoters(t *testing.T, count int) {
+	c.awaitHealthy(t, count)
+	c.eventually(t, fmt.Sprintf(inFirstPod+`cluster members -o json | jq -e '.members | length == %d and all(.role == "voter" or .role == "leader")'`, count))
+}
+
+// withFirstPodDown keeps leasehold-0 pending during the steps, which must not restart the other Pods.
+func (c *chartTest) withFirstPodDown(t *testing.T, steps func()) {
+	host, others := fmt.Sprint("host", c.workerOf(t, "leasehold-0")), c.processes(t, "leasehold-1 leasehold-2")
+	c.succeeds(t, "kubectl cordon "+host+"; kubectl delete pod leasehold-0")
+	steps()
+	c.succeeds(t, "kubectl uncordon "+host)
+	c.awaitHealthy(t, 3)
+	assert.Equal(t, others, c.processes(t, "leasehold-1 leasehold-2"))
+}
+
+func (c *chartTest) unsafeUpgrade(t *testing.T) {
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		c.withFirstPodDown(t, func() {
+			assert.Contains(t, c.fails(t, helmUpgrade+"--set config.log-format=json"), "first bring back leasehold-0")
+			assert.Contains(t, c.fails(t, helmUpgrade+restoreFlag), "would stop the running nodes")
+		})
+		others := c.processes(t, "leasehold-0 leasehold-1")
+		c.succeeds(t, helmUpgrade+"--set users.other={other}") // helm rollback returns here, not to the rejected revision
+		c.succeeds(t, helmUpgrade+"--set config.history-age=wrong --no-hooks")
+		c.eventually(t, "kubectl logs leasehold-2 | grep history-age")
+		c.succeeds(t, "helm rollback leasehold --wait")
+		c.awaitHealthy(t, 3)
+		assert.Equal(t, others, c.processes(t, "leasehold-0 leasehold-1"))
+	})
+}
+
+func (c *chartTest) scale(t *testing.T) {
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		// Five Pods share three workers. The first change also replaces the proxies, and the second has to wait for its rollout.
+		c.succeeds(t, helmUpgrade+"--set antiAffinity.required=false,proxy.resources.requests.cpu=60m")
+		c.succeeds(t, helmUpgrade+"--set-string podAnnotations.second=true --wait")
+		c.awaitHealthy(t, 3)
+		running := func() string {
+			return c.processes(t, "leasehold-0 leasehold-1 leasehold-2") + c.processes(t, "-l app.kubernetes.io/component=proxy-leasehold")
+		}
+		before := running()
+		for range 2 { // the second time with the removed members' volumes
+			c.follow(t, "Scale the cluster")
+			c.awaitVoters(t, 5)
+			c.succeeds(t, "helm rollback leasehold --wait")
+			c.awaitVoters(t, 3)
+		}
+		assert.Equal(t, before, running())
+	})
+}
+
+// credentials takes the documented lock in another namespace, before and after a renewal.
+func (c *chartTest) credentials(t *testing.T) {
+	const lock = `kubectl create -n team-a -f - <<E
+apiVersion: v1
+kind: Pod
+metadata: {name: app}
+spec:
+  restartPolicy: Never
+  securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+  containers:
+  - name: app
+    image: %s:%s
+    args: [lock, --kubeconfig=/client/kubeconfig, scheduler, --, /leasehold, version]
+    securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+    volumeMounts: [{name: client, mountPath: /client}]
+  volumes: [{name: client, %s}]
+E
+kubectl -n team-a wait pod/app --for jsonpath={.status.phase}=Succeeded --timeout 2m || { kubectl -n team-a logs app; false; }
+kubectl -n team-a delete pod app
+kubectl -n team-a get secret leasehold-user-app -o jsonpath={.data} | sha256sum`
+	script := fmt.Sprintf(lock, chartRepository, version.Number, strings.Replace(adminVolume, "admin", "app", 1))
+	c.resetNamespace(t, "team-a")
+	c.follow(t, "Connect a client")
+	first := c.succeeds(t, script)
+	c.succeeds(t, helmUpgrade)
+	assert.Equal(t, first, c.succeeds(t, script), "an upgrade keeps the delivered Secret")
+	c.succeeds(t, `kubectl delete secret leasehold-user-app; job=$(kubectl create job renew-$RANDOM --from=cronjob/leasehold-pki -o name)
+kubectl wait $job --for condition=Complete --timeout 2m`)
+	assert.NotEqual(t, first, c.succeeds(t, script))
+
+	c.succeeds(t, "rm -rf admin")
+	c.follow(t, "From your workstation", "# leave this running", `> /dev/null 2>&1 & trap "kill $! || :" EXIT
+for _ in $(seq 60); do ss -Hltn sport 7443 | grep -q . && break; sleep 0.5; done
+kubectl --kubeconfig admin/kubeconfig get leases -A`)
+}
+
+// revision takes and releases the lock "marker", and returns a revision that is at least its fencing token.
+func (c *chartTest) revision(t *testing.T) uint64 {
+	c.succeeds(t, inFirstPod+"lock marker -- /leasehold version")
+	revision, err := strconv.ParseUint(capture(t, c.follow(t, "Save a backup"), `at revision (\d+)`), 10, 64)
+	require.NoError(t, err)
+	return revision
+}
+
+func (c *chartTest) hasMarker(t *testing.T) bool {
+	return strings.Contains(c.succeeds(t, inFirstPod+"leases -n default"), "marker")
+}
+
+func (c *chartTest) lostVolumes(t *testing.T) {
+	e, revisions := c.startAdminElectors(t), []uint64{c.revision(t)}
+	e.keepsLeases(t, func() {
+		c.follow(t, "Replace one volume")
+		c.awaitVoters(t, 3)
+		c.follow(t, "Replace one volume", "leasehold-1", "leasehold-0", "leasehold-0", "leasehold-1")
+		c.awaitVoters(t, 3)
+	})
+
+	c.succeeds(t, "kubectl delete pvc/data-leasehold-{0,1} pod/leasehold-{0,1}")
+	c.eventually(t, "{ "+inFirstPod+"status || :; } | grep 'kubectl exec leasehold-2 -- /leasehold recover'")
+	c.follow(t, "Recover from a lost quorum")
+	c.awaitVoters(t, 3)
+	assert.True(t, c.hasMarker(t))
+	e.awaitRenewals(t)
+	revisions = append(revisions, c.revision(t))
+
+	c.succeeds(t, "kubectl delete pvc/data-leasehold-{0,1,2} pod/leasehold-{0,1,2}")
+	c.awaitVoters(t, 3)
+	assert.False(t, c.hasMarker(t))
+	e.awaitRenewals(t)
+	assert.IsIncreasing(t, append(revisions, c.revision(t)))
+}
+
+// restore restores a scheduled backup, and then a saved one.
+func (c *chartTest) restore(t *testing.T) {
+	const uninstall = "helm uninstall leasehold; kubectl delete pvc -l app.kubernetes.io/instance=leasehold; kubectl delete secret backup --ignore-not-found"
+	before := c.revision(t)
+	c.succeeds(t, `kubectl delete job first-backup --ignore-not-found; kubectl apply -f - <<< '---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}'`)
+	file := capture(t, c.follow(t, "Schedule backups"), `(leasehold-\S+\.backup)`)
+	for _, replace := range [][]string{{"secret.secretName=backup", "persistentVolumeClaim.claimName=backups,restore.file=" + file}, nil} {
+		c.succeeds(t, uninstall)
+		c.follow(t, "Restore a backup", replace...)
+		c.awaitVoters(t, 3)
+		assert.True(t, c.hasMarker(t))
+		assert.Greater(t, c.revision(t), before)
+	}
+	assert.Contains(t, c.fails(t, "helm rollback leasehold 1"), "would stop the running nodes")
+}
+
+// rendered manages a release without Helm's hooks or lookups, beginning with a single replica.
+func (c *chartTest) rendered(t *testing.T) {
+	apply := func(values string) string {
+		return fmt.Sprintf("echo '{image: {repository: %s}, proxy: {enabled: true}, antiAffinity: {required: false}, %s}' > values.yaml\n%s",
+			chartRepository, values, readChartSection(t, "Apply rendered manifests")[0])
+	}
+	c.resetNamespace(t, "leasehold")
+	c.succeeds(t, apply("replicas: 1"))
+	c.eventually(t, inFirstPod+"status --wait 1m; kubectl rollout status daemonsets --timeout 1m")
+	c.startElectors(t, "leasehold", adminVolume, withClientGo, withLeaselock).keepsLeases(t, func() {
+		for _, replicas := range []int{5, 3} {
+			c.succeeds(t, apply(fmt.Sprint("replicas: ", replicas)))
+			c.awaitVoters(t, replicas)
+		}
+		c.succeeds(t, "kubectl diff -f leasehold.yaml")
+		c.withFirstPodDown(t, func() {
+			c.succeeds(t, "helm template leasehold docs/deploy/chart -f values.yaml --no-hooks "+restoreFlag+" | kubectl apply -f -")
+			assert.Contains(t, c.fails(t, apply("config: {log-format: json}")), "first bring back leasehold-0")
+		})
+	})
+}
+
+// formerRelease upgrades v0.4.0's chart and image, and rolls back.
+func (c *chartTest) formerRelease(t *testing.T) {
+	c.resetNamespace(t, "leasehold")
+	c.succeeds(t, "helm install leasehold "+formerChart+" --wait --set image.repository="+chartRepository+",image.tag="+formerTag)
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		c.follow(t, "Upgrade", "VERSION", version.Number+",proxy.enabled=true")
+		c.follow(t, "Replace one volume")
+		c.awaitVoters(t, 3)
+		c.succeeds(t, "helm rollback leasehold --wait")
+		c.awaitHealthy(t, 3)
+	})
+}
