@@ -183,9 +183,10 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	directory.Exit = func(err error) { exitFatally(ctx, err, logger) }
 	directory.Leave = leaving.leave
 	directory.AwaitDisk = entrance.awaitDisk
+	pod := config.pod(logger)
 	if config.podUID != "" {
 		parts.addWithin(process.ReadGrace, "configuration of the Pod", watchPodConfig(ctx, self, logger))
-		if self.emptyPod, err = preparePod(ctx, config.pod(logger), &directory.Config, entrance.awaitPod); err != nil {
+		if self.emptyPod, err = preparePod(ctx, pod, &directory.Config, entrance.awaitPod); err != nil {
 			return unlessStopped(ctx, err, logger)
 		}
 	}
@@ -208,7 +209,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		parts.addWithin(process.ReadGrace, "bootstrap marker", process.Background(ctx, func(ctx context.Context) { markBootstrap(ctx, &config, node, logger) }))
 	}
 	if config.podUID != "" {
-		parts.addWithin(process.ReadGrace, "Pod", watchPod(ctx, config.pod(logger), node))
+		parts.addWithin(process.ReadGrace, "Pod", watchPod(ctx, pod, node))
 	}
 	disks := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
@@ -267,7 +268,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	case err = <-failed:
 	case <-leaving.asked:
 		if config.podUID != "" {
-			_ = config.pod(logger).RecordService() // it may not have been ready yet; if this fails, it joins again
+			_ = pod.RecordService() // it may not have been ready yet; if this fails, it joins again
 		}
 		depart(departForRemoval)
 		leaving.empty(func() { drain(server, stopEtcd, config, logger) })

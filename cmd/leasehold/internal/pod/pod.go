@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/fsm/durable"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
@@ -36,6 +37,8 @@ type Pod struct {
 	ID, URL    string // of the node
 	Dir        string
 	Logger     hclog.Logger
+
+	joinsInstead bool // set by Prepare: the node could have formed a cluster, but has found one
 }
 
 // Prepare returns when the node may open its data directory, and completes config. It calls report with what it is waiting for. empty
@@ -51,6 +54,7 @@ func (p *Pod) Prepare(ctx context.Context, config *cluster.Config, report func(r
 			}
 		}
 	}
+	_ = durable.MkdirAll(p.Dir, 0o700) // the node's start reports a failure
 	defer report("")
 	for reported := ""; ctx.Err() == nil; controllers.Pause(ctx, checkEvery) {
 		empty, err := p.prepareOnce(ctx, config, first)
@@ -102,6 +106,7 @@ func (p *Pod) prepareOnce(ctx context.Context, config *cluster.Config, first boo
 					config.Join = append(config.Join, member.Address)
 				}
 			}
+			p.joinsInstead = true
 			return true, nil
 		case other.Error != "":
 			silent = append(silent, other.URL)
@@ -169,20 +174,21 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Watch returns why the running node must start again, or nil when ctx ends. It acts only on a node that it finds not ready.
+// Watch returns why the running node must start again, or nil when ctx ends.
 func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 	var surveyed time.Time
 	for recorded := false; ctx.Err() == nil; controllers.Pause(ctx, checkEvery) {
 		if node.Ready() == nil {
 			recorded = recorded || p.RecordService() == nil
-			continue
-		}
-		if paused(p.Dir) {
+		} else if paused(p.Dir) {
 			return errPaused
 		}
-		if own := node.Summary(); own.Cluster != "" && time.Since(surveyed) > surveyEvery {
-			if p.superseded(ctx, own) {
+		if time.Since(surveyed) > surveyEvery {
+			if p.superseded(ctx, node) {
 				return errors.Join(errors.New("joining the cluster that has replaced this node's"), p.retire(replacedFile))
+			}
+			if p.joinsInstead && node.Summary().Role == "waiting" && !p.anyReady(ctx) {
+				return errors.New("the cluster has lost its quorum before this node could join")
 			}
 			surveyed = time.Now()
 		}
@@ -190,9 +196,27 @@ func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 	return nil
 }
 
+func (p *Pod) anyReady(ctx context.Context) bool {
+	others, _ := p.otherPods() // Prepare reports the error
+	return slices.ContainsFunc(admin.AskNodes(ctx, others), func(n admin.Node) bool { return n.Ready })
+}
+
 // superseded reports whether another Pod serves a later cluster. One that began empty names no predecessor, but has higher revisions.
-func (p *Pod) superseded(ctx context.Context, own cluster.Status) bool {
+// A ready node checks too, because kept volumes can bring back a majority of the former cluster.
+func (p *Pod) superseded(ctx context.Context, node *cluster.Node) bool {
+	own := node.Summary()
+	if own.Cluster == "" {
+		return false
+	}
 	others, _ := p.otherPods() // without them, the node keeps its data
+	if own.Ready {
+		asking, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		members, _ := node.Members(asking) // after an error, all Pods are asked
+		if len(slices.DeleteFunc(members, func(m cluster.MemberStatus) bool { return !m.Responding })) > len(others) {
+			return false
+		}
+	}
 	return slices.ContainsFunc(admin.AskNodes(ctx, others), func(n admin.Node) bool {
 		return n.Ready && n.Cluster != "" && n.Cluster != own.Cluster && (n.Cluster == own.ReplacedBy || n.Revision > own.Revision)
 	})

@@ -137,9 +137,12 @@ func TestTokensRiseAndBackupsStayAfterAllVolumesAreLost(t *testing.T) {
 		return regexp.MustCompile(`(?m)^\S+\.backup$`).FindAllString(log, -1)
 	}
 	first, before := save(), c.revision(t)
-	c.loseVolumes(t, 0, 1)
-	c.nodes[1].prints(t, "To recover", "status")
-	c.loseVolumes(t, 2)
+	// The first Pod finds a quorum, which is lost before it can join.
+	require.NoError(t, c.nodes[0].host.ip("rule add dport 7543 prohibit"))
+	c.loseVolumes(t, 0)
+	c.nodes[0].prints(t, "waiting to join", "status", "--data-dir=/var/lib/leasehold")
+	c.loseVolumes(t, 1, 2)
+	require.NoError(t, c.nodes[0].host.ip("rule delete dport 7543 prohibit"))
 	c.awaitLock(t, http.StatusNotFound)
 	assert.Greater(t, c.revision(t), before)
 
@@ -174,4 +177,20 @@ func TestWaitingPodsFormAClusterWhenBootstrapIsSetAndAKeptVolumeJoinsIt(t *testi
 	c.startNode(t, 3)
 	c.awaitLock(t, http.StatusNotFound)
 	assert.Len(t, c.nodes[3].keptData(t), 1)
+}
+
+func TestAMajorityOfAFormerClusterYieldsToTheLaterOne(t *testing.T) {
+	c := running(t)
+	c.set.Spec.Replicas = nil // as after helm uninstall
+	c.apply(t, noDelay, "replicas: 1")
+	c.loseVolumes(t, 0)
+	c.awaitLock(t, http.StatusNotFound)
+
+	c.apply(t, noDelay)
+	c.nodes[0].kill()
+	c.startNode(t, 1)
+	c.startNode(t, 2).answers(t, leases(t, c.user(t, "admin"), "/lock"), http.StatusOK, "")
+	c.startNode(t, 0)
+	c.awaitLock(t, http.StatusNotFound)
+	assert.Len(t, c.nodes[2].keptData(t), 1)
 }
