@@ -31,7 +31,7 @@ const (
 
 // LoadConfig reads the kubeconfig at a path, and returns a client configuration that fails over between the nodes of its cluster. These
 // are the contexts named node-* with the user and CAs of the current context. The current context's own server is tried last, unless that
-// context is named node-* too. The local proxy at port 7493 is not used. No server has to be reachable yet.
+// context is named node-* too. A local proxy in front of remote nodes is skipped. No server has to be reachable yet.
 //
 //   - Clients leave a node that is unavailable or overloaded, and an HTTP/2 connection that is silent for about 2 s. Its watches end, and
 //     can be resumed. The round-trip time to the nodes must be below 1 s.

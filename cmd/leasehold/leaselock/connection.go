@@ -38,7 +38,7 @@ type connection struct {
 // order returns the servers in the order in which to try them. That of the nodes is random, to spread the clients. failed may be nil.
 func (c *cluster) order(failed *connection) (servers []*server) {
 	for _, i := range rand.Perm(len(c.servers)) {
-		if s := c.servers[i]; len(c.servers) == 1 || !s.localProxy() {
+		if s := c.servers[i]; !c.localProxy(s) {
 			servers = append(servers, s)
 		}
 	}

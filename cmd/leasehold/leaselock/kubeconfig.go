@@ -34,10 +34,14 @@ type server struct {
 	node    bool         // a node-* context has this URL
 }
 
-// localProxy reports whether s has the URL that the kubeconfigs of all clusters share, so that it may lead to another one.
-func (s *server) localProxy() bool {
-	host := s.url.Hostname()
-	return !s.node && s.url.Port() == "7493" && (host == "localhost" || net.ParseIP(host).IsLoopback())
+// localProxy reports whether s is a proxy on this machine for nodes that are reachable without it. The kubeconfigs of all clusters can have
+// its URL. For Pods, such a URL is a port forward instead, and their own names do not resolve.
+func (c *cluster) localProxy(s *server) bool {
+	local := func(s *server) bool {
+		return s.url.Hostname() == "localhost" || net.ParseIP(s.url.Hostname()).IsLoopback()
+	}
+	node := c.servers[len(c.servers)-1]
+	return !s.node && local(s) && !local(node) && !strings.Contains(node.url.Host, ".svc.")
 }
 
 func (s *server) anonymous() bool {

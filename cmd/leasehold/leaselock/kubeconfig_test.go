@@ -45,7 +45,7 @@ func TestTheLocalProxyIsUsedOnlyWithoutNodes(t *testing.T) {
 	s := newScene(t)
 	for file, want := range map[string]string{
 		kubeconfigOf("cluster", "https://127.0.0.1:7493", "node-0", "https://a"): "a",
-		kubeconfigOf("cluster", "https://localhost:7493", "node-0", "https://a"): "a",
+		kubeconfigOf("cluster", "https://localhost:6443", "node-0", "https://a"): "a",
 		kubeconfigOf("cluster", "https://localhost:7493"):                        "localhost",
 	} {
 		s.files["kubeconfig"] = file

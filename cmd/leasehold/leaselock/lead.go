@@ -65,8 +65,8 @@ type Term struct {
 // It logs failed requests with klog and retries them, even after 401 or 403. It ignores the Timeout and RateLimiter of config.
 //
 // The context of work is canceled with ctx, and when the Lease is lost. After a loss, work has 5 s to return, during which the Lease does
-// not expire. Lead then returns [ErrLost], with only the text of work's error, and may be called again. It can also do so before work has
-// started. If work takes longer, Lead returns [ErrStillRunning] without waiting for it.
+// not expire. Lead then returns [ErrLost], with only the text of work's error, and may be called again. If work takes longer, Lead
+// returns [ErrStillRunning] without waiting for it. Lead can also return ErrLost before work starts.
 //
 // The lease duration is 25 s. Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only
 // Term.Token protects against that.

@@ -27,7 +27,7 @@ func (p localProxy) servers(given []string) ([]string, error) {
 	case p.site == nil:
 		return nil, errors.New("run this command where you ran leasehold init, or specify its --dir")
 	case slices.ContainsFunc(p.site.Nodes, func(node siteNode) bool { return node.uses(p.site.proxy().port) }):
-		return nil, fmt.Errorf("a node uses port %d; run the proxy on another port, and specify its URL with --server", p.site.proxy().port)
+		return nil, fmt.Errorf("a node uses port %d; run leasehold proxy with --backends and --ca-file on another port, and specify its URL with --server", p.site.proxy().port)
 	}
 	return []string{p.site.loopbackProxy().url()}, nil
 }
@@ -65,7 +65,7 @@ func (p localProxy) tell(out io.Writer) {
 			p.site.loopbackProxy(), name(p.kubeconfig))
 		return
 	}
-	fmt.Fprintf(out, "copy both files to the client's machine, install the leasehold package there, and run:\n"+
-		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n"+
-		"on the host of a node, omit tar: its proxy is already configured\n", name(p.bundlePath()))
+	fmt.Fprintf(out, "on the host of a node, copy only the kubeconfig: the archive would replace the settings of that host's proxy\n"+
+		"on any other machine, copy both files, install the leasehold package, and run:\n"+
+		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n", name(p.bundlePath()))
 }
