@@ -165,6 +165,7 @@ func (p *podTest) upgradeLeasehold(t *testing.T) {
 		stop := startElectors(t, p.cluster)
 		for _, host := range hosts {
 			before := p.on(t, host, process)
+			assert.Equal(t, before, p.on(t, host, capture(t, p.guide.upgrade, `(pgrep -f '.*?')`)), "the guide must wait for this process")
 			p.on(t, host, fmt.Sprintf("ctr -n k8s.io images tag --force %s %s", staticpod.Default().Image, p.guide.nextImage))
 			p.run(t, p.guide.upgrade, host)
 			assert.NotEqual(t, before, p.on(t, host, process), "the old Pod still runs")
