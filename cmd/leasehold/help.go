@@ -33,7 +33,7 @@ var flagGroups = help.Groups{"leasehold serve": {
 	{Title: "General", Names: "config check id data-dir listen advertise-url shutdown-delay shutdown-grace help"},
 	{Title: "Cluster", Names: "initial-cluster join join-as-nonvoter promote-at bootstrap-marker-file peer-listen peer-advertise election-timeout"},
 	{Title: "TLS", Names: "tls-cert-file tls-private-key-file tls-min-version peer-cert-file peer-key-file peer-ca-file shared-ca"},
-	{Title: "Authentication", Names: "client-ca-file token-auth-file authentication-config jwks-file anonymous-auth"},
+	{Title: "Authentication", Names: "client-ca-file revocation-file token-auth-file authentication-config jwks-file anonymous-auth"},
 	{Title: "Authorization", Names: `rbac-path authorization-kubeconfig authorization-webhook-cache-authorized-ttl
 		authorization-webhook-cache-unauthorized-ttl`},
 	{Title: "Backup", Names: "backup-dir backup-interval backup-retain"},

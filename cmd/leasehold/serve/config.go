@@ -33,6 +33,8 @@ type Config struct {
 	TLSKeyFile  string
 	// ClientCAFile holds the authorities whose client certificates name a user (CN) and its groups (O). Optional.
 	ClientCAFile string
+	// RevocationFile lists the certificates that the API, etcd and peer ports reject. Optional.
+	RevocationFile string
 	// TLSMinVersion is the minimum on the API and etcd ports: VersionTLS12 or VersionTLS13. The peer port always requires TLS 1.3.
 	TLSMinVersion string
 	// PreferHTTP2 makes clients that speak both versions use HTTP/2, not HTTP/1.1.
@@ -179,6 +181,8 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.TLSKeyFile, "tls-private-key-file", "", "PEM file with the private key for --tls-cert-file (required)")
 	flags.StringVar(&c.ClientCAFile, "client-ca-file", "",
 		"PEM file with the CAs that sign client certificates; the common name is the user, and the organizations are the groups")
+	flags.StringVar(&c.RevocationFile, "revocation-file", "",
+		`file that lists the certificates to reject on the API, etcd and peer ports, as "leasehold pki revoke" writes it`)
 	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12",
 		"minimum TLS version on the API and etcd ports: VersionTLS12 or VersionTLS13; peers always use TLS 1.3")
 	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true,
@@ -265,7 +269,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 func (c *Config) files() map[string]string {
 	return map[string]string{
 		"tls-cert-file": c.TLSCertFile, "tls-private-key-file": c.TLSKeyFile, "client-ca-file": c.ClientCAFile,
-		"peer-cert-file": c.PeerCertFile, "peer-key-file": c.PeerKeyFile, "peer-ca-file": c.PeerCAFile,
+		"peer-cert-file": c.PeerCertFile, "peer-key-file": c.PeerKeyFile, "peer-ca-file": c.PeerCAFile, "revocation-file": c.RevocationFile,
 		"token-auth-file": c.TokenAuthFile, "authentication-config": c.AuthenticationConfig, "rbac-path": c.RBACPath,
 		"etcd-cert-file": c.Etcd.CertFile, "etcd-key-file": c.Etcd.KeyFile, "etcd-client-ca-file": c.Etcd.ClientCAFile,
 		"move-etcd-cacert": c.Move.CACert, "move-etcd-cert": c.Move.Cert, "move-etcd-key": c.Move.Key,

@@ -40,6 +40,7 @@ func openTrust(config Config, logger hclog.Logger) (*trust.Keeper, error) {
 		PeerCert:    trust.File{Flag: "peer-cert-file", Path: config.PeerCertFile},
 		PeerKey:     trust.File{Flag: "peer-key-file", Path: config.PeerKeyFile},
 		PeerCA:      trust.File{Flag: "peer-ca-file", Path: config.PeerCAFile},
+		Revocations: trust.File{Flag: "revocation-file", Path: config.RevocationFile},
 		MinVersion:  oldest,
 		PreferHTTP2: config.PreferHTTP2,
 		Logger:      logger.Named("tls"),

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -19,13 +18,11 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodemetrics"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
-	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/audit"
@@ -177,7 +174,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	data := newVolume(config.DataDir)
 	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(room.limit.Quota(), data.quota))
 	self, costs, leaving := newAccount(config, keeper, who), nodemetrics.NewMeters(), newRemoval()
-	directory := nodeDirectory(config, ports.peer, keeper, logger)
+	directory := nodeDirectory(config, ports.peer, keeper, events, logger)
 	directory.Answer = self.answer
 	directory.Meters = data.observe(costs.Reporters())
 	directory.Exit = func(err error) { exitFatally(ctx, err, logger) }
@@ -325,71 +322,4 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		}
 	}
 	return httpapi.New(settings, store)
-}
-
-// closeTimeout is how long a node may take to close after its grace period. Only a hung disk takes longer.
-const closeTimeout = 15 * time.Second
-
-// closeNode transfers the node's leadership and closes it, within grace.
-func closeNode(node *cluster.Node, grace time.Duration, logger hclog.Logger) error {
-	ctx, cancel := context.WithTimeout(context.Background(), grace)
-	defer cancel()
-	defer time.AfterFunc(grace+closeTimeout, func() {
-		exitFatally(ctx, errors.New("the node cannot stop: the disk is not responding"), logger)
-	}).Stop()
-	if err := node.Close(ctx); err != nil {
-		return fmt.Errorf("failed to close the node: %w", err)
-	}
-	logger.Info("stopped")
-	return nil
-}
-
-// nodeDirectory returns the node's configuration for cluster.OpenDirectory.
-func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, logger hclog.Logger) cluster.Directory {
-	advertise := config.PeerAdvertise
-	if advertise == noAddress {
-		advertise = ""
-	}
-	if config.mayBootstrap() {
-		config.Join = nil
-	}
-	return cluster.Directory{
-		Config: cluster.Config{
-			ID:        config.ID,
-			Initial:   config.InitialCluster,
-			Advertise: advertise,
-			Join:      config.Join,
-
-			JoinAsNonvoter: config.JoinAsNonvoter,
-
-			Version:      version.Number,
-			Dir:          config.DataDir,
-			HistoryAge:   config.HistoryAge,
-			HistoryBytes: int(config.HistoryBytes),
-
-			SnapshotBytes: config.SnapshotBytes,
-			TrailingBytes: config.TrailingBytes,
-
-			ElectionTimeout: config.ElectionTimeout,
-
-			Logger: logger,
-		},
-		Port:        peers,
-		DialPeer:    new(dial.Dialer).DialContext,
-		Certificate: keeper.PeerCertificate,
-		Roots:       keeper.PeerAuthorities,
-	}
-}
-
-// ExitFatal is the exit status after an error that left the node's disk or log in doubt.
-const ExitFatal = 70
-
-// exitFatally does not return. Disk and memory may differ, and an orderly close would write to the disk again. The disks of a
-// cluster tend to fill up together, so in that case the node restarts, and waits for space.
-func exitFatally(ctx context.Context, err error, logger hclog.Logger) {
-	if diskFull(err) {
-		process.Restart(ctx, err, logger)
-	}
-	logger.Error("exiting immediately", "error", err)
-	os.Exit(ExitFatal)
 }

@@ -28,5 +28,5 @@ func TestAnonymousRequestsAreKnownWhereThatIsWanted(t *testing.T) {
 
 func TestTheElectionTimeoutIsTheNodes(t *testing.T) {
 	config := Config{ElectionTimeout: 1234 * time.Millisecond}
-	assert.Equal(t, config.ElectionTimeout, nodeDirectory(config, nil, nil, hclog.NewNullLogger()).ElectionTimeout)
+	assert.Equal(t, config.ElectionTimeout, nodeDirectory(config, nil, nil, nil, hclog.NewNullLogger()).ElectionTimeout)
 }

@@ -110,7 +110,7 @@ func replacedFiles(files map[string]string) (paths []string) {
 var certificateFlags = map[string]string{
 	"server": "tls-cert-file", "peer": "peer-cert-file", "client-ca": "client-ca-file",
 	"etcd": "etcd-cert-file", "etcd-client-ca": "etcd-client-ca-file", "requestheader-client-ca": "requestheader-client-ca-file",
-	"move-etcd": "move-etcd-cert", "move-etcd-ca": "move-etcd-cacert",
+	"move-etcd": "move-etcd-cert", "move-etcd-ca": "move-etcd-cacert", "revocation": "revocation-file",
 }
 
 // tell handles requests at admin.StatusPath.

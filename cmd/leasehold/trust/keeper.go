@@ -24,6 +24,7 @@ type Config struct {
 	Cert, Key                 File // the API's serving certificate
 	ClientCA                  File // authorities of client certificates; without a path the node requests none
 	PeerCert, PeerKey, PeerCA File // for the connections between nodes
+	Revocations               File // revoked certificates of clients and peers; optional
 	MinVersion                uint16
 	PreferHTTP2               bool // on the API port
 
@@ -45,6 +46,8 @@ type Keeper struct {
 	server *source[tls.Certificate]
 	client *source[Authorities] // nil without client certificates
 	peer   *source[peerTrust]
+
+	revoked *source[revocations]
 
 	etcd       *source[tls.Certificate] // nil without an etcd port
 	etcdClient *source[Authorities]     // likewise
@@ -73,6 +76,7 @@ func Open(config Config) (*Keeper, error) {
 	k.server = k.addPair("server", config.Cert, config.Key)
 	k.peer = &source[peerTrust]{name: "peer", files: []File{config.PeerCert, config.PeerKey, config.PeerCA}}
 	k.add(k.peer.part(k.parsePeer))
+	k.revoked = k.addRevocations(config.Revocations)
 	k.client = k.addAuthorities("client-ca", config.ClientCA, func(next *Authorities) error { return k.checkApart(next, k.frontProxy.value()) })
 	k.frontProxy = k.addAuthorities("requestheader-client-ca", config.FrontProxyCA, func(next *Authorities) error { return k.checkApart(k.client.value(), next) })
 	if config.EtcdCert.Path != "" && config.EtcdKey.Path != "" && config.EtcdClientCA.Path != "" {

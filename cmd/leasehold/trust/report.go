@@ -40,11 +40,15 @@ func (k *Keeper) Expiries() []Expiry {
 	return all
 }
 
-// Digests returns, by flag, a digest of each file of authorities of clients. The order within a file does not count.
+// Digests returns, by flag, a digest of each file of authorities of clients, and of the revoked certificates if there are any.
+// The order within a file does not count.
 func (k *Keeper) Digests() map[string]string {
 	all := make(map[string]string)
 	for _, s := range k.clientSources() {
 		all[s.files[0].Flag] = s.value().digest()
+	}
+	if digest := k.revoked.value().digest; digest != "" {
+		all[k.config.Revocations.Flag] = digest
 	}
 	return all
 }

@@ -1,0 +1,49 @@
+package trust
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+)
+
+// revocations is the content of Config.Revocations.
+type revocations struct {
+	list   *revocation.List
+	digest string // of the entries; "" if there are none
+}
+
+// addRevocations adds the source of the revoked certificates, which is empty if the file has no path.
+func (k *Keeper) addRevocations(file File) *source[revocations] {
+	s := &source[revocations]{name: "revocation", files: []File{file}}
+	if file.Path == "" {
+		s.current.Store(&revocations{})
+		return s
+	}
+	part := s.part(func(read []reload.File) (*revocations, error) {
+		list, err := revocation.Parse(read[0].Data)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		next := &revocations{list: list}
+		if entries := list.Entries(); len(entries) > 0 {
+			next.digest = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, entries)))
+		}
+		return next, nil
+	})
+	part.Use = reload.WholeOnly(part.Use)
+	k.add(part)
+	return s
+}
+
+// RevokedClient returns an error if one of the certificates that a client has sent is revoked.
+func (k *Keeper) RevokedClient(chain []*x509.Certificate) error {
+	return k.revoked.value().list.CheckClient(chain)
+}
+
+// RevokedPeer returns an error if one of the certificates that a node has sent is revoked.
+func (k *Keeper) RevokedPeer(chain []*x509.Certificate) error {
+	return k.revoked.value().list.CheckPeer(chain)
+}
