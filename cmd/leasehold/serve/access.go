@@ -1,10 +1,10 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/auth/jwt"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
+	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 // identities authenticates and authorises requests by files that it reloads when they change.
@@ -44,7 +45,7 @@ func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 	}
 	if path := config.RBACPath; path != "" {
 		paths := func() ([]string, error) { return rbac.Files(path) }
-		faults = append(faults, who.add("rbac-path", paths, who.takeManifests))
+		faults = append(faults, who.add("rbac-path", paths, func(files []reload.File) error { return who.takeManifests(path, files) }))
 	}
 	if config.Authorization.Kubeconfig != "" {
 		faults = append(faults, who.addCluster(config))
@@ -77,8 +78,8 @@ func (who *identities) takeTokens(files []reload.File) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", files[0].Path, err)
 	}
-	if len(tokens) == 0 {
-		return fmt.Errorf("%s: the file contains no tokens: to accept no tokens, omit --token-auth-file", files[0].Path)
+	if isBlank(files[0]) {
+		return fmt.Errorf("%s: the file is empty: to accept no tokens, leave a line that starts with #", files[0].Path)
 	}
 	for _, warning := range warnings {
 		who.logger.Warn("token file has a suspicious entry", "file", files[0].Path, "warning", warning)
@@ -90,16 +91,20 @@ func (who *identities) takeTokens(files []reload.File) error {
 // maxWarnings is how many warnings about rights are logged each time.
 const maxWarnings = 20
 
-// takeManifests replaces the policy by one made of all files. On an error the old policy stays in force.
-func (who *identities) takeManifests(files []reload.File) error {
+// takeManifests replaces the policy by one made of all files of path. On an error the old policy stays in force.
+func (who *identities) takeManifests(path string, files []reload.File) error {
 	manifests := &rbac.Manifests{}
 	for _, file := range files {
+		if isBlank(file) {
+			return fmt.Errorf("%s: the file is empty: to grant no permissions, leave a line that starts with #", file.Path)
+		}
 		if err := manifests.Add(file.Path, file.Data); err != nil {
 			return err
 		}
 	}
-	if err := checkSummaries(manifests); err != nil {
-		return err
+	// In a directory this is only a warning, since a kustomization.yaml may outlast the last manifest.
+	if unmade := manifests.Unmade(); manifests.Count() == 0 && len(unmade) > 0 && files[0].Path == path {
+		return errors.New(unmade[0])
 	}
 	policy, err := rbac.New(manifests)
 	if err != nil {
@@ -125,19 +130,8 @@ func (who *identities) takeManifests(files []reload.File) error {
 	return nil
 }
 
-// checkSummaries rejects files as a failed script leaves them: one without any object, or none with a role or binding.
-func checkSummaries(manifests *rbac.Manifests) error {
-	for _, file := range manifests.Files {
-		if file.Objects == 0 && len(file.Others) == 0 {
-			return fmt.Errorf("%s: the file contains no objects: remove it, or omit --rbac-path if it is the only file", file.File)
-		}
-	}
-	if unmade := manifests.Unmade(); manifests.Count() == 0 && len(unmade) > 0 {
-		return errors.New(unmade[0])
-	}
-	if manifests.Count() == 0 {
-		return fmt.Errorf("%s: contains no Role, ClusterRole or binding, only %s: to use only the built-in roles, omit --rbac-path",
-			manifests.Files[0].File, strings.Join(manifests.Files[0].Others, ", "))
-	}
-	return nil
+// isBlank reports whether a file has only whitespace, as a failed script or a full disk leaves it.
+func isBlank(file reload.File) bool {
+	text, err := textfile.Text(file.Data)
+	return err == nil && len(bytes.TrimSpace(text)) == 0
 }

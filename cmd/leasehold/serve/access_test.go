@@ -180,18 +180,18 @@ func TestEmptyFilesChangeNothing(t *testing.T) {
 		good, other string
 		bad         []string
 	}{
-		"tokens":              {Config{TokenAuthFile: file}, "first,alice,1\n", "", []string{"token,user,uid\n", "first,ali"}},
-		"rights":              {Config{RBACPath: file}, rights, "", []string{"apiVersion: v1\nkind: List\nitems: []\n", "{apiVersion: v1, kind: Service, metadata: {name: a}}", "null"}},
+		"tokens":              {Config{TokenAuthFile: file}, "first,alice,1\n", "", []string{"first,ali"}},
+		"rights":              {Config{RBACPath: file}, rights, "", []string{"null"}},
 		"rights in directory": {Config{RBACPath: dir}, rights, "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: a}}", nil},
-		"issuers":             {Config{AuthenticationConfig: file}, issuers, "", []string{"apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\njwt:\n", issuers + "---\n" + issuers}},
-		"keys":                {Config{AuthenticationConfig: other, JWKSFiles: map[string]string{issuer: file}}, keys, issuers, []string{`{"keys":[]}`, "{}"}},
+		"issuers":             {Config{AuthenticationConfig: file}, issuers, "", []string{"apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\njwt:\n", issuers + "---\n" + issuers, "# comment\n"}},
+		"keys":                {Config{AuthenticationConfig: other, JWKSFiles: map[string]string{issuer: file}}, keys, issuers, []string{`{"keys":[]}`, "{}", "# comment\n"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer os.Remove(other)
 			if c.other != "" {
 				rewrite(t, other, c.other, 0)
 			}
-			for turn, bad := range append(c.bad, "", "\n", "\uFEFF\r\n", "# written by a script\n", "\x00\x00\x00") {
+			for turn, bad := range append(c.bad, "", "\n", "\uFEFF\r\n", "\x00\x00\x00") {
 				rewrite(t, file, bad, 0)
 				_, err := openIdentities(c.config, hclog.NewNullLogger())
 				require.ErrorContains(t, err, file, "%q at a start", bad)
@@ -252,4 +252,78 @@ func TestAFileThatAToolMakesRightsFromIsRefusedWithTheTool(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("apiVersion: template.openshift.io/v1\nkind: Template"), 0o600))
 	_, err := openIdentities(Config{RBACPath: file}, hclog.NewNullLogger())
 	require.ErrorContains(t, err, "oc process")
+}
+
+func TestTheLastTokenCanBeRemoved(t *testing.T) {
+	config := Config{TokenAuthFile: filepath.Join(t.TempDir(), "tokens.csv")}
+	r := httptest.NewRequest("GET", "/", nil)
+	r.Header.Set("Authorization", "Bearer first")
+	for _, rest := range []string{"# none\n", "#first,alice,1\n", "token,user,uid\n"} {
+		rewrite(t, config.TokenAuthFile, rest+"first,alice,1\n", 0)
+		who, err := openIdentities(config, hclog.NewNullLogger())
+		require.NoError(t, err)
+		rewrite(t, config.TokenAuthFile, rest, 1)
+		who.lookTwice()
+		_, err = who.authenticator.Authenticate(r)
+		assert.ErrorIs(t, err, auth.ErrUnknownToken, rest)
+		_, err = openIdentities(config, hclog.NewNullLogger())
+		assert.NoError(t, err, "%q at a start", rest)
+	}
+}
+
+func (who *identities) mayView(user string) bool {
+	return who.rights.Allows(&auth.User{Name: user}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"})
+}
+
+func TestTheLastBindingCanBeRemoved(t *testing.T) {
+	for _, left := range []map[string]string{
+		nil,
+		{"a.yaml": "# kind: RoleBinding\n"},
+		{"a.yaml": "---\n"},
+		{"a.yaml": "apiVersion: v1\nkind: List\nitems: []\n"},
+		{"a.yaml": "{apiVersion: v1, kind: ServiceAccount, metadata: {name: a}}"},
+		{"kustomization.yaml": "resources: []\n"},
+	} {
+		dir := t.TempDir()
+		rewrite(t, filepath.Join(dir, "a.yaml"), strings.ReplaceAll(viewers, "%", "alice"), 0)
+		who, err := openIdentities(Config{RBACPath: dir}, hclog.NewNullLogger())
+		require.NoError(t, err)
+		require.True(t, who.mayView("alice"))
+		require.NoError(t, os.Remove(filepath.Join(dir, "a.yaml")))
+		for name, text := range left {
+			rewrite(t, filepath.Join(dir, name), text, 1)
+		}
+		who.lookTwice()
+		assert.False(t, who.mayView("alice"), left)
+		_, err = openIdentities(Config{RBACPath: dir}, hclog.NewNullLogger())
+		assert.NoError(t, err, "%q at a start", left)
+	}
+}
+
+func TestReloadsThatRaceWithChangesOfADirectoryConverge(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "a.yaml")
+	who, err := openIdentities(Config{RBACPath: dir}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	for round := range 20 {
+		var reloads sync.WaitGroup
+		reloads.Go(func() {
+			for range 10 {
+				who.files.Poll()
+				who.files.ReadNow()
+			}
+		})
+		for range 10 {
+			_ = os.Remove(file)
+			rewrite(t, file, strings.ReplaceAll(viewers, "%", "alice"), 0)
+		}
+		kept := round%2 == 0
+		if !kept {
+			require.NoError(t, os.Remove(file))
+		}
+		reloads.Wait()
+		who.lookTwice()
+		require.Empty(t, who.unusable())
+		require.Equal(t, kept, who.mayView("alice"))
+	}
 }

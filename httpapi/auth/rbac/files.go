@@ -13,7 +13,7 @@ const maxFiles = 10000
 
 // Files returns the files that a path names: the path itself, or the files of a directory that end in .yaml, .yml or .json, in
 // order. It skips hidden files and subdirectories, so that it returns the files of a mounted ConfigMap once: their names are links
-// into a hidden directory. A directory without such files is an error, since its volume is probably not mounted yet.
+// into a hidden directory. A directory may have no such files, but the path must exist.
 func Files(path string) ([]string, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -39,10 +39,7 @@ func Files(path string) ([]string, error) {
 		}
 		files = append(files, name)
 	}
-	switch {
-	case len(files) == 0:
-		return nil, fmt.Errorf("%s: contains no .yaml, .yml or .json file", path)
-	case len(files) > maxFiles:
+	if len(files) > maxFiles {
 		return nil, fmt.Errorf("%s: more than %d files", path, maxFiles)
 	}
 	return files, nil

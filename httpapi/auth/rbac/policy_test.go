@@ -281,8 +281,9 @@ func TestFaultyManifestsAreRefusedWithTheirPlace(t *testing.T) {
 
 func TestFilesOfADirectory(t *testing.T) {
 	dir := t.TempDir()
-	_, err := Files(dir)
-	require.ErrorContains(t, err, "contains no .yaml, .yml or .json file")
+	none, err := Files(dir)
+	require.NoError(t, err)
+	assert.Empty(t, none)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "..data", "x.yaml"), 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "sub.yaml"), 0o755))
 	for _, name := range []string{"b.json", "a.yaml", "c.yml", "README.md", ".hidden.yaml"} {
