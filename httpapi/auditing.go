@@ -16,6 +16,12 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
+// Annotations of a 401 for a request with a client certificate. Anybody can make a certificate with any subject.
+const (
+	rejectedSubject     = "leasehold/rejected-certificate-subject"
+	rejectedFingerprint = "leasehold/rejected-certificate-fingerprint"
+)
+
 // auditID returns the client's own ID, or a new one.
 func (q *request) auditID() string {
 	if q.trail.id == "" {
@@ -57,6 +63,9 @@ func (s *server) audit(q *request, stage string, code int) {
 	}
 	e.ResponseStatus = s.told(q, code)
 	e.Annotations = s.annotations(q, stage, e.StageTimestamp.Sub(q.arrived))
+	if leaf := q.certificate(); leaf != nil && code == http.StatusUnauthorized {
+		e.Annotations[rejectedSubject], e.Annotations[rejectedFingerprint] = describeCertificate(leaf)
+	}
 	s.config.Audit.Record(e)
 }
 

@@ -8,12 +8,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/httpapi/auth"
+	"github.com/leasehold/leasehold/httpapi/internal/clientcert"
 )
 
 // attempts counts and times authentications and authorizations by their outcome, as kube-apiserver does.
 type attempts struct {
 	all                      []prometheus.Collector
 	success, failure, faulty outcome // of authentication
+	revoked                  outcome // likewise
 	allowed, refused         outcome // of authorization
 	certificates             prometheus.Histogram
 }
@@ -37,7 +39,8 @@ func newAttempts() *attempts {
 		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(0.001, 2, 15)}, []string{"result"})
 	}
 	who := counter("authentication_attempts",
-		"Authentications by result: success, which includes accepted anonymous requests; failure without credentials; error with invalid ones.")
+		"Authentications by result: success, which includes accepted anonymous requests; failure without credentials; error with invalid ones; "+
+			"revoked with a revoked certificate.")
 	whoTook := histogram("authentication_duration_seconds", "Time to authenticate a request.")
 	may := counter("authorization_attempts_total", "Authorizations by result: allowed, or no-opinion if no role grants the permission (403).")
 	mayTook := histogram("authorization_duration_seconds", "Time to authorize a request.")
@@ -52,6 +55,7 @@ func newAttempts() *attempts {
 	return &attempts{
 		all: []prometheus.Collector{who, whoTook, may, mayTook, certificates}, certificates: certificates,
 		success: of(who, whoTook, "success"), failure: of(who, whoTook, "failure"), faulty: of(who, whoTook, "error"),
+		revoked: of(who, whoTook, "revoked"),
 		allowed: of(may, mayTook, "allowed"),
 		refused: of(may, mayTook, "no-opinion"), // RBAC can only allow, so kube-apiserver's result "denied" does not occur
 	}
@@ -62,6 +66,8 @@ func (a *attempts) authenticated(r *http.Request, letIn bool, err error, began t
 	took := time.Since(began)
 	a.certificate(r, began)
 	switch {
+	case errors.Is(err, clientcert.ErrRevoked):
+		a.revoked.count(took)
 	case err != nil:
 		a.faulty.count(took)
 	case !letIn:

@@ -22,7 +22,8 @@ func TestWhetherSendersAreKnownAndMayIsCounted(t *testing.T) {
 	}
 	assert.Equal(t, http.StatusOK, d.do(t, http.MethodGet, "/livez", "", "Authorization", "").StatusCode)
 	assert.Equal(t, []string{
-		`authentication_attempts{result="error"} 2`, `authentication_attempts{result="failure"} 3`, `authentication_attempts{result="success"} 2`,
+		`authentication_attempts{result="error"} 2`, `authentication_attempts{result="failure"} 3`,
+		`authentication_attempts{result="revoked"} 0`, `authentication_attempts{result="success"} 2`,
 	}, metricsOf(t, d, "authentication_attempts{"), "the one that asks is known, and the one that looks at the health let in")
 	assert.Equal(t, []string{
 		`authentication_duration_seconds_count{result="error"} 2`, `authentication_duration_seconds_count{result="failure"} 3`,

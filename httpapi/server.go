@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/leasehold/leasehold/cluster/follow"
@@ -32,6 +33,7 @@ type server struct {
 
 	renderings renderings
 	wasReady   atomic.Bool // written by readiness
+	revokedLog rate.Sometimes
 	follower   *follow.Follower
 }
 
@@ -52,6 +54,7 @@ func New(config Config, store Store) (http.Handler, error) {
 		patchTypes: patchTypes,
 
 		renderings: renderings{limit: func() int { return renderingsLimit(store.State(), config.MaxCacheBytes) }},
+		revokedLog: rate.Sometimes{Interval: revokedLogEvery},
 		follower:   config.Follower,
 	}
 	if s.follower == nil {

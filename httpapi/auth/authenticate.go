@@ -24,6 +24,8 @@ type Authenticator struct {
 	// change, since users are cached by the pool. If it is nil or returns nil, no certificate is accepted. Set it before the first
 	// request.
 	Authorities func() *x509.CertPool
+	// Revocations returns the present list, which applies to users and front proxies. It may be nil. Set it before the first request.
+	Revocations func() Revocations
 	// CertificateGroups are added to the user of each client certificate. Set it before the first request.
 	CertificateGroups []string
 
@@ -87,11 +89,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (*User, error) {
 	if user != nil {
 		return user, nil
 	}
-	refusal := errors.Join(asUser, asProxy)
-	socketToken, err := takeSocketToken(r.Header)
-	if err != nil {
-		refusal = err
-	}
+	socketToken, refusal := takeSocketToken(r.Header)
 	for _, token := range [...]string{socketToken, bearer(r)} {
 		if token == "" {
 			continue
@@ -100,8 +98,8 @@ func (a *Authenticator) Authenticate(r *http.Request) (*User, error) {
 			return user, nil
 		}
 	}
-	if refusal != nil {
-		return nil, refusal
+	if err := errors.Join(asUser, asProxy, refusal); err != nil {
+		return nil, err
 	}
 	return a.stranger(r), nil
 }

@@ -5,29 +5,33 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"k8s.io/apimachinery/pkg/apis/asn1"
+
+	"github.com/leasehold/leasehold/httpapi/internal/clientcert"
 )
 
 // credentialID is the key in a user's Extra that identifies the credential of the request. The audit log contains it.
 const credentialID = "authentication.kubernetes.io/credential-id"
 
-// refusedFor is how long a rejected certificate is not verified again. A verification can cost far more than a request.
-const refusedFor = 10 * time.Second
+// Revocations is an immutable list of revoked certificates. Results are cached by its value, which must be comparable.
+type Revocations interface {
+	// Check returns an error if a certificate of a verified chain is revoked. The client's own comes first.
+	Check(chain []*x509.Certificate) error
+}
 
 // holder caches the user of the client certificate of one connection.
 type holder struct {
-	mu    sync.Mutex // guards the fields below, and makes the requests of a connection wait for one verification
-	by    *x509.CertPool
-	until time.Time
-	user  *User
-	err   error
+	mu       sync.Mutex // guards the fields below, and makes the requests of a connection wait for one verification
+	cache    clientcert.Cache
+	accepted []*x509.Certificate // what the client has sent; nil until it is first accepted
+	user     *User
 }
 
 // connection caches what its certificate is worth under each set of authorities.
@@ -49,13 +53,13 @@ func connectionOf(r *http.Request) *connection {
 }
 
 // userOfCertificate returns the user of the client certificate, or nil if there is no certificate or it has no common name.
-// Connections last for days, so an expired certificate is rejected, and one whose authority was removed.
+// Connections last for days, so an expired or revoked certificate is rejected, and one whose authority was removed.
 func (a *Authenticator) userOfCertificate(r *http.Request) (*User, error) {
 	authorities := authoritiesFor(r, a.Authorities)
 	if authorities == nil { // crypto/x509 would use the authorities of the system
 		return nil, nil
 	}
-	user, err := connectionOf(r).asUser.verify(r, authorities)
+	user, err := a.verify(&connectionOf(r).asUser, r.TLS.PeerCertificates, authorities)
 	if user != nil && len(a.CertificateGroups) > 0 {
 		user = NewUser(user.Name, user.UID, slices.Concat(a.CertificateGroups, user.Groups), user.Extra)
 	}
@@ -70,46 +74,35 @@ func authoritiesFor(r *http.Request, present func() *x509.CertPool) *x509.CertPo
 	return present()
 }
 
-// verify returns the cached result, and renews it first if it has expired or the authorities have changed.
-func (h *holder) verify(r *http.Request, authorities *x509.CertPool) (*User, error) {
-	now := time.Now()
+// verify returns the user of the first of the certificates sent.
+func (a *Authenticator) verify(h *holder, sent []*x509.Certificate, authorities *x509.CertPool) (*User, error) {
+	var revocations Revocations
+	if a.Revocations != nil {
+		revocations = a.Revocations()
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.by != authorities || !now.Before(h.until) {
-		h.by = authorities
-		h.user, h.until, h.err = verify(r.TLS.PeerCertificates, authorities)
-		if h.err != nil {
-			h.err, h.until = fmt.Errorf("%w: %w", ErrUnknownCertificate, h.err), now.Add(refusedFor)
-		}
-	}
-	return h.user, h.err
-}
-
-// verify returns the user of the first of these certificates, and the time until which its chain is valid.
-func verify(sent []*x509.Certificate, authorities *x509.CertPool) (*User, time.Time, error) {
-	options := x509.VerifyOptions{Roots: authorities, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, certificate := range sent[1:] {
-		options.Intermediates.AddCert(certificate)
-	}
-	chains, err := sent[0].Verify(options)
-	if err != nil && time.Now().After(sent[0].NotAfter) {
-		// crypto/x509 reports the expiry before it checks any signature, but expiry is the cause only if nothing else is wrong.
-		options.CurrentTime = sent[0].NotAfter
-		if _, other := sent[0].Verify(options); other != nil {
-			err = fmt.Errorf("it has expired, and was not valid before either: %v", other) // not %w: see Authenticate
-		}
+	err := h.cache.Verify(sent, authorities, revocations)
+	if err == nil && h.accepted == nil {
+		h.user, err = named(sent[0])
 	}
 	if err != nil {
-		return nil, time.Time{}, err
+		return nil, certificateError{err}
 	}
-	until := sent[0].NotAfter
-	for _, certificate := range chains[0] {
-		if certificate.NotAfter.Before(until) {
-			until = certificate.NotAfter
-		}
+	h.accepted = sent
+	return h.user, nil
+}
+
+// certificateError is ErrUnknownCertificate with a cause. It is formatted on demand: each user's certificate fails as a front proxy's.
+type certificateError struct{ cause error }
+
+func (e certificateError) Unwrap() []error { return []error{ErrUnknownCertificate, e.cause} }
+
+func (e certificateError) Error() string {
+	if errors.Is(e.cause, clientcert.ErrRevoked) {
+		return e.cause.Error()
 	}
-	user, err := named(sent[0])
-	return user, until, err
+	return ErrUnknownCertificate.Error() + ": " + e.cause.Error()
 }
 
 // named reads the common name as the user, the organizations as the groups, and the UID if there is one.

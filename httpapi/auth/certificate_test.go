@@ -11,9 +11,11 @@ import (
 	"encoding/asn1"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,6 +98,47 @@ func TestCertificatesAreVerifiedAgainWhenThatMayHaveChanged(t *testing.T) {
 		_, err = a.Authenticate(r)
 		assert.ErrorIs(t, err, ErrUnknownCertificate)
 	})
+}
+
+// revokedOne lists one certificate, and counts the checks.
+type revokedOne struct {
+	certificate *x509.Certificate
+	checks      int
+}
+
+func (r *revokedOne) Check(chain []*x509.Certificate) error {
+	if r.checks++; slices.ContainsFunc(chain, r.certificate.Equal) {
+		return errors.New("listed")
+	}
+	return nil
+}
+
+func TestEachCertificateOfAChainCanBeRevoked(t *testing.T) {
+	root := newAuthority(t)
+	pair := root.issue(t, &x509.Certificate{Subject: pkix.Name{CommonName: "team"}, IsCA: true, BasicConstraintsValid: true})
+	intermediate, err := x509.ParseCertificate(pair.Certificate[0])
+	require.NoError(t, err)
+	team := authority{intermediate, pair.PrivateKey.(*ecdsa.PrivateKey)}
+	r := team.request(t, &x509.Certificate{Subject: pkix.Name{CommonName: "alice"}})
+	r.TLS.PeerCertificates = append(r.TLS.PeerCertificates, intermediate)
+	r = r.WithContext(Connection(r.Context(), nil))
+	var list *revokedOne
+	a := New(nil, false)
+	a.Authorities, a.Revocations = root.always(), func() Revocations { return list }
+	for _, listed := range []*x509.Certificate{r.TLS.PeerCertificates[0], intermediate, root.cert} {
+		list = &revokedOne{}
+		assert.Zero(t, testing.AllocsPerRun(10, func() { _, err = a.Authenticate(r) }))
+		require.NoError(t, err)
+		assert.Equal(t, 1, list.checks)
+		list = &revokedOne{certificate: listed}
+		_, err = a.Authenticate(r)
+		assert.EqualError(t, err, "listed")
+	}
+
+	a.TrustFrontProxy(FrontProxy{}, team.always())
+	r.Header.Set("X-Remote-User", "root")
+	_, err = a.Authenticate(r)
+	assert.EqualError(t, err, "listed", "a revoked user does not become a front proxy")
 }
 
 func TestUIDOfACertificate(t *testing.T) {

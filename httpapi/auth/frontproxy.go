@@ -2,10 +2,13 @@ package auth
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/httpapi/internal/clientcert"
 )
 
 // FrontProxy describes the clients that may name a request's user in headers, as kube-apiserver does for an aggregated API. Rules and
@@ -42,12 +45,12 @@ func (a *Authenticator) userOfFrontProxy(r *http.Request) (*User, error) {
 	if authorities == nil {
 		return nil, nil
 	}
-	if _, err := connectionOf(r).asProxy.verify(r, authorities); err != nil {
+	if _, err := a.verify(&connectionOf(r).asProxy, r.TLS.PeerCertificates, authorities); err != nil {
 		return nil, err
 	}
 	if len(a.proxy.Names) == 0 {
 		// Two files of authorities can be linked by an intermediate that neither holds, so only a request can show this.
-		if user, _ := a.userOfCertificate(r); user != nil {
+		if user, err := a.userOfCertificate(r); user != nil || errors.Is(err, clientcert.ErrRevoked) {
 			return nil, nil
 		}
 	} else if name := r.TLS.PeerCertificates[0].Subject.CommonName; !slices.Contains(a.proxy.Names, name) {

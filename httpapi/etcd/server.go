@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
+	"crypto/x509"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,11 +14,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
 const (
@@ -39,6 +37,10 @@ const (
 type Config struct {
 	// TLS must require and verify client certificates. Nil serves plain text to every client, for tests.
 	TLS *tls.Config
+	// Authorities and Revocations have the contracts of those in auth.Authenticator. An open connection is closed once they no longer
+	// accept its certificate. If Authorities is nil, only the handshake verifies it.
+	Authorities func() *x509.CertPool
+	Revocations func() auth.Revocations
 	// HandshakeFailed is told of each TLS handshake that fails, from many goroutines. It may be nil.
 	HandshakeFailed func(from net.Addr, err error)
 	// Connecting is called when a client in ClientNames has completed its TLS handshake, and before it can use the connection. An error
@@ -115,7 +117,7 @@ func (s *Server) newGRPC(stopping <-chan struct{}) *grpc.Server {
 		grpc.NumStreamWorkers(callWorkers),
 	}
 	if config.TLS != nil {
-		options = append(options, grpc.Creds(observedTLS{credentials.NewTLS(config.TLS), config.HandshakeFailed, s.connecting}))
+		options = append(options, grpc.Creds(observedTLS{credentials.NewTLS(config.TLS), s}))
 	}
 	keys := NewKeyspace(config.Prefix)
 	if config.Opaque {
@@ -160,63 +162,4 @@ func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *gr
 	err = explainUnserved(info.FullMethod, etcdError(err))
 	s.count(info.FullMethod, err)
 	return err
-}
-
-// observedTLS reports the handshakes that fail, of which gRPC tells nobody.
-type observedTLS struct {
-	credentials.TransportCredentials
-	failed    func(from net.Addr, err error) // may be nil
-	completed func(credentials.AuthInfo) error
-}
-
-func (o observedTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := o.TransportCredentials.ServerHandshake(raw)
-	if err != nil && o.failed != nil {
-		o.failed(raw.RemoteAddr(), err)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := o.completed(info); err != nil {
-		return nil, nil, errors.Join(err, conn.Close())
-	}
-	return conn, info, nil
-}
-
-func (s *Server) connecting(info credentials.AuthInfo) error {
-	if s.config.Connecting == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(s.stopping, connectTimeout/2)
-	defer cancel()
-	if s.admit(peer.NewContext(ctx, &peer.Peer{AuthInfo: info})) != nil {
-		return nil // each call gets that error
-	}
-	return s.config.Connecting(ctx)
-}
-
-// admit returns an error if the client may not call.
-func (s *Server) admit(ctx context.Context) error {
-	if s.config.TLS != nil {
-		name, verified := clientName(ctx)
-		if !verified {
-			return status.Error(codes.Unauthenticated, "the client has no verified certificate")
-		}
-		if !slices.Contains(s.config.ClientNames, name) {
-			return status.Errorf(codes.PermissionDenied, "the certificate's common name %q is not listed in --etcd-client-names", name)
-		}
-	}
-	return nil
-}
-
-func clientName(ctx context.Context) (name string, verified bool) {
-	client, ok := peer.FromContext(ctx)
-	if !ok {
-		return "", false
-	}
-	info, ok := client.AuthInfo.(credentials.TLSInfo)
-	if !ok || len(info.State.VerifiedChains) == 0 {
-		return "", false
-	}
-	return info.State.VerifiedChains[0][0].Subject.CommonName, true
 }

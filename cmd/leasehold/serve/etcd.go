@@ -72,7 +72,7 @@ func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, mover *et
 	server := etcd.New(etcd.Config{
 		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
 		ElectionTimeout: config.ElectionTimeout, Leaving: leaving, HandshakeFailed: handshakes.ofEtcd, Main: main, Logger: logger.Named("etcd"),
-		Connecting: mover.Adopt,
+		Connecting: mover.Adopt, Authorities: keeper.EtcdAuthorities, Revocations: keeper.ClientRevocations,
 	}, node)
 	mover.WatchCaches = server.WatchCaches
 	ended := make(chan struct{})

@@ -137,6 +137,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	}
 	parts.addWithin(process.ReadGrace, "reload of certificates", process.Background(ctx, keeper.Run))
 	who.authenticator.Authorities = keeper.ClientAuthorities
+	who.authenticator.Revocations = keeper.ClientRevocations
 	if config.SharedCA {
 		who.authenticator.CertificateGroups = []string{auth.Masters} // each holder could join as a member anyway
 	}

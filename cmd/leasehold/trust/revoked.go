@@ -7,12 +7,22 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
 // revocations is the content of Config.Revocations.
 type revocations struct {
-	list   *revocation.List
-	digest string // of the entries; "" if there are none
+	list     *revocation.List
+	digest   string // of the entries; "" if there are none
+	sharedCA bool   // a peer certificate is also a client certificate
+}
+
+// Check implements auth.Revocations.
+func (r *revocations) Check(chain []*x509.Certificate) error {
+	if err := r.list.CheckClient(chain); err != nil || !r.sharedCA {
+		return err
+	}
+	return r.list.CheckPeer(chain)
 }
 
 // addRevocations adds the source of the revoked certificates, which is empty if the file has no path.
@@ -27,7 +37,7 @@ func (k *Keeper) addRevocations(file File) *source[revocations] {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		next := &revocations{list: list}
+		next := &revocations{list: list, sharedCA: k.config.SharedCA}
 		if entries := list.Entries(); len(entries) > 0 {
 			next.digest = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, entries)))
 		}
@@ -40,8 +50,11 @@ func (k *Keeper) addRevocations(file File) *source[revocations] {
 
 // RevokedClient returns an error if one of the certificates that a client has sent is revoked.
 func (k *Keeper) RevokedClient(chain []*x509.Certificate) error {
-	return k.revoked.value().list.CheckClient(chain)
+	return k.revoked.value().Check(chain)
 }
+
+// ClientRevocations returns the list that RevokedClient uses now.
+func (k *Keeper) ClientRevocations() auth.Revocations { return k.revoked.value() }
 
 // RevokedPeer returns an error if one of the certificates that a node has sent is revoked.
 func (k *Keeper) RevokedPeer(chain []*x509.Certificate) error {
