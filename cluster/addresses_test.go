@@ -29,6 +29,7 @@ type village struct {
 	dirs         map[string]string
 	certificates map[string]tls.Certificate
 	nodes        map[string]*cluster.Node
+	revoked      revocations
 }
 
 func newVillage(t *testing.T, ids ...string) *village {
@@ -92,7 +93,7 @@ func (v *village) ports(ids ...string) (listeners map[string]net.Listener, addre
 func (v *village) open(id string, port net.Listener, initial map[string]string, change ...func(*cluster.Config)) {
 	v.t.Helper()
 	config := cluster.Config{
-		ID: id, Initial: initial, Dir: v.dirs[id], Advertise: port.Addr().String(),
+		ID: id, Initial: initial, Dir: v.dirs[id], Advertise: port.Addr().String(), Revoked: v.revoked.of(id),
 		Exit:   func(err error) { v.t.Errorf("%s: %v", id, err) },
 		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: v.log}),
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -59,6 +60,12 @@ type Config struct {
 	// []string, the ID of the node at the other end must be one of these.
 	JoinListener net.Listener
 	JoinDial     func(ctx context.Context, address string) (net.Conn, error)
+
+	// Revoked, unless nil, returns an error if one of the certificates that a peer has sent is revoked. The peer port of OpenDirectory
+	// calls it for each new connection, and every few seconds for the open ones.
+	Revoked func(chain []*x509.Certificate) error
+	// AuditJoin, unless nil, is called on the member that a joining node has asked. Repeated rejections are rate limited.
+	AuditJoin func(JoinAttempt)
 
 	// Dir is the directory of the stores. If it is empty, Logs, Stable and Snapshots are the stores. Open wraps either
 	// in its guards (see raftstore.Guard).

@@ -19,11 +19,11 @@ func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
 	question := query{Version: helloVersion, ID: "joining", Incarnation: "one", Level: fsm.LevelNewest}
-	_, err := n.considerQuery(t.Context(), nil, question)
+	_, err := n.considerQuery(t.Context(), nil, question, nil)
 	require.ErrorContains(t, err, "has not caught up")
 
 	n.forming.incarnations = map[string]string{"joining": "one"}
-	_, err = n.considerQuery(t.Context(), nil, question)
+	_, err = n.considerQuery(t.Context(), nil, question, nil)
 	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/leaderview"
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
 	"github.com/leasehold/leasehold/cluster/internal/proposer"
+	"github.com/leasehold/leasehold/cluster/internal/quietlog"
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/snapshotter"
@@ -52,6 +53,7 @@ type Node struct {
 	port       io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
 
+	rejectedJoins   *quietlog.Refusals
 	reconfiguration reconfiguration
 	bound           bool          // see askBound; only resume and then joinCluster use it
 	narrowed        bool          // loadBinding has dropped addresses from Config.Join

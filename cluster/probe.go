@@ -111,6 +111,10 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 		if n.configured(id) {
 			n.peers.noteSuccessor(answer) // only from the likeliest address: a former one may be a drill's by now
 		}
+		if said := answer.untrusted; said != nil && said.Incarnation == incarnation { // a revoked member must find a conflict by itself
+			question.purposeFlags = toGetCalled.flags()
+			p.locate(ctx, id, incarnation, addresses[:1], question)
+		}
 		return response{}, ""
 	}
 	if incarnation == n.incarnationOf(id) {

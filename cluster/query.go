@@ -59,6 +59,8 @@ func (f purposeFlags) purpose() purpose {
 	return toJoin
 }
 
+func (f purposeFlags) joins() bool { return f.purpose() == toJoin || f.purpose() == toBind }
+
 // query describes its sender.
 type query struct {
 	Version     int    `json:"version"` // helloVersion
@@ -107,6 +109,10 @@ type response struct {
 	ReplacedBy string        `json:"replacedBy,omitempty"`
 	Reverted   bool          `json:"reverted,omitempty"` // see Status
 	Suspends   bool          `json:"suspends,omitempty"` // that is its trust.Reaction to a claim
+	Revoked    string        `json:"revoked,omitempty"`  // why it rejects the asker's certificate
+
+	// untrusted is the response of a node whose certificate is revoked. All other fields are then empty, as if it had not responded.
+	untrusted *response
 }
 
 func (r response) generation() trust.Generation {
@@ -115,6 +121,9 @@ func (r response) generation() trust.Generation {
 
 // led reports whether the node has a leader and may serve.
 func (r response) led() bool { return len(r.Voters) > 0 && r.ReplacedBy == "" }
+
+// rejection describes a response in which Revoked is set.
+func (r response) rejection() error { return fmt.Errorf("%s rejects this node: %s", r.ID, r.Revoked) }
 
 func (n *Node) newQuery(to purpose) query {
 	return query{
@@ -128,10 +137,14 @@ func (n *Node) newQuery(to purpose) query {
 func (n *Node) ask(ctx context.Context, address string, question query) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
 	defer cancel()
-	return question.send(ctx, n.config.JoinDial, address)
+	answer, err := question.send(ctx, n.config.JoinDial, n.config.revoked, address)
+	if answer.Revoked != "" {
+		n.peers.Obstacle.Set(answer.rejection())
+	}
+	return answer, err
 }
 
-func (q query) send(ctx context.Context, dial func(context.Context, string) (net.Conn, error), address string) (answer response, err error) {
+func (q query) send(ctx context.Context, dial func(context.Context, string) (net.Conn, error), revoked func(net.Conn) error, address string) (answer response, err error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
 		return answer, err
@@ -150,6 +163,9 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 	}
 	if proven := provenNames(conn); proven != nil && !slices.Contains(proven, answer.ID) {
 		return response{}, fmt.Errorf("%w: %v, not %s", peerport.ErrWrongPeer, proven, answer.ID)
+	}
+	if err := revoked(conn); err != nil {
+		return response{untrusted: new(answer)}, err
 	}
 	if answer.Process == "" && strings.Contains(answer.Refusal, "not applied") {
 		answer.Code = "" // versions up to v0.3.1 report their own failed call to the leader as a verdict
@@ -170,12 +186,16 @@ func provenNames(conn net.Conn) []string {
 
 // acceptQueries responds to queries until the listener is closed.
 func (n *Node) acceptQueries() {
-	slots := make(chan struct{}, maxJoining)
+	forValid, forRevoked := make(chan struct{}, maxJoining), make(chan struct{}, maxJoining)
 	unanswered := quietlog.NewRefusals(n.logger, "failed to respond to a join request or probe")
 	for {
 		conn, err := n.config.JoinListener.Accept()
 		if err != nil {
 			return
+		}
+		slots := forValid
+		if n.config.revoked(conn) != nil { // it must not keep other nodes from joining or probing
+			slots = forRevoked
 		}
 		select {
 		case slots <- struct{}{}:
@@ -205,7 +225,11 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	if err := json.Unmarshal(payload, &question); err != nil {
 		return err
 	}
-	answer, err := n.considerQuery(ctx, conn, question)
+	revoked := n.config.revoked(conn)
+	answer, err := n.considerQuery(ctx, conn, question, revoked)
+	if err == nil && question.joins() {
+		n.reportJoin(conn, question.ID, nil)
+	}
 	if err != nil {
 		answer = response{Refusal: err.Error()}
 		for code, kind := range refusals {
@@ -213,6 +237,9 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 				answer.Code = code
 			}
 		}
+	}
+	if revoked != nil {
+		answer.Revoked = revoked.Error()
 	}
 	answer.ID, answer.Incarnation, answer.Revision = n.config.ID, n.config.Incarnation, n.State().Revision()
 	answer.Cluster, answer.Process, answer.Address, answer.Voters = n.peers.clusterID(), n.peers.process, n.config.Advertise, n.ledVoters()
@@ -225,7 +252,7 @@ func (n *Node) answerQuery(ctx context.Context, conn net.Conn) error {
 	return rpc.WriteHello(conn, encodeJSON(answer))
 }
 
-func (n *Node) considerQuery(ctx context.Context, conn net.Conn, question query) (response, error) {
+func (n *Node) considerQuery(ctx context.Context, conn net.Conn, question query, revoked error) (response, error) {
 	proven, wants := provenNames(conn), question.purpose()
 	switch {
 	case question.Version != helloVersion:
@@ -234,6 +261,11 @@ func (n *Node) considerQuery(ctx context.Context, conn net.Conn, question query)
 		return response{}, errors.New("the request names no node")
 	case proven != nil && !slices.Contains(proven, question.ID):
 		return response{}, fmt.Errorf("the certificate names %v, not %s", proven, question.ID)
+	case revoked != nil && question.joins():
+		n.reportJoin(conn, question.ID, revoked)
+		return response{}, revoked
+	case revoked != nil && wants != toGetVerdict: // its probe gets a response, but has no effect
+		return response{}, nil
 	case wants == toProbe, wants == toGetCalled:
 		n.peers.noteProbe(question)
 		n.prober.probedBy(ctx, question)

@@ -18,7 +18,7 @@ import (
 
 // Recovery prepares the data directory of a stopped node for a new cluster that continues from another one's state.
 type Recovery struct {
-	// Node needs ID, Dir, Initial and Logger. InPlace and Rejoin also use Join, DialPeer, Certificate and Roots.
+	// Node needs ID, Dir, Initial and Logger. InPlace and Rejoin also use Join, Revoked, DialPeer, Certificate and Roots.
 	Node Directory
 	// InPlace moves the node's data aside, and makes it start alone. Otherwise the conditions of Restore apply.
 	InPlace bool
@@ -197,7 +197,14 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 	}
 	next := datadir.Rejoin{ID: r.Node.ID, Nonvoter: dir.Members[r.Node.ID].Nonvoter, Members: make(datadir.Members)}
 	for _, other := range others.joinable(dir.Contents) {
+		if other.Revoked != "" {
+			err = other.rejection()
+			continue
+		}
 		next.Join, next.Members[other.ID] = append(next.Join, other.at), other.Incarnation
+	}
+	if len(next.Join) == 0 && err != nil {
+		return "", err
 	}
 	if len(next.Join) == 0 {
 		return "", refusal{fmt.Sprintf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(others.addresses, " ")), ErrRefused}

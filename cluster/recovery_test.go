@@ -26,7 +26,7 @@ import (
 func (v *village) recovery(id string, initial map[string]string) cluster.Recovery {
 	certificate := v.certificates[id]
 	return cluster.Recovery{InPlace: true, Node: cluster.Directory{
-		Config:      cluster.Config{ID: id, Dir: v.dirs[id], Initial: initial, Logger: hclog.NewNullLogger()},
+		Config:      cluster.Config{ID: id, Dir: v.dirs[id], Initial: initial, Revoked: v.revoked.of(id), Logger: hclog.NewNullLogger()},
 		Certificate: func() *tls.Certificate { return &certificate },
 		Roots:       func() *x509.CertPool { return v.roots },
 	}}

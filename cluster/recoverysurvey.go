@@ -25,6 +25,7 @@ type memberSurvey struct {
 	responses []surveyed
 	failures  []string   // why the other addresses did not respond
 	sameID    []surveyed // responses with the stopped node's own ID
+	revoked   []string   // addresses at which a node with a revoked certificate reports a leader
 }
 
 // surveyed is the response of one process.
@@ -62,7 +63,7 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 	answers, errs := make([]response, len(all)), make([]error, len(all))
 	var queries sync.WaitGroup
 	for i, address := range all {
-		queries.Go(func() { answers[i], errs[i] = question.send(asking, port.DialJoin, address) })
+		queries.Go(func() { answers[i], errs[i] = question.send(asking, port.DialJoin, d.revoked, address) })
 	}
 	queries.Wait()
 	for i, address := range all {
@@ -71,6 +72,13 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 		}
 	}
 	for i, address := range s.addresses {
+		if said := answers[i].untrusted; said != nil {
+			s.failures = append(s.failures, fmt.Sprintf("ignoring the data at %s: %v", address, errs[i]))
+			if said.led() {
+				s.revoked = append(s.revoked, address)
+			}
+			continue
+		}
 		if answers[i].ID == "" {
 			s.failures = append(s.failures, fmt.Sprintf("%s did not respond: %v", address, errs[i]))
 			continue
@@ -100,6 +108,9 @@ func (s memberSurvey) serving() error {
 			return fmt.Errorf("%s at %s belongs to a cluster that has a leader: to keep that cluster, start this node or run `leasehold repair`; "+
 				"to replace it, stop its nodes first", other.ID, other.at)
 		}
+	}
+	if len(s.revoked) > 0 { // only the operator can tell whether that is true, and the node's start ignores it
+		return fmt.Errorf("the node at %s has a revoked certificate, but reports a leader and may still serve clients: stop it first", s.revoked[0])
 	}
 	return nil
 }

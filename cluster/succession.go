@@ -202,6 +202,9 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
 					n.peers.noteSuccessor(found)
 				}
+				if found.untrusted != nil { // it only decides what that node is told
+					found = *found.untrusted
+				}
 				if regrowing && found.ID != "" && n.peers.generation().Claims(found.generation(), o.standing(members...)) {
 					question.Peer, question.Directory = found.ID, trust.Unidentified
 					p.locate(ctx, found.ID, found.Incarnation, []string{address}, question)

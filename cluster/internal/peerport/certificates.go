@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 )
 
 // mutualTLS is the Handshaker of production. It calls both functions for each handshake, so that rotated files take effect.
@@ -45,16 +46,7 @@ func (m mutualTLS) Client(ctx context.Context, raw net.Conn, offered []string, v
 		NextProtos:         offered,
 		InsecureSkipVerify: true, // VerifyConnection does it
 		VerifyConnection: func(state tls.ConnectionState) error {
-			intermediates := x509.NewCertPool()
-			for _, certificate := range state.PeerCertificates[1:] {
-				intermediates.AddCert(certificate)
-			}
-			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{
-				Roots:         m.roots(),
-				Intermediates: intermediates,
-				KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-			})
-			if err != nil {
+			if err := verifyChain(state.PeerCertificates, m.roots(), x509.ExtKeyUsageServerAuth, time.Now()); err != nil {
 				return err
 			}
 			return verify(state.NegotiatedProtocol, names(state.PeerCertificates[0]))
@@ -65,6 +57,15 @@ func (m mutualTLS) Client(ctx context.Context, raw net.Conn, offered []string, v
 		err = fmt.Errorf("%w: check that this is the node's peer port (--peer-listen), not its API port", err)
 	}
 	return conn, err
+}
+
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, at time.Time) error {
+	intermediates := x509.NewCertPool()
+	for _, certificate := range chain[1:] {
+		intermediates.AddCert(certificate)
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: at})
+	return err
 }
 
 // names returns the IDs that a certificate may prove: its DNS names and its common name.

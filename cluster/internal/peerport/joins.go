@@ -2,6 +2,7 @@ package peerport
 
 import (
 	"context"
+	"crypto/x509"
 	"net"
 	"sync"
 )
@@ -44,6 +45,9 @@ type joinConn struct {
 
 // PeerNames returns the IDs.
 func (c joinConn) PeerNames() []string { return c.names }
+
+// PeerCertificates returns the certificates that the other end has sent. They may be revoked.
+func (c joinConn) PeerCertificates() []*x509.Certificate { return chainOf(c.Conn) }
 
 // DialJoin opens a connection for joining to any node at an address. The connection has a method PeerNames, as those of
 // Joins have.

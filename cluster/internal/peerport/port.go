@@ -27,7 +27,7 @@ const handshakeTimeout = 5 * time.Second
 
 var errClosed = fmt.Errorf("peer port is closed: %w", net.ErrClosed)
 
-// Config configures the peer port. Every field but Dial, Handshaker and Opened is required.
+// Config configures the peer port. Every field but Revoked, Dial, Handshaker and Opened is required.
 type Config struct {
 	// ID is this node's.
 	ID string
@@ -35,6 +35,8 @@ type Config struct {
 	Certificate func() *tls.Certificate
 	// Roots are the peers' own certificate authority, not that of the API.
 	Roots func() *x509.CertPool
+	// Revoked returns an error if one of a peer's certificates is revoked.
+	Revoked func(chain []*x509.Certificate) error
 	// Listener is the peer port. A Port that is only for DialJoin needs none, nor the functions from Resolve on.
 	Listener net.Listener
 	// Dial opens a connection to host:port; nil is TCP.
@@ -62,6 +64,9 @@ type Port struct {
 	raft, call chan peerConn
 	join       chan joinConn
 
+	tracking sync.Mutex // guards tracked
+	tracked  []*trackedConn
+
 	closing sync.Once
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -80,6 +85,9 @@ func Listen(config Config) *Port {
 	if config.Dial == nil {
 		config.Dial = new(net.Dialer).DialContext
 	}
+	if config.Revoked == nil {
+		config.Revoked = func([]*x509.Certificate) error { return nil }
+	}
 	if config.Handshaker == nil {
 		config.Handshaker = mutualTLS{config.Certificate, config.Roots}
 	}
@@ -95,6 +103,7 @@ func Listen(config Config) *Port {
 	}
 	if config.Listener != nil {
 		p.running.Go(p.listen)
+		p.running.Go(p.keepRechecking)
 	}
 	return p
 }
@@ -188,6 +197,9 @@ func (p *Port) dialAt(ctx context.Context, left int, address, id, protocol strin
 		names = presented
 		return accepts(names, id)
 	})
+	if err == nil && protocol != protocolJoin {
+		conn, err = p.track(conn, raw, id)
+	}
 	if err != nil {
 		return nil, nil, errors.Join(err, raw.Close())
 	}
@@ -267,16 +279,21 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 			return fmt.Errorf("this node is not accepting %s connections: %w", protocol, ctx.Err())
 		}
 	}
+	if conn, err = p.track(conn, raw, id); err != nil { // before AcceptRaft, which acts on the caller's introduction
+		return err
+	}
 	consumer := p.raft
 	if protocol != protocolRaft {
 		consumer = p.call
 	} else if err := p.config.AcceptRaft(ctx, id, caller); err != nil {
+		p.untrack(conn)
 		return err
 	}
 	select {
 	case consumer <- peerConn{conn, id}:
 		return nil
 	case <-ctx.Done():
+		p.untrack(conn)
 		return fmt.Errorf("this node is not accepting %s connections: %w", protocol, ctx.Err())
 	}
 }

@@ -33,20 +33,21 @@ func NewRefusals(logger hclog.Logger, message string) *Refusals {
 }
 
 // Log logs that a connection from that address was refused because of err, unless it has logged the same too often.
-func (r *Refusals) Log(from net.Addr, err error) {
+func (r *Refusals) Log(from net.Addr, err error) (logged bool) {
 	host, _, splitErr := net.SplitHostPort(from.String())
 	if splitErr != nil {
 		host = from.String()
 	}
 	due, left := r.repeats.due(r.kind(host, withoutPorts(err.Error())), time.Now())
 	if !due {
-		return
+		return false
 	}
 	args := []any{"from", from.String(), "error", err}
 	if left > 0 {
 		args = append(args, "left-out", left)
 	}
 	r.logger.Warn(r.message, args...)
+	return true
 }
 
 // kind returns the text by which two refusals count as the same: host and reason, as far as these are counted apart.

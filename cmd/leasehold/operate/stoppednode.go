@@ -16,6 +16,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/pod"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
@@ -71,10 +73,25 @@ func stoppedNode(cmd *cobra.Command, config string) (node cluster.Directory, err
 		return node, fmt.Errorf("--config: %w", err)
 	}
 	node.Certificate, node.Roots, node.DialPeer = func() *tls.Certificate { return pair }, roots.Pool, new(dial.Dialer).DialContext
+	if path := value("revocation-file"); path != "" {
+		list, err := readRevocations(path)
+		if err != nil {
+			return node, fmt.Errorf("--config: revocation-file: %w", err)
+		}
+		node.Revoked = list.CheckPeer
+	}
 	if inPod() {
 		return node, pod.Pause(cmd.Context(), node.Dir, node.ID)
 	}
 	return node, nil
+}
+
+func readRevocations(path string) (*revocation.List, error) {
+	data, err := smallfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	return revocation.Parse(data)
 }
 
 // inPod reports whether the command runs in a node's container of the Helm chart.

@@ -63,6 +63,9 @@ func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, even
 
 			ElectionTimeout: config.ElectionTimeout,
 
+			Revoked:   keeper.RevokedPeer,
+			AuditJoin: auditJoins(events),
+
 			Logger: logger,
 		},
 		Port:        peers,

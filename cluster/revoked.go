@@ -1,0 +1,43 @@
+package cluster
+
+import (
+	"crypto/x509"
+	"net"
+)
+
+// The peer port rejects a revoked certificate for Raft and for calls, but not for queries. A replaced host is revoked, and must still
+// learn that it was removed or superseded. So it gets probes and verdicts, and nothing that it sends changes this node (decision 28).
+
+// JoinAttempt is a join that the cluster has accepted, or that this node has rejected because the certificate is revoked.
+type JoinAttempt struct {
+	ID          string
+	From        net.Addr
+	Certificate *x509.Certificate
+	Rejected    error // from Config.Revoked; nil if the join was accepted
+}
+
+// provenChain returns the certificates that the other end of a query has sent, nil if the connection has none.
+func provenChain(conn net.Conn) []*x509.Certificate {
+	if proof, ok := conn.(interface{ PeerCertificates() []*x509.Certificate }); ok {
+		return proof.PeerCertificates()
+	}
+	return nil
+}
+
+// revoked returns an error if the other end of a query has a revoked certificate.
+func (c *Config) revoked(conn net.Conn) error {
+	if c.Revoked == nil {
+		return nil
+	}
+	return c.Revoked(provenChain(conn))
+}
+
+// reportJoin limits the rate of rejections, because a rejected node asks again twice a second.
+func (n *Node) reportJoin(conn net.Conn, id string, rejected error) {
+	if rejected != nil && !n.rejectedJoins.Log(conn.RemoteAddr(), rejected) {
+		return
+	}
+	if chain := provenChain(conn); n.config.AuditJoin != nil && len(chain) > 0 {
+		n.config.AuditJoin(JoinAttempt{ID: id, From: conn.RemoteAddr(), Certificate: chain[0], Rejected: rejected})
+	}
+}
