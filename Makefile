@@ -61,7 +61,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes kubeadm fleet host-loss
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes kubeadm fleet host-loss procedures
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -94,7 +94,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test packages conformance race e2e chart-test install-test nightly-race nightly-e2e
+WITH_SERVER := test packages conformance race e2e chart-test install-test procedures nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
@@ -144,6 +144,9 @@ e2e: ## Test real processes with real clients (tests of a client that is not ins
 
 install-test: ## Install from git, and as root the .deb and .rpm into a root of their own; run, upgrade and remove them
 	cd $(RELEASE) && $(GOTEST) -short -v -count=1 -parallel 8 .
+
+procedures: ## Follow the operations guides with the .deb on four hosts with systemd (as root; needs apt and scp; SETUPS: NewInstallation|FormerInstallation)
+	cd $(RELEASE) && $(GOTEST) -v -count=1 -timeout 60m -run '^TestProceduresOfA($(SETUPS))$$' .
 
 chart-test: ## Render the Helm chart and validate it; as root, run its pods as processes
 	cd $(CHART) && $(GOTEST) -v -count=1 -parallel 8 .
@@ -243,7 +246,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm, fleet and host-loss, also after one has failed
+nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm, fleet, host-loss and procedures, also after one has failed
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.
@@ -260,7 +263,7 @@ nightly-e2e: $(CURRENT) ## Run the long forms of make e2e: 20 kills, every kubec
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
 
 nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
-	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m .
+	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m -skip '^TestProcedures' .
 
 nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, two simulated hours, 2,000 of leaselock, 3,000 histories for the checkers, and new damage to logs
 	$(MAKE) sim SEEDS=30000 SEED=$(TODAY)

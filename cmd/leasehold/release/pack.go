@@ -56,7 +56,12 @@ func (r release) contents(binary string) (files, error) {
 
 // writePackages has nfpm make the .deb and the .rpm. It turns v0.2.0-dev into 0.2.0~dev, which both sort before 0.2.0.
 func (r release) writePackages(p platform, contents files) error {
-	sources, err := filepath.Glob(filepath.Join(repository, "docs", "deploy", "package", "*"))
+	return r.writePackagesOf(repository, p, contents, "deb", "rpm")
+}
+
+// writePackagesOf takes the units and scripts from a checkout.
+func (r release) writePackagesOf(checkout string, p platform, contents files, formats ...string) error {
+	sources, err := filepath.Glob(filepath.Join(checkout, "docs", "deploy", "package", "*"))
 	if err != nil {
 		return err
 	}
@@ -77,7 +82,7 @@ func (r release) writePackages(p platform, contents files) error {
 		return err
 	}
 	variables := []string{"VERSION=" + r.version, "ARCH=" + p.arch, fmt.Sprint("SOURCE_DATE_EPOCH=", r.date.Unix())}
-	for _, format := range []string{"deb", "rpm"} {
+	for _, format := range formats {
 		target := filepath.Join(r.out, r.name(p)+"."+format)
 		if _, err := output(stage, variables, strings.TrimSpace(nfpm), "package", "--config", "package/nfpm.yaml", "--target", target); err != nil {
 			return err

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -61,14 +63,25 @@ func inOwnRoot(t *testing.T, inputs func(*testing.T) string, test func()) {
 		t.Skipf("this test needs root, namespaces and overlayfs: %v\n%s", err, out)
 	}
 	t.Parallel()
-	again := exec.Command("/proc/self/exe", "-test.v", "-test.timeout=8m", "-test.run=^"+t.Name()+"$")
+	timeout := "25m"
+	if testing.Short() {
+		timeout = "8m"
+	}
+	again := exec.Command("/proc/self/exe", "-test.v", "-test.timeout="+timeout, "-test.run=^"+t.Name()+"$")
 	again.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "TMPDIR=" + t.TempDir(), rootVariable + "=" + t.TempDir(), "INPUTS=" + inputs(t)}
 	again.SysProcAttr = isolated
-	out, err := again.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	var out strings.Builder
+	again.Stdout = &out
+	if !testing.Short() { // show the progress of long tests
+		again.Stdout = io.MultiWriter(&out, t.Output())
 	}
-	require.Contains(t, string(out), "--- PASS: "+t.Name())
+	again.Stderr = again.Stdout
+	err := again.Run()
+	if err != nil && testing.Short() {
+		t.Log(&out)
+	}
+	require.NoError(t, err)
+	require.Contains(t, out.String(), "--- PASS: "+t.Name())
 }
 
 func raiseLoopback(t *testing.T) {

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// try runs a script on the workstation, as ann and in /home/ann, until a command fails.
+func (s *site) try(script string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+	defer cancel()
+	line := []string{"-u", "ann", "bash", "-eo", "pipefail", "-c", "cd; PATH=/opt:$PATH; " + strict(script), "bash"}
+	command := exec.CommandContext(ctx, "/in/bin/sudo", append(line, args...)...)
+	command.WaitDelay = time.Second
+	out, err := command.CombinedOutput()
+	return strings.TrimSpace(string(out)), err
+}
+
+var (
+	andList   = regexp.MustCompile(`&&\s+(?:.*(?:&&|\||\\)\n)*.*`)
+	continued = regexp.MustCompile(`(\b(do|then)|[&;{(]|<<.*)$`)
+)
+
+// strict makes a script exit at the failures that set -e ignores: those in A && B, and before || break.
+func strict(script string) string {
+	return andList.ReplaceAllStringFunc(strings.ReplaceAll(script, "|| break", "|| exit"), func(list string) string {
+		if continued.MatchString(list) {
+			return list
+		}
+		return strings.Replace(list, "; done", " || exit; done", 1) + " || exit"
+	})
+}
+
+// run is try for a script that must succeed.
+func (s *site) run(script string, args ...string) string {
+	s.t.Helper()
+	out, err := s.try(script, args...)
+	s.t.Logf("%s\n$ %s\n%s", time.Now().Format(time.TimeOnly), strings.TrimSpace(script), out)
+	require.NoError(s.t, err, script)
+	return out
+}
+
+// await repeats a script until its output matches a pattern, whatever its exit status.
+func (s *site) await(script, pattern string) {
+	s.t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+		out, _ := s.try(script)
+		if regexp.MustCompile(pattern).MatchString(out) {
+			return
+		}
+		require.True(s.t, time.Now().Before(deadline), "%s\ndoes not print %s:\n%s", script, pattern, out)
+	}
+}
+
+// block is a code block of a page. file is the last PATH in "as `PATH`" since the previous block or heading.
+type block struct{ kind, text, file string }
+
+var pagePart = regexp.MustCompile("(?m)^(#+) (.*)$|^( *)```(.*)\n((?s).*?)^ *```$|\\bas\\s+`([^`\\s]+)`")
+
+// blocks returns those of a section and its subsections. page is a file in docs/operations, such as install.md or v0.4.0/install.md.
+func (s *site) blocks(page, heading string) (found []block) {
+	s.t.Helper()
+	version, name := path.Split(page)
+	text, err := os.ReadFile(path.Join("/in", cmp.Or(version, current), "docs/operations", name))
+	require.NoError(s.t, err)
+	level, file := 0, ""
+	for _, part := range pagePart.FindAllStringSubmatch(string(text), -1) {
+		depth, title, indent, kind, code := len(part[1]), part[2], part[3], part[4], part[5]
+		if depth > 0 && depth <= level {
+			break
+		}
+		if level == 0 && title == heading {
+			level = depth
+		}
+		if level > 0 && code != "" {
+			found = append(found, block{kind, strings.ReplaceAll("\n"+code, "\n"+indent, "\n")[1:], file})
+		}
+		file = part[6]
+	}
+	require.NotEmpty(s.t, found, "%s has no code under %q", page, heading)
+	return found
+}
+
+// follow runs the sh blocks of a section, saves its yaml and csv files, and returns all output. edits are pairs of a text in the blocks and
+// what the reader types instead.
+func (s *site) follow(page, heading string, edits ...string) (out string) {
+	s.t.Helper()
+	for _, b := range s.blocks(page, heading) {
+		switch text := strings.NewReplacer(edits...).Replace(b.text); {
+		case b.kind == "sh":
+			out += s.run(text) + "\n"
+		case b.file != "" && (b.kind == "yaml" || b.kind == "csv"):
+			s.run(`printf %s "$1" >`+b.file, text)
+		}
+	}
+	return out
+}
+
+// workstation is the place of a holder that connects directly to the nodes.
+const workstation = ""
+
+// hold starts leasehold lock for the Lease NAME, with a new NAME.kubeconfig for the user NAME. On a host, it reads a copy in ann's home
+// directory, and connects only to that host's proxy.
+func (s *site) hold(name, host string) {
+	s.t.Helper()
+	create := fmt.Sprintf("leasehold kubeconfig --user %[1]s --lock %[1]s", name)
+	if host != workstation {
+		create += fmt.Sprintf(" --server https://127.0.0.1:7493; scp %s.kubeconfig %s:", name, host)
+	}
+	s.run(create)
+	s.holders[name] = host
+	s.run(s.asHolder(name, `(leasehold lock LEASE -- sh -c "echo holding; exec sleep infinity"; echo "exited with $?") >NAME.log 2>&1 &`))
+	s.await(s.asHolder(name, "cat NAME.log"), "(?m)^holding$")
+}
+
+// requireHeld waits for a further renewal by each holder, so it also notices one that is about to lose its Lease.
+func (s *site) requireHeld() {
+	s.t.Helper()
+	require.NotEmpty(s.t, s.holders)
+	for name := range s.holders {
+		out, err := s.try(s.asHolder(name, `renewal() { leasehold leases LEASE -o json | grep -F \"renewed\":; }
+			until grep "^exited with" NAME.log; do
+				if now=$(renewal); then [ "${first:=$now}" = "$now" ] || exit 0; fi
+				sleep 0.5
+			done; exit 1`))
+		require.NoError(s.t, err, "the holder of %s has lost its Lease:\n%s", name, out)
+	}
+}
+
+// asHolder returns a command that runs a script at a holder's place. In it, LEASE stands for the Lease's NAME and the holder's flags.
+func (s *site) asHolder(name, script string) string {
+	shell, lease := "bash -c", name+" --kubeconfig "+name+".kubeconfig"
+	if host := s.holders[name]; host != workstation {
+		shell, lease = "ssh "+host, lease+" --context cluster"
+	}
+	return shell + " '" + strings.NewReplacer("LEASE", lease, "NAME", name).Replace(script) + "'"
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+)
+
+// The versions that a site can install. Each has leasehold and leasehold.deb in /in/VERSION.
+const current, former = "current", "v0.4.0"
+
+// site is a workstation and the hosts host1 to host4. Each host has its own root, network namespace and systemd. The workstation is the
+// test's own root. ssh and sudo are the scripts in testdata/standins, and the units log to /var/log/units instead of a journal.
+type site struct {
+	t       *testing.T
+	roots   map[string]string // by host
+	running map[string]func() // powers off a host
+	holders map[string]string // the host of each Lease's holder
+}
+
+// prepareMachine completes the root of the workstation or of a host, and adds the user ann. The root has its own /dev, or systemd would
+// mount the machine's.
+const prepareMachine = `
+	mount --rbind /dev /dev; mknod -m 666 /dev/zero c 1 5; ln -s pts/ptmx /proc/self/fd /dev; ln -s fd/0 /dev/stdin
+	cp -a /in/etc /; mkdir -p /home
+	echo ann:x:54321:54321::/home/ann:/bin/bash >>/etc/passwd; echo ann:x:54321: >>/etc/group
+	install -d -m 700 -o ann -g ann /home/ann; install -m 4750 -g ann /usr/bin/setpriv /
+	printf '127.0.0.1 localhost\n192.0.2.1 host1 leases.example.org\n192.0.2.2 host2\n192.0.2.3 host3\n192.0.2.4 host4\n' >/etc/hosts
+`
+
+// prepareApt leaves apt without sources, and with the package's only dependency.
+const prepareApt = `
+	mkdir -p /etc/apt/apt.conf.d /etc/apt/preferences.d /etc/apt/sources.list.d /var/lib/apt/lists /var/cache/apt/archives /var/log/apt
+	printf 'Package: passwd\nStatus: install ok installed\nVersion: 1\nArchitecture: all\nMaintainer: m\nDescription: d\n' >/var/lib/dpkg/status
+`
+
+// connectHost connects a new network namespace to the workstation's bridge as the host $1, and runs the other arguments.
+const connectHost = `
+	ip link add eth0 address 02:00:00:00:00:0${1#host} type veth peer name $1 netns 1
+	ip address add 192.0.2.${1#host}/24 dev eth0; ip link set eth0 up
+	nsenter -t 1 --net ip link set $1 master lan up
+	shift; exec "$@"
+`
+
+// onSite calls test with running hosts that have no package yet. The workstation has the current binary, and the current package as
+// leasehold.deb and in dist/.
+func onSite(t *testing.T, test func(*site)) {
+	if testing.Short() {
+		t.Skip("make procedures runs this test")
+	}
+
+	inOwnRoot(t, siteInputs, func() {
+		s := &site{t, map[string]string{}, map[string]func(){}, map[string]string{}}
+		sh(t, prepareMachine+`mkdir /hosts
+			ip link add lan address 02:00:00:00:01:00 type bridge; ip address add 192.0.2.100/24 dev lan; ip link set lan up`)
+		t.Cleanup(func() {
+			if t.Failed() {
+				t.Log(sh(t, "tail -n 60 /hosts/*/var/log/units /hosts/*/home/ann/*.log /home/ann/*.log 2>/dev/null || :"))
+			}
+		})
+		for _, host := range []string{"host1", "host2", "host3", "host4"} {
+			s.reinstall(host)
+		}
+		s.use(current)
+		test(s)
+	})
+}
+
+// reinstall boots a host from a new disk, without the package.
+func (s *site) reinstall(host string) {
+	if s.running[host] != nil {
+		s.powerOff(host)
+	}
+	s.roots[host] = sh(s.t, "mktemp -d /hosts/$1-$(date +%H%M%S)-XXX", host)
+	sh(s.t, makeRoot, s.roots[host], "/in")
+	sh(s.t, `chroot "$1" sh -ec "$2"`, s.roots[host], prepareSystemd+prepareMachine+prepareApt+"echo "+host+" >/etc/hostname")
+	s.powerOn(host)
+}
+
+// powerOn boots a host. It does not wait for the enabled services, which may fail.
+func (s *site) powerOn(host string) {
+	require.Nil(s.t, s.running[host], "%s is running", host)
+	root := s.roots[host]
+	group := sh(s.t, `chroot "$1" mktemp -d "/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/leasehold-test-XXXXXX"`, root)
+	boot := devtest.Start(s.t, exec.Command("unshare", "--net", "--ipc", "sh", "-ec", connectHost, "sh", host, "chroot", root, "sh", "-ec", bootSystemd, "sh", group))
+	s.running[host] = sync.OnceFunc(func() {
+		_ = exec.Command("ip", "link", "delete", host).Run() // first, so that no connection is closed; it is missing after a failed boot
+		_ = os.Remove("/run/" + host + ".pid")
+		_ = boot.Command.Process.Kill()
+		assert.Eventually(s.t, func() bool { return exec.Command("find", root+group, "-type", "d", "-delete").Run() == nil }, patience, 100*time.Millisecond)
+	})
+	s.t.Cleanup(s.running[host])
+	boot.Await(s.t, func() error {
+		_, err := output("", nil, "sh", "-ec", `init=$(cat /proc/$1/task/$1/children); test "$(cat /proc/${init% }/comm)" = systemd; echo $init >/run/$2.pid
+			PATH=/in/bin:$PATH ssh $2 sudo systemctl is-active basic.target`, "sh", fmt.Sprint(boot.Command.Process.Pid), host)
+		return err
+	})
+}
+
+// powerOff kills all processes of a host without closing their connections, and forgets its holders.
+func (s *site) powerOff(host string) {
+	require.NotNil(s.t, s.running[host], "%s is not running", host)
+	s.running[host]()
+	delete(s.running, host)
+	maps.DeleteFunc(s.holders, func(_, at string) bool { return at == host })
+}
+
+// use gives the workstation the binary and the package of a version.
+func (s *site) use(version string) {
+	sh(s.t, "ln -sfn /in/$1 /opt", version)
+	s.run("mkdir -p dist; ln -sf /opt/leasehold.deb .; ln -sf /opt/leasehold.deb dist/leasehold_0_amd64.deb")
+}
+
+// install installs or upgrades the package, in the workstation's version.
+func (s *site) install(hosts ...string) {
+	for _, host := range hosts {
+		s.run("scp /opt/leasehold.deb " + host + ":; ssh -t " + host + " sudo apt install ./leasehold.deb")
+	}
+}
+
+var packSite sync.Once
+
+func siteInputs(t *testing.T) string {
+	need(t, "apt", "ip", "kubectl", "scp", "setpriv", "systemctl")
+	old := filepath.Join(repository, "bin", "leasehold-"+former)
+	if _, err := os.Stat(old); err != nil {
+		old = devtest.Former(t, former)
+	}
+	dir := filepath.Join(devtest.Dir(), "site")
+	packSite.Do(func() {
+		binary, err := devtest.Server()
+		require.NoError(t, err)
+		sh(t, `mkdir -p "$2/etc" "$2/current" "$2/$3"; cp -r testdata/standins "$2/bin"; cp -a /etc/alternatives /etc/login.defs "$2/etc"
+			cp "$(command -v kubectl)" "$2/bin"
+			cp -r "$1/docs" "$4" "$2/current"; cp "$5" "$2/$3/leasehold"
+			git -C "$1" archive "$(cat ../testdata/released/$3/COMMIT)" docs | tar -x -C "$2/$3"`, repository, dir, former, binary, old)
+		r, err := newRelease(binary, time.Now(), dir)
+		require.NoError(t, err)
+		contents, err := r.contents(binary)
+		require.NoError(t, err)
+		for name, version := range map[string]string{former: former, current: r.version + "+next"} {
+			r.version, r.out = version, filepath.Join(dir, name)
+			require.NoError(t, contents.read("", filepath.Join(r.out, "leasehold")))
+			require.NoError(t, r.writePackagesOf(r.out, host, contents, "deb"))
+			sh(t, `cd "$1"; mv *.deb leasehold.deb; chmod -R a+rX ..`, r.out)
+		}
+	})
+	return dir
+}
