@@ -30,8 +30,12 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 	all := slices.Concat(moveCautions(nodes), bootstrapCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
 	for _, n := range nodes {
 		var flags, details []string
+		kept := "contents"
 		for _, file := range n.Unusable {
 			flags = append(flags, "--"+file.Flag)
+			if slices.Contains([]string{"rbac-path", "token-auth-file", "authentication-config", "revocation-file"}, file.Flag) {
+				kept = "permissions"
+			}
 			details = append(details, fmt.Sprintf("%s still uses the previous contents of --%s: %s", n.ID, file.Flag, file.Reason))
 		}
 		if len(n.ReplacedFiles) > 0 {
@@ -40,12 +44,13 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 					n.ID, strings.Join(n.ReplacedFiles, ", "))})
 		}
 		if len(flags) > 0 {
-			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s)", n.ID, strings.Join(flags, ", ")), strings.Join(details, "\n\n")})
+			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s), and its previous %s still apply", n.ID, strings.Join(flags, ", "), kept),
+				strings.Join(details, "\n\n")})
 		}
 	}
 	all = append(all, rejectedCertificates(nodes, now)...)
 	all = append(all, overlaps(nodes)...)
-	all = append(all, differences(nodes)...)
+	all = slices.Concat(all, restartCautions(nodes), settingCautions(nodes), clockCautions(nodes))
 	for _, n := range nodes {
 		for _, c := range n.Certificates {
 			if c.Expires.Sub(now) < expiresSoon {
@@ -140,19 +145,10 @@ func endsAt(at, now time.Time) string {
 	return "expired at " + at.UTC().Format(time.RFC3339)
 }
 
-// differences returns a caution for each setting, and one for the clocks, if nodes differ in it.
-func differences(nodes []admin.Node) []caution {
-	files, clocks := make(map[string]pairing), make(pairing)
-	most := 0.0
+// clockCautions returns a caution if the nodes' clocks differ.
+func clockCautions(nodes []admin.Node) (all []caution) {
+	clocks, most := make(pairing), 0.0
 	for _, n := range nodes {
-		for flag, others := range n.Differs {
-			if files[flag] == nil {
-				files[flag] = make(pairing)
-			}
-			for _, other := range others {
-				files[flag].add(n.ID, other)
-			}
-		}
 		for other, ahead := range n.Clocks {
 			if math.Abs(ahead) > clockMayDiffer {
 				clocks.add(n.ID, other)
@@ -160,14 +156,9 @@ func differences(nodes []admin.Node) []caution {
 			}
 		}
 	}
-	var all []caution
-	for _, flag := range slices.Sorted(maps.Keys(files)) {
-		odd, others := files[flag].odd()
-		all = append(all, caution{fmt.Sprintf("%s has different files for --%s than %s", odd, flag, others),
-			fmt.Sprintf("--%s differs between %s and %s, so a user's access depends on the node: copy the same files to all nodes", flag, odd, others)})
-	}
 	if len(clocks) > 0 {
-		odd, others := clocks.odd()
+		odd, ids := clocks.odd()
+		others := strings.Join(ids, ", ")
 		all = append(all, caution{fmt.Sprintf("the clock of %s differs by %.1f s from that of %s", odd, most, others),
 			fmt.Sprintf("%s: its clock differs by at least %.1f s from that of %s; synchronize all nodes with the same time servers", odd, most, others)})
 	}
@@ -187,13 +178,13 @@ func (p pairing) add(a, b string) {
 }
 
 // odd returns the node that differs from most others, and these.
-func (p pairing) odd() (id, others string) {
+func (p pairing) odd() (id string, others []string) {
 	for _, candidate := range slices.Sorted(maps.Keys(p)) {
 		if len(p[candidate]) > len(p[id]) {
 			id = candidate
 		}
 	}
-	return id, strings.Join(slices.Sorted(maps.Keys(p[id])), ", ")
+	return id, slices.Sorted(maps.Keys(p[id]))
 }
 
 // cautionsInLine is how many cautions the first line has room for.

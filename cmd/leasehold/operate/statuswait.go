@@ -20,6 +20,10 @@ const waitEvery = 500 * time.Millisecond
 // node's status does not say whether it is meant to stay a non-voter.
 const promotionTime = 3 * time.Second
 
+// reloadTime is how long --wait gives a difference between the nodes to disappear. A node loads a changed file within 2 s, and the others
+// notice that within 3 s.
+const reloadTime = 6 * time.Second
+
 // awaitStatus asks until the result is final or limit has passed, and returns the last result. An attempt that is under way at the limit
 // completes, so that the result describes the nodes and not the timeout.
 func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limit time.Duration, only string) ([]admin.Node, error) {
@@ -35,7 +39,7 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 			if ready.IsZero() {
 				ready = time.Now()
 			}
-			if left <= 0 || !hasNonvoter(nodes) || time.Since(ready) >= promotionTime {
+			if left <= 0 || time.Since(ready) >= settlingTime(nodes) {
 				return nodes, err
 			}
 		} else if left <= 0 {
@@ -66,6 +70,17 @@ func final(nodes []admin.Node, err error, only string) bool {
 		return good && slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.ID == only && n.Ready })
 	}
 	return good && !slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
+}
+
+// settlingTime returns how long a final result may still improve by itself.
+func settlingTime(nodes []admin.Node) time.Duration {
+	switch {
+	case len(differences(nodes)) > 0:
+		return reloadTime
+	case hasNonvoter(nodes):
+		return promotionTime
+	}
+	return 0
 }
 
 func hasNonvoter(nodes []admin.Node) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 )
 
 const (
@@ -19,16 +20,17 @@ const (
 	agreementTimeout = time.Second
 )
 
-// agreement compares this node with the other members: the files of rights, tokens, issuers and client authorities that are in
-// force, and the clock.
+// agreement compares this node's settings and clock with those of the other members.
 //
 // Members exchange plain digests over the peer port, where each has proved that it is a member. The status names only the members
 // that differ: from a digest, even a salted one, its reader could find short tokens by trying.
 type agreement struct {
+	id string // of this node
+
 	mu        sync.Mutex          // guards what follows
-	differs   map[string][]string // by flag, the members with another digest, in order
+	different []admin.Difference  // among the members that responded last time
 	clocks    map[string]float64  // by member, seconds ahead; see clockAhead
-	etcdPorts map[string]bool     // by member, whether it had an etcd port when it last answered
+	known     map[string]settings // by other member, its last response
 }
 
 // run compares until ctx ends.
@@ -57,34 +59,28 @@ func (a *agreement) ask(ctx context.Context, node *cluster.Node, own func() sett
 func (a *agreement) compare(own settings, answers map[string]cluster.Answer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	differs, clocks, etcdPorts := make(map[string][]string), make(map[string]float64), make(map[string]bool)
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		answer := answers[id]
+	current, known, clocks := map[string]settings{a.id: own}, make(map[string]settings), make(map[string]float64)
+	for id, answer := range answers {
 		var theirs settings
 		if answer.Err != nil || json.Unmarshal(answer.Body, &theirs) != nil {
-			etcdPorts[id] = a.etcdPorts[id]
+			if last, ok := a.known[id]; ok {
+				known[id] = last
+			}
 			continue
 		}
-		etcdPorts[id] = theirs.EtcdPort
-		flags := maps.Clone(own.Digest)
-		maps.Copy(flags, theirs.Digest)
-		for flag := range flags {
-			if own.Digest[flag] != theirs.Digest[flag] {
-				differs[flag] = append(differs[flag], id)
-			}
-		}
+		current[id], known[id] = theirs, theirs
 		if ahead := clockAhead(theirs.Time, answer.Asked, answer.Answered); ahead != 0 {
 			clocks[id] = ahead.Seconds()
 		}
 	}
-	a.differs, a.clocks, a.etcdPorts = differs, clocks, etcdPorts
+	a.different, a.clocks, a.known = differences(current), clocks, known
 }
 
 // anyEtcdPort reports whether another member has an etcd port.
 func (a *agreement) anyEtcdPort() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Contains(slices.Collect(maps.Values(a.etcdPorts)), true)
+	return slices.ContainsFunc(slices.Collect(maps.Values(a.known)), func(s settings) bool { return s.EtcdPort })
 }
 
 // clockAhead returns the least by which another member's clock is ahead of this node's, negative if it is behind. told is that
@@ -100,11 +96,27 @@ func clockAhead(told, asked, answered time.Time) time.Duration {
 	return 0
 }
 
-// found returns the last results. They must not be changed.
+// differences returns the last result, which must not be changed.
+func (a *agreement) differences() []admin.Difference {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.different
+}
+
+// found returns, by flag, the members whose files differ from this node's, and the clocks, which must not be changed.
 func (a *agreement) found() (differs map[string][]string, clocks map[string]float64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.differs, a.clocks
+	differs = make(map[string][]string)
+	for _, d := range a.different {
+		for _, group := range d.Groups {
+			if d.Files && !slices.Contains(group, a.id) {
+				differs[d.Flag] = append(differs[d.Flag], group...)
+			}
+		}
+		slices.Sort(differs[d.Flag])
+	}
+	return differs, a.clocks
 }
 
 var (

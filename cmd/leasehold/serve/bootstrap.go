@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm/durable"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
@@ -32,11 +30,7 @@ func (c *Config) bootstrapsAlone() bool {
 	if len(c.InitialCluster) != 1 || len(c.Join) > 0 {
 		return false
 	}
-	var next Config
-	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
-	next.register(flags)
-	flags.String("config", c.file, "")
-	_ = setting.Fill(flags, func(string) (string, bool) { return "", false }) // an unreadable file sets nothing
+	next, _ := c.reread() // an unreadable file sets nothing
 	return len(next.Join) == 0
 }
 

@@ -29,9 +29,11 @@ type account struct {
 	quota     int64  // bytes
 	etcdPort  bool
 	inPod     bool
-	emptyPod  bool              // the Pod's volume was empty at the start; written before node
-	files     map[string]string // Config.files
-	alone     func() bool       // Config.bootstrapsAlone
+	emptyPod  bool                     // the Pod's volume was empty at the start; written before node
+	files     map[string]string        // Config.files
+	alone     func() bool              // Config.bootstrapsAlone
+	shared    map[string]string        // Config.sharedValues
+	pending   func() ([]string, error) // Config.pendingKeys
 	keeper    *trust.Keeper
 	who       *identities
 	agreement agreement
@@ -41,7 +43,11 @@ type account struct {
 }
 
 func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", inPod: config.podUID != "", files: config.files(), alone: config.bootstrapsAlone, keeper: keeper, who: who}
+	return &account{
+		url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", inPod: config.podUID != "",
+		files: config.files(), alone: config.bootstrapsAlone, shared: config.sharedValues(), pending: config.pendingKeys,
+		keeper: keeper, who: who, agreement: agreement{id: config.ID},
+	}
 }
 
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
@@ -89,6 +95,11 @@ func (a *account) status() (admin.NodeStatus, error) {
 		status.MoveAlarms, status.SilentAPIServers = mover.Alarms(), mover.SilentServers()
 	}
 	status.ReplacedFiles = replacedFiles(a.files)
+	var err error
+	if status.PendingKeys, err = a.pending(); err != nil {
+		status.Unusable = append(status.Unusable, admin.UnusableFile{Flag: "config", Reason: err.Error()})
+	}
+	status.Differences = a.agreement.differences()
 	status.Differs, status.Clocks = a.agreement.found()
 	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took
 	return status, nil
@@ -123,21 +134,6 @@ const (
 	askServing  = "serving"  // answered by the result of serves
 	askClients  = "clients:" // followed by a JSON list of users; answered by their certificateUse
 )
-
-// settings is what all nodes of a cluster should have in common.
-type settings struct {
-	Time     time.Time         `json:"time"`
-	Digest   map[string]string `json:"digest"` // of the files in force, by flag
-	EtcdPort bool              `json:"etcdPort,omitempty"`
-}
-
-func (a *account) settings() settings {
-	own := settings{Digest: a.who.inForce(), EtcdPort: a.etcdPort}
-	delete(own.Digest, "authorization-kubeconfig") // each node may have its own credentials and its own kube-apiserver
-	maps.Copy(own.Digest, a.keeper.Digests())
-	own.Time = wallclock.Now()
-	return own
-}
 
 // answer handles a question from another member.
 func (a *account) answer(ctx context.Context, question string) ([]byte, error) {

@@ -53,6 +53,9 @@ func (k *Keeper) Digests() map[string]string {
 	return all
 }
 
+// PeerDigest returns such a digest of the peer CAs.
+func (k *Keeper) PeerDigest() string { return k.peer.current.Load().authorities.digest() }
+
 func (a *Authorities) digest() string {
 	var each []string
 	for _, authority := range a.certificates {

@@ -63,11 +63,23 @@ type NodeStatus struct {
 	SilentAPIServers []string `json:"silentAPIServers,omitempty"`
 	// ReplacedFiles were replaced on the host, while the node's container still sees the former ones.
 	ReplacedFiles []string `json:"replacedFiles,omitempty"`
+	// PendingKeys are the keys of ConfigFile whose values differ from those that the node runs with.
+	PendingKeys []string `json:"pendingKeys,omitempty"`
+	// Differences are the shared settings in which the members differ, as far as they respond to this node.
+	Differences []Difference `json:"differences,omitempty"`
 	// Differs maps a flag to the members whose files for it differ from this node's.
 	Differs map[string][]string `json:"differs,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
 	// Members whose clock may agree are absent.
 	Clocks map[string]float64 `json:"clocks,omitempty"`
+}
+
+// Difference is a flag that should be the same on all members, and is not.
+type Difference struct {
+	Flag   string     `json:"flag"`
+	Files  bool       `json:"files"`  // the contents of its files differ, not its value
+	Access bool       `json:"access"` // it affects whom a node accepts
+	Groups [][]string `json:"groups"` // of members that agree, the largest first
 }
 
 // PodStatus describes a node in a StatefulSet.
