@@ -37,11 +37,12 @@ const (
 	recovery      accident = "cluster replaced by a recovery"
 	twoRecoveries accident = "recovery beside an earlier one"
 	drill         accident = "recovery drill at a new address"
+	revocation    accident = "member revoked"
 )
 
 // A trial ends after one of finalAccidents. A repetition makes an accident likelier.
 var (
-	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry, drill}
+	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry, drill, revocation}
 	finalAccidents = []accident{
 		rollback, rollback, rollback, rollback, leaderRevert, leaderRevert, slowDisks, slowDisks, slowDisks, narrowCatchUp, twoRelocated,
 		recovery, recovery, recovery, twoRecoveries,
@@ -50,7 +51,7 @@ var (
 
 // suffer causes an accident, lets the operator repair it, and demands that the cluster serves again.
 func (t *trial) suffer(kind accident) {
-	if kind == cloneOfOne || kind == contest || kind == rivalry || kind == drill || slices.Contains(finalAccidents, kind) { // these need all members to respond
+	if slices.Contains([]accident{cloneOfOne, contest, rivalry, drill, revocation}, kind) || slices.Contains(finalAccidents, kind) { // these need all members to respond
 		t.endOutage()
 		t.settle()
 	} else if len(t.absent) == 0 {
@@ -94,6 +95,8 @@ func (t *trial) suffer(kind accident) {
 		t.catchUp(victim)
 	case twoRelocated:
 		t.relocateTwo(voters)
+	case revocation:
+		t.revokeMember(voters)
 	case drill:
 		t.drillRecovery(victim)
 	case recovery:

@@ -2,6 +2,9 @@ package sim
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"errors"
 	"net"
 	"slices"
@@ -16,7 +19,7 @@ type plainHandshake string
 var errAlert = &net.OpError{Op: "remote error", Err: errors.New("tls: bad certificate")}
 
 func (id plainHandshake) Client(ctx context.Context, raw net.Conn, offered []string, verify func(protocol string, names []string) error) (net.Conn, error) {
-	return handshake(ctx, raw, func() error {
+	return handshake(ctx, raw, func(peer *string) error {
 		if err := writeFlight(raw, offered...); err != nil {
 			return err
 		}
@@ -27,12 +30,13 @@ func (id plainHandshake) Client(ctx context.Context, raw net.Conn, offered []str
 		if err := verify(response[0], response[1:]); err != nil {
 			return err
 		}
+		*peer = response[1]
 		return writeFlight(raw, string(id))
 	})
 }
 
 func (id plainHandshake) Server(ctx context.Context, raw net.Conn, supported []string, verify func(protocol string, offered, names []string) error) (net.Conn, error) {
-	return handshake(ctx, raw, func() error {
+	return handshake(ctx, raw, func(peer *string) error {
 		offered, err := readFlight(raw)
 		if err != nil {
 			return err
@@ -48,14 +52,16 @@ func (id plainHandshake) Server(ctx context.Context, raw net.Conn, supported []s
 		if err != nil {
 			return err
 		}
+		*peer = names[0]
 		return verify(supported[i], offered, names)
 	})
 }
 
 // handshake runs one side's steps until ctx ends, and sends an alert if they fail.
-func handshake(ctx context.Context, raw net.Conn, steps func() error) (net.Conn, error) {
+func handshake(ctx context.Context, raw net.Conn, steps func(peer *string) error) (net.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	err := steps()
+	var peer string
+	err := steps(&peer)
 	if !stop() {
 		return nil, ctx.Err()
 	}
@@ -63,7 +69,17 @@ func handshake(ctx context.Context, raw net.Conn, steps func() error) (net.Conn,
 		raw.(*conn).out.end(errAlert)
 		return nil, err
 	}
-	return raw, nil
+	return securedConn{raw, peer}, nil
+}
+
+// securedConn stands for a *tls.Conn. The peer's certificate has only a name.
+type securedConn struct {
+	net.Conn
+	peer string
+}
+
+func (c securedConn) ConnectionState() tls.ConnectionState {
+	return tls.ConnectionState{PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: c.peer}}}}
 }
 
 func writeFlight(to net.Conn, fields ...string) error {

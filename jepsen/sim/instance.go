@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -32,6 +33,8 @@ type instance struct {
 	leaving     atomic.Bool               // its removal was requested
 	lagging     atomic.Bool               // it gets heartbeats, but no entries, as during a long snapshot
 	preempted   atomic.Bool               // see strayJoined
+	toldRemoved atomic.Bool               // one of its processes has learned of its removal
+	revocations sync.Map                  // has the node IDs that it rejects as keys
 	everApplied atomic.Uint64             // the highest index that any of its processes has applied
 }
 
@@ -142,6 +145,7 @@ func (t *trial) awaitExit(n *trialNode) {
 		if !n.oracle.removed(n.server()) {
 			n.check(fmt.Errorf("is a member, but believes that it was removed: %w", n.node.RemovedBy()))
 		}
+		n.toldRemoved.Store(true)
 		n.reachIf(!n.foreign, memberRemoved)
 		t.crash(false, n.id)
 		sleep(t.ctx, 3*time.Second)

@@ -49,6 +49,10 @@ func (t *trial) recoverAlone(voters []*instance) {
 	for _, i := range survivors {
 		successors = append(successors, t.recovered(i, true))
 	}
+	if len(lost) > 0 && t.rand.IntN(2) == 0 {
+		t.reach(revokedReturned)
+		revoke(lost, successors)
+	}
 	t.rolledBack.Store(true)
 	for _, i := range lost {
 		t.bed.network.freeze(i.name, 1)
@@ -108,6 +112,10 @@ func (t *trial) recoverTwice(voters []*instance) {
 		first.moveTo(t.newAddress())
 		first.release()
 		serves(first)
+	}
+	if t.rand.IntN(2) == 0 {
+		t.reach(revokedReturned)
+		revoke([]*instance{second}, []*instance{first})
 	}
 	second.release()
 	if isDrill {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -57,7 +58,7 @@ func (t *trial) open(p *process, config cluster.Config) error {
 	n.note("starts", i.incarnation, n.flags)
 
 	config.ID, config.Advertise, config.Initial, config.Join = i.nodeID, n.flags.address, n.flags.initial, n.flags.join
-	config.Exit, config.Logger = n.exit, siteLogger{config.Logger, n, false}
+	config.Exit, config.Logger, config.Revoked = n.exit, siteLogger{config.Logger, n, false}, i.revoked
 	if config.Seed = i.seed.Load(); t.plan.Restored && p.id == t.bed.nodes[0] {
 		config.Seed = t.backup()
 	}
@@ -225,6 +226,11 @@ func (c siteConn) Read(p []byte) (int, error) {
 	return count, err
 }
 
+// PeerCertificates is only for the connection of a join.
+func (c siteConn) PeerCertificates() []*x509.Certificate {
+	return c.Conn.(interface{ PeerCertificates() []*x509.Certificate }).PeerCertificates()
+}
+
 // Close may come late on a connection for a join, so that a response can win the race with its timeout. Other connections are
 // closed under a mutex.
 func (c siteConn) Close() error {
@@ -263,6 +269,8 @@ func (l siteLogger) log(message string, args []any) {
 	if !l.sites {
 		l.node.reachIf(strings.Contains(message, "asked a faster member to lead"), slowLeaderYielded)
 		l.node.reachIf(strings.Contains(message, "much slower connections to the leader"), lossyLeaderReplaced)
+		l.node.reachIf(strings.Contains(message, "no longer trusted"), revokedClosed)
+		l.node.reachIf(message == "rejected a join", revokedJoin)
 		if strings.Contains(message, "revert to a VM snapshot") {
 			l.node.check(fmt.Errorf("has lost no entry, but logs %q", message))
 		}
