@@ -4,12 +4,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"time"
 )
 
-// recheckEvery is the pause between two checks of the open connections' certificates.
+// recheckEvery is the mean pause between two checks of the open connections' certificates. It varies, so that nodes do not act in step.
 const recheckEvery = 2 * time.Second
 
 // trackedConn is an open connection for Raft or for calls.
@@ -60,7 +61,7 @@ func (p *Port) keepRechecking() {
 		select {
 		case <-p.ctx.Done():
 			return
-		case <-time.After(recheckEvery):
+		case <-time.After(recheckEvery*3/4 + rand.N(recheckEvery/2)):
 			p.recheck()
 		}
 	}
