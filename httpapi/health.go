@@ -15,6 +15,10 @@ import (
 // ElectionHeader is set on a failed /readyz while Config.Electing is true. A load balancer should then keep the node's connections.
 const ElectionHeader = "Leasehold-Election"
 
+// AvoidHeader is set on /readyz, to a short reason, by a node that may reject clients that the other nodes accept. A load balancer should
+// then prefer the others for new connections, and keep the node's open ones.
+const AvoidHeader = "Leasehold-Avoid"
+
 // electionPoll is how often a watch that waits for an election checks the readiness.
 const electionPoll = 100 * time.Millisecond
 

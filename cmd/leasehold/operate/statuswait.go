@@ -56,7 +56,8 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 
 var errInterruptedWait = errors.New("interrupted while waiting for the nodes")
 
-// final reports whether all queried nodes are ready, also one that is not a member yet, or waiting cannot help. Warnings do not count: time does not fix them.
+// final reports whether all queried nodes are ready, also one that is not a member yet, or waiting cannot help. Of the
+// warnings, only checkIssuerKeys counts.
 // If only is set, just the node with that ID must be ready.
 func final(nodes []admin.Node, err error, only string) bool {
 	if err != nil {
@@ -66,6 +67,7 @@ func final(nodes []admin.Node, err error, only string) bool {
 		return slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Barred != nil })
 	}
 	_, good := verdict(nodes)
+	good = good && checkIssuerKeys(nodes, only) == nil
 	if only != "" {
 		return good && slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.ID == only && n.Ready })
 	}
@@ -94,6 +96,9 @@ func hasNonvoter(nodes []admin.Node) bool {
 
 // checkReady returns an error unless every member, or the node named by only, has reported that it is ready. Scripts restart the next node after it.
 func checkReady(nodes []admin.Node, only string) error {
+	if err := checkIssuerKeys(nodes, only); err != nil {
+		return err
+	}
 	switch ready := final(nodes, nil, only); {
 	case only != "" && ready:
 		return nil

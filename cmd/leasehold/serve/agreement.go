@@ -13,11 +13,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
 const (
 	agreementEvery   = 2 * time.Second
 	agreementTimeout = time.Second
+	readinessPoll    = 20 * time.Millisecond
 )
 
 // agreement compares this node's settings and clock with those of the other members.
@@ -31,18 +33,23 @@ type agreement struct {
 	different []admin.Difference  // among the members that responded last time
 	clocks    map[string]float64  // by member, seconds ahead; see clockAhead
 	known     map[string]settings // by other member, its last response
+	others    int                 // members that were asked
+	settled   bool                // see settle
+	reason    string              // see reasonToAvoid
 }
 
-// run compares until ctx ends.
+// run compares until ctx ends, and as soon as the node becomes ready.
 func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() settings) {
-	ticker := time.NewTicker(agreementEvery)
-	defer ticker.Stop()
-	for {
+	for ctx.Err() == nil {
+		ready := node.Ready() == nil
 		a.ask(ctx, node, own)
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
+		if ready { // so it knows the current members
+			a.settle()
+			controllers.Pause(ctx, agreementEvery)
+			continue
+		}
+		for next := time.Now().Add(agreementEvery); ctx.Err() == nil && node.Ready() != nil && time.Now().Before(next); {
+			controllers.Pause(ctx, readinessPoll)
 		}
 	}
 }
@@ -74,6 +81,7 @@ func (a *agreement) compare(own settings, answers map[string]cluster.Answer) {
 		}
 	}
 	a.different, a.clocks, a.known = differences(current), clocks, known
+	a.others, a.reason = len(answers), reasonToAvoid(a.id, own, known)
 }
 
 // anyEtcdPort reports whether another member has an etcd port.

@@ -1,19 +1,28 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/httpapi/auth/jwt"
 )
+
+// issuerKeysFile is in the data directory. All versions ignore names with a leading dot when they decide whether that is empty.
+const issuerKeysFile = ".issuer-keys"
 
 // addIssuers makes the node accept tokens by --authentication-config. That file and those of --jwks-file are one part: they are
 // reloaded together or not at all.
 func (who *identities) addIssuers(config Config) error {
 	who.issuers.Logger = who.logger
+	if config.DataDir != "" {
+		who.issuers.KeyFile = filepath.Join(config.DataDir, issuerKeysFile)
+	}
 	urls := slices.Sorted(maps.Keys(config.JWKSFiles))
 	paths := []string{config.AuthenticationConfig}
 	for _, url := range urls {
@@ -64,4 +73,16 @@ func (who *identities) takeIssuers(config Config, file reload.File, keys map[str
 	}
 	who.authenticator.SetAnonymous(parsed.Anonymous.Enabled, only)
 	return nil
+}
+
+// issuerProblems returns the issuers whose keys are missing or could not be refreshed, in order.
+func (a *account) issuerProblems() (all []admin.IssuerProblem) {
+	missing, failed := a.who.issuers.Health(), a.who.issuers.FetchErrors()
+	for _, url := range slices.Sorted(maps.Keys(missing)) {
+		if err := cmp.Or(failed[url], missing[url]); err != nil {
+			lacks := missing[url] != nil
+			all = append(all, admin.IssuerProblem{URL: url, Reason: err.Error(), NoKeys: lacks, KeysElsewhere: lacks && a.agreement.keysElsewhere(url)})
+		}
+	}
+	return all
 }

@@ -12,14 +12,16 @@ import (
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// settings is what all nodes of a cluster should have in common. The keys of its maps are flags.
+// settings is what all nodes of a cluster should have in common. The keys of Digest and Values are flags.
 type settings struct {
 	Time time.Time `json:"time"`
 	// Digest describes the loaded files that control access. A missing key counts as a difference, also in v0.4.0.
 	Digest map[string]string `json:"digest"`
 	// Values is compared only between nodes that have the key, so that a version can add keys. v0.4.0 sends none.
-	Values   map[string]string `json:"values,omitempty"`
-	EtcdPort bool              `json:"etcdPort,omitempty"`
+	Values map[string]string `json:"values,omitempty"`
+	// IssuerKeys says for each issuer's URL whether the node has keys. v0.4.0 sends none.
+	IssuerKeys map[string]bool `json:"issuerKeys,omitempty"`
+	EtcdPort   bool            `json:"etcdPort,omitempty"`
 }
 
 // peerCAFlag is the only key of settings.Values that has a file's digest.
@@ -68,6 +70,10 @@ func (a *account) settings() settings {
 	delete(own.Digest, "authorization-kubeconfig") // each node may have its own credentials and its own kube-apiserver
 	maps.Copy(own.Digest, a.keeper.Digests())
 	maps.Copy(own.Values, a.shared)
+	own.IssuerKeys = make(map[string]bool)
+	for url, err := range a.who.issuers.Health() {
+		own.IssuerKeys[url] = err == nil
+	}
 	own.Time = wallclock.Now()
 	return own
 }

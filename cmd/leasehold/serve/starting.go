@@ -43,6 +43,9 @@ func (d *doorway) open(door http.Handler) { d.door.Store(&door) }
 
 func (d *doorway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if door := d.door.Load(); door != nil {
+		if r.URL.Path == "/readyz" {
+			d.adviseBalancer(w.Header())
+		}
 		(*door).ServeHTTP(w, r)
 		return
 	}

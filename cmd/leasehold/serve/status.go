@@ -53,6 +53,7 @@ func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
 func (a *account) begin(ctx context.Context, node *cluster.Node) (stop func()) {
 	a.node.Store(node)
+	a.who.authenticator.clients.agreement.Store(&a.agreement)
 	stopAgreement := process.Background(ctx, func(ctx context.Context) { a.agreement.run(ctx, node, a.settings) })
 	stopClients := process.Background(ctx, func(ctx context.Context) { a.who.authenticator.clients.run(ctx, node) })
 	return func() {
@@ -99,6 +100,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	if status.PendingKeys, err = a.pending(); err != nil {
 		status.Unusable = append(status.Unusable, admin.UnusableFile{Flag: "config", Reason: err.Error()})
 	}
+	status.IssuerProblems = a.issuerProblems()
 	status.Differences = a.agreement.differences()
 	status.Differs, status.Clocks = a.agreement.found()
 	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took

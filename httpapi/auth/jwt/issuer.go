@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"k8s.io/apiserver/pkg/apis/apiserver"
@@ -21,11 +20,10 @@ type issuer struct {
 	client  *http.Client // for distributed claims; paced apart from remote's, since the issuer may sign those too
 	places  places
 	cancel  context.CancelFunc
-	running sync.WaitGroup         // the goroutines that cancel ends
-	before  atomic.Pointer[issuer] // the previous issuer of the same URL, whose rules are in force until this one has keys; nil after that, or if there was none
+	running sync.WaitGroup // the goroutines that cancel ends
 }
 
-func open(wanted apiserver.JWTAuthenticator, keys *keySet, logger hclog.Logger) (*issuer, error) {
+func open(wanted apiserver.JWTAuthenticator, keys *keySet, cache *keyCache, logger hclog.Logger) (*issuer, error) {
 	transport, err := newTransport(wanted.Issuer.CertificateAuthority)
 	if err != nil {
 		return nil, err
@@ -36,7 +34,7 @@ func open(wanted apiserver.JWTAuthenticator, keys *keySet, logger hclog.Logger) 
 	if keys != nil {
 		options.KeySet = keys
 	} else {
-		one.remote = newRemoteKeys(ctx, wanted.Issuer, newClient(transport), logger)
+		one.remote = newRemoteKeys(ctx, wanted.Issuer, transport, cache, logger)
 		options.KeySet = one.remote
 		options.JWTAuthenticator.Issuer.DiscoveryURL = "" // remote reads it
 	}
@@ -58,28 +56,11 @@ func (one *issuer) health() error {
 	return one.remote.health()
 }
 
-// ready returns the issuer whose rules are in force: the previous one until this one has keys, then this one. It closes the
-// previous one at that moment.
-func (one *issuer) ready() *issuer {
-	before := one.before.Load()
-	if before == nil {
-		return one
-	}
-	if one.health() != nil {
-		return before
-	}
-	if one.before.CompareAndSwap(before, nil) {
-		before.close()
-	}
-	return one
-}
-
 // ask authenticates a token. It waits for the issuer if the token is signed by an unknown key, and for distributed claims.
 func (one *issuer) ask(ctx context.Context, token string) (*authenticator.Response, bool, error) {
-	judge := one.ready()
-	ctx, leave := judge.places.take(context.WithValue(ctx, forToken{}, true))
+	ctx, leave := one.places.take(context.WithValue(ctx, forToken{}, true))
 	defer leave()
-	response, ok, err := judge.tokens.AuthenticateToken(ctx, token)
+	response, ok, err := one.tokens.AuthenticateToken(ctx, token)
 	if err != nil && context.Cause(ctx) == errTooManyClaims {
 		err = errTooManyClaims
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ const (
 // Issuers authenticates users by the tokens of the issuers in a configuration. Close ends the requests for their keys.
 type Issuers struct {
 	issuers []*issuer
+	cache   *keyCache
 	known   *lru.Cache // sha256 of a token to known
 }
 
@@ -37,29 +39,31 @@ type known struct {
 	until time.Time
 }
 
-// New returns the Issuers of a configuration. It takes over the unchanged issuers of before with their keys, and fetches the keys
-// of the others in the background. Until it has them, the tokens of a new issuer are rejected, and those of an issuer whose rules
-// changed are judged by the old rules. Close before once the result is in use.
+// New returns the Issuers of a configuration, whose rules apply at once. It takes over the keys of before, and refreshes all keys in the
+// background. The tokens of a new issuer are rejected until its keys are fetched. Close before once the result is in use.
 func New(c *Config, before *Issuers) (*Issuers, error) {
-	return build(c, before, hclog.NewNullLogger())
+	if before == nil || before.cache == nil {
+		return build(c, nil, newKeyCache(), hclog.NewNullLogger())
+	}
+	return build(c, before, before.cache, hclog.NewNullLogger())
 }
 
-func build(c *Config, before *Issuers, logger hclog.Logger) (*Issuers, error) {
-	s := &Issuers{known: lru.New(knownTokens)}
+func build(c *Config, before *Issuers, cache *keyCache, logger hclog.Logger) (*Issuers, error) {
+	s := &Issuers{cache: cache, known: lru.New(knownTokens)}
 	for _, wanted := range c.JWT {
 		keys := c.keys[wanted.Issuer.URL]
 		if same := before.find(wanted, keys); same != nil {
 			s.issuers = append(s.issuers, same)
 			continue
 		}
-		one, err := open(wanted, keys, logger)
+		one, err := open(wanted, keys, cache, logger)
 		if err != nil {
-			s.closeBut(before)
+			s.Close(before)
 			return nil, fmt.Errorf("issuer %s: %w", wanted.Issuer.URL, err)
 		}
-		one.before.Store(before.lastReady(wanted.Issuer.URL))
 		s.issuers = append(s.issuers, one)
 	}
+	cache.retain(c)
 	return s, nil
 }
 
@@ -76,38 +80,14 @@ func (s *Issuers) find(wanted apiserver.JWTAuthenticator, keys *keySet) *issuer 
 	return nil
 }
 
-// lastReady returns the issuer of a URL whose rules are in force, or nil: the configured one, or its predecessor until the configured one has keys.
-func (s *Issuers) lastReady(url string) *issuer {
-	if s == nil {
-		return nil
-	}
-	for _, one := range s.issuers {
-		if one.config.Issuer.URL == url {
-			return one.ready()
-		}
-	}
-	return nil
-}
-
 // Close ends the issuers that after, which may be nil, did not take over.
 func (s *Issuers) Close(after *Issuers) {
-	if s != nil {
-		s.closeBut(after)
-	}
-}
-
-func (s *Issuers) closeBut(others *Issuers) {
-	kept := make(map[*issuer]bool)
-	if others != nil {
-		for _, one := range others.issuers {
-			kept[one], kept[one.before.Load()] = true, true
-		}
+	if s == nil {
+		return
 	}
 	for _, one := range s.issuers {
-		for _, each := range []*issuer{one, one.before.Load()} {
-			if each != nil && !kept[each] {
-				each.close()
-			}
+		if after == nil || !slices.Contains(after.issuers, one) {
+			one.close()
 		}
 	}
 }
@@ -135,7 +115,7 @@ func (s *Issuers) Authenticate(token string) (*auth.User, error) {
 	return nil, errors.Join(faults...)
 }
 
-// Health returns for each issuer, by its URL, why its keys are not known yet; nil if they are, and the configured rules in force.
+// Health returns for each issuer, by its URL, why its keys are not known yet; nil if they are.
 func (s *Issuers) Health() map[string]error {
 	all := make(map[string]error)
 	for _, one := range s.issuers {
@@ -147,9 +127,12 @@ func (s *Issuers) Health() map[string]error {
 // Holder replaces the issuers while requests use them.
 type Holder struct {
 	Logger hclog.Logger // gets a line when the keys of an issuer cannot be read, and when they can again; may be nil
+	// KeyFile keeps the fetched keys across restarts. It is written once its directory exists, and errors are only logged. Optional.
+	KeyFile string
 
-	mu  sync.Mutex // guards now
-	now *Issuers
+	mu    sync.Mutex // guards what follows
+	now   *Issuers
+	cache *keyCache
 }
 
 // Set puts a configuration in force and returns its Issuers. After an error the old configuration stays in force.
@@ -160,7 +143,13 @@ func (h *Holder) Set(c *Config) (*Issuers, error) {
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
-	next, err := build(c, h.now, logger)
+	if h.cache == nil {
+		h.cache = newKeyCache()
+		if h.KeyFile != "" {
+			h.cache.persist(h.KeyFile, logger)
+		}
+	}
+	next, err := build(c, h.now, h.cache, logger)
 	if err != nil {
 		return nil, err
 	}
@@ -180,10 +169,32 @@ func (h *Holder) Health() map[string]error {
 	return h.now.Health()
 }
 
+// FetchErrors returns, by URL, the error of each issuer whose keys could not be fetched at the last attempt. Earlier keys stay in use.
+func (h *Holder) FetchErrors() map[string]error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.now == nil {
+		return nil
+	}
+	all := make(map[string]error)
+	for _, one := range h.now.issuers {
+		if one.remote == nil {
+			continue
+		}
+		if fault := one.remote.fault.Load(); fault != nil {
+			all[one.config.Issuer.URL] = *fault
+		}
+	}
+	return all
+}
+
 // Close ends the Issuers in force.
 func (h *Holder) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.now.Close(nil)
-	h.now = nil
+	if h.cache != nil {
+		h.cache.stop()
+	}
+	h.now, h.cache = nil, nil
 }

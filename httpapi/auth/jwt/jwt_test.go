@@ -41,6 +41,8 @@ type house struct {
 	shut    atomic.Bool                      // requests for keys fail
 	claims  atomic.Pointer[http.HandlerFunc] // answers below /claims/
 	extra   atomic.Value                     // a further key, as JSON
+
+	cacheControl atomic.Value // of the keys
 }
 
 func openHouse(t *testing.T) *house {
@@ -82,6 +84,9 @@ func newHouse(t *testing.T) *house {
 			return
 		}
 		w.Header().Set("Cache-Control", "public, max-age=604800") // as from Amazon EKS
+		if header, ok := h.cacheControl.Load().(string); ok {
+			w.Header().Set("Cache-Control", header)
+		}
 		told := h.jwks(t)
 		if extra, ok := h.extra.Load().(string); ok {
 			told = bytes.Replace(told, []byte(`"keys":[`), []byte(`"keys":[`+extra+","), 1)
@@ -384,37 +389,6 @@ func TestAnIssuerThatStaysTheSameIsTakenOver(t *testing.T) {
 	user, err := s.Authenticate(sign(t, key, claims(h.URL, nil)))
 	require.NoError(t, err)
 	assert.Equal(t, "oidc:jane", user.Name)
-}
-
-// If the rules change while the issuer is down, its tokens stay valid: the old rules apply until the issuer answers, however often
-// the rules are edited.
-func TestRulesHoldUntilTheIssuerHasAnsweredForNewOnes(t *testing.T) {
-	h := openHouse(t)
-	key := h.newKey(t, "one", jose.ES256)
-	holder := openHolder(t)
-	text := configuration(h.URL, h.authority())
-	named := func(prefix string) string { return strings.Replace(text, `"oidc:"`, `"`+prefix+`"`, 1) }
-	who := func(s *jwt.Issuers) string {
-		// Each token is different, so that none is in the cache of accepted tokens.
-		user, err := s.Authenticate(sign(t, key, claims(h.URL, map[string]any{"jti": rand.Text()})))
-		if err != nil {
-			return err.Error()
-		}
-		return user.Name
-	}
-	s := holder.set(text)
-	require.Eventually(t, func() bool { return who(s) == "oidc:jane" }, patience, 10*time.Millisecond)
-
-	h.down.Store(true)
-	s = holder.set(named("second:"))
-	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(s.Health()[h.URL]), "is down") }, patience, 10*time.Millisecond)
-	assert.Equal(t, "oidc:jane", who(s))
-	s = holder.set(named("third:"))
-	assert.Equal(t, "oidc:jane", who(s))
-
-	h.down.Store(false)
-	require.Eventually(t, func() bool { return who(s) == "third:jane" }, patience, 100*time.Millisecond)
-	assert.NoError(t, s.Health()[h.URL])
 }
 
 func TestAnIssuerMayNotAnswerAtAnyLength(t *testing.T) {

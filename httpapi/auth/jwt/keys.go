@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"gopkg.in/go-jose/go-jose.v2"
 )
@@ -62,6 +63,17 @@ func (p *publishedKeys) usable() *keySet {
 		}
 	}
 	return set
+}
+
+// published is the inverse of usable. The same keys always have the same encoding and order.
+func (s *keySet) published() (p publishedKeys) {
+	for _, key := range s.keys {
+		if data, err := json.Marshal(key); err == nil {
+			p.Keys = append(p.Keys, data)
+		}
+	}
+	slices.SortFunc(p.Keys, func(a, b json.RawMessage) int { return slices.Compare(a, b) })
+	return p
 }
 
 // VerifySignature returns the payload of a token that is signed by one of the keys: by the named one, if the token names one.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -22,44 +23,77 @@ const keyWaiters = 64
 
 var errBusy = errors.New("too many requests are waiting for the keys of the issuer")
 
-// remoteKeys verifies signatures by the keys that an issuer publishes. It fetches them in the background until it has some, and again whenever a
-// token is signed by none of them. It ignores how long the issuer's HTTP headers allow the keys to be cached: go-oidc's own key set obeys them, and
-// rejects tokens by a new key until the old answer expires. The client paces the requests.
+const (
+	// refreshEvery is the interval between refreshes, unless Cache-Control has a max-age. That counts from fetchEvery to maxRefresh: EKS allows a week.
+	refreshEvery = time.Minute
+	maxRefresh   = 5 * time.Minute
+	// retryRefresh is the longest interval after a failure.
+	retryRefresh = 15 * time.Second
+)
+
+// remoteKeys verifies signatures by the keys that an issuer publishes. It starts with the cached keys, refreshes them in the background, and
+// also whenever a token is signed by none of them. After a failure it keeps the keys that it has.
 type remoteKeys struct {
 	issuer    string
-	discovery string // URL of the discovery document
-	client    *http.Client
+	origin    origin
+	cache     *keyCache
+	client    *http.Client    // paced, for the requests that tokens cause
+	scheduled *http.Client    // for run, whose requests must not make a token with a new key wait for its turn
 	lifetime  context.Context // of the issuer; requests for keys end with it, not with the token that caused them
 	logger    hclog.Logger
 
-	known   atomic.Pointer[keySet] // nil until a request for the keys has succeeded
-	fault   atomic.Pointer[error]  // of the last request, nil if that succeeded
-	waiting atomic.Int64
-	flight  singleflight.Group
-	url     string // of the keys; "" until the discovery document was read. Only fetch uses it, inside flight
+	known    atomic.Pointer[keySet] // see keys
+	fault    atomic.Pointer[error]  // of the last request, nil if that succeeded
+	interval atomic.Int64           // nanoseconds between refreshes
+	waiting  atomic.Int64
+	flight   singleflight.Group
+	url      string // of the keys; "" until the discovery document was read. Only fetch uses it, inside flight
 }
 
-func newRemoteKeys(lifetime context.Context, issuer apiserver.Issuer, client *http.Client, logger hclog.Logger) *remoteKeys {
-	r := &remoteKeys{issuer: issuer.URL, discovery: issuer.DiscoveryURL, client: client, lifetime: lifetime, logger: logger.With("issuer", issuer.URL)}
-	if r.discovery == "" {
-		r.discovery = strings.TrimSuffix(issuer.URL, "/") + "/.well-known/openid-configuration"
+func newRemoteKeys(lifetime context.Context, issuer apiserver.Issuer, transport http.RoundTripper, cache *keyCache, logger hclog.Logger) *remoteKeys {
+	r := &remoteKeys{
+		issuer: issuer.URL, origin: originOf(issuer), cache: cache, lifetime: lifetime, logger: logger.With("issuer", issuer.URL),
+		client: newClient(transport), scheduled: &http.Client{Timeout: fetchTimeout, Transport: transport},
 	}
+	r.interval.Store(int64(refreshEvery))
 	return r
 }
 
-// run fetches the keys until there are some.
+// keys returns the last keys, or nil. A slow disk can fill the cache late.
+func (r *remoteKeys) keys() *keySet {
+	if r.known.Load() == nil {
+		r.known.CompareAndSwap(nil, r.cache.get(r.issuer, r.origin))
+	}
+	return r.known.Load()
+}
+
+// run refreshes the keys until the issuer is closed.
 func (r *remoteKeys) run() {
 	for {
-		_ = r.renew(r.lifetime) // health returns the error
-		if r.known.Load() != nil {
-			return
+		err := r.renew(r.lifetime, r.scheduled)
+		pause := time.Duration(r.interval.Load())
+		if r.keys() == nil {
+			pause = fetchEvery
+		} else if err != nil {
+			pause = min(pause, retryRefresh)
 		}
 		select {
 		case <-r.lifetime.Done():
 			return
-		case <-time.After(fetchEvery):
+		case <-time.After(pause):
 		}
 	}
+}
+
+// refreshInterval returns how long to use the keys of a response.
+func refreshInterval(header http.Header) time.Duration {
+	for directive := range strings.SplitSeq(strings.ToLower(strings.Join(header.Values("Cache-Control"), ",")), ",") {
+		age, found := strings.CutPrefix(strings.TrimSpace(directive), "max-age=")
+		if seconds, err := strconv.ParseUint(age, 10, 32); found && err == nil && seconds > 0 {
+			return min(max(time.Duration(seconds)*time.Second, fetchEvery), maxRefresh)
+		}
+	}
+	return refreshEvery
 }
 
 // health returns why there are no keys yet, or nil.
@@ -76,7 +110,7 @@ func (r *remoteKeys) health() error {
 
 // VerifySignature implements oidc.KeySet.
 func (r *remoteKeys) VerifySignature(ctx context.Context, token string) ([]byte, error) {
-	if known := r.known.Load(); known != nil {
+	if known := r.keys(); known != nil {
 		if payload, err := known.VerifySignature(ctx, token); err == nil {
 			return payload, nil
 		}
@@ -85,8 +119,8 @@ func (r *remoteKeys) VerifySignature(ctx context.Context, token string) ([]byte,
 	if r.waiting.Add(1) > keyWaiters {
 		return nil, errBusy
 	}
-	err := r.renew(ctx)
-	known := r.known.Load()
+	err := r.renew(ctx, r.client)
+	known := r.keys()
 	if known == nil {
 		return nil, fmt.Errorf("keys not initialized: %w", err)
 	}
@@ -99,9 +133,9 @@ func (r *remoteKeys) VerifySignature(ctx context.Context, token string) ([]byte,
 }
 
 // renew requests the keys and waits for the answer. Concurrent callers share one request.
-func (r *remoteKeys) renew(ctx context.Context) error {
+func (r *remoteKeys) renew(ctx context.Context, client *http.Client) error {
 	answer := r.flight.DoChan("", func() (any, error) {
-		known, err := r.fetch()
+		known, err := r.fetch(client)
 		before := r.fault.Load()
 		if errors.Is(err, errPaced) && before != nil {
 			return nil, fmt.Errorf("%w; the last request failed: %w", err, *before)
@@ -120,6 +154,7 @@ func (r *remoteKeys) renew(ctx context.Context) error {
 			r.logger.Info("fetched the keys of a JWT issuer after earlier failures")
 		}
 		r.known.Store(known)
+		r.cache.put(r.issuer, cachedKeys{r.origin, known.published()})
 		r.fault.Store(nil)
 		return nil, nil
 	})
@@ -131,26 +166,27 @@ func (r *remoteKeys) renew(ctx context.Context) error {
 	}
 }
 
-func (r *remoteKeys) fetch() (*keySet, error) {
+func (r *remoteKeys) fetch(client *http.Client) (*keySet, error) {
 	if r.url == "" {
 		var document struct {
 			Issuer string `json:"issuer"`
 			Keys   string `json:"jwks_uri"`
 		}
-		if err := r.get(r.discovery, &document); err != nil {
+		if _, err := r.get(client, r.origin.Discovery, &document); err != nil {
 			return nil, err
 		}
 		if document.Issuer != r.issuer {
-			return nil, fmt.Errorf("%s: issuer is %q, expected %q", r.discovery, document.Issuer, r.issuer)
+			return nil, fmt.Errorf("%s: issuer is %q, expected %q", r.origin.Discovery, document.Issuer, r.issuer)
 		}
 		if document.Keys == "" {
-			return nil, fmt.Errorf("%s: jwks_uri is missing", r.discovery)
+			return nil, fmt.Errorf("%s: jwks_uri is missing", r.origin.Discovery)
 		}
 		r.url = document.Keys
 	}
 	url := r.url
 	var published publishedKeys
-	if err := r.get(url, &published); err != nil {
+	header, err := r.get(client, url, &published)
+	if err != nil {
 		if !errors.Is(err, errPaced) {
 			r.url = "" // the keys may have moved
 		}
@@ -160,28 +196,31 @@ func (r *remoteKeys) fetch() (*keySet, error) {
 	if len(known.keys) == 0 {
 		return nil, fmt.Errorf("%s: no usable key", url)
 	}
+	if client == r.scheduled { // the other one replaces Cache-Control
+		r.interval.Store(int64(refreshInterval(header)))
+	}
 	return known, nil
 }
 
-func (r *remoteKeys) get(url string, into any) error {
+func (r *remoteKeys) get(client *http.Client, url string, into any) (http.Header, error) {
 	request, err := http.NewRequestWithContext(r.lifetime, http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	response, err := r.client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxDocument))
 	if err != nil {
-		return fmt.Errorf("%s: %w", url, err)
+		return nil, fmt.Errorf("%s: %w", url, err)
 	}
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s: %.200q", url, response.Status, body)
+		return nil, fmt.Errorf("%s: %s: %.200q", url, response.Status, body)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%s: %w", url, err)
+		return nil, fmt.Errorf("%s: %w", url, err)
 	}
-	return nil
+	return response.Header, nil
 }

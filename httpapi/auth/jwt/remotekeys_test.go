@@ -2,7 +2,6 @@ package jwt_test
 
 import (
 	"bytes"
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strings"
@@ -54,30 +53,29 @@ func TestAnIssuerIsReadyOnceItsKeysAreKnown(t *testing.T) {
 	assert.NoError(t, s.Health()[h.URL])
 }
 
-func TestOldRulesHoldWhileTheURLOfTheKeysIsDown(t *testing.T) {
-	h := openHouse(t)
+func TestChangedRulesApplyWhileTheIssuerIsDown(t *testing.T) {
+	h := openHouseForBubble(t)
 	key := h.newKey(t, "one", jose.ES256)
-	holder := openHolder(t)
-	var log bytes.Buffer
-	holder.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 	text := configuration(h.URL, h.authority())
-	s := holder.set(text)
-	require.Eventually(t, func() bool { return s.Health()[h.URL] == nil }, patience, 10*time.Millisecond)
+	var log bytes.Buffer
+	synctest.Test(t, func(t *testing.T) {
+		holder := openHolder(t)
+		holder.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		require.True(t, h.acceptedBy(t, holder.set(text), key))
+		synctest.Wait()
 
-	h.shut.Store(true)
-	s = holder.set(strings.Replace(text, `"oidc:"`, `"new:"`, 1))
-	name := func() string {
-		user, err := s.Authenticate(sign(t, key, claims(h.URL, map[string]any{"jti": rand.Text()})))
+		h.shut.Store(true)
+		user, err := holder.set(strings.Replace(text, `"oidc:"`, `"new:"`, 1)).Authenticate(sign(t, key, claims(h.URL, nil)))
 		require.NoError(t, err)
-		return user.Name
-	}
-	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(s.Health()[h.URL]), "keys are down") }, patience, 10*time.Millisecond)
-	assert.Equal(t, "oidc:jane", name())
+		assert.Equal(t, "new:jane", user.Name)
+		time.Sleep(20 * time.Second)
+		assert.NoError(t, holder.Health()[h.URL])
+		assert.ErrorContains(t, holder.FetchErrors()[h.URL], "keys are down")
 
-	h.shut.Store(false)
-	require.Eventually(t, func() bool { return s.Health()[h.URL] == nil }, patience, 10*time.Millisecond)
-	assert.Equal(t, "new:jane", name())
-	holder.Close()
+		h.shut.Store(false)
+		time.Sleep(20 * time.Second)
+		assert.Empty(t, holder.FetchErrors())
+	})
 	assert.Equal(t, 1, strings.Count(log.String(), "keys are down"), log.String())
 	assert.Contains(t, log.String(), "after earlier failures")
 }

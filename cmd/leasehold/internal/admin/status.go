@@ -63,6 +63,8 @@ type NodeStatus struct {
 	SilentAPIServers []string `json:"silentAPIServers,omitempty"`
 	// ReplacedFiles were replaced on the host, while the node's container still sees the former ones.
 	ReplacedFiles []string `json:"replacedFiles,omitempty"`
+	// IssuerProblems are the JWT issuers whose keys are missing or could not be refreshed.
+	IssuerProblems []IssuerProblem `json:"issuerProblems,omitempty"`
 	// PendingKeys are the keys of ConfigFile whose values differ from those that the node runs with.
 	PendingKeys []string `json:"pendingKeys,omitempty"`
 	// Differences are the shared settings in which the members differ, as far as they respond to this node.
@@ -72,6 +74,14 @@ type NodeStatus struct {
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
 	// Members whose clock may agree are absent.
 	Clocks map[string]float64 `json:"clocks,omitempty"`
+}
+
+// IssuerProblem is a failure to fetch the keys of a JWT issuer.
+type IssuerProblem struct {
+	URL           string `json:"url"`
+	Reason        string `json:"reason"`
+	NoKeys        bool   `json:"noKeys"`        // the node has no earlier keys, and rejects the issuer's tokens
+	KeysElsewhere bool   `json:"keysElsewhere"` // with NoKeys: another member has keys, or may have
 }
 
 // Difference is a flag that should be the same on all members, and is not.

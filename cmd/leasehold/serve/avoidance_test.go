@@ -1,0 +1,70 @@
+package serve
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/httpapi"
+)
+
+func TestANodeIsAvoidedOnlyIfItMayRejectWhomOthersAccept(t *testing.T) {
+	rbac := func(digest string) settings { return settings{Digest: map[string]string{"rbac-path": digest}} }
+	flag := func(name, value string) settings { return settings{Values: map[string]string{name: value}} }
+	older := settings{Digest: map[string]string{"authentication-config": "a"}}
+	keys := func(has bool) settings {
+		return settings{Digest: older.Digest, Values: map[string]string{peerCAFlag: "a"}, IssuerKeys: map[string]bool{"https://a": has}}
+	}
+	answer := func(s settings) cluster.Answer {
+		body, err := json.Marshal(s)
+		require.NoError(t, err)
+		return cluster.Answer{Body: body}
+	}
+	silence := map[string]cluster.Answer{"n2": {Err: os.ErrDeadlineExceeded}, "n3": {Err: os.ErrDeadlineExceeded}}
+	for name, c := range map[string]struct {
+		own, n2, n3 settings
+		want        string
+	}{
+		"in the minority":      {rbac("a"), rbac("b"), rbac("b"), avoidSettings},
+		"in the majority":      {rbac("a"), rbac("a"), rbac("b"), ""},
+		"no majority":          {rbac("a"), rbac("b"), rbac("c"), ""},
+		"an access flag":       {flag("shared-ca", "a"), flag("shared-ca", "b"), flag("shared-ca", "b"), avoidSettings},
+		"another flag":         {flag("backup-dir", "a"), flag("backup-dir", "b"), flag("backup-dir", "b"), ""},
+		"another has keys":     {keys(false), keys(false), keys(true), avoidKeys},
+		"v0.4.0 may have keys": {keys(false), older, older, avoidKeys},
+		"nobody has keys":      {keys(false), keys(false), keys(false), ""},
+	} {
+		a := agreement{id: "n4"}
+		a.compare(c.own, silence)
+		a.settle()
+		assert.Equal(t, avoidStarting, a.avoid(), name)
+		a.compare(c.own, map[string]cluster.Answer{"n2": answer(c.n2), "n3": answer(c.n3)})
+		a.settle()
+		assert.Equal(t, c.want, a.avoid(), name)
+		a.compare(c.own, silence)
+		assert.Equal(t, c.want, a.avoid(), name)
+		assert.Equal(t, c.want == avoidKeys, a.keysElsewhere("https://a"), name)
+	}
+}
+
+func TestANodeWithSavedKeysBootstrapsAndIsAvoidedOnlyWhileStarting(t *testing.T) {
+	j := newJoined(t)
+	require.NoError(t, os.Mkdir(j.DataDir, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(j.DataDir, issuerKeysFile), []byte("{}"), 0o600))
+	j.start()
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: j.client("", ""), DisableKeepAlives: true}}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		response, err := client.Get("https://" + j.address("listen") + "/readyz")
+		require.NoError(c, err)
+		defer response.Body.Close()
+		assert.Equal(c, http.StatusOK, response.StatusCode)
+		assert.Empty(c, response.Header.Get(httpapi.AvoidHeader))
+	}, time.Minute, 20*time.Millisecond)
+}
