@@ -110,6 +110,8 @@ func TestEachRequestLeavesAnEvent(t *testing.T) {
 	assert.Equal(t, []string{"192.0.2.7", "127.0.0.1"}, create.SourceIPs)
 	assert.EqualValues(t, "my-own/1", create.AuditID)
 	assert.EqualValues(t, http.StatusCreated, create.ResponseStatus.Code)
+	assert.Regexp(t, `:\d+$`, create.Annotations[audit.RemoteAddress])
+	delete(create.Annotations, audit.RemoteAddress)
 	assert.Equal(t, map[string]string{audit.Decision: "allow", audit.Reason: ""}, create.Annotations)
 
 	assert.EqualValues(t, listed.Header.Get("Audit-Id"), list.AuditID)
@@ -127,7 +129,7 @@ func TestEachRequestLeavesAnEvent(t *testing.T) {
 
 	assert.Empty(t, unknown.User.Username)
 	assert.EqualValues(t, http.StatusUnauthorized, unknown.ResponseStatus.Code)
-	assert.Empty(t, unknown.Annotations)
+	assert.NotContains(t, unknown.Annotations, audit.Decision)
 
 	assert.Equal(t, []string{audit.ResponseStarted, audit.ResponseComplete}, []string{started.Stage, complete.Stage})
 	assert.Equal(t, started.AuditID, complete.AuditID)

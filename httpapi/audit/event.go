@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -29,6 +31,9 @@ const (
 	Latency        = "apiserver.latency.k8s.io/total" // of a request that took longer than SlowAfter, as Go writes durations
 )
 
+// RemoteAddress is the annotation with the IP address and port from which a request's connection came. leasehold proxy logs it too.
+const RemoteAddress = "leasehold/remote-address"
+
 // SlowAfter is the latency above which an event contains it.
 const SlowAfter = 500 * time.Millisecond
 
@@ -50,6 +55,19 @@ type Event struct {
 	RequestReceivedTimestamp metav1.MicroTime           `json:"requestReceivedTimestamp"`
 	StageTimestamp           metav1.MicroTime           `json:"stageTimestamp"`
 	Annotations              map[string]string          `json:"annotations,omitempty"`
+
+	remote string
+}
+
+// MarshalJSON adds the annotation RemoteAddress to an event from New.
+func (e *Event) MarshalJSON() ([]byte, error) {
+	type plain Event
+	whole := plain(*e)
+	if e.remote != "" {
+		whole.Annotations = map[string]string{RemoteAddress: e.remote}
+		maps.Copy(whole.Annotations, e.Annotations)
+	}
+	return json.Marshal(&whole)
 }
 
 // AuthenticationMetadata has the verb of KEP-5284 that gave the right to impersonate.
@@ -116,6 +134,7 @@ func New(r *http.Request, stage string, arrived, now time.Time) *Event {
 		UserAgent:                shorten(r.UserAgent(), maxAgent),
 		RequestReceivedTimestamp: metav1.NewMicroTime(arrived),
 		StageTimestamp:           metav1.NewMicroTime(now),
+		remote:                   r.RemoteAddr,
 	}
 	for _, ip := range utilnet.SourceIPs(r) {
 		if len(e.SourceIPs) == maxSources {

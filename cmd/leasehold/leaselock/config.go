@@ -25,7 +25,7 @@ const (
 	reloadPeriod = 2 * time.Second
 	// searchPause follows a search that found no ready server, to limit TLS handshakes during an outage.
 	searchPause = time.Second
-	// overloadPatience is the least age of a connection that is left after a 429, for the same reason.
+	// overloadPatience is the least age of a connection that is left after a 403 or 429, for the same reason.
 	overloadPatience = 3 * time.Second
 )
 
@@ -141,8 +141,10 @@ func send(c *connection, original *http.Request, body []byte) (response *http.Re
 		if !read {
 			response.Header.Del("Retry-After") // client-go resends after any 5xx that has it
 		}
-	case response.StatusCode == http.StatusTooManyRequests && time.Since(c.opened) > overloadPatience:
-		c.retire()
+	case response.StatusCode == http.StatusTooManyRequests, response.StatusCode == http.StatusForbidden: // each node has its own RBAC files
+		if time.Since(c.opened) > overloadPatience {
+			c.retire()
+		}
 	}
 	return response, false, nil
 }

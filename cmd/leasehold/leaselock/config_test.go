@@ -198,3 +198,12 @@ func TestDialerFollowsAPod(t *testing.T) {
 	assert.NoError(t, dial(true), "the remembered address")
 	assert.ErrorContains(t, dial(false), "no such host", "without TLS, it may be another cluster's")
 }
+
+func TestAClientLeavesANodeThatForbidsItsRequests(t *testing.T) {
+	s := newScene(t).connect()
+	s.a.serve(status(http.StatusForbidden, ""))
+	require.Eventually(t, func() bool {
+		body, _ := s.do("PUT")
+		return body == "alice@b"
+	}, patience, stagger)
+}

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"context"
-	"math"
 	"net"
 	"net/http"
 	"slices"
@@ -39,20 +38,23 @@ type backend struct {
 	dialer  *dial.Dialer
 	asked   atomic.Pointer[time.Time] // when watch began the last health check
 
-	mu        sync.Mutex       // guards what follows
-	condition condition        // written under backends.mu too, so that either lock allows reading
-	why       string           // why the node is not ready
-	news      news             // what was logged of the condition
-	success   time.Time        // when it last reported that it is ready
-	taken     int              // connections to it so far
-	open      map[*client]bool // connected to the node; true if the node has closed its side, and the client does not know yet
+	mu         sync.Mutex       // guards what follows
+	condition  condition        // written under backends.mu too, so that either lock allows reading
+	why        string           // why the node is not ready
+	news       news             // what was logged of the condition
+	success    time.Time        // when it last reported that it is ready
+	readySince time.Time        // when it last became ready
+	taken      int              // connections to it so far
+	open       map[*client]bool // connected to the node; true if the node has closed its side, and the client does not know yet
 	evacuation
 	handshakes
+	reputation
 }
 
 // backends is the set of nodes and the choice among them.
 type backends struct {
 	config Config
+	log    *connectionLog
 	list   atomic.Pointer[[]*backend] // written by set
 	idle   atomic.Bool                // health checks are stopped for lack of clients; written by checker
 
@@ -62,7 +64,7 @@ type backends struct {
 }
 
 func newBackends(config Config) *backends {
-	s := &backends{config: config, changed: make(chan struct{})}
+	s := &backends{config: config, log: newConnectionLog(config.Logger), changed: make(chan struct{})}
 	s.list.Store(new([]*backend))
 	s.set(config.Backends)
 	return s
@@ -108,37 +110,6 @@ func (s *backends) forget(b *backend) {
 	s.planCuts(b)
 }
 
-// pick returns the ready node with the fewest connections, in turn among equals; or nil and a channel that is closed
-// when one becomes ready. A node comes last if its check is overdue, or its handshakes queue or fail: that may be why it has few
-// connections.
-func (s *backends) pick() (*backend, <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var best *backend
-	least := 0
-	all := s.all()
-	for i := range all {
-		b := all[(s.next+i)%len(all)]
-		b.mu.Lock()
-		load := len(b.open)
-		if time.Since(b.success) > s.config.Interval+s.config.Timeout/4 {
-			load += s.config.MaxConnections
-		}
-		if queued := int(b.inProgress.Load()); queued > usualHandshakes {
-			load += s.config.MaxConnections * queued / usualHandshakes
-		}
-		if b.failing() && s.next%trialEvery != 0 {
-			load = math.MaxInt
-		}
-		if b.condition == ready && (best == nil || load < least) {
-			best, least = b, load
-		}
-		b.mu.Unlock()
-	}
-	s.next++
-	return best, s.changed
-}
-
 // report records the condition of a node and acts on a change.
 func (s *backends) report(b *backend, found condition, why string) {
 	s.mu.Lock()
@@ -147,6 +118,9 @@ func (s *backends) report(b *backend, found condition, why string) {
 	b.condition, b.why = found, why
 	if found == ready {
 		b.success = time.Now()
+		if was != ready {
+			b.readySince, b.endedEarly = b.success, 0
+		}
 	}
 	tell := b.news.due(found, time.Now())
 	b.mu.Unlock()

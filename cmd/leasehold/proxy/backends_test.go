@@ -68,7 +68,7 @@ func TestANodeWhoseHandshakesQueueComesLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, a, b, _ := twoBackends(t, 0)
 		b.inProgress.Store(usualHandshakes + 1)
-		picked, _ := s.pick()
+		picked, _ := s.pick("")
 		assert.Same(t, a, picked)
 	})
 }
@@ -99,14 +99,14 @@ func TestTheDrainGrowsWithTheElectionTimeout(t *testing.T) {
 func TestANodeWhoseCheckIsOverdueComesLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, a, b, _ := twoBackends(t, 0)
-		picked, _ := s.pick()
+		picked, _ := s.pick("")
 		assert.Same(t, b, picked, "it has fewer connections")
 		time.Sleep(time.Second)
 		s.report(a, ready, "")
-		picked, _ = s.pick()
+		picked, _ = s.pick("")
 		assert.Same(t, a, picked)
 		s.report(a, unready, "")
-		picked, _ = s.pick()
+		picked, _ = s.pick("")
 		assert.Same(t, b, picked)
 	})
 }

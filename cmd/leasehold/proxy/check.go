@@ -25,11 +25,11 @@ func (s *backends) watch(ctx context.Context, b *backend) {
 	b.dialer.Renew(ctx, host, s.config.Timeout/2) // the node may have moved while the proxy was idle
 	b.dialer.Resolve(ctx, host)
 	for ctx.Err() == nil {
-		found, why := b.ask(ctx, s.config.Timeout)
+		found, why := s.ask(ctx, b, s.config.Timeout)
 		// A single timeout may be the fault of one connection, or of a busy machine. The second try is shorter: a client of HTTP/2 stays
 		// until it is cut, and client-go then waits 1 s before it repeats a read.
 		if why == silence && !silent {
-			found, why = b.ask(ctx, s.config.Timeout/2)
+			found, why = s.ask(ctx, b, s.config.Timeout/2)
 		}
 		silent = why == silence
 		if found == ready && b.forward != b.address && !b.is(ready) {
@@ -43,7 +43,7 @@ func (s *backends) watch(ctx context.Context, b *backend) {
 }
 
 // ask requests /readyz once.
-func (b *backend) ask(ctx context.Context, timeout time.Duration) (condition, string) {
+func (s *backends) ask(ctx context.Context, b *backend, timeout time.Duration) (condition, string) {
 	now := time.Now()
 	b.asked.Store(&now)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -59,6 +59,7 @@ func (b *backend) ask(ctx context.Context, timeout time.Duration) (condition, st
 	defer response.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 512)) // the status decides
 	if response.StatusCode == http.StatusOK {
+		s.advise(b, response.Header.Get(httpapi.AvoidHeader))
 		return ready, ""
 	}
 	why := fmt.Sprintf("%s: %s", response.Status, bytes.TrimSpace(body))

@@ -4,5 +4,5 @@
 // connection stays with a node that is not ready while another one is. It does not terminate TLS: clients see the node's
 // certificate, and client certificates pass through.
 //
-// Run owns the balancer's goroutines: one that accepts, one for each backend's health, two for each connection.
+// Run owns the balancer's goroutines: one that accepts, one that logs connections, one for each backend's health, two for each connection.
 package proxy

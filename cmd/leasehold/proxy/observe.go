@@ -92,7 +92,7 @@ func (p *Proxy) Handler(registry *prometheus.Registry) (http.Handler, error) {
 
 // awaitReady gives health checks that may have just resumed the time to find a ready node.
 func (s *backends) awaitReady(ctx context.Context) {
-	if b, changed := s.pick(); b == nil {
+	if b, changed := s.pick(""); b == nil {
 		select {
 		case <-changed:
 		case <-ctx.Done():

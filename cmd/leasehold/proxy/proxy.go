@@ -47,6 +47,7 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer stop()
+	tasks.Go(func() { p.backends.log.run(ctx) })
 	tasks.Go(func() { p.checker.run(ctx) })
 	tasks.Go(func() {
 		<-ctx.Done()
@@ -111,17 +112,24 @@ func (s *backends) relay(ctx context.Context, b *backend, c *client, node net.Co
 	context.AfterFunc(ctx, func() { node.Close() })
 	h := &handshake{backends: s, backend: b, client: c}
 	defer h.end()
+	ended := b.timeLife(c)
+	defer ended()
 	var clientErr error
 	fromClient := observed{c, func(size int, err error) {
-		clientErr = err
+		if clientErr = err; err != nil {
+			ended()
+		}
 		h.fromClient(size)
 	}}
 	fromNode := observed{node, func(size int, err error) {
 		if size > 0 {
-			c.answered.Store(int64(time.Since(c.accepted)))
+			if c.answered.Swap(int64(time.Since(c.accepted))) == 0 { // so a TCP health check is not logged
+				s.log.add(forwarded{c.source, b.forward, c.RemoteAddr(), node.LocalAddr()})
+			}
 			h.fromNode(size)
 		}
 		if err != nil && ctx.Err() == nil {
+			ended() // before the client can retry
 			s.awaitTurn(ctx, b, c)
 		}
 	}}
@@ -170,9 +178,15 @@ func (p *Proxy) tryBackends(ctx context.Context, c *client) (*backend, net.Conn)
 	ctx, cancel := context.WithTimeout(ctx, p.config.Patience)
 	defer cancel()
 	for {
-		b, changed := p.backends.pick()
+		b, changed := p.backends.pick(c.source)
 		if b == nil {
-			if !p.await(ctx, changed) {
+			if !p.await(ctx, changed, nil) {
+				return nil, nil
+			}
+			continue
+		}
+		if wait := p.backends.waitForBetter(ctx, b); wait > 0 {
+			if !p.await(ctx, changed, time.After(wait)) {
 				return nil, nil
 			}
 			continue
@@ -192,13 +206,14 @@ func (p *Proxy) tryBackends(ctx context.Context, c *client) (*backend, net.Conn)
 	}
 }
 
-// await waits until a node has become ready, and returns false if ctx ends first. A crowd then continues gradually: thousands of dials at
+// await waits until a node has become ready or limit fires, and returns false if ctx ends first. A crowd then continues gradually: thousands of dials at
 // once would time out, and would all go to the first node.
-func (p *Proxy) await(ctx context.Context, changed <-chan struct{}) bool {
+func (p *Proxy) await(ctx context.Context, changed <-chan struct{}, limit <-chan time.Time) bool {
 	p.unserved.Add(1)
 	defer p.unserved.Add(-1)
 	select {
 	case <-changed:
+	case <-limit:
 	case <-ctx.Done():
 	}
 	if crowd := p.unserved.Load(); crowd > reconnect.AtOnce {

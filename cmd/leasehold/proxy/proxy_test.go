@@ -29,6 +29,8 @@ type node struct {
 	*httptest.Server
 	ready atomic.Bool
 	open  atomic.Int32 // connections
+
+	avoided, rejects atomic.Bool
 }
 
 func startNode(t *testing.T, name string) *node {
@@ -37,10 +39,17 @@ func startNode(t *testing.T, name string) *node {
 	n.ready.Store(true)
 	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" {
+			if n.avoided.Load() {
+				w.Header().Set(httpapi.AvoidHeader, "why")
+			}
 			if !n.ready.Load() {
 				http.Error(w, "no quorum", http.StatusServiceUnavailable)
 			}
 			return
+		}
+		if n.rejects.Load() {
+			w.Header().Set("Connection", "close")
+			w.WriteHeader(http.StatusUnauthorized)
 		}
 		_, _ = io.WriteString(w, name)
 	}))
@@ -277,7 +286,7 @@ func TestTheElectionHeaderIsRecognized(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 	}))
 	defer server.Close()
-	found, _ := (&backend{address: server.Listener.Addr().String(), client: server.Client()}).ask(t.Context(), patience)
+	found, _ := new(backends).ask(t.Context(), &backend{address: server.Listener.Addr().String(), client: server.Client()}, patience)
 	assert.Equal(t, electing, found)
 }
 
