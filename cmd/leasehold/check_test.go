@@ -267,6 +267,10 @@ func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
 func TestACheckWarnsOfWhatAStartTakes(t *testing.T) {
 	s := newStartable(t)
 	s.run("pki", "node", "--dir", s.path("pki"), "--id", "n1", "--name", "127.0.0.1", "--days", "5", "--force")
+	s.settle()
+	fresh, _ := s.check()
+	assert.NotContains(t, fresh, "expires soon")
+	devtest.AgeCertificate(t, s.path("pki/n1/server"), s.path("pki/ca"), 5)
 	s.lines["advertise-url"] = "https://example.org:7443"
 	s.lines["backup-dir"] = s.path("tokens.csv")
 	s.settle()

@@ -32,7 +32,7 @@ The exit status is 0 if the cluster is serving clients, even with warnings or a 
 nodes belong to different clusters, or their logs or data conflict. Without a quorum, the output names the node to recover from.
 
 With --wait, nothing is printed until all nodes are ready. If the time runs out first, the last result is printed and the
-exit status is 1.`,
+exit status is 1. A node that lacks the keys of an OIDC issuer does not count as ready if another node has them.`,
 		Example: `  # Check the cluster
   leasehold status --kubeconfig admin.kubeconfig
 

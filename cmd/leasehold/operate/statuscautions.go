@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
@@ -19,10 +20,7 @@ type caution struct {
 	detail string // the cause and the remedy
 }
 
-const (
-	expiresSoon    = 30 * 24 * time.Hour
-	clockMayDiffer = 1.0 // seconds
-)
+const clockMayDiffer = 1.0 // seconds
 
 // cautions returns the problems that the nodes report, and the expiry of the user's own certificate. Nodes of older versions report
 // none.
@@ -53,7 +51,7 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 	all = slices.Concat(all, restartCautions(nodes), settingCautions(nodes), clockCautions(nodes))
 	for _, n := range nodes {
 		for _, c := range n.Certificates {
-			if c.Expires.Sub(now) < expiresSoon {
+			if c.Expires.Sub(now) < expiry.Notice(c.NotBefore, c.Expires) {
 				all = append(all, caution{fmt.Sprintf("the %s certificate of %s %s", c.Name, n.ID, ends(c.Expires, now)),
 					fmt.Sprintf("%s: %s %s: replace it with a renewed certificate; no restart is needed", n.ID, c.File, endsAt(c.Expires, now))})
 			}

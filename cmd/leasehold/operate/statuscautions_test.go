@@ -66,7 +66,7 @@ func TestAnUncertainCertificateProblemCountsOnlyIfAnotherNodeLacksIt(t *testing.
 	now := time.Now()
 	node := func(id string, problems ...admin.CertificateProblem) (n admin.Node) {
 		n.ID, n.CertificateProblems = id, problems
-		n.Certificates = []admin.Certificate{{Name: "etcd", Expires: now.Add(2 * expiresSoon)}}
+		n.Certificates = []admin.Certificate{{Name: "etcd", Expires: now.AddDate(1, 0, 0)}}
 		return n
 	}
 	uncertain, likely := admin.CertificateProblem{Name: "etcd", Reason: "why"}, admin.CertificateProblem{Name: "etcd", Reason: "why", Likely: true}
@@ -78,4 +78,12 @@ func TestAnUncertainCertificateProblemCountsOnlyIfAnotherNodeLacksIt(t *testing.
 	older := node("n2")
 	older.Version = "v0.3.1"
 	assert.Empty(t, cautions([]admin.Node{node("n1", uncertain), older, {Error: "no response"}}, now))
+}
+
+func TestShortLivedCertificatesAreReportedInTheirLastQuarter(t *testing.T) {
+	issued, nodes := time.Now(), readyNodes("n1")
+	nodes[0].ClientNotBefore, nodes[0].ClientCertificateExpires = issued, issued.Add(72*time.Hour)
+	nodes[0].Certificates = []admin.Certificate{{NotBefore: issued, Expires: issued.Add(72 * time.Hour)}}
+	assert.Empty(t, cautions(nodes, issued.Add(53*time.Hour)))
+	assert.Len(t, cautions(nodes, issued.Add(55*time.Hour)), 2)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
 )
 
 // clientCautions returns the expiry of the kubeconfig's own certificate, and one caution for the certificates of all other users.
@@ -22,7 +23,7 @@ func clientCautions(nodes []admin.Node, now time.Time) (all []caution) {
 		}
 	}
 	for _, n := range nodes {
-		if at := n.ClientCertificateExpires; !at.IsZero() && at.Sub(now) < expiresSoon {
+		if at := n.ClientCertificateExpires; !at.IsZero() && at.Sub(now) < expiry.ClientNotice(n.ClientNotBefore, at) {
 			all = append(all, caution{"the client certificate of this kubeconfig " + ends(at, now),
 				fmt.Sprintf("the client certificate of this kubeconfig %s: renew it with `leasehold kubeconfig --user %s --force`",
 					endsAt(at, now), cmp.Or(n.ClientUser, "NAME"))})

@@ -35,13 +35,13 @@ func loggedClients() (*clientCertificates, *strings.Builder) {
 	return &clientCertificates{logger: hclog.New(&hclog.LoggerOptions{Output: log, JSONFormat: true})}, log
 }
 
-func TestClientCertificateExpiresSoonInItsLastThirtyDays(t *testing.T) {
+func TestClientCertificateExpiresSoonInItsLastThirtyDaysOrQuarter(t *testing.T) {
 	for _, c := range []struct {
 		lifetime, left time.Duration
 		warns          bool
 	}{
 		{365 * oneDay, 31 * oneDay, false}, {365 * oneDay, 29 * oneDay, true}, {365 * oneDay, -oneDay, true},
-		{20 * oneDay, 20 * oneDay, true}, {oneDay, time.Hour, false}, {oneDay, -time.Hour, true},
+		{20 * oneDay, 6 * oneDay, false}, {20 * oneDay, 4 * oneDay, true}, {oneDay, time.Hour, false}, {oneDay, -time.Hour, true},
 	} {
 		clients, log := loggedClients()
 		clients.use(clientLeaf("job\u009b", c.lifetime, c.left), "", time.Now())

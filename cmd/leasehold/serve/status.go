@@ -82,7 +82,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 		status.Unusable = append(status.Unusable, admin.UnusableFile{Flag: certificateFlags[files.Certificate], Reason: files.Reason})
 	}
 	for _, e := range a.keeper.Expiries() {
-		status.Certificates = append(status.Certificates, admin.Certificate{Name: e.Certificate, File: e.File, Expires: e.At})
+		status.Certificates = append(status.Certificates, admin.Certificate{Name: e.Certificate, File: e.File, Expires: e.At, NotBefore: e.NotBefore})
 	}
 	for _, o := range a.keeper.Overlaps() {
 		status.Overlaps = append(status.Overlaps, admin.Overlap(o))

@@ -1,39 +1,49 @@
 package trust
 
 import (
+	"crypto/x509"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
 )
 
-// From warnAhead before a certificate expires, a warning is logged every warnEvery.
-const (
-	warnAhead = 30 * 24 * time.Hour
-	warnEvery = 24 * time.Hour
-)
+// warnEvery is the time between two warnings about a certificate that expires soon.
+const warnEvery = 24 * time.Hour
 
-// expiry is when the first certificate of a file expires.
-type expiry struct {
+// validity describes the certificate of a file that expires first.
+type validity struct {
 	certificate string
 	file        File
-	at          time.Time
+	from, at    time.Time
 }
 
-func (k *Keeper) expiries() []expiry {
+func validityOf(name string, file File, all []*x509.Certificate) validity {
+	v := validity{certificate: name, file: file, at: soonest(all)}
+	for _, c := range all {
+		if c.NotAfter.Equal(v.at) { // the last one counts: a leaf may have been shortened to end with its CA
+			v.from = c.NotBefore
+		}
+	}
+	return v
+}
+
+func (k *Keeper) expiries() []validity {
 	peer := k.peer.current.Load()
-	all := []expiry{
-		{"server", k.config.Cert, soonest(certificates(k.server.current.Load()))},
-		{"peer", k.config.PeerCert, soonest(certificates(peer.pair))},
-		{"peer-ca", k.config.PeerCA, soonest(peer.authorities.certificates)},
+	all := []validity{
+		validityOf("server", k.config.Cert, certificates(k.server.current.Load())),
+		validityOf("peer", k.config.PeerCert, certificates(peer.pair)),
+		validityOf("peer-ca", k.config.PeerCA, peer.authorities.certificates),
 	}
 	if k.etcd != nil {
-		all = append(all, expiry{k.etcd.name, k.config.EtcdCert, soonest(certificates(k.etcd.value()))})
+		all = append(all, validityOf(k.etcd.name, k.config.EtcdCert, certificates(k.etcd.value())))
 	}
 	if k.mainClient != nil {
-		all = append(all, expiry{k.mainClient.name, k.config.MainEtcdCert, soonest(certificates(k.mainClient.value()))})
+		all = append(all, validityOf(k.mainClient.name, k.config.MainEtcdCert, certificates(k.mainClient.value())))
 	}
 	for _, s := range k.clientSources() {
-		all = append(all, expiry{s.name, s.files[0], soonest(s.value().certificates)})
+		all = append(all, validityOf(s.name, s.files[0], s.value().certificates))
 	}
 	return all
 }
@@ -41,15 +51,15 @@ func (k *Keeper) expiries() []expiry {
 // TellExpiry logs each certificate that has expired or ends soon. Run does so too, once a day.
 func (k *Keeper) TellExpiry() { k.warn(k.now()) }
 
-// warn logs each certificate that has expired or expires soon, once per warnEvery.
+// warn logs each certificate that has expired or expires soon, once per warnEvery, and when it expires.
 func (k *Keeper) warn(now time.Time) {
 	for _, e := range k.expiries() {
 		left := e.at.Sub(now)
-		if left >= warnAhead {
+		if left >= expiry.Notice(e.from, e.at) {
 			delete(k.warned, e.certificate)
 			continue
 		}
-		if last, told := k.warned[e.certificate]; told && now.Sub(last) < warnEvery && !now.Before(last) {
+		if last, told := k.warned[e.certificate]; told && now.Sub(last) < warnEvery && !now.Before(last) && last.Before(e.at) == (left > 0) {
 			continue
 		}
 		k.warned[e.certificate] = now
@@ -64,6 +74,8 @@ func (k *Keeper) warn(now time.Time) {
 var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
 		"Days until the first certificate in a file that is in use expires; negative after that.", []string{"certificate"}, nil)
+	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
+		"Days left at which warnings about the first certificate in a file begin: 30, or a quarter of its lifetime if that is less.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",
@@ -73,6 +85,7 @@ var (
 // Describe implements prometheus.Collector.
 func (k *Keeper) Describe(descs chan<- *prometheus.Desc) {
 	descs <- daysLeft
+	descs <- warningDays
 	descs <- reloadFailures
 	descs <- stale
 }
@@ -82,6 +95,7 @@ func (k *Keeper) Collect(metrics chan<- prometheus.Metric) {
 	now := k.now()
 	for _, e := range k.expiries() {
 		metrics <- prometheus.MustNewConstMetric(daysLeft, prometheus.GaugeValue, e.at.Sub(now).Hours()/24, e.certificate)
+		metrics <- prometheus.MustNewConstMetric(warningDays, prometheus.GaugeValue, expiry.Notice(e.from, e.at).Hours()/24, e.certificate)
 	}
 	for _, s := range k.files.Statuses() {
 		isStale := 0.0

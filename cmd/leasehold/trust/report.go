@@ -29,13 +29,14 @@ type Expiry struct {
 	Certificate string // as in Unusable, or peer-ca
 	File        string
 	At          time.Time
+	NotBefore   time.Time // of the same certificate
 }
 
 // Expiries returns the Expiry of each file.
 func (k *Keeper) Expiries() []Expiry {
 	var all []Expiry
 	for _, e := range k.expiries() {
-		all = append(all, Expiry{e.certificate, e.file.Path, e.at})
+		all = append(all, Expiry{e.certificate, e.file.Path, e.at, e.from})
 	}
 	return all
 }

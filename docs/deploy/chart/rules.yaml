@@ -306,32 +306,36 @@ groups:
 
   - name: leasehold-configuration
     rules:
-      # An hour leaves time for a tool that renews certificates 30 days before they expire.
+      # An hour leaves time for a tool that renews certificates at the threshold. Nodes of v0.4.0 do not report one.
       - alert: LeaseholdCertificateExpiring
-        expr: leasehold_certificate_days_left{job="leasehold"} < 30
+        expr: |
+          leasehold_certificate_days_left{job="leasehold"}
+            < (leasehold_certificate_warning_days{job="leasehold"} or leasehold_certificate_days_left{job="leasehold"} * 0 + 30)
         for: 60m
         labels: {severity: warning}
         annotations:
-          summary: A certificate expires within 30 days.
+          summary: A certificate expires soon.
           description: 'The {{ $labels.certificate }} certificate of {{ $labels.instance }} of cluster {{ $labels.cluster }} has {{ $value | printf "%.1f" }} days left.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdcertificateexpiring
 
       - alert: LeaseholdCertificateAboutToExpire
-        expr: leasehold_certificate_days_left{job="leasehold"} < 7
+        expr: |
+          leasehold_certificate_days_left{job="leasehold"}
+            < (leasehold_certificate_warning_days{job="leasehold"} * 7 / 30 or leasehold_certificate_days_left{job="leasehold"} * 0 + 7)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A certificate expires within 7 days, or has expired.
+          summary: A certificate is about to expire, or has expired.
           description: 'The {{ $labels.certificate }} certificate of {{ $labels.instance }} of cluster {{ $labels.cluster }} has {{ $value | printf "%.1f" }} days left.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdcertificateabouttoexpire
 
-      # A node reports a user only in the certificate's last 30 days. An hour leaves time for an automatic renewal.
+      # A node reports a user only if the certificate expires soon. An hour leaves time for an automatic renewal.
       - alert: LeaseholdClientCertificateExpiring
         expr: min by (cluster, namespace, user) (leasehold_client_certificate_days_left{job="leasehold"}) < 30
         for: 60m
         labels: {severity: warning}
         annotations:
-          summary: A client certificate expires within 30 days, or has expired.
+          summary: A client certificate expires soon, or has expired.
           description: 'The certificate of user {{ $labels.user | printf "%q" }} of cluster {{ $labels.cluster }} has {{ $value | printf "%.1f" }} days left.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdclientcertificateexpiring
 

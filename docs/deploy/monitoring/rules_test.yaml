@@ -602,6 +602,25 @@ tests:
         eval_time: 14m
         exp_samples: []
 
+  - name: The thresholds follow the lifetime of a three-day certificate
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_certificate_days_left{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '0.8x69 0.2x69 0.17x9'}
+      - {series: 'leasehold_certificate_warning_days{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '0.75x149'}
+    promql_expr_test:
+      - expr: *CertificateExpiring
+        eval_time: 69m
+        exp_samples: []
+      - expr: *CertificateExpiring
+        eval_time: 139m
+        exp_samples: [{labels: '{cluster="a", instance="a1", certificate="peer"}', value: 1}]
+      - expr: *CertificateAboutToExpire
+        eval_time: 139m
+        exp_samples: []
+      - expr: *CertificateAboutToExpire
+        eval_time: 149m
+        exp_samples: [{labels: '{cluster="a", instance="a1", certificate="peer"}', value: 1}]
+
   - name: LeaseholdClientCertificateExpiring fires once for a user until the renewal, and ignores an automatic renewal
     interval: 1m
     input_series:

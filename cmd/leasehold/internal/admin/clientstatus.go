@@ -55,6 +55,7 @@ func askAll(ctx context.Context, contexts []kubeconfig.Context, nodes []Node) {
 			nodes[i].NodeStatus = status
 			if certificate := at.Certificate(); certificate != nil {
 				nodes[i].ClientCertificateExpires, nodes[i].ClientUser = certificate.NotAfter, certificate.Subject.CommonName
+				nodes[i].ClientNotBefore = certificate.NotBefore
 			}
 		})
 	}

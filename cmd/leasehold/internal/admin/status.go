@@ -22,7 +22,8 @@ type Node struct {
 	// RecoverFrom marks the node with the newest log if too few voters respond for a quorum. The command status sets it.
 	RecoverFrom bool `json:"recoverFrom,omitempty"`
 
-	ClientUser string `json:"-"` // the common name of that certificate
+	ClientUser      string    `json:"-"` // the common name of that certificate
+	ClientNotBefore time.Time `json:"-"` // the start of its validity
 
 	Waits  bool  `json:"-"` // it answered 503: Error says what it waits for
 	Barred error `json:"-"` // set if something answers, but not with a status: ErrRefused, ErrUntrusted, ErrForeign or cluster.ErrNotTold
@@ -107,9 +108,10 @@ type Usage struct {
 
 // Certificate is a file of certificates that a node uses.
 type Certificate struct {
-	Name    string    `json:"name"` // server, peer, client-ca or peer-ca
-	File    string    `json:"file"`
-	Expires time.Time `json:"expires"`
+	Name      string    `json:"name"` // server, peer, client-ca or peer-ca
+	File      string    `json:"file"`
+	Expires   time.Time `json:"expires"`
+	NotBefore time.Time `json:"notBefore,omitzero"`
 }
 
 // ClientCertificate is the certificate that a user has used last.

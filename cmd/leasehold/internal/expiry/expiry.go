@@ -1,4 +1,4 @@
-// Package expiry decides when a client certificate deserves a warning, so that its user and the nodes agree.
+// Package expiry decides when a certificate deserves a warning, so that nodes, clients, status and alerts agree.
 package expiry
 
 import (
@@ -8,8 +8,23 @@ import (
 
 const day = 24 * time.Hour
 
-// Soon reports whether cert expires within 30 days, and has not expired yet. It ignores one that lasts a day or less: a machine renews it.
+// Notice returns how long before its expiry the warnings about a certificate begin: 30 days or a quarter of its lifetime, whichever is less.
+// A zero notBefore, as from v0.4.0, gives 30 days.
+func Notice(notBefore, notAfter time.Time) time.Duration {
+	return min(30*day, max(0, notAfter.Sub(notBefore)/4))
+}
+
+// ClientNotice is Notice for a client certificate. It is 0 for one that lasts a day or less: client-go runs a credential plugin again only
+// once its certificate has expired.
+func ClientNotice(notBefore, notAfter time.Time) time.Duration {
+	if notAfter.Sub(notBefore) <= day+time.Hour { // pki backdates by an hour
+		return 0
+	}
+	return Notice(notBefore, notAfter)
+}
+
+// Soon reports whether a client certificate is within its ClientNotice, and has not expired yet.
 func Soon(cert *x509.Certificate, now time.Time) bool {
 	left := cert.NotAfter.Sub(now)
-	return left >= 0 && left < 30*day && cert.NotAfter.Sub(cert.NotBefore) > day+time.Hour // pki backdates by an hour
+	return left >= 0 && left < ClientNotice(cert.NotBefore, cert.NotAfter)
 }

@@ -54,7 +54,8 @@ func TestAlertsFireOnFaultsAndPanelsHaveData(t *testing.T) {
 	require.NoError(t, os.Remove(filler))
 
 	t.Log("a certificate nears its end")
-	c.ours("pki", "node", "--dir", c.dir, "--id", "node-3", "--force", "--days", "20")
+	devtest.AgeCertificate(t, c.path("node-3", "server"), c.path("ca"), 20)
+	devtest.AgeCertificate(t, c.path("node-3", "peer"), c.path("peer-ca"), 20)
 	p.awaitAlerts("CertificateExpiring "+third+" server", "CertificateExpiring "+third+" peer")
 	c.ours("pki", "node", "--dir", c.dir, "--id", "node-3", "--force", "--days", "365")
 
