@@ -45,6 +45,7 @@ For a running cluster, continue with "leasehold move --help". See docs/migrate/k
 	flags.StringVar(&pod.CertDir, "cert-dir", pod.CertDir, "kubeadm's certificatesDir")
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
 	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
+	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host for serve --revocation-file, in a directory of its own")
 	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default "+staticpod.StackedEtcd+")")
 	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "kube-apiserver's --etcd-prefix")
 	return command

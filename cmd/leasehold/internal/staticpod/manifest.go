@@ -49,6 +49,8 @@ type Pod struct {
 	Init bool
 
 	CertDir, DataDir, BackupDir string
+	// RevocationFile is optional. Its whole directory is mounted, so that the node sees a file that an editor has replaced.
+	RevocationFile string
 	// EtcdEndpoints name the etcd that stores the Leases before a migration and after a rollback. Default StackedEtcd.
 	EtcdEndpoints []string
 	EtcdPrefix    string
@@ -76,14 +78,18 @@ func (p Pod) Manifest() ([]byte, error) {
 		{"data", p.DataDir, "DirectoryOrCreate"}, {"backups", p.BackupDir, "DirectoryOrCreate"},
 		{"ca", ca, "File"}, {"cert", cert, "File"}, {"key", key, "File"},
 	}
-	var marker, env, mounts, hostPaths string
+	var args, env, mounts, hostPaths string
 	if p.Init {
-		marker = "    - {{--bootstrap-marker-file=" + markerDir + "/bootstrapped}}\n"
+		args = "    - {{--bootstrap-marker-file=" + markerDir + "/bootstrapped}}\n"
 		volumes = append(volumes, volume{"bootstrap-marker", markerDir, "DirectoryOrCreate"})
+	}
+	if p.RevocationFile != "" {
+		args += "    - {{--revocation-file=" + path.Clean(p.RevocationFile) + "}}\n"
+		volumes = append(volumes, volume{"revocation", path.Dir(p.RevocationFile), "Directory"})
 	}
 	for _, v := range volumes {
 		mounts += fmt.Sprintf("    - name: %s\n      mountPath: {{%s}}\n", v.Name, v.Path)
-		if v.Type == "File" {
+		if v.Type != "DirectoryOrCreate" {
 			mounts += "      readOnly: true\n"
 		}
 		hostPaths += fmt.Sprintf("  - name: %s\n    hostPath:\n      path: {{%s}}\n      type: %s\n", v.Name, v.Path, v.Type)
@@ -94,7 +100,7 @@ func (p Pod) Manifest() ([]byte, error) {
 	} {
 		env += fmt.Sprintf("    - name: %s\n      value: {{%s}}\n", setting.Variable(pair[0]), pair[1])
 	}
-	lists := strings.NewReplacer("@marker\n", marker, "@env\n", env, "@mounts\n", mounts, "@volumes\n", hostPaths)
+	lists := strings.NewReplacer("@args\n", args, "@env\n", env, "@mounts\n", mounts, "@volumes\n", hostPaths)
 	return fillScalars(lists.Replace(podTemplate), strings.NewReplacer(
 		"$Image", p.Image, "$API", net.JoinHostPort(p.Address, apiPort), "$Peer", net.JoinHostPort(p.Address, peerPort),
 		"$CA", ca, "$Cert", cert, "$Key", key, "$BackupDir", p.BackupDir,
@@ -154,6 +160,11 @@ func (p Pod) validate() error {
 		}
 	}
 	dirs := [][2]string{{"cert-dir", p.CertDir}, {"data-dir", p.DataDir}, {"backup-dir", p.BackupDir}}
+	if dir, file := path.Split(p.RevocationFile); path.IsAbs(dir) && plain.MatchString(file) && strings.Trim(file, ".") != "" {
+		dirs = append(dirs, [2]string{"revocation-file's directory", dir})
+	} else if p.RevocationFile != "" {
+		fail("--revocation-file: %.200q must be a file's absolute path of letters, digits and _./@+-", p.RevocationFile)
+	}
 	for i, dir := range dirs {
 		if !path.IsAbs(dir[1]) || !plain.MatchString(dir[1]) || strings.Contains(dir[1], ":") {
 			fail("--%s: %.200q must be an absolute path of letters, digits and _./@+-", dir[0], dir[1])

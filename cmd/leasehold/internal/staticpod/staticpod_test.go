@@ -99,3 +99,14 @@ func TestBadSettingsAreNamed(t *testing.T) {
 		assert.Empty(t, text)
 	}
 }
+
+func TestTheRevocationFileIsMountedWithItsDirectorySoThatItCanBeReplaced(t *testing.T) {
+	p := podOn("b", "a")
+	p.RevocationFile = "/etc/leasehold/revoked.txt"
+	pod, _ := render(t, p)
+	assert.Contains(t, pod.Spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "revocation", MountPath: "/etc/leasehold", ReadOnly: true})
+	for _, p.RevocationFile = range []string{"revoked.txt", "/etc/kubernetes/revoked.txt", "/etc/kubernetes/pki/etcd/revoked.txt", "/srv/$(A)", "/srv/a/"} {
+		_, err := p.Manifest()
+		assert.ErrorContains(t, err, "--revocation-file", p.RevocationFile)
+	}
+}
