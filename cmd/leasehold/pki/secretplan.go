@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
@@ -27,6 +28,7 @@ type secretPlan struct {
 	store   *secretStore
 	days    int
 	now     time.Time
+	revoked *revocation.List
 	changes []*corev1.Secret // an authority before what it signs: of two concurrent runs, only the one that stored it goes on
 }
 
@@ -116,23 +118,25 @@ func (p *secretPlan) prepareFamily(f *familySecrets, forNodes []byte) error {
 			authorities = forNodes
 		}
 		f.by.leaveOutLoopback(&one.template, f.names, p.now)
-		if err := p.prepareLeaf(f.current[i], one.template, f.by, authorities); err != nil {
+		if err := p.prepareLeaf(f.current[i], one, f.by, authorities); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *secretPlan) prepareLeaf(current *corev1.Secret, template x509.Certificate, by *Authority, authorities []byte) error {
+func (p *secretPlan) prepareLeaf(current *corev1.Secret, one leaf, by *Authority, authorities []byte) error {
 	pair, err := pairIn(current)
-	if err == nil && by.vouches(pair.Leaf, template) && !due(pair.Leaf, p.now) && bytes.Equal(current.Data[authorityKey], authorities) {
+	if err == nil && by.vouches(pair.Leaf, one.template) && !due(pair.Leaf, p.now) && !p.revokes(one, pair.Leaf) &&
+		bytes.Equal(current.Data[authorityKey], authorities) {
 		return nil
 	}
-	days := min(p.days, int(by.cert.NotAfter.Sub(p.now)/day))
+	at, _ := p.issueTime(one) // a revoked user gets a Secret too, or Pods that mount it would not start
+	days := min(p.days, int(by.cert.NotAfter.Sub(at)/day))
 	if days < 1 {
 		return fmt.Errorf("the CA in %s is valid only until %s; replace it with a new CA", by.files.Cert, by.cert.NotAfter.UTC().Format(time.RFC3339))
 	}
-	cert, key, err := by.Issue(template, days, p.now)
+	cert, key, err := by.Issue(one.template, days, at)
 	if err != nil {
 		return err
 	}

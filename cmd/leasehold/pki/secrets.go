@@ -19,6 +19,7 @@ import (
 type secretsFlags struct {
 	kubeconfig, context, namespace, prefix string
 	ids, names, users                      []string
+	revocationSecret                       string
 	days                                   int
 }
 
@@ -48,6 +49,9 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 				return err
 			}
 			plan := secretPlan{store: store, days: f.days, now: time.Now()}
+			if err := plan.readRevoked(cmd.Context(), f.revocationSecret, clients, cmd.ErrOrStderr()); err != nil {
+				return fmt.Errorf("--revocation-secret: %w", err)
+			}
 			if err := plan.prepare(cmd.Context(), clients, peers, cmd.ErrOrStderr()); err != nil {
 				return fmt.Errorf("nothing was changed: %w", err)
 			}
@@ -63,6 +67,7 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA permits it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
 	flags.IntVar(&f.days, "days", certificateDays, "validity of new certificates, in days, limited to that of their CA")
+	flags.StringVar(&f.revocationSecret, "revocation-secret", "", "Secret with a revocation list in the key revoked.txt; revoked certificates are replaced")
 	return command
 }
 

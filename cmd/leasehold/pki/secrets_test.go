@@ -18,6 +18,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 )
 
 // secretServer stands in for the Secrets of a kube-apiserver.
@@ -175,4 +177,22 @@ func TestSecretsGoToTheClusterOfTheContextFlag(t *testing.T) {
 	assert.ErrorContains(t, s.run(t, "--context=other"), `context "other" does not exist`)
 	assert.ErrorContains(t, s.run(t, "--context=c", "--kubeconfig="), "--context requires --kubeconfig")
 	assert.NotEmpty(t, s.writes(t, "--context=c", "-n", "locks"))
+}
+
+func TestSecretsReplaceARevokedCertificateOnce(t *testing.T) {
+	s := newSecretServer(t)
+	flags := []string{"--user=ann", "--user=bob", "--revocation-secret=revoked"}
+	assert.ErrorContains(t, s.run(t, flags...), `secret "revoked" does not exist`)
+	s.writes(t, flags[:2]...)
+	s.secrets["revoked"] = s.secrets["l-ca"].DeepCopy()
+	for line, want := range map[string][]string{
+		"user ann " + time.Now().Add(-time.Minute).Format(time.RFC3339Nano): {"l-user-ann"},
+		revocation.Fingerprint(s.certificate(t, "l-user-bob")):              {"l-user-bob"},
+		revocation.Fingerprint(s.certificate(t, "n1-peer")):                 {"n1-peer"},
+		"user ann\nuser n1\nuser bob 2999-01-01T00:00:00Z":                  nil,
+	} {
+		s.secrets["revoked"].Data[revocation.SecretKey] = []byte(line)
+		assert.Equal(t, want, s.writes(t, flags...), line)
+		assert.Empty(t, s.writes(t, flags...), line)
+	}
 }

@@ -43,6 +43,8 @@ users:
 userNamespaces: {}
 # RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path).
 rights: []
+# Certificates to revoke: a SHA-256 fingerprint, "user NAME TIME" or "user NAME". They stay revoked when they leave this list.
+revoked: []
 
 certificates:
   # job: `leasehold pki secrets` runs at each install and upgrade, and on the schedule below. cert-manager: install it first.

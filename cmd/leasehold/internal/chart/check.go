@@ -41,6 +41,8 @@ type check struct {
 
 func checkCommand() *cobra.Command {
 	var c check
+	var revoked []string
+	var inUseDir string
 	command := &cobra.Command{
 		Use:   "check",
 		Short: "Check that a change of the release keeps the quorum",
@@ -53,6 +55,9 @@ func checkCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if c.replicas < 0 || c.replicas > maxReplicas {
 				return fmt.Errorf("--replicas: must be between 0 and %d", maxReplicas)
+			}
+			if err := checkInUse(revoked, inUseDir); err != nil {
+				return err
 			}
 			if c.api, err = inCluster(); err != nil {
 				return err
@@ -73,6 +78,8 @@ func checkCommand() *cobra.Command {
 	flags.StringVar(&c.template, "template", "", "checksum of the Pod template after the change")
 	flags.VisitAll(func(flag *pflag.Flag) { _ = command.MarkFlagRequired(flag.Name) }) // fails only for an unknown flag
 	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the change to become safe")
+	flags.StringArrayVar(&revoked, "revoke", nil, "line that the change adds to the revocation list")
+	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the certificates that must not be revoked, as SECRET.pem")
 	return command
 }
 

@@ -32,7 +32,7 @@ func Command() *cobra.Command {
 		Long:    "The Helm chart runs these commands in its Jobs. You do not need to run them yourself.",
 		Example: backupExample,
 	}
-	command.AddCommand(checkCommand(), backupCommand(), deliverCommand())
+	command.AddCommand(checkCommand(), backupCommand(), deliverCommand(), revokeCommand())
 	return command
 }
 

@@ -31,10 +31,10 @@ func inCluster() (*kubeAPI, error) {
 	return &kubeAPI{client, config.Host}, err
 }
 
-// do reads object with GET, or writes it with PUT.
+// do reads object with GET, or writes it with PUT or POST.
 func (a *kubeAPI) do(ctx context.Context, method, path string, object any) error {
 	var body bytes.Buffer
-	if method == http.MethodPut {
+	if method != http.MethodGet {
 		if err := json.NewEncoder(&body).Encode(object); err != nil {
 			return err
 		}
@@ -52,11 +52,11 @@ func (a *kubeAPI) do(ctx context.Context, method, path string, object any) error
 	switch {
 	case response.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%s: %w", path, errNotFound)
-	case response.StatusCode != http.StatusOK:
+	case response.StatusCode != http.StatusOK && response.StatusCode != http.StatusCreated:
 		var status metav1.Status
 		_ = json.NewDecoder(response.Body).Decode(&status) // it only explains
 		return fmt.Errorf("%s %s: %s: %s", method, path, response.Status, status.Message)
-	case method == http.MethodPut:
+	case method != http.MethodGet:
 		return nil
 	}
 	return json.NewDecoder(response.Body).Decode(object)

@@ -136,6 +136,9 @@ func (a *apiServer) write(w http.ResponseWriter, r *http.Request) {
 	}
 	secret.ResourceVersion = "1"
 	a.secrets[r.PathValue("namespace")+"/"+secret.Name] = secret
+	if r.Method == http.MethodPost {
+		w.WriteHeader(http.StatusCreated)
+	}
 }
 
 func review(w http.ResponseWriter, r *http.Request) {

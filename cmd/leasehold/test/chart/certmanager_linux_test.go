@@ -32,13 +32,16 @@ type issuer struct {
 	}
 }
 
-// issueCertificates stands in for cert-manager: it writes a new Secret for each Certificate.
+// issueCertificates stands in for cert-manager: it writes the missing Secret of each Certificate.
 func (c *cluster) issueCertificates(t *testing.T) {
 	issuers := map[string]issuer{}
 	for _, one := range ofKind[issuer](t, c.objects, "Issuer") {
 		issuers[one.Metadata.Name] = one
 	}
 	for _, certificate := range ofKind[struct{ Spec certificateSpec }](t, c.objects, "Certificate") {
+		if c.api.secretIn(namespace, certificate.Spec.SecretName) != nil {
+			continue
+		}
 		var authority files
 		if by := issuers[certificate.Spec.IssuerRef.Name].Spec; by.SelfSigned == nil {
 			authority = c.api.secret(t, by.CA.SecretName)
@@ -52,7 +55,7 @@ func issue(t *testing.T, spec certificateSpec, authority files) files {
 	template := &x509.Certificate{
 		Subject:  pkix.Name{CommonName: spec.CommonName, Organization: spec.Subject.Organizations},
 		DNSNames: spec.DNSNames, IPAddresses: spec.IPAddresses, IsCA: spec.IsCA, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
+		NotBefore: time.Now(), NotAfter: time.Now().AddDate(1, 0, 0),
 	}
 	extended := map[string][]x509.ExtKeyUsage{"server auth": {x509.ExtKeyUsageServerAuth}, "client auth": {x509.ExtKeyUsageClientAuth}}
 	for _, usage := range spec.Usages {

@@ -103,7 +103,7 @@ func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
 		return only[appsv1.StatefulSet](t, render(t, values...), "StatefulSet").Spec.Template
 	}
 	assert.NotEqual(t, pod(), pod("config: {log-level: debug}"))
-	assert.Equal(t, pod(), pod("users: {ann: []}", "bootstrap: false"))
+	assert.Equal(t, pod(), pod("users: {ann: []}", "bootstrap: false", "revoked: null"))
 }
 
 func TestScalingRestartsNoPod(t *testing.T) {
@@ -146,6 +146,13 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"userNamespaces: {ann: [a]}":                    `"ann" is not in users`,
 		"users: {leasehold-chart: []}":                  "uses this name itself",
 		"backups: {enabled: true}":                      "needs backups.volume",
+		"revoked: [abc]":                                "is not a SHA-256 fingerprint",
+		"revoked: [node east-leasehold-0]":              "is not a SHA-256 fingerprint",
+		`revoked: ["user a\nuser b"]`:                   "is not a SHA-256 fingerprint",
+		"revoked: [user leasehold-chart]":               "uses this user itself",
+		"revoked: [user 2026-01-01T00:00:00Z]":          "lacks the user's name",
+		"revoked: [user a 2999-01-01T00:00:00Z]":        "in the future",
+		"revoked: [user a 2026-02-30T00:00:00Z]":        "day out of range",
 		"replicas: 2":                                   "/replicas",
 		"certificates: {source: vault}":                 "/certificates/source",
 		"certificates: {ipAddresses: [host]}":           "/certificates/ipAddresses/0",

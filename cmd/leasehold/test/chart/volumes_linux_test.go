@@ -45,6 +45,9 @@ func (p *pod) project(t *testing.T, sources []corev1.VolumeProjection) files {
 			maps.Copy(all, p.cluster.configMap(t, source.ConfigMap.Name))
 			continue
 		}
+		if source.Secret.Optional != nil && p.cluster.api.secretIn(namespace, source.Secret.Name) == nil {
+			continue
+		}
 		secret := p.cluster.api.secret(t, source.Secret.Name)
 		if source.Secret.Items == nil {
 			maps.Copy(all, secret)

@@ -6,6 +6,7 @@ advertise-url: https://$(LEASEHOLD_ID).{{ include "leasehold.podDomain" . }}:744
 tls-cert-file: /etc/leasehold/tls.crt
 tls-private-key-file: /etc/leasehold/tls.key
 client-ca-file: /etc/leasehold/ca.crt
+revocation-file: /etc/leasehold/revoked.txt
 peer-listen: ":7543"
 peer-advertise: $(LEASEHOLD_ID).{{ include "leasehold.podDomain" . }}:7543
 peer-cert-file: /etc/leasehold/$(LEASEHOLD_ID)/tls.crt

@@ -1,6 +1,7 @@
 {{- define "leasehold.pkiJob" -}}
 {{- $name := include "leasehold.name" . -}}
 {{- $deliveries := include "leasehold.deliveries" . | fromJson -}}
+{{- $issues := eq .Values.certificates.source "job" -}}
 activeDeadlineSeconds: 3600
 template:
   metadata: {{- include "leasehold.jobPodMetadata" (list . "pki") | nindent 4 }}
@@ -8,14 +9,21 @@ template:
     {{- include "leasehold.pod" . | nindent 4 }}
     serviceAccountName: {{ $name }}-pki
     restartPolicy: Never
-    {{- if eq .Values.certificates.source "job" }}
-    {{ if $deliveries }}initContainers{{ else }}containers{{ end }}:
+    {{- /* The steps run in order, so all but the last are init containers. */}}
+    {{ if or $issues $deliveries }}initContainers{{ else }}containers{{ end }}:
+    - {{ set (include "leasehold.container" . | fromYaml) "name" "revoke" | toYaml | indent 6 | trim }}
+      args: {{ concat (list "chart" "revoke" .Release.Namespace (print $name "-revoked")) (include "leasehold.revoked" . | fromJsonArray) | toJson }}
+    {{- if $issues }}
+    {{- if not $deliveries }}
+    containers:
+    {{- end }}
     - {{ include "leasehold.container" . | indent 6 | trim }}
       args:
       - pki
       - secrets
       - --namespace={{ .Release.Namespace }}
       - --prefix={{ $name }}
+      - --revocation-secret={{ $name }}-revoked
       - --days={{ .Values.certificates.days }}
       {{- range until 9 }}
       - --id={{ $name }}-{{ . }}
@@ -43,7 +51,6 @@ template:
 {{- end }}
 
 {{- $deliveries := include "leasehold.deliveries" . | fromJson }}
-{{- if or (eq .Values.certificates.source "job") $deliveries }}
 {{- $name := include "leasehold.name" . }}
 {{- $job := include "leasehold.pkiJob" . -}}
 apiVersion: v1
@@ -54,13 +61,15 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "leasehold.metadata" (list . "-pki") }}
 rules:
+# RBAC cannot limit a create to names.
+- {apiGroups: [""], resources: [secrets], verbs: [create]}
+# Helm does not own the revocation list, so neither a rollback nor an uninstall shortens it.
+- {apiGroups: [""], resources: [secrets], verbs: [get, update], resourceNames: [{{ $name }}-revoked]}
 {{- if ne .Values.certificates.source "job" }}
 {{- range $deliveries }}
 - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: {{ toJson . }}}
 {{- end }}
 {{- else }}
-# RBAC cannot limit a create to names.
-- {apiGroups: [""], resources: [secrets], verbs: [create]}
 - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-ca, {{ $name }}-peer-ca]}
 - apiGroups: [""]
   resources: [secrets]
@@ -99,4 +108,3 @@ spec:
     metadata:
       labels: {{- include "leasehold.labels" . | nindent 8 }}
     spec: {{- $job | nindent 6 }}
-{{- end }}

@@ -31,10 +31,23 @@ template:
       - --ca-dir=/etc/leasehold
       - --replicas={{ if .Values.restore.enabled }}0{{ else }}{{ .Values.replicas }}{{ end }}
       - --template={{ include "leasehold.nodeChecksum" . }}
+      {{- range include "leasehold.revoked" . | fromJsonArray }}
+      - {{ print "--revoke=" . | quote }}
+      {{- end }}
       volumeMounts:
+      - {name: in-use, mountPath: /etc/leasehold-in-use, readOnly: true}
       - {name: ca, mountPath: /etc/leasehold, readOnly: true}
     volumes:
     - {name: ca, secret: {secretName: {{ $name }}-ca, optional: true}}
+    - name: in-use
+      projected:
+        defaultMode: 292 # 0444
+        sources:
+        {{- $secrets := list "ca" "peer-ca" "user-leasehold-chart" }}
+        {{- range until 9 }}{{ $secrets = append $secrets (printf "%d-peer" .) }}{{ end }}
+        {{- range $secrets }}
+        - secret: {name: {{ $name }}-{{ . }}, optional: true, items: [{key: tls.crt, path: {{ $name }}-{{ . }}.pem}]}
+        {{- end }}
 {{- end }}
 
 {{- if ne (toJson .Values.quorumCheck) "false" }}

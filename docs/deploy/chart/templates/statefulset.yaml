@@ -81,6 +81,7 @@ spec:
       sources:
       - configMap: {name: {{ $name }}}
       - secret: {name: {{ $name }}-server}
+      - secret: {name: {{ $name }}-revoked}
       # A StatefulSet cannot give each pod its own Secret, and a subPath would miss renewals.
       {{- range $i := until 9 }}
       - secret:

@@ -26,3 +26,4 @@ proxy: {enabled: true}
 userNamespaces: {"123": ["456", team]}
 backups: {enabled: true, volume: {persistentVolumeClaim: {claimName: backups}}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
+revoked: [user ann, 'user "Ann Lee" 2026-01-31T12:00:00+01:00']

@@ -17,6 +17,7 @@ func TestChart(t *testing.T) {
 		{"Drain", c.drain},
 		{"DeadWorker", c.deadWorker},
 		{"Credentials", c.credentials},
+		{"Revoke", c.revoke},
 		{"UnsafeUpgrade", c.unsafeUpgrade},
 		{"LostVolumes", c.lostVolumes},
 		{"Scale", c.scale},

@@ -197,3 +197,27 @@ func (c *chartTest) formerRelease(t *testing.T) {
 		c.awaitHealthy(t, 3)
 	})
 }
+
+// revoke revokes a copy of the administrator's certificate while another user holds Leases, and then rolls back.
+func (c *chartTest) revoke(t *testing.T) {
+	const (
+		save = `for file in ca.crt tls.crt tls.key; do
+			kubectl get secret leasehold-user-admin -o go-template="{{index .data \"$file\" | base64decode}}" > %s-$file; done`
+		ask = `for pod in leasehold-{0,1,2}; do
+			{ kubectl --kubeconfig /dev/null --server https://$(kubectl get pod $pod -o jsonpath={.status.podIP}):7443 --tls-server-name localhost \
+				--certificate-authority %[1]s-ca.crt --client-certificate %[1]s-tls.crt --client-key %[1]s-tls.key \
+				get --raw /apis/coordination.k8s.io/v1/leases 2>&1 || :; } | grep -o '%[2]s'; done`
+		pods = "leasehold-0 leasehold-1 leasehold-2"
+	)
+	c.awaitHealthy(t, 3)
+	c.succeeds(t, helmUpgrade+"--wait --wait-for-jobs --set 'users.holder={system:masters}'\n"+fmt.Sprintf(save, "lost"))
+	before := c.processes(t, pods)
+	c.startElectors(t, "leasehold", strings.Replace(adminVolume, "admin", "holder", 1), withClientGo, withLeaselock).keepsLeases(t, func() {
+		c.succeeds(t, fmt.Sprintf(ask, "lost", "LeaseList"))
+		assert.Contains(t, c.follow(t, "Revoke a certificate"), `user "admin"`)
+		c.succeeds(t, "helm rollback leasehold --wait --wait-for-jobs\n"+fmt.Sprintf(save, "new"))
+		c.eventually(t, fmt.Sprintf(ask, "lost", "must be logged in"))
+		c.succeeds(t, fmt.Sprintf(ask, "new", "LeaseList"))
+	})
+	assert.Equal(t, before, c.processes(t, pods))
+}
