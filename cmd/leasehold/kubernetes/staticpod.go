@@ -46,7 +46,7 @@ For a running cluster, continue with "leasehold move --help". See docs/migrate/k
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
 	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
 	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host for serve --revocation-file, in a directory of its own")
-	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default "+staticpod.StackedEtcd+")")
+	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default port 2379 of 127.0.0.1 and ::1)")
 	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "kube-apiserver's --etcd-prefix")
 	return command
 }
