@@ -20,11 +20,15 @@ const revokedLogEvery = 10 * time.Second
 // authenticate finds the sender of a request. Invalid credentials are refused even where none are needed.
 func (s *server) authenticate(q *request) (sender, error) {
 	began := time.Now()
+	var protocols []string
+	if q.verb == "watch" {
+		protocols = q.http.Header[socketProtocols]
+	}
 	user, err := s.config.Authenticator.Authenticate(q.http)
 	// Supervisors check the health without credentials all the time. These requests are allowed, so they do not count as failures.
 	letIn := user != nil || q.page || auth.Authorise(s.config.Rights, nil, q.action()) == nil
 	s.metrics.attempts.authenticated(q.http, letIn, err, began)
-	found := sender{proven: user, user: user, stranger: user == nil || user.Name == auth.Anonymous}
+	found := sender{proven: user, user: user, stranger: user == nil || user.Name == auth.Anonymous, protocols: protocols}
 	if found.stranger && auth.Misplaced(q.http) {
 		q.warn("the provided Authorization header contains extra space before the bearer token, and is ignored")
 	}

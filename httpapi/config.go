@@ -24,6 +24,10 @@ type Config struct {
 	// Authenticator finds the user of a request. Required.
 	Authenticator Authenticator
 
+	// Reauthenticator authenticates the requests of open watches and streams again, about twice a minute. Nil means Authenticator. Set it
+	// if that one keeps statistics of requests.
+	Reauthenticator Authenticator
+
 	// Audit records an event for each request except health checks, and one more when a watch begins. Nil records none.
 	Audit Auditor
 
@@ -160,6 +164,9 @@ func (c *Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
+	if c.Reauthenticator == nil {
+		c.Reauthenticator = c.Authenticator
+	}
 	if c.Rights == nil {
 		c.Rights = rbac.Shipped()
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -20,7 +21,7 @@ type Extra struct {
 	// Also holds the functions for other methods.
 	Also map[string]func(r *http.Request) (any, error)
 	// Stream replaces Answer for long results. write writes the body, of application/octet-stream, and may take as long as the client
-	// keeps reading. If it fails, the connection is cut, so that the client knows that the body is incomplete.
+	// keeps reading and keeps its access. If it fails, the connection is cut, which marks the body as incomplete.
 	Stream func(r *http.Request) (write func(io.Writer) error, err error)
 }
 
@@ -66,10 +67,10 @@ func (e Extra) stream(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &response{code: http.StatusOK, stream: func(w http.ResponseWriter) {
+	return &response{code: http.StatusOK, long: func(ctx context.Context, w http.ResponseWriter) {
 		w.Header()["Content-Type"] = []string{"application/octet-stream"}
 		w.WriteHeader(http.StatusOK)
-		if err := write(patient{w, http.NewResponseController(w)}); err != nil {
+		if err := write(patient{ctx, w, http.NewResponseController(w)}); err != nil {
 			panic(http.ErrAbortHandler)
 		}
 	}}, nil
@@ -77,11 +78,15 @@ func (e Extra) stream(q *request) (*response, error) {
 
 // patient is a writer without a time limit, as long as the client takes some data within each stallTimeout.
 type patient struct {
+	ctx     context.Context
 	to      io.Writer
 	control *http.ResponseController
 }
 
 func (p patient) Write(data []byte) (int, error) {
+	if err := p.ctx.Err(); err != nil {
+		return 0, err
+	}
 	_ = p.control.SetWriteDeadline(time.Now().Add(stallTimeout)) // fails without a connection, as in tests
 	return p.to.Write(data)
 }

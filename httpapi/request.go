@@ -73,6 +73,8 @@ type sender struct {
 	proven   *auth.User // whose credentials came with the request; nil without any
 	user     *auth.User // whose rights count: proven, or the user that it impersonates
 	stranger bool       // proven is nil or anonymous
+
+	protocols []string // of a watch: socketProtocols as the client has sent it
 }
 
 // reached is how far a request came on its way to its verb.

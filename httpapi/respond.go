@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strconv"
@@ -13,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// response is the answer of a verb. Exactly one of object, value, document, list and stream is set.
+// response is the answer of a verb. Exactly one of object, value, document, list, stream and long is set.
 type response struct {
 	code int
 
@@ -34,6 +35,9 @@ type response struct {
 	// stream writes an answer of unknown length. It runs on the request's goroutine.
 	stream func(w http.ResponseWriter)
 
+	// long is a stream without a time limit. It must return when ctx ends: see whileAllowed.
+	long func(ctx context.Context, w http.ResponseWriter)
+
 	// header is added to the standard headers.
 	header http.Header
 }
@@ -50,10 +54,15 @@ func text(code int, body string) *response {
 func (s *server) respond(w *writer, q *request, answer *response) {
 	if answer.stream != nil {
 		q.standardHeaders(w.Header())
+		answer.stream(w)
+		return
+	}
+	if answer.long != nil {
+		q.standardHeaders(w.Header())
 		if q.verb == "watch" {
 			s.audit(q, audit.ResponseStarted, answer.code)
 		}
-		answer.stream(w)
+		s.whileAllowed(q, func(ctx context.Context) { answer.long(ctx, w) })
 		return
 	}
 	contentType, body, err := answer.documentType, answer.document, error(nil)

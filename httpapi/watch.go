@@ -153,7 +153,7 @@ func (w *watch) begin(q *request, options *listOptions) (*response, error) {
 	if err := w.form.checkStream(); err != nil {
 		return nil, err
 	}
-	return &response{code: http.StatusOK, stream: func(out http.ResponseWriter) { w.serve(q, out, first) }}, nil
+	return &response{code: http.StatusOK, long: func(ctx context.Context, out http.ResponseWriter) { w.serve(ctx, q, out, first) }}, nil
 }
 
 // watchTimeout returns how long a watch lasts. seconds is the client's timeout, nil or 0 for none.
@@ -165,19 +165,19 @@ func watchTimeout(seconds *int64) time.Duration {
 }
 
 // serve writes the answer until the watch ends.
-func (w *watch) serve(q *request, out http.ResponseWriter, first *start) {
+func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, first *start) {
 	open := w.server.metrics.watches.WithLabelValues("WATCH", q.group, q.version, q.key.Resource, "", q.scope(), "apiserver")
 	open.Inc()
 	defer open.Dec()
 	control := http.NewResponseController(out)
 	_ = control.SetWriteDeadline(time.Time{}) // the Follower finds clients that take nothing
 	if isWebSocket(q.http) {
-		serveSocket(q, out, func(ctx context.Context, socket output) { w.run(ctx, socket, first) })
+		serveSocket(ctx, q, out, func(ctx context.Context, socket output) { w.run(ctx, socket, first) })
 		return
 	}
 	out.Header()["Content-Type"] = []string{w.form.StreamType()}
 	out.WriteHeader(http.StatusOK)
-	w.run(q.context(), stream{out, control}, first)
+	w.run(ctx, stream{out, control}, first)
 }
 
 // run shows the present objects and then the changes, until the context ends, the timeout has passed, the client is gone or this node

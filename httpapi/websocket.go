@@ -32,13 +32,13 @@ const closeWait = time.Second
 
 // serveSocket upgrades the connection and runs a watch over it. A request without an Origin, which every browser sends, gets 403 instead.
 // The context ends when the client closes the connection; its messages are ignored.
-func serveSocket(q *request, out http.ResponseWriter, run func(ctx context.Context, out output)) {
+func serveSocket(ctx context.Context, q *request, out http.ResponseWriter, run func(ctx context.Context, out output)) {
 	if w, ok := out.(*writer); ok {
 		w.code = http.StatusSwitchingProtocols
 		out = w.ResponseWriter
 	}
 	websocket.Handler(func(connection *websocket.Conn) {
-		ctx, cancel := context.WithCancel(q.context())
+		ctx, cancel := context.WithCancel(ctx)
 		gone := make(chan struct{})
 		go func() {
 			defer close(gone)

@@ -36,7 +36,7 @@ func TestAWebsocketEndsThoughItsClientReadsNothing(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			serveSocket(&request{http: r}, taken{httptest.NewRecorder(), connection}, func(context.Context, output) {})
+			serveSocket(t.Context(), &request{http: r}, taken{httptest.NewRecorder(), connection}, func(context.Context, output) {})
 		}()
 		answer, err := http.ReadResponse(bufio.NewReader(client), r)
 		require.NoError(t, err)

@@ -66,6 +66,37 @@ func (a *Authenticator) userOfCertificate(r *http.Request) (*User, error) {
 	return user, err
 }
 
+// CertificateLost reports whether a connection's certificate was accepted and no longer is. ctx is the result of Connection. A server
+// should ask at least every 5 s and close such connections, so that their clients return with renewed certificates.
+func (a *Authenticator) CertificateLost(ctx context.Context) bool {
+	c, ok := ctx.Value(connectionKey{}).(*connection)
+	if !ok {
+		return false
+	}
+	asUser, user := c.asUser.lastAccepted()
+	if user != nil && a.accepts(&c.asUser, asUser, a.Authorities()) {
+		return false
+	}
+	if asProxy, _ := c.asProxy.lastAccepted(); asProxy != nil {
+		return !a.accepts(&c.asProxy, asProxy, a.proxyAuthorities())
+	}
+	return user != nil
+}
+
+func (h *holder) lastAccepted() ([]*x509.Certificate, *User) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.accepted, h.user
+}
+
+func (a *Authenticator) accepts(h *holder, sent []*x509.Certificate, authorities *x509.CertPool) bool {
+	if authorities == nil {
+		return false
+	}
+	_, err := a.verify(h, sent, authorities)
+	return err == nil
+}
+
 // authoritiesFor returns the present authorities, or nil if there are none or the request has no certificate.
 func authoritiesFor(r *http.Request, present func() *x509.CertPool) *x509.CertPool {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 || present == nil {

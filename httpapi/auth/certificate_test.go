@@ -141,6 +141,28 @@ func TestEachCertificateOfAChainCanBeRevoked(t *testing.T) {
 	assert.EqualError(t, err, "listed", "a revoked user does not become a front proxy")
 }
 
+func TestOnlyACertificateThatWasACredentialCanBeLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		users, proxies := newAuthority(t), newAuthority(t)
+		a := New(nil, false)
+		a.Authorities = users.always()
+		a.TrustFrontProxy(FrontProxy{}, proxies.always())
+		alice := &x509.Certificate{Subject: pkix.Name{CommonName: "alice"}}
+		requests := []*http.Request{
+			users.request(t, alice), proxies.request(t, alice), users.request(t, &x509.Certificate{}), newAuthority(t).request(t, alice), request(),
+		}
+		for i, r := range requests {
+			requests[i] = r.WithContext(Connection(r.Context(), nil))
+			_, _ = a.Authenticate(requests[i])
+			assert.False(t, a.CertificateLost(requests[i].Context()), i)
+		}
+		time.Sleep(2 * time.Hour)
+		for i, r := range requests {
+			assert.Equal(t, i < 2, a.CertificateLost(r.Context()), i)
+		}
+	})
+}
+
 func TestUIDOfACertificate(t *testing.T) {
 	ca := newAuthority(t)
 	a := New(nil, false)

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
+	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/memory"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/auth/jwt"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
@@ -70,6 +72,25 @@ func (who *identities) start() (stop func()) {
 	return func() {
 		stopPolls()
 		who.issuers.Close()
+	}
+}
+
+// certificatesEvery is the period that auth.Authenticator.CertificateLost asks for.
+const certificatesEvery = 5 * time.Second
+
+// checkConnections closes the API connections that have lost their certificates, until ctx ends.
+func (who *identities) checkConnections(ctx context.Context, clients *memory.Clients) {
+	ticker := time.NewTicker(certificatesEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if closed := clients.CloseIf(who.authenticator.CertificateLost); closed > 0 {
+			who.logger.Info("closed connections whose client certificates are revoked, expired or no longer trusted", "connections", closed)
+		}
 	}
 }
 

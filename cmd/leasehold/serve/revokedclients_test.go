@@ -16,6 +16,11 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/httpapi/auth"
@@ -93,5 +98,51 @@ func TestARevokedNodeIsNoClientOfASharedCA(t *testing.T) {
 		keeper, err := openTrust(j.Config, hclog.NewNullLogger())
 		require.NoError(t, err)
 		assert.Equal(t, j.SharedCA, keeper.ClientRevocations().Check(chain) != nil)
+	}
+}
+
+// responseLog sends each response to a channel.
+type responseLog struct {
+	http.RoundTripper
+	to chan *http.Response
+}
+
+func (l responseLog) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := l.RoundTripper.RoundTrip(r)
+	if err == nil {
+		l.to <- response
+	}
+	return response, err
+}
+
+func TestAnInformerResumesWithItsRenewedCertificateWithoutAList(t *testing.T) {
+	t.Parallel()
+	j := newJoined(t)
+	j.RevocationFile, j.PreferHTTP2 = j.write("revoked", []byte(revocation.Header)), true
+	j.start()
+	j.awaitEtcd(j.client("etcd-ca", "apiserver"))
+	lost := j.client("ca", "alice", auth.Masters)
+	onDisk, renew := renewable(lost)
+	responses := make(chan *http.Response, 100)
+	for _, http2 := range []bool{false, true} {
+		transport := responseLog{&http.Transport{TLSClientConfig: onDisk.Clone(), ForceAttemptHTTP2: http2}, responses}
+		client := coreclient.NewForConfigOrDie(&rest.Config{Host: "https://" + j.address("listen"), Transport: transport}).RESTClient()
+		source := cache.NewListWatchFromClient(client, "namespaces", "", fields.Everything())
+		go cache.NewReflector(source, &corev1.Namespace{}, cache.NewStore(cache.MetaNamespaceKeyFunc), 0).RunWithContext(t.Context())
+		require.Equal(t, "true", (<-responses).Request.URL.Query().Get("sendInitialEvents"))
+		require.NoError(t, client.Get().AbsPath("/apis").Do(t.Context()).Error()) // leaves an idle HTTP/1.1 connection
+		require.Equal(t, http2, (<-responses).ProtoMajor == 2)
+	}
+	renew(j.client("ca", "alice", auth.Masters))
+	j.write("revoked", []byte(clientFingerprint(lost)+"\n"))
+	for range 2 {
+		select {
+		case next := <-responses:
+			assert.Equal(t, 200, next.StatusCode)
+			assert.Contains(t, next.Request.URL.RawQuery, "watch=true")
+			assert.NotContains(t, next.Request.URL.RawQuery, "sendInitialEvents")
+		case <-time.After(time.Minute):
+			t.Fatal("the watch is still open")
+		}
 	}
 }

@@ -249,6 +249,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
 	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // its writes need a node that serves
 	parts.add("controllers", process.Background(ctx, runControllers))         // their writes need a node that serves
+	parts.add("check of connections", process.Background(ctx, func(ctx context.Context) { who.checkConnections(ctx, &room.clients) }))
 	parts.add("memory management", process.Background(ctx, room.run))
 	depart := func(longest time.Duration) {
 		self.leaving.Store(true)
@@ -309,6 +310,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		Guest:         self.isGuest,
 		Electing:      elections.inProgress,
 
+		Reauthenticator:     who.authenticator.Authenticator, // an open watch does not count as a use of its certificate
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),

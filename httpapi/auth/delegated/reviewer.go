@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/time/rate"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -35,6 +36,7 @@ type reviewer struct {
 	answers               *cache.LRUExpireCache // by digest
 	allowedTTL, deniedTTL time.Duration
 	underWay              flights
+	rechecks              rechecks
 }
 
 func newReviewer(config *rest.Config, allowedTTL, deniedTTL time.Duration) (*reviewer, error) {
@@ -49,7 +51,10 @@ func newReviewer(config *rest.Config, allowedTTL, deniedTTL time.Duration) (*rev
 	if err != nil {
 		return nil, err
 	}
-	return &reviewer{client: client, answers: cache.NewLRUExpireCache(cachedAnswers), allowedTTL: allowedTTL, deniedTTL: deniedTTL}, nil
+	return &reviewer{
+		client: client, answers: cache.NewLRUExpireCache(cachedAnswers), allowedTTL: allowedTTL, deniedTTL: deniedTTL,
+		rechecks: rechecks{limiter: rate.NewLimiter(recheckRate, recheckRate)},
+	}, nil
 }
 
 // cached returns an answer that is still valid, or nil.

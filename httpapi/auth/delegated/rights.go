@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/leasehold/leasehold/httpapi/auth"
+	"github.com/leasehold/leasehold/httpapi/internal/recheck"
 )
 
 // patience is how long a request must have waited for its end to count as a failure of the cluster. Electors hang up long before
@@ -57,6 +58,9 @@ func (r *Rights) AskContext(ctx context.Context, who *auth.User, action *auth.Ac
 	if err == nil {
 		return status.Allowed && !status.Denied, status.Reason, nil
 	}
+	if recheck.Is(ctx) {
+		return false, "", auth.ErrUndecided
+	}
 	if hungUp := errors.Is(ctx.Err(), context.Canceled); !hungUp || time.Since(began) >= patience {
 		r.Failed(err)
 	}
@@ -71,6 +75,9 @@ func (r *Rights) review(ctx context.Context, spec authorizationv1.SubjectAccessR
 	cluster, key := r.cluster.Load(), sha256.Sum256(encoded)
 	if cached := cluster.cached(key); cached != nil {
 		return cached, nil
+	}
+	if recheck.Is(ctx) {
+		return cluster.recheck(ctx, key, spec)
 	}
 	defer r.waiting.Add(-1)
 	if r.waiting.Add(1) > int64(r.MaxWaiting) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/leasehold/leasehold/httpapi/auth"
+	"github.com/leasehold/leasehold/httpapi/internal/recheck"
 )
 
 // slowCluster allows everything, one review for each value sent to answers.
@@ -106,5 +108,34 @@ func TestAClusterThatHangsHasFailed(t *testing.T) {
 		assert.EqualValues(t, 1, c.failed.Load())
 		assert.False(t, <-patient)
 		assert.EqualValues(t, 2, c.failed.Load())
+	})
+}
+
+func TestRechecksAreLimitedAndTakeNothingFromRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlowCluster(t, 1)
+		check := func(user int) error {
+			ctx, cancel := recheck.Context(t.Context())
+			defer cancel()
+			_, _, err := c.AskContext(ctx, &auth.User{Name: strconv.Itoa(user)}, &auth.Action{Verb: "watch"})
+			return err
+		}
+		for user := range 300 {
+			go func() { assert.ErrorIs(t, check(user), auth.ErrUndecided) }()
+			time.Sleep(10 * time.Millisecond)
+		}
+		assert.EqualValues(t, recheckReviews, c.asked.Load(), "while the cluster hangs")
+		request, _ := c.ask(t, "alice")
+		time.Sleep(6 * time.Second)
+		close(c.answers)
+		assert.True(t, <-request)
+
+		c.asked.Store(0)
+		for user := range 300 {
+			assert.Equal(t, user < recheckRate, check(user) == nil)
+		}
+		assert.NoError(t, check(0), "from the cache")
+		assert.EqualValues(t, recheckRate, c.asked.Load())
+		assert.Zero(t, c.failed.Load())
 	})
 }

@@ -2,16 +2,18 @@
 package recheck
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
 )
 
 const (
-	// The time between two checks is random. longest leaves room within a minute for a reload (2 s), a cached token or review (10 s), and
-	// a client that does not read.
+	// The time between two checks is random. The rest of a minute is for a check's timeout, a cached token or review (10 s), and a
+	// client that does not read (8 s).
 	shortest = 20 * time.Second
 	longest  = 35 * time.Second
+	timeout  = 5 * time.Second
 
 	// Checks are due at multiples of tick, because waking an idle process costs more than a check.
 	tick = 250 * time.Millisecond
@@ -47,3 +49,13 @@ func delay() time.Duration {
 	now := time.Now()
 	return now.Add(shortest + rand.N(longest-shortest)).Truncate(tick).Sub(now)
 }
+
+type key struct{}
+
+// Context returns the context for one check.
+func Context(parent context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithValue(parent, key{}, true), timeout)
+}
+
+// Is reports whether ctx is that of a check, for which no client waits.
+func Is(ctx context.Context) bool { return ctx.Value(key{}) != nil }

@@ -33,13 +33,14 @@ func (c *Clients) Observe(server *http.Server) {
 	c.closeIdle(server)
 	handler, connContext := server.Handler, server.ConnContext
 	server.ConnContext = func(ctx context.Context, accepted net.Conn) context.Context {
+		if connContext != nil {
+			ctx = connContext(ctx, accepted)
+		}
 		if conn, ok := c.open.Load(accepted.RemoteAddr()); ok {
+			conn.(*connection).context.Store(new(ctx))
 			ctx = context.WithValue(ctx, connectionKey{}, conn)
 		}
-		if connContext == nil {
-			return ctx
-		}
-		return connContext(ctx, accepted)
+		return ctx
 	}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok {
@@ -97,6 +98,29 @@ func (c *Clients) Shed(bytes, least int64) (user string, closed int) {
 		closed++
 	}
 	return user, closed
+}
+
+// CloseIf closes the connections whose result of http.Server.ConnContext matches. Idle ones come first, so that a client does not resume a
+// watch on one of them.
+func (c *Clients) CloseIf(matches func(context.Context) bool) (closed int) {
+	var idle, busy []*connection
+	for _, value := range c.open.Range {
+		conn := value.(*connection)
+		switch ctx := conn.context.Load(); {
+		case ctx == nil || !matches(*ctx):
+		case conn.requests.Load() == 0:
+			idle = append(idle, conn)
+		default:
+			busy = append(busy, conn)
+		}
+	}
+	for _, conn := range slices.Concat(idle, busy) {
+		if conn.writing.Load() {
+			conn.broken.Store(true)
+		}
+		_ = conn.Close()
+	}
+	return len(idle) + len(busy)
 }
 
 func estimate(r *http.Request) int64 {

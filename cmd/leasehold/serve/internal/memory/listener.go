@@ -2,6 +2,7 @@ package memory
 
 import (
 	"container/list"
+	"context"
 	"math"
 	"net"
 	"sync"
@@ -57,7 +58,8 @@ type connection struct {
 	broken   atomic.Bool            // a write has failed, or the connection is being shed
 	closed   chan struct{}
 	closing  sync.Once
-	idle     atomic.Pointer[time.Timer] // closes it; nil until it is first idle
+	idle     atomic.Pointer[time.Timer]      // closes it; nil until it is first idle
+	context  atomic.Pointer[context.Context] // set by Observe
 
 	// Guarded by admission.mu.
 	queue   *list.List // nil once the connection is closed or evicted
