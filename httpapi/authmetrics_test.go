@@ -27,7 +27,7 @@ func TestWhetherSendersAreKnownAndMayIsCounted(t *testing.T) {
 	}, metricsOf(t, d, "authentication_attempts{"), "the one that asks is known, and the one that looks at the health let in")
 	assert.Equal(t, []string{
 		`authentication_duration_seconds_count{result="error"} 2`, `authentication_duration_seconds_count{result="failure"} 3`,
-		`authentication_duration_seconds_count{result="success"} 3`,
+		`authentication_duration_seconds_count{result="revoked"} 0`, `authentication_duration_seconds_count{result="success"} 3`,
 	}, metricsOf(t, d, "authentication_duration_seconds_count{"))
 
 	assert.Equal(t, http.StatusForbidden, d.do(t, http.MethodGet, leasesPath, "", "Authorization", "Bearer "+userToken).StatusCode)
