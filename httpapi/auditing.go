@@ -87,7 +87,7 @@ func (s *server) told(q *request, code int) *metav1.Status {
 
 // annotations returns the annotations that kube-apiserver would add in the same place.
 func (s *server) annotations(q *request, stage string, took time.Duration) map[string]string {
-	notes := map[string]string{}
+	notes := map[string]string{audit.RemoteAddress: q.http.RemoteAddr}
 	switch {
 	case q.reached == knownSender:
 		notes[audit.Decision], notes[audit.Reason] = "forbid", ""

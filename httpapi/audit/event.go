@@ -1,8 +1,6 @@
 package audit
 
 import (
-	"encoding/json"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -55,19 +53,6 @@ type Event struct {
 	RequestReceivedTimestamp metav1.MicroTime           `json:"requestReceivedTimestamp"`
 	StageTimestamp           metav1.MicroTime           `json:"stageTimestamp"`
 	Annotations              map[string]string          `json:"annotations,omitempty"`
-
-	remote string
-}
-
-// MarshalJSON adds the annotation RemoteAddress to an event from New.
-func (e *Event) MarshalJSON() ([]byte, error) {
-	type plain Event
-	whole := plain(*e)
-	if e.remote != "" {
-		whole.Annotations = map[string]string{RemoteAddress: e.remote}
-		maps.Copy(whole.Annotations, e.Annotations)
-	}
-	return json.Marshal(&whole)
 }
 
 // AuthenticationMetadata has the verb of KEP-5284 that gave the right to impersonate.
@@ -134,7 +119,6 @@ func New(r *http.Request, stage string, arrived, now time.Time) *Event {
 		UserAgent:                shorten(r.UserAgent(), maxAgent),
 		RequestReceivedTimestamp: metav1.NewMicroTime(arrived),
 		StageTimestamp:           metav1.NewMicroTime(now),
-		remote:                   r.RemoteAddr,
 	}
 	for _, ip := range utilnet.SourceIPs(r) {
 		if len(e.SourceIPs) == maxSources {

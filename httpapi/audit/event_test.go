@@ -55,7 +55,7 @@ func TestAnEventIsOneOfKubernetes(t *testing.T) {
 		},
 		ResponseStatus:           &metav1.Status{Code: 200},
 		RequestReceivedTimestamp: got.RequestReceivedTimestamp, StageTimestamp: got.StageTimestamp,
-		Annotations: map[string]string{Decision: "allow", RemoteAddress: request(t, "https://door/").RemoteAddr},
+		Annotations: map[string]string{Decision: "allow"},
 	}, got)
 	assert.Contains(t, string(text), `"requestReceivedTimestamp":"2026-03-04T05:06:07.891234Z"`)
 	assert.Contains(t, string(text), `"stageTimestamp":"2026-03-04T05:06:08.891234Z"`)

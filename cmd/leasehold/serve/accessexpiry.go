@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -64,8 +63,7 @@ func rejectedAsExpired(leaf *x509.Certificate, err error) bool {
 
 // clientCertificates knows which certificate each user has used last, so a renewed certificate replaces the previous one.
 type clientCertificates struct {
-	logger    hclog.Logger
-	agreement atomic.Pointer[agreement] // for the doorway; set by account.begin
+	logger hclog.Logger
 
 	mu    sync.Mutex // guards users and what it points to
 	users map[string]*client

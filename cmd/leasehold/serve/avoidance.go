@@ -17,7 +17,7 @@ const (
 
 // adviseBalancer sets httpapi.AvoidHeader if this node may reject clients that the others accept.
 func (d *doorway) adviseBalancer(header http.Header) {
-	if reason := d.who.authenticator.clients.agreement.Load().avoid(); reason != "" {
+	if reason := d.agreement.avoid(); reason != "" {
 		header.Set(httpapi.AvoidHeader, reason)
 	}
 }

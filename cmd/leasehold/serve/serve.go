@@ -245,6 +245,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		return err
 	}
 	giveBack()
+	entrance.agreement = &self.agreement
 	entrance.open(door)
 	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
 	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // its writes need a node that serves

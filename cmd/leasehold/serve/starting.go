@@ -13,10 +13,11 @@ import (
 // doorway answers requests while a node opens its data directory, which lasts as long as its disk takes no writes. After open it
 // passes every request on to the API's handler, door.
 type doorway struct {
-	who   *identities
-	door  atomic.Pointer[http.Handler] // nil until opened
-	fault atomic.Pointer[error]        // why the disk takes no writes, nil if it does
-	pod   atomic.Value                 // string: what the node of a Pod waits for
+	who       *identities
+	agreement *agreement                   // written before open
+	door      atomic.Pointer[http.Handler] // nil until opened
+	fault     atomic.Pointer[error]        // why the disk takes no writes, nil if it does
+	pod       atomic.Value                 // string: what the node of a Pod waits for
 }
 
 func (d *doorway) awaitPod(reason string) { d.pod.Store(reason) }

@@ -53,7 +53,6 @@ func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
 // begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
 func (a *account) begin(ctx context.Context, node *cluster.Node) (stop func()) {
 	a.node.Store(node)
-	a.who.authenticator.clients.agreement.Store(&a.agreement)
 	stopAgreement := process.Background(ctx, func(ctx context.Context) { a.agreement.run(ctx, node, a.settings) })
 	stopClients := process.Background(ctx, func(ctx context.Context) { a.who.authenticator.clients.run(ctx, node) })
 	return func() {
