@@ -1,0 +1,222 @@
+// Package bundle defines the archive that carries a node's certificates and settings from the directory of leasehold init to its host,
+// and the export that carries a host's edits back. Its digests let both sides tell an edit on the host from a change at the source.
+package bundle
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Limit is the size of the largest bundle or export, in bytes. A node reads at most 64 MiB of RBAC files.
+const Limit = 128 << 20
+
+const (
+	format = 1
+	// staged is the directory, in a Home, of the settings in an update. Unpacking an update with tar thus replaces only certificates.
+	staged = ".staged"
+)
+
+// Files maps paths below /etc, or below the working directory without the package, to their contents.
+type Files map[string][]byte
+
+// Digests maps names to SHA-256 digests.
+type Digests map[string]string
+
+// Digests returns the digest of each file.
+func (f Files) Digests() Digests {
+	all := Digests{}
+	for name, data := range f {
+		all[name] = fmt.Sprintf("%x", sha256.Sum256(data))
+	}
+	return all
+}
+
+// Manifest describes a bundle. A host keeps that of the last bundle that was installed.
+type Manifest struct {
+	Format  int       `json:"format"`
+	Node    string    `json:"node"`
+	Home    Home      `json:"home"`
+	Created time.Time `json:"created"`
+	Files   Digests   `json:"files"`
+	Items   Digests   `json:"items"` // see Home.Items
+	// Adopted is the Host.State whose edits the source has adopted, so that this bundle may replace them.
+	Adopted string `json:"adopted,omitempty"`
+}
+
+// ParseManifest rejects a manifest that names files which are not a node's.
+func ParseManifest(data []byte) (*Manifest, error) {
+	m := &Manifest{}
+	switch err := json.Unmarshal(data, m); {
+	case err != nil:
+		return nil, err
+	case m.Format != format:
+		return nil, fmt.Errorf("unknown format %d; upgrade leasehold on this host", m.Format)
+	case m.Home != HomeOf(m.Node, true) && m.Home != HomeOf(m.Node, false):
+		return nil, fmt.Errorf("%q is not the directory of node %q", m.Home, m.Node)
+	}
+	for name := range m.Files {
+		if !m.Home.Owns(name) {
+			return nil, fmt.Errorf("%q is not a file of a node", name)
+		}
+	}
+	return m, nil
+}
+
+// JSON returns the content of ManifestFile.
+func (m *Manifest) JSON() []byte {
+	data, _ := json.MarshalIndent(m, "", "  ") // it has only strings, a number and the current time
+	return append(data, '\n')
+}
+
+// Bundle is everything that one host needs.
+type Bundle struct {
+	Manifest
+	Content Files
+}
+
+// New returns a bundle with a complete manifest.
+func New(node string, home Home, content Files, now time.Time) (*Bundle, error) {
+	items, err := home.Items(content)
+	return &Bundle{Manifest{Format: format, Node: node, Home: home, Created: now.UTC(), Files: content.Digests(), Items: items.Digests()}, content}, err
+}
+
+// Encode returns a tar archive. Unless it is an update for a configured host, unpacking it with tar installs it too.
+func (b *Bundle) Encode(update bool) ([]byte, error) {
+	all := maps.Clone(b.Content)
+	all[b.Home.Name(ManifestFile)] = b.JSON()
+	if !update {
+		all[b.Home.Name(RightsDir)+"/"] = nil
+		return Archive(all, b.Created)
+	}
+	placed := Files{}
+	for name, data := range all {
+		if b.Home.PairOf(name) == "" {
+			name = b.Home.Name(staged, name)
+		}
+		placed[name] = data
+	}
+	return Archive(placed, b.Created)
+}
+
+// Archive returns a tar archive of files. It has no entries for the directories that the package or systemd own. Secrets belong to User,
+// by name: where there is no such user, tar leaves them to root.
+func Archive(files Files, now time.Time) ([]byte, error) {
+	entries := maps.Clone(files)
+	for name := range files {
+		for dir := path.Dir(name); strings.Contains(dir, "/") && name != DropIn; dir = path.Dir(dir) {
+			entries[dir+"/"] = nil
+		}
+	}
+	var data bytes.Buffer
+	w := tar.NewWriter(&data)
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		mode, owner := Access(name)
+		header := &tar.Header{
+			Name: name, Size: int64(len(entries[name])), Mode: int64(mode), Uname: owner, Gname: owner,
+			ModTime: now.Add(-time.Hour), // tar warns of a time in the future, and the host's clock may be behind
+		}
+		if err := w.WriteHeader(header); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(entries[name]); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.Close(); err != nil || data.Len() <= Limit {
+		return data.Bytes(), err
+	}
+	return nil, fmt.Errorf("the bundle would be larger than %d MiB", Limit>>20)
+}
+
+// Access returns the mode and owner of a new file, or of a directory if name ends in a slash. A file of unknown content is a secret.
+func Access(name string) (fs.FileMode, string) {
+	top, rest, _ := strings.Cut(name, "/")
+	switch {
+	case strings.HasSuffix(name, "/"):
+		return 0o755, "root"
+	case rest == ManifestFile: // short tokens can be guessed from a digest
+		return 0o600, "root"
+	case top == ProxyDir, name == DropIn, rest == SettingsFile, rest == RevokedFile, path.Dir(rest) == RightsDir, path.Ext(name) == ".crt":
+		return 0o644, "root"
+	}
+	return 0o600, User
+}
+
+// Decode reads the result of Encode, and verifies every file.
+func Decode(data []byte) (*Bundle, error) {
+	content := Files{}
+	var manifest []byte
+	for r, size := tar.NewReader(bytes.NewReader(data)), int64(0); ; {
+		header, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, fmt.Errorf("not a complete bundle: %w", err)
+		}
+		if header.Size > Limit-size { // a sparse file is larger than its archive
+			return nil, fmt.Errorf("the files are larger than %d MiB", Limit>>20)
+		}
+		size += header.Size
+		file, err := io.ReadAll(r)
+		if err != nil {
+			return nil, fmt.Errorf("not a complete bundle: %w", err)
+		}
+		name := header.Name
+		if _, inner, ok := strings.Cut(name, "/"+staged+"/"); ok {
+			name = inner
+		}
+		if _, rest, _ := strings.Cut(name, "/"); rest == ManifestFile {
+			manifest = file
+		} else if header.Typeflag != tar.TypeDir {
+			content[name] = file
+		}
+	}
+	if manifest == nil {
+		return nil, fmt.Errorf("not the bundle of a node: it has no %s; create one with leasehold config bundle", ManifestFile)
+	}
+	m, err := ParseManifest(manifest)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", ManifestFile, err)
+	}
+	if !maps.Equal(m.Files, content.Digests()) {
+		return nil, errors.New("the bundle is incomplete or was modified; copy it again")
+	}
+	return &Bundle{*m, content}, nil
+}
+
+// Host is the configuration that a host has, as leasehold config export prints it.
+type Host struct {
+	Node      string    `json:"node"`
+	Home      Home      `json:"home"`
+	Installed *Manifest `json:"installed,omitempty"` // nil before the first bundle that has one
+	Content   Files     `json:"content"`
+	DropIns   []string  `json:"dropIns,omitempty"` // of systemd, with settings that no bundle carries
+}
+
+// State returns a digest that changes with every edit and every installed bundle.
+func (h *Host) State() string {
+	var created time.Time
+	if h.Installed != nil {
+		created = h.Installed.Created
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, created.UTC(), h.Content.Digests()))) // fmt sorts maps
+}
+
+// Changed returns, in order, the names whose digests differ or that only one side has.
+func Changed(a, b Digests) []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return a[name] == b[name] })
+}
