@@ -23,7 +23,7 @@ var commandGroups = help.Groups{"leasehold": {
 	{Title: "Getting Started", Names: "dev init"},
 	{Title: "Lock and Lease", Names: "lock leases"},
 	{Title: "Server", Names: "serve proxy"},
-	{Title: "Cluster Management", Names: "status cluster"},
+	{Title: "Cluster Management", Names: "status cluster config"},
 	{Title: "Backup and Recovery", Names: "snapshot repair recover"},
 	{Title: "Certificate", Names: "kubeconfig pki"},
 	{Title: "Kubernetes", Names: "kubernetes move chart"},

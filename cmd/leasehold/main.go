@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/chart"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/hostconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
@@ -63,10 +64,13 @@ func rootCommand() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
+	config := pki.ConfigCommand(serve.CheckFile)
+	config.AddCommand(hostconfig.InstallCommand(serve.CheckFile), hostconfig.ExportCommand())
 	root.AddCommand(
 		bench.Command(),
 		chart.Command(),
 		operate.ClusterCommand(serve.NodeFlags),
+		config,
 		dev.Command(),
 		pki.InitCommand(),
 		pki.KubeconfigCommand(),

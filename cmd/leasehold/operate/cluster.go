@@ -121,7 +121,8 @@ func removeCommand() *cobra.Command {
 
 Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
 
-To replace the node, start with "leasehold init --join HOST --replace ID", which prints all steps. If only its data is lost or corrupt, use "leasehold repair" instead.`,
+The node's certificate stays valid, so it can join again with an empty data directory. To retire or replace its host, start with
+"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", which also revoke it. If only its data is lost or corrupt, use "leasehold repair" instead.`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

@@ -21,6 +21,9 @@ import (
 
 const day = 24 * time.Hour
 
+// backdated is how long before its creation a certificate becomes valid, for clocks that are behind.
+const backdated = time.Hour
+
 // keyType is the PEM type of new keys, SEC 1. fabric8's Java client takes every key in PKCS #8 for RSA (Config.getKeyAlgorithm).
 const keyType = "EC PRIVATE KEY"
 
@@ -138,13 +141,15 @@ func signNew(template x509.Certificate, parent *x509.Certificate, signer crypto.
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: keyType, Bytes: keyDER}), nil
 }
 
-// sign returns a certificate for a public key, in DER, valid from an hour ago, with a random serial number.
+// sign returns a certificate for a public key, in DER, by default valid from an hour ago, with a random serial number.
 func sign(template x509.Certificate, public crypto.PublicKey, parent *x509.Certificate, signer crypto.PrivateKey, now time.Time) ([]byte, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, fmt.Errorf("failed to generate a serial number: %w", err)
 	}
 	template.SerialNumber = serial
-	template.NotBefore = now.Add(-time.Hour) // for clocks that are behind
+	if template.NotBefore.IsZero() {
+		template.NotBefore = now.Add(-backdated)
+	}
 	return x509.CreateCertificate(rand.Reader, &template, parent, public, signer)
 }

@@ -1,156 +1,256 @@
 package pki
 
 import (
-	"archive/tar"
-	"bytes"
 	_ "embed"
+	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
-// firstRights is the first file of the directory of rights: a node refuses an empty one. The package has a copy.
+// firstRights is for hosts that may still run v0.4.0, which rejects an empty directory of RBAC files.
 //
 //go:embed operators.yaml
 var firstRights []byte
 
-const packageDataDir = "/var/lib/leasehold"
+// The directories that leasehold.service may write to without a drop-in.
+const (
+	packageDataDir   = "/var/lib/leasehold"
+	packageBackupDir = "/var/lib/leasehold-backups"
+	packageLogDir    = "/var/log/leasehold"
+)
 
-// bundle is the archive for one host, to be unpacked in /etc. It has no entries for the directories leasehold and leasehold-proxy, so
-// they keep the owner and mode that the package gave them.
-type bundle struct {
-	site    *site
-	node    siteNode
-	join    []siteNode // the members that the node joins; none for a new cluster
-	kubeadm bool
-	renewed bool // it has only certificates and keys
-	entries []outputFile
-}
+// The ends of the names of a host's files in the working directory.
+const (
+	firstBundle   = ".tar"
+	renewedBundle = "-renewed.tar"
+	updateBundle  = ".bundle"
+	hostExport    = ".leasehold-export"
+)
 
 // fileName has no colon, which tar and scp take for the end of a host's name.
-func (b *bundle) fileName() string {
-	name := strings.ReplaceAll(b.node.API.host, ":", "_")
-	if b.node.API.port != apiPort {
-		name += "_" + strconv.Itoa(b.node.API.port)
+func (n siteNode) fileName(kind string) string {
+	name := strings.ReplaceAll(n.API.host, ":", "_")
+	if n.API.port != apiPort {
+		name += "_" + strconv.Itoa(n.API.port)
 	}
-	if b.renewed {
-		name += "-renewed"
-	}
-	return name + ".tar"
+	return name + kind
 }
 
-// home returns the directory of the node's files in the archive. Without the package several nodes may share a machine.
-func (b *bundle) home() string {
-	if b.site.NoPackage {
-		return "leasehold-" + b.node.ID
-	}
-	return "leasehold"
-}
+func (s *site) home(node siteNode) bundle.Home { return bundle.HomeOf(node.ID, !s.NoPackage) }
 
-// at returns the path by which the node finds one of its files.
-func (b *bundle) at(name string) string {
-	if b.site.NoPackage {
-		return path.Join(b.home(), name)
-	}
-	return path.Join("/etc", b.home(), name)
-}
-
-func (b *bundle) add(name string, data []byte, mode fs.FileMode) {
-	b.entries = append(b.entries, outputFile{name, data, mode})
-}
-
-// addFiles adds files to a directory below the node's, under their base names.
-func (b *bundle) addFiles(dir string, files []outputFile) {
-	if dir != "" {
-		b.add(path.Join(b.home(), dir)+"/", nil, fs.ModeDir|0o755)
-	}
-	for _, file := range files {
-		b.add(path.Join(b.home(), dir, filepath.Base(file.path)), file.data, file.mode)
-	}
-}
-
-// addConfiguration adds all that is no certificate of the node. serverCA verifies the nodes' API ports.
-func (b *bundle) addConfiguration(serverCA []byte) {
-	b.addFiles("", []outputFile{{"serve.yaml", b.serveYAML(), 0o644}})
-	b.addFiles("rights", []outputFile{{"operators.yaml", firstRights, 0o644}})
-	if b.site.NoPackage {
-		return
-	}
-	const ca = "/etc/leasehold-proxy/ca.crt"
-	b.add("leasehold-proxy/ca.crt", serverCA, 0o644)
-	b.addProxyEnv("proxy", b.proxyFlags(b.site.proxy(), ca))
-	if b.kubeadm {
-		ports := b.site.list(func(n siteNode) string { return strconv.Itoa(n.API.port + etcdOffset) })
-		b.addProxyEnv("etcd-proxy", b.proxyFlags(address{"127.0.0.1", etcdProxyPort}, ca)+" --forward-port "+ports)
-	}
-}
-
-func (b *bundle) addProxyEnv(name, flags string) {
-	b.add("leasehold-proxy/"+name+".env", fmt.Appendf(nil, "# The flags of leasehold-%s.service; see leasehold-proxy(1).\nPROXY_FLAGS=%q\n", name, flags), 0o644)
-}
-
-func (b *bundle) proxyFlags(listen address, ca string) string {
-	return fmt.Sprintf("--listen %s --ca-file %s --backends %s", listen, ca, b.site.backends())
-}
-
-func (b *bundle) serveYAML() []byte {
-	text := []byte("# The flags of leasehold serve; see leasehold-serve(1).\n")
-	set := func(key string, value any) {
-		plain := fmt.Sprint(value)
-		if strings.Contains(plain, "[") { // IPv6
-			plain = strconv.Quote(plain)
+// addBundles adds the bundles of nodes to the output. They include the other files that are about to be written.
+func (i *installation) addBundles(kind string, nodes ...siteNode) error {
+	for _, node := range nodes {
+		b, err := i.build(node)
+		if err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
 		}
-		text = fmt.Appendf(text, "%s: %s\n", key, plain)
+		if i.check != nil {
+			if err := b.Check(i.check); err != nil {
+				return err
+			}
+		}
+		data, err := b.Encode(kind != firstBundle)
+		if kind == renewedBundle && !i.adopted() {
+			maps.DeleteFunc(b.Content, func(name string, _ []byte) bool { return b.Home.PairOf(name) == "" })
+			data, err = bundle.Archive(b.Content, b.Created)
+		}
+		if err != nil {
+			return err
+		}
+		if name := node.fileName(kind); kind != firstBundle || i.former != nil && i.former.fileName(kind) == name {
+			i.out.put(name, data, 0o600)
+		} else {
+			i.out.files = append(i.out.files, outputFile{name, data, 0o600})
+		}
 	}
-	api := b.node.API
-	set("id", b.node.ID)
-	if b.site.NoPackage {
-		set("data-dir", b.at("data"))
-		set("identity", b.node.ID) // the default, the machine's name, may be that of another node too
+	return nil
+}
+
+// build returns the bundle of a node. Until the hosts' settings are adopted, it has the defaults, which v0.4.0 can read too.
+func (i *installation) build(node siteNode) (*bundle.Bundle, error) {
+	home := i.site.home(node)
+	files, err := i.defaults(node)
+	if err != nil {
+		return nil, err
+	}
+	if !i.adopted() {
+		files[home.Name(bundle.RightsDir, "operators.yaml")] = firstRights
+	} else if err := i.applySource(node, files); err != nil {
+		return nil, err
+	}
+	if err := i.addBackends(node, files); err != nil {
+		return nil, err
+	}
+	b, err := bundle.New(node.ID, home, files, time.Now())
+	b.Adopted = node.Adopted
+	return b, err
+}
+
+// defaults returns a node's certificates, and the settings that follow from the list of nodes.
+func (i *installation) defaults(node siteNode) (bundle.Files, error) {
+	home, kubeadm := i.site.home(node), i.hasEtcdPort(node)
+	files := bundle.Files{home.Name(bundle.SettingsFile): i.site.settings(node, kubeadm).YAML()}
+	names := []string{"server.key", "server.crt", "peer.key", "peer.crt", "peer-ca.crt", "ca.crt"}
+	if i.out.has(i.kept(node, "server-ca.crt")) {
+		names = append(names, "server-ca.crt")
+	}
+	serverCA := home.Name(names[len(names)-1])
+	if kubeadm {
+		names = append(names, "etcd/server.key", "etcd/server.crt", "etcd/ca.crt")
+	}
+	for _, name := range names {
+		data, err := i.out.read(i.kept(node, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%s does not exist; restore it from a backup, or create it with leasehold pki node --force", i.kept(node, name))
+		}
+		if err != nil {
+			return nil, err
+		}
+		files[home.Name(name)] = data
+	}
+	if home.Packaged() {
+		files[bundle.ProxyCA] = files[serverCA]
+		files[bundle.ProxyEnv] = proxyEnv("proxy", i.site.listenFlag(bundle.ProxyEnv))
+	}
+	if kubeadm {
+		files[bundle.EtcdProxyEnv] = proxyEnv("etcd-proxy", i.site.listenFlag(bundle.EtcdProxyEnv))
+	}
+	return files, nil
+}
+
+// kept returns where --dir has the certificate or key that a node has under name.
+func (i *installation) kept(node siteNode, name string) string {
+	if base, ok := strings.CutPrefix(name, "etcd/"); ok {
+		return filepath.Join(i.place.dir, "etcd-"+node.ID, base)
+	}
+	return filepath.Join(i.place.dir, node.ID, name)
+}
+
+func (i *installation) hasEtcdPort(node siteNode) bool {
+	return i.out.has(i.kept(node, "etcd/server.crt"))
+}
+
+func proxyEnv(service, flags string) []byte {
+	return fmt.Appendf(nil, "# The flags of leasehold-%s.service; see leasehold-proxy(1).\nPROXY_FLAGS=%q\n", service, flags)
+}
+
+func (s *site) listenFlag(env string) string {
+	if env == bundle.EtcdProxyEnv {
+		return "--listen " + address{"127.0.0.1", etcdProxyPort}.String()
+	}
+	return "--listen " + s.proxy().String()
+}
+
+// addBackends tells the host's proxies about the nodes: in a kubeconfig, which they reload, unless their other flags rule that out.
+func (i *installation) addBackends(node siteNode, files bundle.Files) (err error) {
+	s, name, ca := i.site, bundle.ProxyKubeconfig, files[bundle.ProxyCA]
+	if home := s.home(node); s.NoPackage {
+		name, ca = home.Name(proxyKubeconfig), slices.Concat(files[home.Name("ca.crt")], files[home.Name("server-ca.crt")])
+	}
+	if files[name], err = kubeconfig.Encode(s.contexts(s.loopbackProxy().url()), ca, "proxy", ""); err != nil {
+		return fmt.Errorf("%s: %w", i.kept(node, "ca.crt"), err)
+	}
+	ports := s.list(func(n siteNode) string { return strconv.Itoa(n.API.port + etcdOffset) })
+	if same := slices.Compact(strings.Split(ports, ",")); len(same) == 1 {
+		ports = same[0]
+	}
+	for env, forward := range map[string]string{bundle.ProxyEnv: "", bundle.EtcdProxyEnv: " --forward-port " + ports} {
+		if files[env] == nil {
+			continue
+		}
+		files[env] = bundle.EditProxyFlags(bundle.WithoutBackends(files[env]), func(flags string) string {
+			if !strings.Contains(flags, "--listen") {
+				flags = strings.TrimSpace(s.listenFlag(env) + " " + flags)
+			}
+			switch {
+			case strings.Contains(flags, "--kubeconfig"):
+			case strings.Contains(flags, "--ca-file"):
+				flags += " --backends " + s.backends()
+			case strings.Contains(forward, ","), !i.adopted():
+				flags += " --ca-file /etc/" + bundle.ProxyCA + " --backends " + s.backends()
+			default:
+				flags += " --kubeconfig /etc/" + name
+			}
+			return flags + forward
+		})
+	}
+	return nil
+}
+
+// proxyKubeconfig lists the nodes for a proxy that runs without the package.
+const proxyKubeconfig = "proxy.kubeconfig"
+
+func (s *site) settings(node siteNode, kubeadm bool) *bundle.Settings {
+	settings := &bundle.Settings{Header: "# The flags of leasehold serve; see leasehold-serve(1).\n" +
+		"# Change them where you ran leasehold init; see leasehold-config(1)."}
+	set, api := settings.Set, node.API
+	set("id", node.ID)
+	if s.NoPackage {
+		set("data-dir", "data")
+		set("identity", node.ID) // the default, the machine's name, may be that of another node too
 	} else {
 		set("data-dir", packageDataDir)
 	}
-	set("listen", api.listener())
+	set("listen", api.listener().String())
 	set("advertise-url", api.url())
-	set("tls-cert-file", b.at("server.crt"))
-	set("tls-private-key-file", b.at("server.key"))
-	set("client-ca-file", b.at("ca.crt"))
-	set("rbac-path", b.at("rights"))
-	set("peer-listen", api.plus(peerOffset).listener())
-	set("peer-cert-file", b.at("peer.crt"))
-	set("peer-key-file", b.at("peer.key"))
-	set("peer-ca-file", b.at("peer-ca.crt"))
-	if len(b.join) > 0 {
-		set("peer-advertise", api.plus(peerOffset))
-		set("join", (&site{Nodes: b.join}).list(func(n siteNode) string { return n.API.plus(peerOffset).String() }))
-	} else {
-		text = append(text, "initial-cluster:\n"...)
-		for _, member := range b.site.Nodes {
-			set("  "+member.ID, member.API.plus(peerOffset))
+	set("tls-cert-file", "server.crt")
+	set("tls-private-key-file", "server.key")
+	set("client-ca-file", "ca.crt")
+	set("rbac-path", bundle.RightsDir)
+	set("peer-listen", api.plus(peerOffset).listener().String())
+	set("peer-cert-file", "peer.crt")
+	set("peer-key-file", "peer.key")
+	set("peer-ca-file", "peer-ca.crt")
+	s.setMembers(settings, node)
+	if kubeadm {
+		set("etcd-listen", api.plus(etcdOffset).listener().String())
+		set("etcd-cert-file", "etcd/server.crt")
+		set("etcd-key-file", "etcd/server.key")
+		set("etcd-client-ca-file", "etcd/ca.crt")
+		set("etcd-client-names", EtcdClientName)
+		set("move-etcd-endpoints", s.etcdEndpoints())
+		set("move-etcd-cacert", "etcd/ca.crt")
+		set("move-etcd-cert", bundle.EtcdClient+".crt")
+		set("move-etcd-key", bundle.EtcdClient+".key")
+	}
+	settings.MapPaths(s.home(node).Resolve)
+	return settings
+}
+
+// setMembers gives every node join once one has joined, so that none bootstraps a second cluster if it loses its data.
+func (s *site) setMembers(settings *bundle.Settings, node siteNode) {
+	all, others := map[string]string{}, []string{}
+	for _, member := range s.Nodes {
+		if all[member.ID] = member.peer().String(); member.ID != node.ID {
+			others = append(others, all[member.ID])
 		}
 	}
-	if b.kubeadm {
-		set("etcd-listen", api.plus(etcdOffset).listener())
-		set("etcd-cert-file", b.at("etcd/server.crt"))
-		set("etcd-key-file", b.at("etcd/server.key"))
-		set("etcd-client-ca-file", b.at("etcd/ca.crt"))
-		set("etcd-client-names", EtcdClientName)
-		set("move-etcd-endpoints", b.etcdEndpoints())
-		set("move-etcd-cacert", b.at("etcd/ca.crt"))
-		set("move-etcd-cert", b.at("etcd/apiserver-etcd-client.crt"))
-		set("move-etcd-key", b.at("etcd/apiserver-etcd-client.key"))
+	settings.Set("initial-cluster", all)
+	if s.grown() {
+		settings.Set("peer-advertise", all[node.ID])
+		settings.Set("join", strings.Join(others, ","))
 	}
-	return text
+}
+
+func (s *site) grown() bool {
+	return len(s.Nodes) > 1 && slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.Joined })
 }
 
 // etcdEndpoints begins with the host's own member. kubeadm's certificate for etcd always names loopback, but not every name of its host.
-func (b *bundle) etcdEndpoints() string {
+func (s *site) etcdEndpoints() string {
 	endpoints := []string{address{"127.0.0.1", 2379}.url()}
-	for _, node := range b.site.Nodes {
+	for _, node := range s.Nodes {
 		if node.API.host != "127.0.0.1" {
 			endpoints = append(endpoints, address{node.API.host, 2379}.url())
 		}
@@ -158,28 +258,16 @@ func (b *bundle) etcdEndpoints() string {
 	return strings.Join(endpoints, ",")
 }
 
-// archive returns the tar file. Keys belong to the user leasehold, by name: where there is no such user, tar leaves them to root.
-func (b *bundle) archive(now time.Time) ([]byte, error) {
-	var data bytes.Buffer
-	w := tar.NewWriter(&data)
-	for _, entry := range b.entries {
-		header := &tar.Header{
-			Name: entry.path, Size: int64(len(entry.data)), Mode: int64(entry.mode.Perm()), Uname: "root", Gname: "root",
-			ModTime: now.Add(-time.Hour), // tar warns of a time in the future, and the host's clock may be behind
-		}
-		if entry.mode.IsDir() {
-			header.Typeflag = tar.TypeDir
-		}
-		if entry.mode&0o004 == 0 {
-			header.Uname, header.Gname = "leasehold", "leasehold"
-		}
-		if err := w.WriteHeader(header); err != nil {
-			return nil, err
-		}
-		if _, err := w.Write(entry.data); err != nil {
-			return nil, err
+// dropIn returns a systemd drop-in that lets the node write where its settings say, nil if it needs none.
+func dropIn(settings *bundle.Settings) (text []byte) {
+	for _, dir := range settings.OutputDirs() {
+		within := func(allowed string) bool { return strings.HasPrefix(dir+"/", allowed+"/") }
+		if !slices.ContainsFunc([]string{packageDataDir, packageBackupDir, packageLogDir, "/dev"}, within) && dir != path.Dir(dir) {
+			text = fmt.Appendf(text, "ReadWritePaths=%q\n", "-"+strings.ReplaceAll(dir, "%", "%%")) // with "-", it may be missing
 		}
 	}
-	err := w.Close()
-	return data.Bytes(), err
+	if text == nil {
+		return nil
+	}
+	return append([]byte("# Written by leasehold config install.\n[Service]\n"), text...)
 }

@@ -21,7 +21,7 @@ const (
 func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "pki",
-		Short: "Create and renew CAs and certificates",
+		Short: "Create, renew and revoke certificates",
 		Long: `Create and renew the CAs of a cluster and the certificates of its nodes and users.
 
 For a new cluster, use "leasehold init", which creates all certificates and the configuration in one step. Use "pki init", "pki node"
@@ -40,7 +40,8 @@ Certificates expire after one year by default. To renew them, run these in the d
   leasehold pki node --id n1 --name host1`,
 		Args: cobra.NoArgs,
 	}
-	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiBundleCommand(), pkiUserCommand(), pkiSecretsCommand())
+	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiBundleCommand(), pkiUserCommand(), pkiSecretsCommand(),
+		pkiListCommand(), pkiRevokeCommand(), pkiRotateCommand())
 	return command
 }
 
@@ -115,12 +116,10 @@ with each other. Continue with "leasehold pki node" for each node.
 
 To set up a new cluster, use "leasehold init" instead: it also creates the certificates and configuration of the nodes.
 
---force replaces the CAs with new ones, which existing nodes and clients do not trust. It does not renew them.`,
+--force replaces the CAs with new ones, which existing nodes and clients do not trust. To replace the CAs of a running cluster, use
+"leasehold pki rotate".`,
 		Example: `  # Create the CAs in ./pki
-  leasehold pki init
-
-  # Create the next CAs for a rotation
-  leasehold pki init --dir next`,
+  leasehold pki init`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := place.validate(); err != nil {
@@ -147,7 +146,7 @@ To set up a new cluster, use "leasehold init" instead: it also creates the certi
 			if len(out.files) == 0 {
 				return errors.New("nothing to create: --ca-cert and --peer-ca-cert already provide both CAs")
 			}
-			return out.tell(cmd)
+			return out.tell(cmd, place.dir)
 		},
 	}
 	place.register(command.Flags(), authorityDays)

@@ -73,8 +73,8 @@ func TestBundleHasAHostsFilesAndNoKeyOfAnAuthority(t *testing.T) {
 	assert.ElementsMatch(t, []string{
 		"leasehold/server.key 600 leasehold", "leasehold/peer.key 600 leasehold",
 		"leasehold/server.crt 644 root", "leasehold/peer.crt 644 root", "leasehold/ca.crt 644 root", "leasehold/peer-ca.crt 644 root",
-		"leasehold/serve.yaml 644 root", "leasehold/rights/ 755 root", "leasehold/rights/operators.yaml 644 root",
-		"leasehold-proxy/ca.crt 644 root", "leasehold-proxy/proxy.env 644 root",
+		"leasehold/serve.yaml 644 root", "leasehold/rights/ 755 root", "leasehold/revoked.txt 644 root", "leasehold/bundle.json 600 root",
+		"leasehold-proxy/ca.crt 644 root", "leasehold-proxy/proxy.env 644 root", "leasehold-proxy/kubeconfig 644 root",
 	}, listing)
 	for _, secret := range []string{"pki/ca.key", "pki/peer-ca.key", "pki/n2/peer.key"} {
 		assert.NotContains(t, string(fileData(t, "host1.tar")), string(fileData(t, secret)))
@@ -85,8 +85,7 @@ func TestBundleHasAHostsFilesAndNoKeyOfAnAuthority(t *testing.T) {
 		assert.EqualValues(t, 0o600, info.Mode(), secret)
 	}
 	packaged := func(name string) string { return string(fileData(t, filepath.Join(packageDir, name))) }
-	assert.Equal(t, settingsOf(t, packaged("serve.yaml")), settingsOf(t, files["leasehold/serve.yaml"]))
-	assert.Equal(t, packaged("operators.yaml"), files["leasehold/rights/operators.yaml"])
+	assert.Equal(t, settingsOf(t, packaged("serve.yaml")+"revocation-file: /etc/leasehold/revoked.txt"), settingsOf(t, files["leasehold/serve.yaml"]))
 }
 
 var packageDir, _ = filepath.Abs("../../../docs/deploy/package")

@@ -109,18 +109,19 @@ balancer or the first server. Each node also has its own context, such as node-2
 			}
 			out := output{force: place.force, files: []outputFile{{file, data, 0o600}}}
 			if local {
-				if err := proxy.addBundle(&out, by); err != nil {
+				if err := proxy.addBundle(&out, by, by.pem); err != nil {
 					return fmt.Errorf("--local-proxy: %w", err)
 				}
 			}
-			if err := out.tell(cmd); err != nil {
+			if err := out.tell(cmd, place.dir); err != nil {
 				return err
 			}
 			if made, err := certutil.ParseCertsPEM(cert); err == nil && (len(who.locks) > 0 || former.cert != nil) {
 				fmt.Fprintf(cmd.ErrOrStderr(), "the new certificate expires on %s; before then, renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
 			}
+			place.tellStillValid(former.cert, cmd.ErrOrStderr())
 			if len(who.groups)+len(who.locks) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until a binding in the nodes' --rbac-path names it; "+
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until an RBAC binding names it; "+
 					"to let it hold a Lease, run this command again with --lock LEASE --force")
 			}
 			switch {

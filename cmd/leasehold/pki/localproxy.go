@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
@@ -37,7 +38,7 @@ func (p localProxy) bundlePath() string {
 }
 
 // addBundle adds the configuration of leasehold-proxy.service to out. It has no credentials, because every user can read it.
-func (p localProxy) addBundle(out *output, by *Authority) error {
+func (p localProxy) addBundle(out *output, by *Authority, trusted []byte) error {
 	at := p.site.loopbackProxy()
 	if by.tryName(at.host, time.Now()) != nil {
 		return fmt.Errorf("%s is not permitted to sign %s, so clients could not verify the nodes at that address", by.files.Cert, at.host)
@@ -45,14 +46,12 @@ func (p localProxy) addBundle(out *output, by *Authority) error {
 	if p.site.NoPackage {
 		return nil
 	}
-	nodes, err := kubeconfig.Encode(p.site.contexts(at.url()), by.pem, "proxy", "")
+	nodes, err := kubeconfig.Encode(p.site.contexts(at.url()), trusted, "proxy", "")
 	if err != nil {
 		return err
 	}
-	var b bundle
-	b.add("leasehold-proxy/kubeconfig", nodes, 0o644)
-	b.addProxyEnv("proxy", fmt.Sprintf("--listen %s --kubeconfig /etc/leasehold-proxy/kubeconfig", at))
-	data, err := b.archive(time.Now())
+	env := proxyEnv("proxy", fmt.Sprintf("--listen %s --kubeconfig /etc/%s", at, bundle.ProxyKubeconfig))
+	data, err := bundle.Archive(bundle.Files{bundle.ProxyKubeconfig: nodes, bundle.ProxyEnv: env}, time.Now())
 	out.public(p.bundlePath(), data)
 	return err
 }

@@ -12,7 +12,7 @@ func TestLocalProxyGetsTheNodesButNoCredentials(t *testing.T) {
 	t.Chdir(t.TempDir())
 	assert.Contains(t, run(t, "init a b c"), "--now leasehold leasehold-proxy'")
 	run(t, "kubeconfig --user u --lock u --local-proxy")
-	assert.Contains(t, run(t, "init --join d --replace n1"), "try-restart leasehold-proxy")
+	assert.Contains(t, run(t, "init --join d --replace n1"), "Add --local-proxy")
 	assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "u", "--force"), "update the proxy")
 	run(t, "kubeconfig --user u --local-proxy --force")
 

@@ -13,24 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
-	t.Chdir(t.TempDir())
-	run(t, "init --no-package 127.0.0.1:7001")
-	require.NoError(t, os.Mkdir("leasehold-n1", 0o700))
-	require.NoError(t, os.WriteFile("leasehold-n1/serve.yaml", []byte("id: n1"), 0o600))
-	step := strings.Split(run(t, "init --join [::1]:7002 127.0.0.1:7003"), "\n")[1]
-	require.Contains(t, step, "join:")
-	for range 2 {
-		require.NoError(t, exec.Command("sh", "-c", step).Run())
-	}
-	assert.Equal(t, "id: n1\njoin: \"[::1]:7102,127.0.0.1:7103\"\n", string(fileData(t, "leasehold-n1/serve.yaml")))
-	assert.NotContains(t, run(t, "init --join 127.0.0.1:7004"), "join:")
-
-	t.Chdir(t.TempDir())
-	run(t, "init a")
-	assert.Regexp(t, `ssh -t a '.*"b:7543,c:7543" \| sudo tee -a /etc/leasehold/serve.yaml'`, run(t, "init --join b c"))
-}
-
 func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
 	t.Chdir(t.TempDir())
 	steps := run(t, "init root@a me@corp@b:8443 root@[fd00::3]:8443")
@@ -45,7 +27,7 @@ func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
 
 	t.Chdir(t.TempDir())
 	assert.Contains(t, run(t, "init --no-package me@a"), "ssh -n me@a 'nohup ")
-	assert.Contains(t, run(t, "init --join b"), "ssh -n me@a 'grep ")
+	assert.Contains(t, run(t, "init --join b"), "ssh -n me@a 'leasehold config install ")
 }
 
 func TestPrintedStepStopsANodeWithoutThePackage(t *testing.T) {
@@ -54,7 +36,7 @@ func TestPrintedStepStopsANodeWithoutThePackage(t *testing.T) {
 	require.NoError(t, os.WriteFile("leasehold", []byte("#!/bin/sh\nexec sleep 30\n"), 0o700))
 	step := func(pattern string) string { return regexp.MustCompile(pattern + ".*\n").FindString(steps) }
 	cycle := step("nohup") + step("kill") + "wait $!; echo $?\n"
-	out, err := exec.Command("sh", "-c", "PATH=$PWD:$PATH\n"+step("tar -xf")+"rm *.tar\n"+cycle+cycle).Output()
+	out, err := exec.Command("sh", "-c", "PATH=$PWD:$PATH\n"+"mkdir leasehold-n1\n"+cycle+cycle).Output()
 	require.NoError(t, err)
 	assert.Equal(t, "143\n143\n", string(out))
 }
@@ -63,16 +45,10 @@ func TestReplacementOnAnotherHostUpdatesLoadBalancersAndKubeconfig(t *testing.T)
 	t.Chdir(t.TempDir())
 	run(t, "init a b c --name lb")
 	steps := run(t, "init --join fd00::4 --replace n3")
-	assert.Regexp(t, `(?s)cluster remove n3 .*scp .*ssh -t a .*ssh -t b .*kubeconfig --user admin --force.*--wait`, steps)
+	assert.Regexp(t, `(?s)cluster remove n3 .*ssh -t a .*ssh -t b .*ssh -t fd00::4 .*kubeconfig --user admin --force.*--wait`, steps)
 	assert.NotContains(t, steps, "ssh -t c")
 	files, _ := unpack(t, "fd00__4.tar")
 	assert.Subset(t, settingsOf(t, files["leasehold/serve.yaml"]), map[string]any{"id": "n4", "join": "a:7543,b:7543"})
-
-	former, _ := unpack(t, "a.tar")
-	require.NoError(t, os.WriteFile("proxy.env", []byte(former["leasehold-proxy/proxy.env"]), 0o600))
-	update := regexp.MustCompile(`ssh -t a '(.*)'`).FindStringSubmatch(steps)[1]
-	runOnHost(t, strings.ReplaceAll(update, "/etc/leasehold-proxy/", ""))
-	assert.Equal(t, files["leasehold-proxy/proxy.env"], string(fileData(t, "proxy.env")))
 }
 
 func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
@@ -81,15 +57,14 @@ func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
 	steps := run(t, "init --replace n1 a")
 	files, _ := unpack(t, "a.tar")
 	assert.Equal(t, "n4", settingsOf(t, files["leasehold/serve.yaml"])["id"])
-	move := strings.ReplaceAll(regexp.MustCompile(`ssh -t a '(sudo mkdir.*)'`).FindStringSubmatch(steps)[1], packageDataDir, "data")
+	move := strings.ReplaceAll(regexp.MustCompile(`ssh -t a '(test -d.*)'`).FindStringSubmatch(steps)[1], packageDataDir, "data")
 	for _, name := range []string{"former", "next"} {
 		require.NoError(t, os.MkdirAll(filepath.Join("data", name), 0o700))
-		runOnHost(t, move+" || true")
+		runOnHost(t, move)
 	}
 	assert.DirExists(t, "data-n1/former")
 	assert.DirExists(t, "data/next")
-	assert.Contains(t, steps, "admin.kubeconfig && ssh -t a 'sudo mkdir", "a member that could not be removed is not stopped")
-	assert.Contains(t, steps, "'ls -d /var/lib/leasehold-n1 && sudo tar", "and keeps its configuration")
+	assert.Contains(t, steps, "admin.kubeconfig >/dev/null && ssh -t a 'test -d", "a member that could not be removed is not stopped")
 }
 
 // runOnHost runs a step of a host that has the package, in the working directory.

@@ -77,7 +77,7 @@ If "leasehold init" created the cluster, use "leasehold pki renew" to renew all 
 				}
 				return err
 			}
-			if err := out.tell(cmd); err != nil {
+			if err := out.tell(cmd, place.dir); err != nil {
 				return err
 			}
 			trusted.users.tell(cmd.ErrOrStderr(), filepath.Join(dir, "ca.crt"))

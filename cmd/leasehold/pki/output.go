@@ -12,7 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
@@ -21,6 +23,10 @@ type output struct {
 	force  bool
 	files  []outputFile
 	remedy string // for files that exist, if it is not --force
+
+	replaced map[string]int // by path, the index in files of each that may replace another without force
+	removed  []string       // files to delete, after the others are in place
+	dirs     []string       // directories to create then
 }
 
 type outputFile struct {
@@ -37,6 +43,90 @@ func (o *output) pair(at KeyPair, cert, key []byte) {
 
 func (o *output) public(path string, data []byte) {
 	o.files = append(o.files, outputFile{path, data, 0o644})
+}
+
+// put adds a file that may replace another, on the disk or from an earlier put.
+func (o *output) put(path string, data []byte, mode fs.FileMode) {
+	o.removed = slices.DeleteFunc(o.removed, func(other string) bool { return other == path })
+	if k, ok := o.replaced[path]; ok {
+		o.files[k].data = data
+		return
+	}
+	if o.replaced == nil {
+		o.replaced = map[string]int{}
+	}
+	o.replaced[path] = len(o.files)
+	o.files = append(o.files, outputFile{path, data, mode})
+}
+
+func (o *output) remove(path string) {
+	if o.has(path) {
+		o.removed = append(o.removed, path)
+	}
+}
+
+func (o *output) mayReplace(path string) bool {
+	_, ok := o.replaced[path]
+	return ok || o.force
+}
+
+// has, read and list see the files as they will be after write.
+func (o *output) has(path string) bool {
+	return !slices.Contains(o.removed, path) && (o.index(path) >= 0 || exists(path))
+}
+
+func (o *output) index(path string) int {
+	return slices.IndexFunc(o.files, func(file outputFile) bool { return file.path == path })
+}
+
+func (o *output) read(path string) ([]byte, error) {
+	if slices.Contains(o.removed, path) {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+	}
+	if k := o.index(path); k >= 0 {
+		return o.files[k].data, nil
+	}
+	if err := checkRegular(path); err != nil {
+		return nil, err
+	}
+	return smallfile.ReadUpTo(path, bundle.Limit)
+}
+
+// list returns the relative paths of the files below a directory, in order. It follows symbolic links, and skips hidden files and the
+// backups of editors.
+func (o *output) list(dir string) ([]string, error) {
+	names, err := listBelow(dir, ".")
+	for _, file := range o.files {
+		if name, ok := strings.CutPrefix(file.path, filepath.Clean(dir)+"/"); ok {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(o.removed, filepath.Join(dir, name)) }), err
+}
+
+func listBelow(top, dir string) (names []string, err error) {
+	const deepest = 4 // it also ends a loop of links
+	entries, err := os.ReadDir(filepath.Join(top, dir))
+	if errors.Is(err, fs.ErrNotExist) || strings.Count(dir, "/") >= deepest {
+		return nil, nil
+	}
+	for _, entry := range entries {
+		name := filepath.Join(dir, entry.Name())
+		if strings.HasPrefix(entry.Name(), ".") || strings.HasSuffix(name, "~") || entry.Name() == "lost+found" {
+			continue
+		}
+		below := []string{name}
+		info, err := os.Stat(filepath.Join(top, name))
+		if err == nil && info.IsDir() {
+			below, err = listBelow(top, name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, below...)
+	}
+	return names, err
 }
 
 // write puts all files in place, each complete and synced to the disk or not at all.
@@ -74,7 +164,14 @@ func (o *output) write() error {
 			return err
 		}
 	}
-	return nil
+	var faults []error
+	for _, dir := range o.dirs {
+		faults = append(faults, os.MkdirAll(dir, 0o700))
+	}
+	for _, path := range o.removed {
+		faults = append(faults, os.Remove(path))
+	}
+	return errors.Join(faults...)
 }
 
 // missing returns the directories of a path that do not exist, the highest first.
@@ -88,7 +185,7 @@ func missing(dir string) []string {
 // takeBack removes files that were put in place, unless they may have replaced others.
 func (o *output) takeBack(placed []outputFile) {
 	for _, file := range placed {
-		if !o.force {
+		if !o.mayReplace(file.path) {
 			_ = os.Remove(file.path) // a file that stays is named by the next run
 		}
 	}
@@ -101,7 +198,7 @@ func (o *output) check() error {
 		if err := checkRegular(file.path); err != nil {
 			return err
 		}
-		if _, err := os.Lstat(file.path); err != nil || o.force {
+		if _, err := os.Lstat(file.path); err != nil || o.mayReplace(file.path) {
 			continue
 		}
 		name := file.path
@@ -128,9 +225,12 @@ func checkRegular(path string) error {
 	return nil
 }
 
-// tell writes all files and prints their paths.
-func (o *output) tell(cmd *cobra.Command) error {
-	if err := o.write(); err != nil {
+// tell writes all files, records their certificates in dir, and prints their paths.
+func (o *output) tell(cmd *cobra.Command, dir string) error {
+	if err := o.checkNotRevoked(dir); err != nil {
+		return err
+	}
+	if err := o.writeAndRecord(dir, cmd.ErrOrStderr()); err != nil {
 		return err
 	}
 	for _, file := range o.files {

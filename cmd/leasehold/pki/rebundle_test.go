@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -29,6 +30,9 @@ func TestLostBundleIsCreatedAgainAsItWas(t *testing.T) {
 			require.NoError(t, os.Remove(c.file))
 			assert.Contains(t, run(t, c.again), "scp "+c.file)
 			filesAgain, listingAgain := unpack(t, c.file)
+			for _, all := range []map[string]string{files, filesAgain} { // the manifest has the time
+				maps.DeleteFunc(all, func(name, _ string) bool { return strings.HasSuffix(name, "/bundle.json") })
+			}
 			assert.Equal(t, files, filesAgain, c.first)
 			assert.ElementsMatch(t, listing, listingAgain, c.first)
 		}

@@ -17,8 +17,8 @@ func pkiRenewCommand() *cobra.Command {
 		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. Run this command
 where you ran init, and then run the commands that it prints.
 
-It writes HOST-renewed.tar for each host. These bundles contain only certificates and keys, with the same names and validity period as
-before. The nodes reload them without a restart.
+It writes HOST-renewed.tar for each host. The certificates have the same names and validity period as before, and the nodes reload them
+without a restart.
 
 To renew one node or change its names, use "leasehold pki node --force". To renew a client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes
@@ -27,9 +27,7 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
   # Renew all nodes for 90 days
   leasehold pki renew --days 90`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return i.renew(cmd.OutOrStdout())
-		},
+		RunE: i.runE(func(*cobra.Command, []string) error { return i.renew() }),
 	}
 	i.place.registerAuthorities(command.Flags())
 	command.Flags().IntVar(&i.place.days, "days", certificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
@@ -37,11 +35,8 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 	return command
 }
 
-func (i *installation) renew(stdout io.Writer) (err error) {
+func (i *installation) renew() error {
 	if err := i.place.validate(); err != nil {
-		return err
-	}
-	if i.site, err = readSite(i.place.dir); err != nil {
 		return err
 	}
 	if i.site == nil {
@@ -56,32 +51,27 @@ func (i *installation) renew(stdout io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	var bundles []*bundle
 	for _, node := range i.site.Nodes {
-		b := &bundle{site: i.site, node: node, renewed: true}
-		if err := i.renewBundle(b, clients, peers); err != nil {
+		if err := i.renewNode(node, clients, peers); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
-		bundles = append(bundles, b)
 	}
-	if err := i.out.write(); err != nil {
-		return err
-	}
-	i.tellRenewalSteps(stdout, bundles)
-	return nil
+	i.step("# Renew the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	i.addAdminStep()
+	i.addDeliverySteps(renewedBundle)
+	return i.addBundles(renewedBundle, i.site.Nodes...)
 }
 
-func (i *installation) renewBundle(b *bundle, clients, peers *Authority) error {
-	dir, etcdDir := filepath.Join(i.place.dir, b.node.ID), i.etcdDir(b.node)
-	if err := i.renewPair(b, "", filepath.Join(dir, "server"), serverTemplate(b.node.ID), clients); err != nil {
+func (i *installation) renewNode(node siteNode, clients, peers *Authority) error {
+	if err := i.renewPair(i.kept(node, "server"), serverTemplate(node.ID), clients); err != nil {
 		return err
 	}
-	if err := i.renewPair(b, "", filepath.Join(dir, "peer"), peerTemplate(b.node.ID), peers); err != nil {
+	if err := i.renewPair(i.kept(node, "peer"), peerTemplate(node.ID), peers); err != nil {
 		return err
 	}
-	if exists(etcdDir) {
+	if i.hasEtcdPort(node) {
 		signer := clients // init uses it if it lacks the key of etcd's CA
-		if !i.signed(filepath.Join(etcdDir, "server"), clients) {
+		if !i.signed(i.kept(node, "etcd/server"), clients) {
 			files := KeyPairAt(filepath.Join(i.kubeadm, "etcd", "ca"))
 			if !exists(files.Key) {
 				return fmt.Errorf("the etcd ports need etcd's CA, but %s does not exist; "+
@@ -92,29 +82,26 @@ func (i *installation) renewBundle(b *bundle, clients, peers *Authority) error {
 				return err
 			}
 		}
-		if err := i.renewPair(b, "etcd", filepath.Join(etcdDir, "server"), serverTemplate(b.node.ID), signer); err != nil {
-			return err
-		}
+		return i.renewPair(i.kept(node, "etcd/server"), serverTemplate(node.ID), signer)
 	}
-	return i.addArchive(b)
+	return nil
 }
 
-// renewPair replaces base.crt and base.key, and adds them to a directory of the bundle. The CA must be the same, or clients would
-// reject the new certificate.
-func (i *installation) renewPair(b *bundle, dir, base string, template x509.Certificate, by *Authority) error {
+// renewPair replaces base.crt and base.key. The CA must be the same, or clients would reject the new certificate.
+func (i *installation) renewPair(base string, template x509.Certificate, by *Authority) error {
 	if !i.signed(base, by) {
-		return fmt.Errorf("%s is missing or was not signed by %s; renew this node with leasehold pki node or, if it was removed, delete its entry in %s",
-			KeyPairAt(base).Cert, by.files.Cert, siteFile)
+		return fmt.Errorf("%s is missing or was not signed by %s; renew this node with leasehold pki node or, if it was removed, run leasehold init --remove",
+			KeyPairAt(base).Cert, by.files.Cert)
 	}
-	former := i.place.replaced(KeyPairAt(base).Cert, io.Discard)
-	template.DNSNames, template.IPAddresses = former.DNSNames, former.IPAddresses
-	var own output
-	if err := i.place.addPair(&own, base, template, by); err != nil {
-		return err
+	return i.replacePair(base, template, by)
+}
+
+// replacePair keeps the names of base.crt.
+func (i *installation) replacePair(base string, template x509.Certificate, by *Authority) error {
+	if former := i.place.replaced(KeyPairAt(base).Cert, io.Discard); former != nil {
+		template.DNSNames, template.IPAddresses = former.DNSNames, former.IPAddresses
 	}
-	b.addFiles(dir, own.files)
-	i.out.files = append(i.out.files, own.files...)
-	return nil
+	return i.place.addPair(&i.out, base, template, by)
 }
 
 func (i *installation) signed(base string, by *Authority) bool {

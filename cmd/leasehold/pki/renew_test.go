@@ -2,6 +2,7 @@ package pki
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,16 +21,17 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 		run(t, "init a b c --kubeadm=k --name lb --days 30")
 		before, _ := unpack(t, "b.tar")
 		steps := run(t, "pki renew")
-		assert.Contains(t, steps, "ssh -t b 'sudo tar -C /etc -xf b-renewed.tar && rm b-renewed.tar && "+copyEtcdClient+"'\n")
+		assert.Contains(t, steps, "ssh -t b 'sudo leasehold config install b-renewed.tar && rm b-renewed.tar && "+copyEtcdClient+"'")
 		assert.Contains(t, steps, "leasehold kubeconfig --user admin --force\n")
 
+		staged := func(name string) bool { return strings.HasPrefix(name, "leasehold/.staged/") }
 		after, listing := unpack(t, "b-renewed.tar")
 		assert.ElementsMatch(t, []string{
 			"leasehold/server.key 600 leasehold", "leasehold/server.crt 644 root", "leasehold/peer.key 600 leasehold", "leasehold/peer.crt 644 root",
 			"leasehold/etcd/ 755 root", "leasehold/etcd/server.key 600 leasehold", "leasehold/etcd/server.crt 644 root",
-		}, listing)
+		}, slices.DeleteFunc(listing, staged))
 		for name, text := range after {
-			if strings.HasSuffix(name, ".crt") {
+			if strings.HasSuffix(name, ".crt") && !staged(name) {
 				former, next := certificatesIn([]byte(before[name]))[0], certificatesIn([]byte(text))[0]
 				assert.NotEqual(t, former.SerialNumber, next.SerialNumber, name)
 				assert.Equal(t, []any{Names(former), former.Subject, former.Issuer, former.ExtKeyUsage, former.NotAfter.Sub(former.NotBefore)},

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
-	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
 
 // separation is what a node trusts for users and for peers.
@@ -99,13 +99,7 @@ func (p *pkiPlace) checkNoPeer(clients *Authority, out io.Writer) error {
 }
 
 // certificatesIn returns the certificates of a PEM file, nil if it is none.
-func certificatesIn(data []byte) (all []*x509.Certificate) {
-	found, _ := pemfile.Certificates("", data, "PRIVATE KEY", "PARAMETERS")
-	for _, one := range found {
-		all = append(all, one.Certificate)
-	}
-	return all
-}
+func certificatesIn(data []byte) []*x509.Certificate { return bundle.Certificates(data) }
 
 func encode(all []*x509.Certificate) (text []byte) {
 	for _, c := range all {

@@ -30,12 +30,45 @@ type site struct {
 	Balancers []address  `json:"balancers,omitempty"` // clients use the first
 	NoPackage bool       `json:"noPackage,omitempty"`
 	Kubeadm   string     `json:"kubeadm,omitempty"` // kubeadm's directory of certificates, unless it is the default
+
+	retired []siteNode // stored among Nodes
 }
 
 type siteNode struct {
 	ID      string  `json:"id"`
 	API     address `json:"api"`
 	SSHUser string  `json:"sshUser,omitempty"` // only for the printed steps
+
+	Peer    *address `json:"peer,omitempty"`    // unless it is the default
+	Joined  bool     `json:"joined,omitempty"`  // it was added to a running cluster
+	Retired bool     `json:"retired,omitempty"` // it was removed, and its certificates are revoked
+	Adopted string   `json:"adopted,omitempty"` // see bundle.Manifest
+}
+
+func (n siteNode) peer() address {
+	if n.Peer != nil {
+		return *n.Peer
+	}
+	return n.API.plus(peerOffset)
+}
+
+// node returns nil for an unknown or retired node.
+func (s *site) node(id string) *siteNode {
+	if k := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id }); k >= 0 {
+		return &s.Nodes[k]
+	}
+	return nil
+}
+
+// knows reports whether a current or a retired node has this ID.
+func (s *site) knows(id string) bool {
+	return s.node(id) != nil || slices.ContainsFunc(s.retired, func(node siteNode) bool { return node.ID == id })
+}
+
+// setRetiredAside moves the retired nodes out of Nodes.
+func (s *site) setRetiredAside() {
+	s.retired = append(s.retired, slices.DeleteFunc(slices.Clone(s.Nodes), func(node siteNode) bool { return !node.Retired })...)
+	s.Nodes = slices.DeleteFunc(s.Nodes, func(node siteNode) bool { return node.Retired })
 }
 
 // login returns host with the node's user, as ssh and scp take them.
@@ -88,18 +121,21 @@ func (s *site) decode(data []byte) error {
 	if err := yaml.UnmarshalStrict(documents[0].JSON, s); err != nil {
 		return err
 	}
+	s.setRetiredAside()
 	return s.validate()
 }
 
 func (s *site) encode() ([]byte, error) {
-	data, err := yaml.Marshal(s)
-	return append([]byte("# Written by leasehold init, and read by the init, kubeconfig and pki commands. After you remove a node, delete its entry.\n"), data...), err
+	all := *s
+	all.Nodes = slices.Concat(s.Nodes, s.retired)
+	data, err := yaml.Marshal(all)
+	return append([]byte("# Written by leasehold init. Keep the retired nodes: their entries revoke their certificates.\n"), data...), err
 }
 
 // add appends a node. Its ID follows the highest, and has no certificates in dir: those may be of a member that is not noted.
-func (s *site) add(user string, api address, dir string) {
+func (s *site) add(user string, api address, joined bool, dir string) {
 	number := 1
-	for _, node := range s.Nodes {
+	for _, node := range slices.Concat(s.Nodes, s.retired) {
 		var n int
 		if _, err := fmt.Sscanf(node.ID, "n%d", &n); err == nil {
 			number = max(number, n+1)
@@ -108,12 +144,15 @@ func (s *site) add(user string, api address, dir string) {
 	for exists(filepath.Join(dir, fmt.Sprint("n", number), "peer.crt")) {
 		number++
 	}
-	s.Nodes = append(s.Nodes, siteNode{fmt.Sprint("n", number), api, user})
+	s.Nodes = append(s.Nodes, siteNode{ID: fmt.Sprint("n", number), API: api, SSHUser: user, Joined: joined})
 }
 
 // split returns the node of an ID, and all others.
 func (s *site) split(id, dir string) (node siteNode, others []siteNode, err error) {
 	i := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id })
+	if i < 0 && s.knows(id) {
+		return node, nil, fmt.Errorf("node %q is already retired in %s; to update the hosts, run leasehold config bundle", id, filepath.Join(dir, siteFile))
+	}
 	if i < 0 {
 		all := s.list(func(n siteNode) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
 		return node, nil, fmt.Errorf("node %q is not in %s, which lists%s", id, filepath.Join(dir, siteFile), all)

@@ -88,7 +88,7 @@ For leasehold commands, kubectl and Kubernetes client libraries, use "leasehold 
 			}
 			out := output{force: place.force}
 			out.pair(KeyPairAt(base), cert, key)
-			return out.tell(cmd)
+			return out.tell(cmd, place.dir)
 		},
 	}
 	who.register(command.Flags())

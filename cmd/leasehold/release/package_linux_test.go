@@ -41,7 +41,7 @@ func TestDebUpgradeKeepsAnEditedConffileWithoutAQuestion(t *testing.T) {
 			echo 'id: mine' >/etc/leasehold/serve.yaml
 			dpkg --force-depends -i /in/leasehold_1.2.3_*.deb`)
 		assert.Equal(t, "id: mine", sh(t, "cat /etc/leasehold/serve.yaml"))
-		assert.FileExists(t, "/etc/leasehold/rights/operators.yaml")
+		assert.DirExists(t, "/etc/leasehold/rights")
 	})
 }
 
@@ -74,7 +74,7 @@ func twoVersions(t *testing.T) string {
 const (
 	fedAndReady      = "^WATCHDOG=1\nSTATUS=(leader|follower), ready$"
 	fedAndNotReady   = "^WATCHDOG=1\nSTATUS=\\w+, not ready"
-	allConfiguration = "cat /etc/leasehold/*.* /etc/leasehold/rights/* /etc/leasehold-proxy/*"
+	allConfiguration = "find /etc/leasehold /etc/leasehold-proxy -type f -exec cksum {} + | sort"
 	throughProxy     = "leasehold snapshot save --force through.backup --kubeconfig local.kubeconfig --context cluster" // does not fail over
 	enabledUnits     = "find /etc/systemd -type l -name 'leasehold*'"
 )
@@ -170,7 +170,7 @@ func configure(t *testing.T) {
 		systemctl enable leasehold-etcd-proxy
 		for i in 2 3; do
 			install -d -o leasehold /srv/data$i
-			sed -i "s|0\.0\.0\.0|127.0.0.$i|; s|/etc/leasehold|/srv/host$i|; s|/var/lib/leasehold|/srv/data$i|" /srv/host$i/serve.yaml
+			sed -i "s|0\.0\.0\.0|127.0.0.$i|; s|/etc/leasehold|/srv/host$i|; s|/var/lib/leasehold\$|/srv/data$i|" /srv/host$i/serve.yaml
 		done`)
 }
 

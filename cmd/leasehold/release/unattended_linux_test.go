@@ -133,7 +133,7 @@ func checkService(t *testing.T, run func(string, ...string) string) {
 		printf %s "$2" >/usr/local/bin/scheduler; chmod +x /usr/local/bin/scheduler`, blocks[0], scheduler)
 	run(blocks[1])
 	expires := time.Now().Add(20 * time.Second)
-	shorten(t, "scheduler.kubeconfig", expires)
+	shorten(t, "scheduler-host1.kubeconfig", expires)
 	run(blocks[2])
 	awaitText(t, "/var/log/events", "started", 1)
 	run("systemctl start standby")
@@ -169,14 +169,14 @@ func checkCronJob(t *testing.T, run func(string, ...string) string) {
 		run(`timeout 60 sh -c 'while pgrep -P $(systemctl show --value -p MainPID cron); do sleep 0.1; done'; systemctl stop cron`)
 	}
 	run(blocks[1])
-	shorten(t, "backup.kubeconfig", time.Now().AddDate(0, 0, 2))
+	shorten(t, "backup-host1.kubeconfig", time.Now().AddDate(0, 0, 2))
 	run(blocks[2])
 	night()
 	assert.Equal(t, 2, strings.Count(sh(t, "cat /var/mail/all"), `certificate of user "backup" expires`))
 	assert.Equal(t, "1", sh(t, "grep -c backup /var/log/events"))
-	assert.Regexp(t, `^healthy: the last run, .* succeeded\n`, run("leasehold leases backup --kubeconfig backup.kubeconfig"))
+	assert.Regexp(t, `^healthy: the last run, .* succeeded\n`, run("leasehold leases backup --kubeconfig backup-host1.kubeconfig"))
 
-	run("leasehold kubeconfig --user backup --force\n" + blocks[2])
+	run("leasehold kubeconfig --user backup-host1 --force\n" + blocks[2])
 	night()
 	assert.Empty(t, sh(t, "cat /var/mail/all"))
 }

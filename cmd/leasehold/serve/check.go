@@ -65,6 +65,26 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 	return r.verdict()
 }
 
+// CheckFile validates a configuration file and the files that it names, on any machine. It ignores the environment, missing files, and
+// everything else that only the node's own host can tell.
+func CheckFile(path string) error {
+	var config Config
+	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	config.register(flags)
+	flags.String("config", path, "")
+	if err := setting.Fill(flags, func(string) (string, bool) { return "", false }); err != nil {
+		return err
+	}
+	config.BootstrapMarker, config.Identity = "", cmp.Or(config.Identity, "host")
+	if err := config.Validate(); err != nil {
+		return err
+	}
+	config.Complete()
+	config.offline, config.Authorization.Kubeconfig = true, ""
+	_, _, err := readFiles(config, hclog.NewNullLogger())
+	return errors.Join(slices.DeleteFunc(faultsOf(err), func(err error) bool { return errors.Is(err, os.ErrNotExist) })...)
+}
+
 // flagOf returns the flag that an error is about, "" if it is about none.
 func flagOf(err error) string {
 	if fault := new(setting.Fault); errors.As(err, &fault) {

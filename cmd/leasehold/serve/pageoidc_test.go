@@ -27,16 +27,17 @@ import (
 // TestOIDCExampleInTheManualAdmitsTheIssuersUsers follows docs/operations/access.md with an issuer that has a private CA.
 func TestOIDCExampleInTheManualAdmitsTheIssuersUsers(t *testing.T) {
 	issuer, sign := startIssuer(t)
-	dir := t.TempDir()
+	dir := filepath.Join(t.TempDir(), "pki", "config")
+	require.NoError(t, os.MkdirAll(dir, 0o700))
 	for name, text := range map[string]string{
 		"authentication.yaml": strings.Replace(accessExample(t, "Describe the issuer", "yaml"), "https://login.example.org", issuer.URL, 1),
 		"developers.yaml":     accessExample(t, "Grant permissions", "yaml"),
-		"issuer-ca.crt":       string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})),
+		"../../issuer-ca.crt": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})),
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	addCA := exec.Command("sh", "-ec", accessExample(t, "Describe the issuer", "sh"))
-	addCA.Dir, addCA.Stderr = dir, t.Output()
+	addCA.Dir, addCA.Stderr = filepath.Join(dir, "..", ".."), t.Output()
 	require.NoError(t, addCA.Run())
 
 	config := Config{AuthenticationConfig: filepath.Join(dir, "authentication.yaml"), RBACPath: filepath.Join(dir, "developers.yaml")}

@@ -69,7 +69,8 @@ func (a *account) status() (admin.NodeStatus, error) {
 	if node == nil {
 		return admin.NodeStatus{}, errOpening
 	}
-	status := admin.NodeStatus{Status: node.Status(), URL: a.url, Version: version.Number, ConfigFile: a.file, Unusable: a.who.unusable()}
+	reloaded := slices.MinFunc([]time.Time{a.keeper.Settled(), a.who.files.Settled()}, time.Time.Compare) // before the faults
+	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: a.file, Unusable: a.who.unusable()}
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	if a.inPod {
 		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting"}

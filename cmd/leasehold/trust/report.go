@@ -24,6 +24,9 @@ func (k *Keeper) Unusable() []Unusable {
 	return all
 }
 
+// Settled returns a time before which every change of the files is either in use or reported by Unusable.
+func (k *Keeper) Settled() time.Time { return k.files.Settled() }
+
 // Expiry is when the first certificate of a file in use expires.
 type Expiry struct {
 	Certificate string // as in Unusable, or peer-ca

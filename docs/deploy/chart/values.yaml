@@ -51,7 +51,7 @@ certificates:
   # Choose before the first install.
   source: job
   schedule: "17 3 * * *"
-  # Both sources renew a certificate when a third of this is left. Below 93, lower the thresholds of the alerts on certificates too.
+  # Both sources renew a certificate when a third of this is left. Below 12, schedule the job more often than daily.
   days: 365
   # Additional DNS names and IP addresses at which clients reach the Service.
   dnsNames: []

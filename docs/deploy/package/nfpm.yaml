@@ -26,7 +26,6 @@ contents:
   - {src: package/serve.yaml, dst: /etc/leasehold/serve.yaml, type: config|noreplace, packager: rpm}
   - {dst: /usr/share/leasehold, type: dir}
   - {src: package/serve.yaml, dst: /usr/share/leasehold/serve.yaml}
-  - {src: package/operators.yaml, dst: /usr/share/leasehold/operators.yaml}
   - {dst: /etc/leasehold-proxy, type: dir}
   - {src: package/proxy.env, dst: /etc/leasehold-proxy/proxy.env, type: config|noreplace}
   - {src: package/etcd-proxy.env, dst: /etc/leasehold-proxy/etcd-proxy.env, type: config|noreplace}

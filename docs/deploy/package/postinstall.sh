@@ -8,10 +8,7 @@ set -e
 if [ "$1" = configure ] && [ -z "$2" ] && [ ! -e /etc/leasehold/serve.yaml ]; then
 	install -m 0644 /usr/share/leasehold/serve.yaml /etc/leasehold/
 fi
-if [ ! -e /etc/leasehold/rights ]; then
-	install -d -m 0755 /etc/leasehold/rights
-	install -m 0644 /usr/share/leasehold/operators.yaml /etc/leasehold/rights/
-fi
+[ -e /etc/leasehold/rights ] || install -d -m 0755 /etc/leasehold/rights
 
 # Nothing is restarted: an upgrade of all hosts at once would cost the cluster its quorum.
 if [ -d /run/systemd/system ]; then

@@ -4,6 +4,7 @@
 #   sudo -u leasehold leasehold serve --check --config /etc/leasehold/serve.yaml
 id: n1
 data-dir: /var/lib/leasehold
+backup-dir: /var/lib/leasehold-backups
 listen: 0.0.0.0:7443
 advertise-url: https://host1:7443
 tls-cert-file: /etc/leasehold/server.crt

@@ -7,6 +7,7 @@ package reload
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,13 +48,14 @@ type Status struct {
 	Digest   string    // of the files in use, in hex; their names and order do not count
 }
 
-// Reloader polls the files of its parts. Any goroutine may call Ask and Statuses. Only one at a time may call the other methods.
+// Reloader polls the files of its parts. Any goroutine may call Ask, Settled and Statuses. Only one at a time may call the other methods.
 type Reloader struct {
 	logger hclog.Logger
 	asked  chan struct{} // makes Run call ReadNow
 
-	mu    sync.Mutex // guards the status of each part
-	parts []*part
+	mu      sync.Mutex // guards the status of each part, and settled
+	parts   []*part
+	settled time.Time
 }
 
 type part struct {
@@ -69,7 +71,7 @@ type part struct {
 
 // New returns a Reloader without parts.
 func New(logger hclog.Logger) *Reloader {
-	return &Reloader{logger: logger, asked: make(chan struct{}, 1)}
+	return &Reloader{logger: logger, asked: make(chan struct{}, 1), settled: time.Now()}
 }
 
 // Add uses the files of a part for the first time, or returns why it cannot. All parts must be added before Run and Statuses.
@@ -115,6 +117,7 @@ func (r *Reloader) Ask() {
 
 // Poll uses the files that have changed and are the same as at the last poll.
 func (r *Reloader) Poll() {
+	start := time.Now()
 	for _, p := range r.parts {
 		p.age++
 		stamp, size := p.stat()
@@ -130,6 +133,18 @@ func (r *Reloader) Poll() {
 			r.try(p, files, err)
 		}
 	}
+	if !slices.ContainsFunc(r.parts, func(p *part) bool { return !p.upToDate() && p.seen != p.failed }) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.settled = start
+	}
+}
+
+// Settled returns a time before which every change of the files is either in use or reported as a Fault.
+func (r *Reloader) Settled() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.settled
 }
 
 // ReadNow uses changed files without waiting for a second poll, and logs the result for each part.

@@ -53,12 +53,12 @@ func newOperator(t *testing.T) *operator {
 	o := &operator{t: t, dir: t.TempDir(), hosts: t.TempDir(), port: devtest.Ports(t), edit: strings.NewReplacer()}
 	port := func(offset int) string { return strconv.Itoa(o.port + offset) }
 	names := []string{"leases.example.org", hostAddress(0), ":7443", ":" + port(0), ":7543", ":" + port(100), ":7493", ":" + port(balancerOffset)}
-	var joins, back []string
+	joins, back := []string{}, []string{"serve.yaml.rooted", "serve.yaml"}
 	for k := 1; k <= 5; k++ {
 		host, address := fmt.Sprint("host", k), hostAddress(k)
 		bundle := address + "_" + port(0)
 		joins = append(joins, "init --join "+host, "init --join "+address+":"+port(0))
-		names = append(names, host+".tar", bundle+".tar", host+"-renewed", bundle+"-renewed", host, address)
+		names = append(names, host+".tar", bundle+".tar", host+".bundle", bundle+".bundle", host, address)
 		back = append(back, filepath.Join(o.hosts, address), "")
 		for _, dir := range []string{"home", "run", "etc/leasehold", "etc/leasehold-proxy", "var/lib/leasehold"} {
 			require.NoError(t, os.MkdirAll(o.path(k, dir), 0o700))
@@ -150,8 +150,8 @@ func (o *operator) await(script string, wanted *regexp.Regexp) (out string, err 
 }
 
 var (
-	// exampleBlock matches commands and the output that directly follows them. "sh printed" marks those that the previous block prints.
-	exampleBlock = regexp.MustCompile("(?ms)^```sh( printed)?\n(.*?)^```\n(?:\n```text\n(.*?)^```$)?")
+	// exampleBlock matches commands and the output that directly follows them.
+	exampleBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```$)?")
 	// onlyLooks matches a block that a reader would repeat until the cluster has caught up.
 	onlyLooks = regexp.MustCompile(`^(leasehold status|leasehold cluster members|ssh -t \w+ sudo ls) .*\n$`)
 )
@@ -168,22 +168,14 @@ func (o *operator) steps(page, heading string) iter.Seq[string] {
 	blocks := exampleBlock.FindAllStringSubmatch(o.edit.Replace(section(o.t, manual+page, "\n## "+heading)), -1)
 	require.NotEmpty(o.t, blocks, heading)
 	return func(yield func(string) bool) {
-		var out string
 		for _, block := range blocks {
-			printed, commands, sample := block[1] != "", block[2], block[3]
-			if printed {
-				require.Equal(o.t, commands, strings.Join(printedCommand.FindAllString(out, -1), ""), "%s: the printed steps", heading)
-			}
-			out = o.runBlock(commands, sample)
-			if !yield(commands) {
+			o.runBlock(block[1], block[2])
+			if !yield(block[1]) {
 				return
 			}
 		}
 	}
 }
-
-// printedCommand matches a line of output that is neither a comment nor a message.
-var printedCommand = regexp.MustCompile(`(?m)^(leasehold|ssh|scp) .*\n`)
 
 func (o *operator) runBlock(commands, sample string) (out string) {
 	if sample == "" {

@@ -27,7 +27,11 @@ func TestRunbookAddsAndRemovesANodeAndTransfersLeadership(t *testing.T) {
 
 	o.follow("members.md", "Remove a node")
 	o.assertServes(lease, 1, 2, 3)
-	assert.NotContains(t, o.run("cat admin.kubeconfig pki/cluster.yaml"), "host4")
+	assert.NotContains(t, o.run("cat admin.kubeconfig"), "host4")
+	o.run(`ssh -t host4 'rm -r /var/lib/leasehold && sudo systemctl start leasehold'`)
+	out, _ := o.await("cat "+o.path(4, "run/leasehold.log"), regexp.MustCompile("revoked"))
+	assert.Contains(t, out, "revoked", "a retired host with an empty disk cannot join")
+	o.follow("members.md", "List the members")
 
 	o.run("leasehold cluster transfer-leader n1 --kubeconfig admin.kubeconfig")
 	o.follow("members.md", "Transfer leadership")
@@ -45,6 +49,9 @@ func TestRunbookRepairsANodeAndReplacesADeadOne(t *testing.T) {
 	o.assertServes(lease, 1, 2, 3)
 
 	o.crash(3)
+	o.run("cp pki/cluster.yaml .; leasehold init --remove n2; scp host1.bundle host1:; mv cluster.yaml pki") // the wrong node
+	out, _ := o.try("ssh -t host1 sudo leasehold config install host1.bundle")
+	require.Contains(t, out, "still a member")
 	o.follow("members.md", "Replace a dead node")
 	o.assertServes(lease, 1, 2, 4)
 	assert.NotContains(t, o.run("cat admin.kubeconfig scheduler.kubeconfig"), "host3")
@@ -162,9 +169,13 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 	o := installed(t)
 	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
 	formerCAs := []string{o.run("cat pki/ca.crt"), o.run("cat pki/peer-ca.crt")}
+	out, _ := o.try("leasehold pki rotate start; leasehold pki rotate switch")
+	require.Contains(t, out, "n1 does not trust the new CA yet")
 	for commands := range o.steps("certificates.md", "Rotate the CAs") {
-		if !strings.HasPrefix(commands, "leasehold kubeconfig --user admin --group") { // the page's next block checks that the nodes are ready for it
-			o.assertServes(lease, 1, 2, 3)
+		o.assertServes(lease, 1, 2, 3)
+		if strings.Contains(commands, "rotate start") {
+			out, _ := o.try("leasehold pki rotate switch; leasehold pki rotate finish")
+			require.Contains(t, out, "n1 does not serve a certificate of the new CA yet")
 		}
 	}
 
@@ -173,17 +184,43 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 		assert.NotContains(t, everything, ca)
 	}
 	former.CAData = o.through(1, "scheduler.kubeconfig").CAData
-	for k := 1; k <= 3; k++ {
-		former.Host = fmt.Sprintf("https://%s:%d", hostAddress(k), o.port)
-		assert.Eventually(t, func() bool {
-			_, err := o.getLease(former)
-			return apierrors.IsUnauthorized(err)
-		}, patience, 100*time.Millisecond, "host%d rejects a client of the old CA", k)
-	}
+	o.assertRejects(former)
 
 	o.runPrinted("leasehold pki renew")
 	o.runPrinted("leasehold init --join host4")
 	o.assertServes(lease, 1, 2, 3, 4)
+}
+
+func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) {
+	t.Parallel()
+	o := installed(t)
+	lease := o.lease(1)
+	o.follow("settings.md", "Deliver a change")
+	o.follow("settings.md", "Restart the nodes")
+	o.run(`ssh -t host2 'echo "user mallory" >>../etc/leasehold/revoked.txt'; leasehold config bundle`)
+	out, err := o.try("sh pki/deliver.sh")
+	require.Error(t, err)
+	assert.Regexp(t, `(?s)n2 has local edits in revoked.txt.*n3: up to date.*NOT UPDATED: n2\.`, out)
+	o.follow("settings.md", "Adopt edits from the hosts")
+	o.run("grep mallory " + o.path(3, "etc/leasehold/revoked.txt") + "; leasehold kubeconfig --user alice --lock scheduler")
+
+	alice := o.through(1, "alice.kubeconfig")
+	_, err = o.getLease(alice)
+	require.NoError(t, err)
+	o.run("rm alice.kubeconfig")
+	o.follow("access.md", "Revoke a certificate")
+	o.assertRejects(alice)
+	o.assertServes(lease, 1, 2, 3)
+	assert.Equal(t, "admin.kubeconfig pki scheduler.kubeconfig steps.sh\n", o.run(`echo *; find "$HOSTS"/*/home -type f`), "no keys are left behind")
+}
+
+// assertRejects checks that each of three nodes already responds to a client with 401.
+func (o *operator) assertRejects(client *rest.Config) {
+	for k := 1; k <= 3; k++ {
+		client.Host = fmt.Sprintf("https://%s:%d", hostAddress(k), o.port)
+		_, err := o.getLease(client)
+		assert.True(o.t, apierrors.IsUnauthorized(err), "host%d: %v", k, err)
+	}
 }
 
 func TestRunbookRenewsCertificates(t *testing.T) {

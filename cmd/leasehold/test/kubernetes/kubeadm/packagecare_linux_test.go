@@ -10,7 +10,7 @@ import (
 )
 
 // sshStep matches a step that leasehold prints for another host.
-var sshStep = regexp.MustCompile(`^ssh -t host(\d) '(.*)'$`)
+var sshStep = regexp.MustCompile(`ssh -t host(\d) '(.*)'`)
 
 // runPrinted runs the steps that a command on host1 has printed. The hosts share their working directory, so nothing is copied.
 func (o *operator) runPrinted(t *testing.T, steps string) {
@@ -53,13 +53,12 @@ func addHost(t *testing.T, o *operator, w *witness) {
 		steps := o.on(t, 1, readPackageGuide(t).addHost)
 		require.Contains(t, steps, "Now run kubeadm join")
 		o.runPrinted(t, steps)
-		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = "healthy: all 4 nodes"* ]]`)
+		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = *"all 4 nodes are ready"* ]]`)
 		o.on(t, 4, apiServerReady)
 
-		o.on(t, 1, "leasehold cluster remove n4 --kubeconfig admin.kubeconfig")
+		o.runPrinted(t, o.on(t, 1, "leasehold init --remove n4"))
 		o.on(t, 4, "kubeadm reset --force; systemctl disable --now leasehold leasehold-etcd-proxy")
-		o.on(t, 1, `kubectl delete node host4; kubectl -n kube-system delete lease -l kubernetes.io/hostname=host4
-			sed -i '/api: host4/,+1d' pki/cluster.yaml; leasehold kubeconfig --user admin --force`)
+		o.on(t, 1, `kubectl delete node host4; kubectl -n kube-system delete lease -l kubernetes.io/hostname=host4`)
 	})
 }
 

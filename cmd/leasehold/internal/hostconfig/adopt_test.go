@@ -1,0 +1,107 @@
+package hostconfig
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+)
+
+func TestAdoptionKeepsTheEditsOfAFormerInstallation(t *testing.T) {
+	s := recordedSite(t, "v0.4.0")
+	s.refuses("config bundle", "config adopt first")
+	s.run("pki init --dir corp")
+	corp := s.sh("cat corp/ca.crt")
+	s.edit("abc", "serve.yaml", "# for the CI\r\ntoken-auth-file: /etc/leasehold/my/t.csv\r\ncollect-expired: {ci: 24h}")
+	s.edit("abc", "my/t.csv", token)
+	s.edit("abc", "tokens.csv", "unused-0123456789,root,0,system:masters")
+	s.edit("abc", "rights/team.yaml", binding("app"))
+	s.edit("abc", "ca.crt", corp)
+	s.edit("ab", "serve.yaml", "backup-dir: /srv/backups")
+	s.edit("b", "serve.yaml", "log-level: debug")
+	s.add("a/etc/systemd/system/leasehold.service.d/own.conf", "[Service]\nMemoryMax=1G")
+	s.sh(`sed -i.bak 's/--backends/--metrics-listen :7494 &/' ?/etc/*/proxy.env; sed -i.bak 's/ a:7543/ 10.0.0.1:7543/' ?/etc/*/serve.yaml`)
+
+	assert.Contains(t, program.Messages(t, strings.Fields(s.adopt("abc"))...), "own.conf stays on n1")
+	assert.Contains(t, s.install(".bundle", "abc"), "n1: RESTART NEEDED for revocation-file:")
+	assert.NotContains(t, s.read("c", "serve.yaml"), "backup-dir")
+	assert.Contains(t, s.read("b", "serve.yaml"), "log-level: debug")
+	assert.NoFileExists(t, "pki/config/tokens.csv")
+
+	s.run("init --join d --replace n3")
+	s.install(".tar", "d")
+	for _, host := range []string{"a", "d"} {
+		for _, want := range []string{"# for the CI\n", "token-auth-file: /etc/leasehold/my/t.csv", "{ci: 24h}", "backup-dir: /srv/backups", "n1: 10.0.0.1:7543"} {
+			assert.Contains(t, s.read(host, "serve.yaml"), want)
+		}
+		assert.NotContains(t, s.read(host, "serve.yaml"), "log-level")
+		assert.Equal(t, token+"\n"+binding("app")+"\n", s.read(host, "my/t.csv")+s.read(host, "rights/team.yaml"))
+		assert.Equal(t, s.sh("cat pki/ca.crt")+corp, s.read(host, "ca.crt"))
+		assert.Contains(t, s.read(host, "../"+bundle.ProxyEnv), `"--listen 127.0.0.1:7493 --metrics-listen :7494 --kubeconfig `)
+	}
+}
+
+func TestAdoptionSpreadsNoPermissionThatTheHostsDisagreeAbout(t *testing.T) {
+	s := recordedSite(t, "v0.4.0")
+	s.edit("bc", "rights/former.yaml", binding("gone"))
+	s.refuses(s.adopt("ab"), "rights/former.yaml: version 1 in n2; missing in n1")
+	s.run(s.adopt("ab") + " --prefer n1")
+	s.run(s.adopt("ab")) // the repeated script
+	s.install(".bundle", "ab")
+	assert.NoFileExists(t, "b/etc/leasehold/rights/former.yaml")
+
+	s.refuses("config install --root c c.bundle", "have not been adopted")
+	s.refuses(s.adopt("abc"), "rights/former.yaml")
+	s.deliver(s.adopt("abc") + " --prefer config")
+	assert.NoFileExists(t, "c/etc/leasehold/rights/former.yaml")
+}
+
+func TestLaterAdoptionMergesWithChangesInTheSource(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/rights/one.yaml", binding("one"))
+	s.add("pki/config/rights/two.yaml", binding("two"))
+	s.deliver("config bundle")
+	s.sh("rm a/etc/leasehold/rights/one.yaml pki/config/rights/two.yaml")
+	s.edit("b", "rights/three.yaml", binding("three"))
+	s.edit("b", "revoked.txt", "user admin")
+	s.add("pki/config/serve.yaml", "backup-retain: 3")
+	s.deliver(s.adopt("abc"))
+	assert.Equal(t, "three.yaml\n", s.sh("ls c/etc/leasehold/rights"))
+	assert.Contains(t, s.read("c", "serve.yaml"), "backup-retain: 3")
+	assert.Error(t, s.revoked("c").CheckClient(s.chain("admin.kubeconfig")))
+
+	s.edit("a", "serve.yaml", "max-watches: 1")
+	s.add("pki/config/serve.yaml", "max-watches: 2")
+	s.refuses(s.adopt("abc"), "serve.yaml: max-watches")
+	s.run(s.adopt("abc") + " --prefer n1")
+	s.edit("a", "serve.yaml", "log-level: warn")
+	s.refuses("config install --root a a.bundle", "has local edits")
+}
+
+func TestAdoptionWithoutThePackageKeepsEachNodesPaths(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := site{t}
+	s.run("init --no-package a")
+	s.run("config install a.tar")
+	s.add("leasehold-n1/serve.yaml", "backup-dir: leasehold-n1/backups\ntoken-auth-file: shared.csv")
+	s.add("a.json", s.run("config export ./leasehold-n1/"))
+	s.run("config adopt a.json")
+	s.run("init --join b")
+	assert.Contains(t, s.run("config install b.tar"), "cannot start without shared.csv")
+	assert.Contains(t, s.sh("cat leasehold-n2/serve.yaml"), "backup-dir: leasehold-n2/backups\ntoken-auth-file: shared.csv\n")
+}
+
+func TestFormerInstallationIsRenewedWithTarAndAdoptedBeforeOtherChanges(t *testing.T) {
+	s := recordedSite(t, "v0.4.0")
+	assert.Contains(t, s.run("pki renew"), "sudo tar -C /etc -xf a-renewed.tar")
+	assert.Equal(t, "leasehold/peer.crt\nleasehold/peer.key\nleasehold/server.crt\nleasehold/server.key\n", s.sh("tar -tf a-renewed.tar"))
+	assert.Regexp(t, `(?s)config export.*config adopt.*install a.bundle.*install d.bundle`, s.run("init --join d --replace n3"))
+	s.refuses("pki revoke --user alice", "add --force")
+	assert.Regexp(t, `(?s)config adopt.*install a.bundle`, s.run("pki revoke --user alice --force"))
+	s.run(s.adopt("abc"))
+	s.install(".bundle", "abd")
+	assert.Error(t, s.revoked("d").CheckClient(s.chain("alice.lost")), "a certificate that was never recorded")
+	assert.Equal(t, s.sh("tar -xOf a-renewed.tar leasehold/peer.crt"), s.read("a", "peer.crt"))
+}

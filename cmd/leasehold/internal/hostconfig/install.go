@@ -1,0 +1,273 @@
+package hostconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/fsm/durable"
+)
+
+// installer is one run of config install.
+type installer struct {
+	place
+	next  *bundle.Bundle
+	force bool
+	out   io.Writer
+
+	host     *bundle.Host
+	settings *bundle.Settings // of next
+	current  bundle.Files     // those that next replaces, keeps or deletes
+	changed  []string         // names in which current and next differ
+	edited   []string         // those of changed that are not as the last bundle left them
+}
+
+func (i *installer) run(ctx context.Context) (err error) {
+	if i.host, err = i.read(); err != nil && !(i.force && errors.Is(err, errInvalid)) {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := i.compare(); err != nil {
+		return err
+	}
+	if !i.force {
+		if err := i.guard(ctx); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	if err := i.write(); err != nil {
+		return err
+	}
+	_, hasDropIn := i.next.Content[bundle.DropIn]
+	if (hasDropIn || slices.Contains(i.changed, bundle.DropIn)) && i.root == "" && durable.Exists("/run/systemd/system") {
+		if out, err := exec.CommandContext(ctx, "systemctl", "daemon-reload").CombinedOutput(); err != nil {
+			return fmt.Errorf("the bundle is installed, but systemctl daemon-reload failed: %w: %s", err, out)
+		}
+	}
+	status, err := i.awaitReload(ctx)
+	i.tell(status)
+	return err
+}
+
+// awaitReload returns the status of the host's node once it uses the installed files, nil if it is not running. A revocation is thus in
+// force when the command succeeds.
+func (i *installer) awaitReload(ctx context.Context) (*admin.Node, error) {
+	const patience = 20 * time.Second // a node tries files that it has rejected again after 5 s
+	for written := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		status := i.status(ctx)
+		if status == nil || status.Reloaded.IsZero() || i.host.Node != i.next.Node {
+			return status, ctx.Err()
+		}
+		problem := "it has not read them"
+		if status.Reloaded.After(written) {
+			k := slices.IndexFunc(status.Unusable, func(file admin.UnusableFile) bool { return len(status.PendingKeys) == 0 || file.Flag == "revocation-file" })
+			if k < 0 { // until a restart, the node may look for files that the new settings no longer name
+				return status, nil
+			}
+			problem = printable.Line(status.Unusable[k].Reason)
+		}
+		if time.Since(written) > patience {
+			return status, fmt.Errorf("the files are installed, but the node does not use them: %s", problem)
+		}
+	}
+}
+
+// compare sets settings, current, changed and edited.
+func (i *installer) compare() (err error) {
+	if i.settings, err = i.home.Settings(i.next.Content); err != nil {
+		return err
+	}
+	var installed bundle.Digests
+	if i.host.Installed != nil {
+		installed = i.host.Installed.Files
+	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(installed)), maps.Keys(i.next.Files))
+	if rights := i.home.Relative(i.settings.Value("rbac-path")); filepath.IsLocal(rights) {
+		files, err := i.list(rights)
+		if err != nil {
+			return err
+		}
+		names = append(names, files...)
+	}
+	i.current = bundle.Files{}
+	if err := i.readInto(i.current, names...); err != nil {
+		return err
+	}
+	current := i.current.Digests()
+	i.changed = bundle.Changed(current, i.next.Files)
+	for _, name := range i.changed {
+		pair := i.home.PairOf(name)
+		if current[name] != installed[name] && (pair == "" || !bundle.Renews(i.next.Content[pair], i.current[pair])) {
+			i.edited = append(i.edited, name)
+		}
+	}
+	return nil
+}
+
+// write replaces no file before all new ones are on the disk. The manifest comes last, so an interrupted run can be repeated.
+func (i *installer) write() error {
+	manifest, content := i.home.Name(bundle.ManifestFile), maps.Clone(i.next.Content)
+	content[manifest] = i.next.JSON()
+	var steps []func() error
+	for _, name := range slices.Concat(i.changed, []string{manifest}) {
+		data, wanted := content[name]
+		if !wanted {
+			steps = append(steps, func() error { return errors.Join(os.Remove(i.path(name)), durable.Dir(filepath.Dir(i.path(name)))) })
+			continue
+		}
+		file, err := i.prepare(name, data)
+		if err != nil {
+			return fmt.Errorf("no file was changed: %w", err)
+		}
+		defer file.Discard()
+		steps = append(steps, file.Replace)
+	}
+	for _, step := range slices.Concat([]func() error{i.makeDirs, i.saveEdited}, steps) {
+		if err := step(); err != nil {
+			return fmt.Errorf("%w; fix this and install the bundle again", err)
+		}
+	}
+	return nil
+}
+
+func (i *installer) prepare(name string, data []byte) (*durable.File, error) {
+	path := i.path(name)
+	if err := i.makeDir(filepath.Dir(path), 0o755, "root"); err != nil {
+		return nil, err
+	}
+	mode, owner := bundle.Access(name)
+	file, err := durable.Prepare(path, data, mode)
+	if err != nil || durable.Exists(path) { // it then has the owner and mode of that file
+		return file, err
+	}
+	if err := i.giveTo(owner, file.Name()); err != nil {
+		return nil, errors.Join(err, file.Discard())
+	}
+	return file, nil
+}
+
+// makeDirs creates the directory for RBAC files, and those that the service's sandbox keeps the node from creating.
+func (i *installer) makeDirs() error {
+	err := i.makeDir(i.path(i.home.Name(bundle.RightsDir)), 0o755, "root")
+	if i.home.Packaged() {
+		for _, dir := range i.settings.OutputDirs() {
+			err = errors.Join(err, i.makeDir(i.resolve(dir), 0o700, bundle.User))
+		}
+	}
+	return err
+}
+
+// saveEdited copies the files whose content no bundle had.
+func (i *installer) saveEdited() error {
+	edited := bundle.Files{}
+	for _, name := range i.edited {
+		if data, ok := i.current[name]; ok {
+			edited[name] = data
+		}
+	}
+	if len(edited) == 0 {
+		return nil
+	}
+	now := time.Now().UTC()
+	path := i.path(i.home.Name(now.Format("replaced-20060102T150405.000Z.tar")))
+	data, err := bundle.Archive(edited, now)
+	if err == nil {
+		err = durable.WriteSecret(path, data)
+	}
+	if err == nil {
+		i.say("saved the previous %s in %s", i.short(slices.Sorted(maps.Keys(edited))), path)
+	}
+	return err
+}
+
+// tell prints what has changed, and what is left to do.
+func (i *installer) tell(status *admin.Node) {
+	switch {
+	case i.host.Node != i.next.Node:
+		i.say("installed a new configuration in %s", i.path(string(i.home)))
+	case len(i.changed) == 0:
+		i.say("up to date")
+	default:
+		i.say("updated %s", i.short(i.changed))
+	}
+	for key, file := range i.settings.Paths() {
+		if !bundle.IsOutput(key) && !durable.Exists(i.resolve(file)) && !strings.Contains(file, bundle.EtcdClient) {
+			i.say("warning: the node cannot start without %s (%s), which is neither in the bundle nor on this host", file, key)
+		}
+	}
+	if i.host.Node == "" {
+		return
+	}
+	for _, env := range []string{bundle.ProxyEnv, bundle.EtcdProxyEnv} {
+		if slices.Contains(i.changed, env) {
+			i.say("RESTART NEEDED for the proxy's new flags: sudo systemctl try-restart leasehold-%s", strings.TrimSuffix(filepath.Base(env), ".env"))
+		}
+	}
+	if i.host.Node != i.next.Node {
+		return
+	}
+	keys := i.keysForRestart(status)
+	if len(keys) > 0 {
+		i.say("RESTART NEEDED for %s: restart the nodes one at a time, while all others are ready", strings.Join(keys, ", "))
+	}
+	if slices.Contains(keys, "revocation-file") {
+		i.say("warning: until then, this node accepts revoked certificates")
+	}
+}
+
+// keysForRestart returns the settings that the node does not use until it restarts, including those of earlier bundles.
+func (i *installer) keysForRestart(status *admin.Node) (keys []string) {
+	switch {
+	case status == nil:
+	case !status.Reloaded.IsZero():
+		return status.PendingKeys
+	case i.settings.Has("revocation-file"): // it still runs an older version
+		keys = []string{"revocation-file"}
+	}
+	former, _ := i.home.Items(i.current) // if they were invalid, all have changed
+	for _, item := range bundle.Changed(former.Digests(), i.next.Items) {
+		if key, ok := strings.CutPrefix(item, bundle.KeyPrefix); ok && !bundle.IsMembership(key) {
+			keys = append(keys, key)
+		}
+	}
+	if i.hostSettings().PeerAddress() != i.settings.PeerAddress() {
+		keys = append(keys, "peer-advertise")
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// hostSettings returns the settings before the installation; none if they are invalid.
+func (i *installer) hostSettings() *bundle.Settings {
+	if settings, err := i.home.Settings(i.current); err == nil {
+		return settings
+	}
+	return &bundle.Settings{}
+}
+
+func (i *installer) say(format string, args ...any) {
+	fmt.Fprintln(i.out, printable.Line(i.next.Node+": "+fmt.Sprintf(format, args...)))
+}
+
+// short lists names without the node's directory.
+func (i *installer) short(names []string) string {
+	const most = 20
+	var all []string
+	for _, name := range names[:min(len(names), most)] {
+		all = append(all, strings.TrimPrefix(name, string(i.home)+"/"))
+	}
+	if len(names) > most {
+		all = append(all, fmt.Sprintf("%d more", len(names)-most))
+	}
+	return printable.Line(strings.Join(all, ", "))
+}

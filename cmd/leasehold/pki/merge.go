@@ -1,0 +1,272 @@
+package pki
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+)
+
+// adoption is a three-way merge, item by item, of the hosts' edits and the source.
+type adoption struct {
+	*installation
+	first     bool // the source had no settings before
+	exports   []*export
+	conflicts []string
+}
+
+// accessKey matches the settings that decide who may do what. They, and their files, must be the same on all nodes.
+var accessKey = regexp.MustCompile(`^(rbac-path|token-auth-file|authentication-config|jwks-file|anonymous-auth|client-ca-file|peer-ca-file|requestheader-.*)$`)
+
+func (e *export) edited(item string) bool { return e.host[item] != e.base[item] }
+
+func (a *adoption) merge() error {
+	var items []string
+	for _, e := range a.exports {
+		if err := a.adoptMembership(e); err != nil {
+			return err
+		}
+		for _, item := range bundle.Changed(e.host, e.source) {
+			if !e.edited(item) {
+				continue
+			}
+			if done, err := a.adoptOwn(e, item); err != nil {
+				return fmt.Errorf("%s of %s: %w", item, e.Node, err)
+			} else if !done {
+				items = append(items, item)
+			}
+		}
+	}
+	slices.Sort(items)
+	for _, item := range slices.Compact(items) {
+		if err := a.adoptItem(item); err != nil {
+			return fmt.Errorf("%s: %w", item, err)
+		}
+	}
+	return nil
+}
+
+// adoptMembership records what bundles need to derive the host's list of members.
+func (a *adoption) adoptMembership(e *export) error {
+	if e.settings.Value("join") != "" && e.edited(bundle.KeyPrefix+"join") {
+		e.node.Joined = true
+	}
+	if !e.edited(bundle.KeyPrefix+"peer-advertise") && !e.edited(bundle.KeyPrefix+"initial-cluster") {
+		return nil
+	}
+	if e.settings.PeerAddress() == "none" { // behind NAT, each node has its own list
+		for _, key := range []string{"peer-advertise", "initial-cluster", "join"} {
+			if err := a.store(e.Node, bundle.KeyPrefix+key, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if at, err := parseAddress(e.settings.PeerAddress(), 0); err == nil && at != e.node.peer() {
+		e.node.Peer = &at
+		a.note("adopted the peer address %s of %s", at, e.Node)
+	}
+	if founders := e.settings.Pairs("initial-cluster"); len(founders) > 0 {
+		for k := range a.site.Nodes {
+			a.site.Nodes[k].Joined = a.site.Nodes[k].Joined || founders[a.site.Nodes[k].ID] == ""
+		}
+	}
+	return nil
+}
+
+// adoptOwn handles the items that do not come from configDir. It returns false for the others.
+func (a *adoption) adoptOwn(e *export, item string) (done bool, err error) {
+	key, isKey := strings.CutPrefix(item, bundle.KeyPrefix)
+	data, exists := e.items[item]
+	switch pair := e.Home.PairOf(e.Home.Name(item)); {
+	case isKey && bundle.IsMembership(key), item == path.Base(bundle.EtcdProxyEnv) && e.source[item] == "":
+	case isKey && key == "revocation-file" && exists:
+		return true, fmt.Errorf("move that file to %s, and change the setting to match", e.Home.Resolve(bundle.RevokedFile))
+	case item == bundle.RevokedFile && exists:
+		list, err := revocation.Parse(data)
+		if err != nil {
+			return true, err
+		}
+		return true, a.addRevocations(list.Entries(), "from "+e.Node)
+	case pair != "" && e.source[item] != "":
+		base := strings.TrimSuffix(item, path.Ext(item))
+		kept, err := a.out.read(a.kept(*e.node, base+".crt"))
+		if err == nil && !bundle.Renews(kept, e.Content[pair]) {
+			a.out.put(a.kept(*e.node, base+".key"), e.items[base+".key"], 0o600)
+			a.out.put(a.kept(*e.node, base+".crt"), e.Content[pair], 0o644)
+			a.note("adopted %s.crt of %s, with its key", base, e.Node)
+		}
+		return true, err
+	case !exists && (isCAFile(item) || item == "server-ca.crt" || item == "etcd/ca.crt"): // the settings do not use it
+	case exists && e.source[item] != "" && (item == "etcd/ca.crt" || item == "server-ca.crt" || item == "../"+bundle.ProxyCA):
+		name := strings.Replace(item, "../"+bundle.ProxyCA, "server-ca.crt", 1)
+		a.out.put(a.kept(*e.node, name), data, 0o644)
+		a.note("adopted %s of %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
+	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
+		a.note("warning: bundles generate %s, so they will replace the edit on %s", strings.TrimPrefix(item, "../"), e.Node)
+	default:
+		return false, nil
+	}
+	return true, nil
+}
+
+func (a *adoption) adoptItem(item string) error {
+	access := a.isAccess(item)
+	// Without a manifest, a missing file may have been deleted on purpose, so that host has a say too.
+	voters := slices.DeleteFunc(slices.Clone(a.exports), func(e *export) bool { return !e.edited(item) && e.Installed != nil })
+	conflict := slices.ContainsFunc(voters, func(e *export) bool {
+		bothChanged := e.edited(item) && e.source[item] != e.base[item] && e.source[item] != e.host[item]
+		return bothChanged || access && (e.host[item] != voters[0].host[item] || e.Installed == nil && !a.first)
+	})
+	preferred := slices.IndexFunc(a.exports, func(e *export) bool { return e.Node == a.prefer })
+	switch {
+	case conflict && a.prefer == configDir:
+		a.note("kept %s as it is in %s", item, a.source())
+		return nil
+	case conflict && preferred < 0:
+		a.conflicts = append(a.conflicts, a.describe(item))
+		return nil
+	case conflict && access:
+		return a.store("", item, a.exports[preferred])
+	case access:
+		return a.store("", item, voters[0])
+	}
+	shared := a.majority(item, voters)
+	if shared != nil {
+		if err := a.store("", item, shared); err != nil {
+			return err
+		}
+	}
+	for _, e := range voters {
+		if shared == nil && e.edited(item) || shared != nil && e.host[item] != shared.host[item] {
+			if err := a.store(e.Node, item, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (a *adoption) isAccess(item string) bool {
+	if key, isKey := strings.CutPrefix(item, bundle.KeyPrefix); isKey {
+		return accessKey.MatchString(key)
+	}
+	for _, e := range a.exports {
+		for key, file := range e.settings.Paths() {
+			if accessKey.MatchString(key) && (item == file || path.Dir(item) == file) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// majority returns an export whose edit most hosts share, nil if there is none or the item belongs to one host.
+func (a *adoption) majority(item string, voters []*export) *export {
+	key, hosts := strings.TrimPrefix(item, bundle.KeyPrefix), len(a.site.Nodes)
+	if a.first {
+		hosts = len(a.exports) // the others may be lost
+	}
+	for _, e := range voters {
+		same := slices.DeleteFunc(slices.Clone(a.exports), func(other *export) bool { return other.host[item] != e.host[item] })
+		own := slices.Contains(ownKeys, key) || key == "join-as-nonvoter" || key == "bootstrap-marker-file" || len(same) == 1 && strings.HasSuffix(key, "listen")
+		if e.edited(item) && 2*len(same) > hosts && !own {
+			return e
+		}
+	}
+	return nil
+}
+
+// describe says which hosts have which version of an item.
+func (a *adoption) describe(item string) string {
+	versions, places := []string{""}, [][]string{nil}
+	add := func(digest, place string) {
+		if !slices.Contains(versions, digest) {
+			versions, places = append(versions, digest), append(places, nil)
+		}
+		k := slices.Index(versions, digest)
+		places[k] = append(places[k], place)
+	}
+	for _, e := range a.exports {
+		add(e.host[item], e.Node)
+	}
+	if source := a.exports[0].source[item]; !a.first || source != "" {
+		add(source, a.source())
+	}
+	var parts []string
+	for k := 1; k < len(places); k++ {
+		parts = append(parts, fmt.Sprintf("version %d in %s", k, strings.Join(places[k], ", ")))
+	}
+	if places[0] != nil {
+		parts = append(parts, "missing in "+strings.Join(places[0], ", "))
+	}
+	return item + ": " + strings.Join(parts, "; ")
+}
+
+// store puts a host's version of an item into the source of one node, or with "" of all nodes.
+func (a *adoption) store(id, item string, e *export) error {
+	data, exists := e.items[item]
+	what, whom := item, "all nodes"
+	if !exists {
+		what = "the absence of " + item
+	}
+	if id != "" {
+		whom = id + " only"
+	}
+	a.note("adopted %s for %s", what, whom)
+	var overridden []string // nodes whose own version would hide the shared one
+	for _, other := range a.exports {
+		if id == "" && (other.edited(item) || a.isAccess(item)) {
+			overridden = append(overridden, other.Node)
+		}
+	}
+	if key, isKey := strings.CutPrefix(item, bundle.KeyPrefix); isKey {
+		return a.storeKey(id, key, e, overridden)
+	}
+	for _, other := range overridden {
+		a.out.remove(a.source(other, item))
+	}
+	switch {
+	case isCAFile(item):
+		own, err := a.out.read(a.kept(*e.node, item))
+		if err != nil {
+			return err
+		}
+		if withoutCAs(own, data) != nil {
+			return fmt.Errorf("%s lacks a CA that %s has; if that is intended, remove it from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.place.dir)
+		}
+		data = withoutCAs(data, own)
+		exists = data != nil
+	case path.Ext(item) == ".env" && exists:
+		usual := a.site.listenFlag(path.Join(bundle.ProxyDir, item)) + " "
+		data = bundle.EditProxyFlags(data, func(flags string) string { return strings.TrimPrefix(flags+" ", usual) })
+	}
+	if exists {
+		a.out.put(a.source(id, item), data, 0o600)
+	} else {
+		a.out.remove(a.source(id, item))
+	}
+	return nil
+}
+
+func (a *adoption) storeKey(id, key string, e *export, overridden []string) error {
+	for _, layer := range append(overridden, id) {
+		settings, err := a.sourceSettings(layer)
+		switch {
+		case err != nil:
+			return err
+		case layer == id:
+			settings.Copy(e.settings, key)
+		case !settings.Has(key):
+			continue
+		default:
+			settings.Delete(key)
+		}
+		a.putSettings(layer, settings)
+	}
+	return nil
+}

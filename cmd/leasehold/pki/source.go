@@ -1,0 +1,181 @@
+package pki
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+)
+
+// configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
+const configDir = "config"
+
+const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Relative paths start in this directory.
+# After a change, run: leasehold config bundle`
+
+// ownKeys cannot have one value for all nodes.
+var ownKeys = []string{"advertise-url", "peer-advertise", "identity"}
+
+// source returns the path of a file in configDir.
+func (i *installation) source(names ...string) string {
+	return filepath.Join(i.place.dir, configDir, filepath.Join(names...))
+}
+
+// adopted reports whether --dir has the nodes' settings. Up to v0.4.0, only the hosts had them.
+func (i *installation) adopted() bool { return i.out.has(i.source(bundle.SettingsFile)) }
+
+// startSource adds the shared settings of a new cluster to those that the user may have prepared.
+func (i *installation) startSource() error {
+	settings, err := i.sourceSettings("")
+	if err == nil && !i.site.NoPackage && !settings.Has("backup-dir") {
+		settings.Set("backup-dir", packageBackupDir)
+	}
+	if err == nil {
+		i.putSettings("", settings)
+	}
+	return err
+}
+
+// sourceSettings reads the settings for one node, or with "" those for all.
+func (i *installation) sourceSettings(id string) (*bundle.Settings, error) {
+	file := i.source(id, bundle.SettingsFile)
+	data, err := i.out.read(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && id == "":
+		return &bundle.Settings{Header: sharedHeader}, nil
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	}
+	return bundle.ParseSettings(file, data)
+}
+
+func (i *installation) putSettings(id string, settings *bundle.Settings) {
+	i.out.put(i.source(id, bundle.SettingsFile), settings.YAML(), 0o644)
+	i.out.dirs = append(i.out.dirs, i.source(bundle.RightsDir))
+}
+
+// sourceFiles returns the paths of the files in configDir that apply to a node, by their names in its directory.
+func (i *installation) sourceFiles(node siteNode) (map[string]string, error) {
+	names, err := i.out.list(i.source())
+	files := map[string]string{}
+	for _, name := range names {
+		id, own, _ := strings.Cut(name, "/")
+		if id == node.ID {
+			files[own] = i.source(name)
+		} else if files[name] == "" && !i.site.knows(id) {
+			files[name] = i.source(name)
+		}
+	}
+	delete(files, bundle.SettingsFile)
+	return files, err
+}
+
+// applySource adds the settings, the files that they name and the revoked certificates to the defaults of a node.
+func (i *installation) applySource(node siteNode, files bundle.Files) error {
+	home := i.site.home(node)
+	offered, err := i.sourceFiles(node)
+	if err != nil {
+		return err
+	}
+	if files[home.Name(bundle.RevokedFile)], _, err = i.revocations(); err != nil {
+		return err
+	}
+	settings, err := i.mergeSettings(node, files, offered)
+	if err != nil {
+		return err
+	}
+	files[home.Name(bundle.SettingsFile)] = settings.YAML()
+	if text := dropIn(settings); text != nil && home.Packaged() {
+		files[bundle.DropIn] = text
+	}
+	inputs := home.Inputs(settings)
+	for name, file := range offered {
+		isRBAC := slices.Contains(inputs, path.Dir(name)) && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(path.Ext(name)))
+		target, env := home.Name(name), path.Join(bundle.ProxyDir, name)
+		switch {
+		case path.Ext(name) == ".env" && files[env] != nil:
+			target = env
+		case isCAFile(name):
+		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
+			return fmt.Errorf("%s: bundles already have a file of this name; rename or delete it", file)
+		case !isRBAC && !slices.Contains(inputs, name):
+			i.note("warning: no setting uses %s, so it is not delivered; RBAC files belong in %s and end in .yaml", file, i.source(bundle.RightsDir))
+			continue
+		}
+		data, err := i.out.read(file)
+		if err != nil {
+			return err
+		}
+		if isCAFile(name) {
+			if data = encode(certificatesIn(data)); data == nil {
+				return fmt.Errorf("%s must contain CA certificates in PEM", file)
+			}
+			data = withCAs(files[target], data)
+		}
+		files[target] = append([]byte{}, data...)
+	}
+	return nil
+}
+
+// isCAFile reports whether a file in configDir has CAs that the nodes trust in addition to the cluster's own.
+func isCAFile(name string) bool { return name == "ca.crt" || name == "peer-ca.crt" }
+
+// mergeSettings returns the default settings in files, overridden by those for all nodes and then by those for this one.
+func (i *installation) mergeSettings(node siteNode, files bundle.Files, offered map[string]string) (*bundle.Settings, error) {
+	home := i.site.home(node)
+	merged, err := home.Settings(files)
+	if err != nil {
+		return nil, err
+	}
+	merged.Set("revocation-file", home.Resolve(bundle.RevokedFile))
+	for _, usual := range [][2]string{{"token-auth-file", "tokens.csv"}, {"authentication-config", "authentication.yaml"}} {
+		if offered[usual[1]] != "" {
+			merged.Set(usual[0], home.Resolve(usual[1]))
+		}
+	}
+	for _, id := range []string{"", node.ID} {
+		layer, err := i.sourceSettings(id)
+		if err != nil {
+			return nil, err
+		}
+		origin := i.source(id, bundle.SettingsFile)
+		for key, file := range layer.Paths() {
+			switch file = path.Clean(file); {
+			case path.IsAbs(file):
+			case bundle.IsOutput(key) && home.Packaged():
+				return nil, fmt.Errorf("%s: %s: %q must be an absolute path", origin, key, file)
+			case !bundle.IsOutput(key) && filepath.IsLocal(file) && !provides(offered, file) && files[home.Name(file)] == nil:
+				return nil, fmt.Errorf("%s: %s: %q does not exist; use an absolute path for a file that the hosts provide", origin, key, i.source(file))
+			}
+		}
+		layer.MapPaths(home.Resolve)
+		for _, key := range layer.Keys() {
+			switch {
+			case key == "id" || key == "revocation-file":
+				return nil, fmt.Errorf("%s: delete the key %s, which bundles set", origin, key)
+			case id == "" && slices.Contains(ownKeys, key):
+				return nil, fmt.Errorf("%s: %s must differ between nodes; set it in %s", origin, key, i.source(node.ID, bundle.SettingsFile))
+			case layer.Value(key) == "":
+				merged.Delete(key)
+			default:
+				merged.Copy(layer, key)
+			}
+		}
+	}
+	return merged, nil
+}
+
+// provides reports whether a file or a directory of this name is offered.
+func provides(offered map[string]string, name string) bool {
+	for other := range offered {
+		if other == name || path.Dir(other) == name {
+			return true
+		}
+	}
+	return name == bundle.RightsDir || strings.HasPrefix(name, bundle.EtcdClient)
+}
