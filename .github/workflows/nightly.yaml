@@ -19,6 +19,7 @@ jobs:
           - nightly-fuzz
           - nightly-kubernetes
           - host-loss
+          - procedures
           - vulncheck
     uses: ./.github/workflows/steps.yaml
     with:

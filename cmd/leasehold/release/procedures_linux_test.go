@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -38,10 +39,91 @@ func TestProceduresOfANewInstallation(t *testing.T) {
 		s.powerOff("host2")
 		s.await("scp admin.kubeconfig host2:", "No route to host")
 		s.requireHeld()
+		s.run("leasehold pki revoke --user on-host2")
+		out, err := s.try("sh pki/deliver.sh")
+		assert.Error(t, err)
+		assert.Contains(t, out, "NOT UPDATED: n2.")
 		s.powerOn("host2")
+		s.await("leasehold status --kubeconfig admin.kubeconfig", "n2 has different files for --revocation-file")
+		s.run("sh pki/deliver.sh")
 		s.awaitHealthy()
+
+		s.follow("access.md", "Grant permissions with RBAC")
+		s.follow("access.md", "Use static tokens")
+		s.follow("settings.md", "Deliver a change")
+		s.follow("settings.md", "Restart the nodes")
 		s.requireHeld()
+		s.operate()
+		s.checkToken("host1", "host2", "host4")
+		s.await("ssh host4 sudo ls /var/lib/leasehold-backups", `\.backup`)
+		s.await(`for host in host1 host2; do ssh $host sudo grep -F /members/n4 /var/log/leasehold/audit.log || :; done`, `"verb":"join"`)
+		s.reuseHosts()
 	})
+}
+
+// operate loses a laptop, renews and rotates the certificates, and replaces host3 with host4.
+func (s *site) operate() {
+	s.run("leasehold kubeconfig --user alice --group system:masters; mv alice.kubeconfig laptop; kubectl --kubeconfig laptop get leases")
+	s.run("(kubectl --kubeconfig laptop get leases --watch || :; echo ended) >watch.log 2>&1 &")
+	s.await("cat watch.log", "direct")
+	s.follow("access.md", "Revoke a certificate")
+	s.checkRejected("laptop", threeHosts...)
+	s.await("cat watch.log", "ended")
+	s.follow("certificates.md", "Renew certificates")
+	s.requireHeld()
+
+	s.run("cp admin.kubeconfig old-ca")
+	for _, phase := range []string{"1. Trust the new CAs", "2. Switch to new certificates", "3. Remove the old CAs"} {
+		assert.NotContains(s.t, s.follow("certificates.md", phase), "RESTART")
+		for name, host := range s.holders {
+			if host != workstation {
+				s.run("scp $1 $2:next; ssh $2 mv next $1", name+".kubeconfig", host)
+			}
+		}
+		s.requireHeld()
+	}
+	s.checkRejected("old-ca", threeHosts...)
+
+	s.run("cp admin.kubeconfig laptop; leasehold pki revoke --user admin; sh pki/deliver.sh")
+	s.powerOff("host3")
+	s.install("host4")
+	s.await("leasehold cluster members --kubeconfig admin.kubeconfig", "voter +no")
+	assert.NotContains(s.t, s.follow("members.md", "Replace a dead node"), "RESTART")
+	s.checkRejected("laptop", "host1", "host2", "host4")
+	s.await("ssh host1 sudo cat /var/log/units", "reloaded the kubeconfig.*host4:7443")
+	s.hold("new", "host4")
+	s.powerOn("host3")
+	s.run(`ssh host3 'sudo systemctl stop leasehold && sudo rm -r /var/lib/leasehold && sudo systemctl start leasehold'`)
+	s.awaitHealthy()
+	s.requireHeld()
+}
+
+// reuseHosts replaces a node on its own host, and adds and removes one on a retired host.
+func (s *site) reuseHosts() {
+	s.run("leasehold init --join host4 --replace n4; sh pki/deliver.sh")
+	s.awaitHealthy()
+	s.reinstall("host3")
+	s.install("host3")
+	s.follow("members.md", "Add a node", "host4", "host3")
+	s.follow("members.md", "Remove a node", "host4", "host3", "n4", "n6")
+	s.run(`ssh host3 'sudo rm -r /var/lib/leasehold && sudo systemctl start leasehold'`)
+	s.await("ssh host3 sudo cat /var/log/units", "rejects this node")
+	assert.NotContains(s.t, s.run("leasehold cluster members --kubeconfig admin.kubeconfig"), "host3")
+	s.requireHeld()
+}
+
+func (s *site) checkRejected(kubeconfig string, hosts ...string) {
+	for _, host := range hosts {
+		out, _ := s.try("kubectl --kubeconfig $1 --server https://$2:7443 --certificate-authority pki/ca.crt get --raw /apis", kubeconfig, host)
+		assert.Contains(s.t, out, "You must be logged in", "%s at %s", kubeconfig, host)
+	}
+}
+
+// checkToken checks that the example token and its Role are in effect.
+func (s *site) checkToken(hosts ...string) {
+	for _, host := range hosts {
+		s.await("kubectl --server https://"+host+":7443 --certificate-authority pki/ca.crt --token 3f9a1c0d7be24c55 auth can-i update leases/scheduler -n prod", "(?m)^yes$")
+	}
 }
 
 // checkIsolation checks what the other steps rely on. In a container, systemd silently omits a sandbox that it cannot set up.
@@ -57,21 +139,50 @@ func (s *site) checkIsolation() {
 
 func TestProceduresOfAFormerInstallation(t *testing.T) {
 	onSite(t, func(s *site) {
-		s.use(former)
-		s.follow(former+"/install.md", "Install a three-node cluster")
-		s.makeLocalEdits()
-		s.startHolders()
-
-		s.use(current)
-		s.follow("upgrades.md", "Upgrade a cluster")
+		s.installFormer()
+		for _, step := range s.blocks("upgrades.md", "Upgrade a cluster") {
+			if step.kind == "sh" {
+				s.run(step.text)
+			}
+			if strings.Contains(step.text, "apt install") {
+				assert.Contains(t, s.follow("settings.md", "Adopt edits from the hosts"), "n3: RESTART NEEDED for revocation-file:")
+			}
+		}
 		for _, host := range threeHosts {
 			s.run("ssh " + host + ` 'for unit in leasehold leasehold-proxy; do
 				sudo cmp /in/current/leasehold /proc/$(sudo systemctl show --value -p MainPID $unit)/exe || exit; done'`)
 		}
 		s.awaitHealthy()
 		s.checkLocalEdits(threeHosts...)
+		s.operate()
+		s.checkLocalEdits("host1", "host2", "host4")
+	})
+}
+
+// A host dies before anyone has run config adopt.
+func TestProceduresOfASkippedAdoption(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.installFormer()
+		s.follow("upgrades.md", "Upgrade a cluster")
+		s.powerOff("host3")
+		s.install("host4")
+		s.await("leasehold cluster members --kubeconfig admin.kubeconfig", "voter +no")
+		assert.Contains(t, s.follow("members.md", "Replace a dead node"), "RESTART NEEDED")
+		s.checkLocalEdits("host1", "host2", "host4")
+		s.follow("settings.md", "Restart the nodes", " host3", "")
+		s.awaitHealthy()
 		s.requireHeld()
 	})
+}
+
+// installFormer starts v0.4.0 with local edits and holders, and then gives the workstation the current version.
+func (s *site) installFormer() {
+	s.use(former)
+	s.follow(former+"/install.md", "Install a three-node cluster")
+	s.run("leasehold kubeconfig --user scheduler --lock scheduler")
+	s.makeLocalEdits()
+	s.startHolders()
+	s.use(current)
 }
 
 // makeLocalEdits changes the hosts' files as the guides of v0.4.0 say.
@@ -88,8 +199,8 @@ func (s *site) makeLocalEdits() {
 
 // checkLocalEdits checks that the token, its Role, the backups and the proxy's flag are in effect.
 func (s *site) checkLocalEdits(hosts ...string) {
+	s.checkToken(hosts...)
 	for _, host := range hosts {
-		s.await("kubectl --server https://"+host+":7443 --certificate-authority pki/ca.crt --token 3f9a1c0d7be24c55 auth can-i update leases/scheduler -n prod", "(?m)^yes$")
 		s.await("ssh "+host+" sudo ls /srv/backups", `\.backup`)
 		s.run("ssh " + host + " sudo grep 'backup-dir:.*/srv/backups' /etc/leasehold/serve.yaml")
 		s.await("kubectl --server http://"+host+":7494 get --raw /metrics", "leasehold_proxy_backend_up")
