@@ -58,5 +58,9 @@ func (k *Keeper) ClientRevocations() auth.Revocations { return k.revoked.value()
 
 // RevokedPeer returns an error if one of the certificates that a node has sent is revoked.
 func (k *Keeper) RevokedPeer(chain []*x509.Certificate) error {
-	return k.revoked.value().list.CheckPeer(chain)
+	r := k.revoked.value()
+	if r.sharedCA { // a revoked user could otherwise join as a node
+		return r.Check(chain)
+	}
+	return r.list.CheckPeer(chain)
 }
