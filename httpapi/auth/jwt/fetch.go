@@ -39,6 +39,8 @@ func newTransport(authorities string) (*http.Transport, error) {
 		}
 	}
 	return &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: fetchTimeout, IdleConnTimeout: time.Minute,
+		// A timeout does not close an HTTP/2 connection, and refreshes keep a dead one from becoming idle.
+		HTTP2:           &http.HTTP2Config{SendPingTimeout: 15 * time.Second, PingTimeout: fetchTimeout},
 		MaxConnsPerHost: 16, MaxIdleConnsPerHost: 16, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}, nil
 }
 

@@ -98,7 +98,7 @@ func refreshInterval(header http.Header) time.Duration {
 
 // health returns why there are no keys yet, or nil.
 func (r *remoteKeys) health() error {
-	if r.known.Load() != nil {
+	if r.keys() != nil {
 		return nil
 	}
 	cause := errors.New("its keys have not been read yet")

@@ -153,3 +153,12 @@ func testDistributedClaims(t *testing.T, h, directory *house) {
 	_, err := groups("last")
 	require.NoError(t, err, "the directory's new key is fetched too")
 }
+
+func TestCachedKeysCountWhileTheFirstRequestHangs(t *testing.T) {
+	h := openHouse(t)
+	key, holder, text := h.newKey(t, "one", jose.ES256), openHolder(t), configuration(h.URL, h.authority())
+	require.True(t, h.acceptedBy(t, holder.set(text), key))
+	defer h.hang()()
+	s := holder.set(strings.Replace(text, `"oidc:"`, `"new:"`, 1))
+	assert.Eventually(t, func() bool { return s.Health()[h.URL] == nil }, 5*time.Second, 10*time.Millisecond)
+}
