@@ -13,6 +13,14 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
+func TestCommandsInAPodFindTheRevocationList(t *testing.T) {
+	for variant, all := range variants(t) {
+		for _, set := range ofKind[appsv1.StatefulSet](t, all, "StatefulSet") {
+			assert.Contains(t, set.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "LEASEHOLD_REVOCATION_FILE", Value: "/etc/leasehold/revoked.txt"}, variant)
+		}
+	}
+}
+
 func TestSelectorsMatchTheNodesAndNoJob(t *testing.T) {
 	for variant, all := range variants(t) {
 		if variant == "restore" { // it has no StatefulSet

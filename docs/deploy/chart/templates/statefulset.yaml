@@ -45,6 +45,8 @@ spec:
     - {{ include "leasehold.adminEnv" . }}
     - name: LEASEHOLD_DATA_DIR
       value: /var/lib/leasehold
+    - name: LEASEHOLD_REVOCATION_FILE
+      value: /etc/leasehold/revoked.txt
     {{- with .Values.extraEnv }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
