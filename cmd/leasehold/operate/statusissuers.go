@@ -39,7 +39,7 @@ func checkIssuerKeys(nodes []admin.Node, only string) error {
 	for _, n := range nodes {
 		for _, p := range n.IssuerProblems {
 			if p.KeysElsewhere && (only == "" || n.ID == only) {
-				return fmt.Errorf("%s has no keys of the issuer %q: do not restart other nodes until it has", printable.Line(n.ID), p.URL)
+				return fmt.Errorf("%s has no keys of the issuer %q: do not restart other nodes until it has, or remove the issuer from the configuration", printable.Line(n.ID), p.URL)
 			}
 		}
 	}

@@ -34,7 +34,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 			says string
 		}{
 			{admin.ErrRefused, "REJECTED: the nodes reject this user; check that the kubeconfig is for this cluster, " +
-				"that its credentials have not expired, and that its user has the role leasehold:operator"},
+				"that its credentials have not expired or been revoked, and that its user has the role leasehold:operator"},
 			{admin.ErrUntrusted, "NOT TRUSTED: the kubeconfig does not trust the nodes' certificates; see below"},
 			{admin.ErrForeign, "NOT LEASEHOLD: a different kind of server responds; select the Leasehold cluster with --kubeconfig or --context"},
 		} {

@@ -1,7 +1,9 @@
 package operate
 
 import (
+	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -79,6 +81,9 @@ func stoppedNode(cmd *cobra.Command, config string) (node cluster.Directory, err
 			return node, fmt.Errorf("--config: revocation-file: %w", err)
 		}
 		node.Revoked = list.CheckPeer
+		if value("shared-ca") == "true" {
+			node.Revoked = func(chain []*x509.Certificate) error { return cmp.Or(list.CheckPeer(chain), list.CheckClient(chain)) }
+		}
 	}
 	if inPod() {
 		return node, pod.Pause(cmd.Context(), node.Dir, node.ID)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -122,7 +123,14 @@ func (i *installation) compare(e *export) error {
 	e.host, e.source = e.items.Digests(), next.Items
 	if e.Installed != nil {
 		e.base = e.Installed.Items
-		return nil
+		if built, err := i.builds(e.Node); err != nil || slices.Contains(built, e.Installed.ID()) {
+			delete(e.base, bundle.RevokedFile) // only config install --force undoes a revocation
+			return err
+		}
+		return i.compareWithoutBase(e)
+	}
+	if env := string(e.Content[bundle.ProxyEnv]); strings.Contains(env, "--backends") && !strings.Contains(env, i.site.backends()+`"`) {
+		i.note("note: from now on, the hosts' proxies get their backends from %s: %s", siteFile, i.site.backends())
 	}
 	defaults, err := i.defaults(*e.node)
 	if err != nil {
@@ -131,6 +139,21 @@ func (i *installation) compare(e *export) error {
 	items, err := e.Home.Items(defaults)
 	e.base = items.Digests()
 	return err
+}
+
+// compareWithoutBase is for a host whose bundle came from another copy of --dir. Either side may be newer, so every difference is a conflict.
+func (i *installation) compareWithoutBase(e *export) error {
+	for id, at := range e.settings.Pairs("initial-cluster") {
+		if !i.site.knows(id) {
+			return fmt.Errorf("%s knows the node %q at %q, which %s lacks; add it there with \"joined: true\", mark any removed node with \"retired: true\", "+
+				"and run leasehold pki node for the new one", e.Node, id, at, siteFile)
+		}
+	}
+	e.base = maps.Clone(e.host)
+	for _, item := range bundle.Changed(e.host, e.source) {
+		e.base[item] = "unknown"
+	}
+	return nil
 }
 
 // noteFormerNodes warns of certificates whose nodes were removed before removals revoked them.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"path"
 	"path/filepath"
 	"slices"
@@ -56,9 +57,14 @@ func (i *installation) addBundles(kind string, nodes ...siteNode) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		if i.check != nil {
-			if err := b.Check(i.check); err != nil {
+			warnings, err := b.Check(i.check)
+			if err != nil {
 				return err
 			}
+			i.note("%s", warnings)
+		}
+		if err := i.recordBuild(b); err != nil {
+			return err
 		}
 		data, err := b.Encode(kind != firstBundle)
 		if kind == renewedBundle && !i.adopted() {
@@ -68,12 +74,51 @@ func (i *installation) addBundles(kind string, nodes ...siteNode) error {
 		if err != nil {
 			return err
 		}
-		if name := node.fileName(kind); kind != firstBundle || i.former != nil && i.former.fileName(kind) == name {
+		if name := node.fileName(kind); kind != firstBundle || i.isObsolete(node) {
 			i.out.put(name, data, 0o600)
 		} else {
 			i.out.files = append(i.out.files, outputFile{name, data, 0o600})
 		}
 	}
+	return nil
+}
+
+// isObsolete reports whether the file for the first bundle of a node is the bundle of one that this directory no longer lists.
+func (i *installation) isObsolete(node siteNode) bool {
+	data, _ := i.out.read(node.fileName(firstBundle)) // writing reports a file that is in the way
+	if b, err := bundle.Decode(data); err == nil {
+		built, _ := i.builds(b.Node)
+		return i.site.node(b.Node) == nil && slices.Contains(built, b.ID())
+	}
+	return slices.ContainsFunc(i.site.retired, func(former siteNode) bool { return former.API == node.API })
+}
+
+// buildsFile, in --dir, has a line "NODE ID" for each bundle that was built there. It tells an outdated copy from the current one.
+const buildsFile = "bundles.txt"
+
+// builds returns the IDs of a node's bundles.
+func (i *installation) builds(node string) (ids []string, err error) {
+	data, err := i.out.read(filepath.Join(i.place.dir, buildsFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for line := range strings.Lines(string(data)) {
+		if fields := strings.Fields(line); len(fields) == 2 && fields[0] == node {
+			ids = append(ids, fields[1])
+		}
+	}
+	return ids, err
+}
+
+// recordBuild adds a bundle to buildsFile, and sets its history.
+func (i *installation) recordBuild(b *bundle.Bundle) (err error) {
+	if b.History, err = i.builds(b.Node); err != nil || slices.Contains(b.History, b.ID()) {
+		return err
+	}
+	b.History = append(b.History, b.ID())
+	path := filepath.Join(i.place.dir, buildsFile)
+	data, _ := i.out.read(path) // builds has read it, or it is missing
+	i.out.put(path, fmt.Appendf(data, "%s %s\n", b.Node, b.ID()), 0o644)
 	return nil
 }
 
@@ -161,7 +206,7 @@ func (i *installation) addBackends(node siteNode, files bundle.Files) (err error
 	if files[name], err = kubeconfig.Encode(s.contexts(s.loopbackProxy().url()), ca, "proxy", ""); err != nil {
 		return fmt.Errorf("%s: %w", i.kept(node, "ca.crt"), err)
 	}
-	ports := s.list(func(n siteNode) string { return strconv.Itoa(n.API.port + etcdOffset) })
+	ports := s.list(i.etcdPort)
 	if same := slices.Compact(strings.Split(ports, ",")); len(same) == 1 {
 		ports = same[0]
 	}
@@ -186,6 +231,18 @@ func (i *installation) addBackends(node siteNode, files bundle.Files) (err error
 		})
 	}
 	return nil
+}
+
+// etcdPort returns the port of a node's etcd-listen.
+func (i *installation) etcdPort(node siteNode) string {
+	for _, id := range []string{node.ID, ""} {
+		if settings, err := i.sourceSettings(id); err == nil { // building that node's bundle reports an error
+			if _, port, err := net.SplitHostPort(settings.Value("etcd-listen")); err == nil {
+				return port
+			}
+		}
+	}
+	return strconv.Itoa(node.API.port + etcdOffset)
 }
 
 // proxyKubeconfig lists the nodes for a proxy that runs without the package.
@@ -228,7 +285,8 @@ func (s *site) settings(node siteNode, kubeadm bool) *bundle.Settings {
 	return settings
 }
 
-// setMembers gives every node join once one has joined, so that none bootstraps a second cluster if it loses its data.
+// setMembers sets the keys that list the members.
+// It omits peer-advertise: a clone would keep that address despite a new initial-cluster, and would not notice that it is a clone.
 func (s *site) setMembers(settings *bundle.Settings, node siteNode) {
 	all, others := map[string]string{}, []string{}
 	for _, member := range s.Nodes {
@@ -237,14 +295,9 @@ func (s *site) setMembers(settings *bundle.Settings, node siteNode) {
 		}
 	}
 	settings.Set("initial-cluster", all)
-	if s.grown() {
-		settings.Set("peer-advertise", all[node.ID])
+	if node.Joined && len(others) > 0 {
 		settings.Set("join", strings.Join(others, ","))
 	}
-}
-
-func (s *site) grown() bool {
-	return len(s.Nodes) > 1 && slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.Joined })
 }
 
 // etcdEndpoints begins with the host's own member. kubeadm's certificate for etcd always names loopback, but not every name of its host.

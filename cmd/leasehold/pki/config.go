@@ -2,14 +2,17 @@ package pki
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 )
 
 const dirUsage = "directory that leasehold init created"
 
 // ConfigCommand returns the command config, with the subcommands that run where init ran. check validates a configuration file of serve.
-func ConfigCommand(check func(settingsFile string) error) *cobra.Command {
+func ConfigCommand(check func(settingsFile string, warnings io.Writer) error) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "config",
 		Short: "Change the settings and permissions of all nodes",
@@ -32,21 +35,25 @@ To change them, edit the files, run "leasehold config bundle", and run the steps
 	return command
 }
 
-func configBundleCommand(check func(string) error) *cobra.Command {
+func configBundleCommand(check bundle.Checker) *cobra.Command {
 	i := installation{check: check}
 	command := &cobra.Command{
-		Use:   "bundle",
+		Use:   "bundle [BUNDLE]...",
 		Short: "Create the bundles that update all hosts",
 		Long: `Validate the settings in --dir, and write HOST.bundle for each host with its current settings, permissions and certificates. The
-command does not contact the hosts. It prints the steps that install the bundles, and saves them as deliver.sh in --dir.`,
+command does not contact the hosts. It prints the steps that install the bundles, and saves them as deliver.sh in --dir.
+
+With the names of bundles, it only writes those again. deliver.sh starts with that, so it delivers the current settings.`,
 		Example: `  # Grant the permissions in team.yaml
   cp team.yaml pki/config/rights/
   leasehold config bundle
   sh pki/deliver.sh`,
-		Args: cobra.NoArgs,
-		RunE: i.runE(func(*cobra.Command, []string) error {
+		RunE: i.runE(func(_ *cobra.Command, files []string) error {
 			if err := i.requireSource(); err != nil {
 				return err
+			}
+			if len(files) > 0 {
+				return i.refresh(files)
 			}
 			return i.deliver(updateBundle)
 		}),
@@ -55,7 +62,26 @@ command does not contact the hosts. It prints the steps that install the bundles
 	return command
 }
 
-func configAdoptCommand(check func(string) error) *cobra.Command {
+func (i *installation) refresh(files []string) error {
+	add := map[string]func() error{}
+	for _, node := range i.site.Nodes {
+		for _, kind := range []string{firstBundle, renewedBundle, updateBundle} {
+			add[node.fileName(kind)] = func() error { return i.addBundles(kind, node) }
+		}
+	}
+	i.out.force = true
+	for _, file := range files {
+		if add[file] == nil {
+			return fmt.Errorf("%q is not the bundle of a node in %s, such as %s", file, siteFile, i.site.Nodes[0].fileName(updateBundle))
+		}
+		if err := add[file](); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func configAdoptCommand(check bundle.Checker) *cobra.Command {
 	i := installation{check: check}
 	command := &cobra.Command{
 		Use:   "adopt [EXPORT]...",
@@ -107,7 +133,7 @@ example because the host was reinstalled, use "leasehold init --join HOST --repl
 		RunE: i.runE(func(_ *cobra.Command, args []string) error { return i.rebundle(args[0]) }),
 	}
 	command.Flags().StringVar(&i.place.dir, "dir", "pki", dirUsage)
-	command.Flags().BoolVar(&i.join, "join", false, "configure the node to join the running cluster even if cluster.yaml says that no node has joined")
+	command.Flags().BoolVar(&i.join, "join", false, "configure the node to join the running cluster instead of bootstrapping it; the default for a node from init --join")
 	return command
 }
 
@@ -123,7 +149,7 @@ func (i *installation) rebundle(id string) error {
 		return fmt.Errorf("--join: %s is the only node, so there is no cluster to join; omit --join", id)
 	}
 	i.join = i.join || node.Joined
-	i.site.node(id).Joined = i.join
+	node.Joined = i.join
 	i.recallKubeadm()
 	i.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), id)
 	if !i.adopted() {

@@ -3,6 +3,7 @@ package pki
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -29,6 +30,7 @@ func (i *installation) addUpdates(kind string, nodes []siteNode) error {
 }
 
 func (i *installation) addAdoptionSteps(nodes []siteNode) {
+	i.adopts = true
 	i.step("# Copy the settings of each host to this machine, and adopt them.")
 	i.step("find . -maxdepth 1 -name '*%s' -delete", hostExport)
 	for _, node := range nodes {
@@ -53,6 +55,7 @@ func (i *installation) addAdoptionSteps(nodes []siteNode) {
 }
 
 func (i *installation) addDeliverySteps(kind string) {
+	i.addRetiredCheck()
 	i.step("# Install each bundle on its host. The output says if a restart is needed.")
 	i.step("missed=")
 	for _, node := range i.site.Nodes {
@@ -72,6 +75,7 @@ func (i *installation) addDeliverySteps(kind string) {
 // addMemberSteps updates the hosts that stay in the cluster. A host with local edits stops the steps before a new node starts without
 // those edits. A host that cannot be reached does not, because it may be lost too.
 func (i *installation) addMemberSteps() {
+	i.addRetiredCheck()
 	i.step("# Update the other hosts. Their nodes and proxies reload the files.")
 	for _, node := range i.members {
 		install := i.site.on(node, i.installCommand(node, updateBundle))
@@ -111,6 +115,14 @@ func adminFlag() string {
 	return ""
 }
 
+// checkAdminStep returns an error if the step of addAdminStep would fail.
+func (i *installation) checkAdminStep() error {
+	if _, err := i.place.clients(); err != nil && exists(adminFile) {
+		return fmt.Errorf("nothing was changed, because %s cannot be renewed; specify --ca-cert and --ca-key: %w", adminFile, err)
+	}
+	return nil
+}
+
 // addAdminStep renews adminFile, if there is one, which also updates its list of nodes.
 func (i *installation) addAdminStep() {
 	if exists(adminFile) {
@@ -120,14 +132,46 @@ func (i *installation) addAdminStep() {
 
 func (i *installation) script() string { return filepath.Join(i.place.dir, "deliver.sh") }
 
-// addScript saves the steps. The script deletes the bundles, which contain keys, and itself once it has succeeded.
+// savedScript keeps an unfinished change of the members when another command writes a script.
+func (i *installation) savedScript() string { return filepath.Join(i.place.dir, "members.sh") }
+
+// changesMembers is the second line of a script that adds or removes a node.
+const changesMembers = "# These steps change the members.\n"
+
+// addScript saves the steps. The script first builds and validates the bundles again. Once it has succeeded, it deletes them, because they
+// contain keys, and itself.
 func (i *installation) addScript() {
-	back := "."
-	if here, err := filepath.Abs("."); err == nil {
-		back = here
+	self := " " + printable.ShellWord(i.script()) + "\n"
+	if pending, _ := i.out.read(i.script()); strings.Contains(string(pending), changesMembers) && exists(i.previousSite()) {
+		saved := i.savedScript()
+		i.out.put(saved, []byte(strings.TrimSuffix(string(pending), self)+" "+printable.ShellWord(saved)+"\n"), 0o700)
+		i.note("warning: the script of the last leasehold init has not finished; unless you ran its steps yourself, also run: sh %s", printable.ShellWord(saved))
 	}
-	i.out.put(i.script(), fmt.Appendf(nil, "#!/bin/sh\nset -e\ncd %s\n%s\nrm -f -- %s %s\n",
-		printable.ShellWord(back), strings.Join(i.steps, "\n"), strings.Join(i.spent, " "), printable.ShellWord(i.script())), 0o700)
+	here, _ := filepath.Abs(".") // it fails only without a working directory
+	start, spent := "set -e\ncd "+printable.ShellWord(here)+"\n", strings.Join(i.spent, " ")
+	if i.adopted() && !i.adopts {
+		start += fmt.Sprintf("leasehold config bundle%s %s\n", i.dirFlag(), spent)
+	}
+	if len(i.members) > 0 {
+		start, spent = changesMembers+start, spent+" "+printable.ShellWord(i.previousSite())
+	}
+	i.out.put(i.script(), []byte("#!/bin/sh\n"+start+strings.Join(i.steps, "\n")+"\nrm -f -- "+spent+self), 0o700)
+}
+
+// previousSite has the list of nodes from before a change whose script has not finished.
+func (i *installation) previousSite() string { return filepath.Join(i.place.dir, siteFile+".previous") }
+
+// addRetiredCheck stops the steps if a removal has failed. config install checks that too, but only where the node runs.
+func (i *installation) addRetiredCheck() {
+	var ids []string
+	for _, node := range i.site.retired {
+		ids = append(ids, regexp.QuoteMeta(node.ID))
+	}
+	if len(ids) > 0 {
+		i.step(`if leasehold cluster members%s 2>/dev/null | grep -E %s; then echo "This member is retired in %s. `+
+			`Run leasehold cluster remove for it, or delete its line retired: true."; false; fi`,
+			adminFlag(), printable.ShellWord("^("+strings.Join(ids, "|")+") "), siteFile)
+	}
 }
 
 func (i *installation) dirFlag() string {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
@@ -20,10 +21,10 @@ type installation struct {
 	kubeadm   string // kubeadm's directory of certificates, or ""
 	noPackage bool
 	join      bool
-	replace   string                          // ID of a node
-	remove    string                          // likewise
-	prefer    string                          // see adoption
-	check     func(settingsFile string) error // validates each bundle, unless it is nil; config install always does
+	replace   string         // ID of a node
+	remove    string         // likewise
+	prefer    string         // see adoption
+	check     bundle.Checker // validates each bundle, unless it is nil; config install always does
 
 	site    *site      // nil if init has recorded none
 	members []siteNode // those of site that were there before
@@ -32,7 +33,8 @@ type installation struct {
 	out     output
 	notes   []string // for standard error, once the files are written
 	steps   []string // shell commands and comments, for standard output
-	spent   []string // files that deliver.sh deletes at its end; without any, there is no such script
+	spent   []string // bundles that deliver.sh installs and deletes; without any, there is no such script
+	adopts  bool     // the steps create the bundles by an adoption
 }
 
 // runE returns a command's function, which calls prepare and then writes all files. Only one such command at a time uses --dir.

@@ -28,6 +28,9 @@ func (i *installation) plan(hosts []string) (err error) {
 	case i.join && (len(i.balancers) > 0 || i.noPackage && !i.site.NoPackage):
 		return fmt.Errorf("--name and --no-package cannot be used with --join, which reads them from %s", filepath.Join(i.place.dir, siteFile))
 	case i.join:
+		if len(i.site.Nodes) == 1 { // or it could bootstrap a second cluster if it lost its data
+			i.site.Nodes[0].Joined = true
+		}
 		i.members = slices.Clone(i.site.Nodes)
 		i.recallKubeadm()
 	case i.site != nil || hasNodes(i.place.dir):
@@ -80,6 +83,10 @@ func (i *installation) addHost(text string) error {
 	}
 	for _, member := range i.members {
 		if member.API.sameHost(at) && (member.API.port == at.port || !i.site.NoPackage) {
+			if exists(i.previousSite()) && exists(i.script()) && member.Joined {
+				return fmt.Errorf("%s is already node %s, and the last change has not finished: run sh %s, or undo it by renaming %s to %s",
+					member.API, member.ID, i.script(), i.previousSite(), siteFile)
+			}
 			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+
 				"if only its bundle is lost, see leasehold pki bundle --help", member.API, member.ID)
 		}
@@ -113,6 +120,9 @@ func (i *installation) removeNode(hosts []string) error {
 	}
 	if len(others) == 0 {
 		return fmt.Errorf("--remove: %s is the only node", former.ID)
+	}
+	if err := i.checkAdminStep(); err != nil {
+		return err
 	}
 	i.former, i.members = &former, others
 	i.retireFormer()

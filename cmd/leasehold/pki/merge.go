@@ -32,6 +32,9 @@ func (a *adoption) merge() error {
 		}
 		for _, item := range bundle.Changed(e.host, e.source) {
 			if !e.edited(item) {
+				if e.Installed == nil && !a.first && a.isAccess(item) { // a host that missed the first adoption may lack it on purpose
+					items = append(items, item)
+				}
 				continue
 			}
 			if done, err := a.adoptOwn(e, item); err != nil {
@@ -141,7 +144,7 @@ func (a *adoption) adoptItem(item string) error {
 			return err
 		}
 	}
-	for _, e := range voters {
+	for _, e := range a.exports {
 		if shared == nil && e.edited(item) || shared != nil && e.host[item] != shared.host[item] {
 			if err := a.store(e.Node, item, e); err != nil {
 				return err
@@ -174,6 +177,7 @@ func (a *adoption) majority(item string, voters []*export) *export {
 	for _, e := range voters {
 		same := slices.DeleteFunc(slices.Clone(a.exports), func(other *export) bool { return other.host[item] != e.host[item] })
 		own := slices.Contains(ownKeys, key) || key == "join-as-nonvoter" || key == "bootstrap-marker-file" || len(same) == 1 && strings.HasSuffix(key, "listen")
+		own = own || key == "data-dir" && len(same) < len(a.site.Nodes) // another node would start without its data
 		if e.edited(item) && 2*len(same) > hosts && !own {
 			return e
 		}
@@ -239,7 +243,7 @@ func (a *adoption) store(id, item string, e *export) error {
 		if withoutCAs(own, data) != nil {
 			return fmt.Errorf("%s lacks a CA that %s has; if that is intended, remove it from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.place.dir)
 		}
-		data = withoutCAs(data, own)
+		data = withoutCAs(withoutCAs(data, own), a.removedCAs())
 		exists = data != nil
 	case path.Ext(item) == ".env" && exists:
 		usual := a.site.listenFlag(path.Join(bundle.ProxyDir, item)) + " "

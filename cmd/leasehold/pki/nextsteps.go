@@ -3,9 +3,11 @@ package pki
 import (
 	"fmt"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 )
 
 const (
@@ -38,6 +40,13 @@ func (i *installation) addFirstSteps() {
 
 // addChangeSteps removes the former node, if there is one, and starts the added ones. The steps can be repeated.
 func (i *installation) addChangeSteps(added []siteNode) error {
+	previous, err := smallfile.Read(filepath.Join(i.place.dir, siteFile))
+	if err != nil {
+		return err
+	}
+	i.out.put(i.previousSite(), previous, 0o644)
+	i.note("to undo this before the cluster has changed: mv %s %s && rm -f %s %s",
+		printable.ShellWord(i.previousSite()), printable.ShellWord(filepath.Join(i.place.dir, siteFile)), printable.ShellWord(i.script()), printable.ShellWord(i.savedScript()))
 	kind := firstBundle
 	if !i.adopted() {
 		kind = updateBundle // the adoption creates it

@@ -92,8 +92,7 @@ func (o *output) read(path string) ([]byte, error) {
 	return smallfile.ReadUpTo(path, bundle.Limit)
 }
 
-// list returns the relative paths of the files below a directory, in order. It follows symbolic links, and skips hidden files and the
-// backups of editors.
+// list returns the relative paths of the files below a directory, in order. It follows symbolic links.
 func (o *output) list(dir string) ([]string, error) {
 	names, err := listBelow(dir, ".")
 	for _, file := range o.files {
@@ -105,6 +104,11 @@ func (o *output) list(dir string) ([]string, error) {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(o.removed, filepath.Join(dir, name)) }), err
 }
 
+// isHidden reports whether a relative path is hidden, or the backup of an editor.
+func isHidden(name string) bool {
+	return strings.Contains("/"+name, "/.") || strings.HasSuffix(name, "~")
+}
+
 func listBelow(top, dir string) (names []string, err error) {
 	const deepest = 4 // it also ends a loop of links
 	entries, err := os.ReadDir(filepath.Join(top, dir))
@@ -113,7 +117,7 @@ func listBelow(top, dir string) (names []string, err error) {
 	}
 	for _, entry := range entries {
 		name := filepath.Join(dir, entry.Name())
-		if strings.HasPrefix(entry.Name(), ".") || strings.HasSuffix(name, "~") || entry.Name() == "lost+found" {
+		if entry.Name() == ".git" || entry.Name() == "lost+found" {
 			continue
 		}
 		below := []string{name}
@@ -121,7 +125,7 @@ func listBelow(top, dir string) (names []string, err error) {
 		if err == nil && info.IsDir() {
 			below, err = listBelow(top, name)
 		}
-		if err != nil {
+		if err != nil && !isHidden(name) { // an editor's lock is a link to nothing
 			return nil, err
 		}
 		names = append(names, below...)

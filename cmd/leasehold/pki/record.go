@@ -51,6 +51,18 @@ func (r issued) revoked(list *revocation.List) bool {
 	return list.CheckClient(r.chain) != nil
 }
 
+func (r issued) status(list *revocation.List, removedCAs []byte) string {
+	switch {
+	case time.Now().After(r.chain[0].NotAfter):
+		return "expired"
+	case r.revoked(list):
+		return "revoked"
+	case r.signedBy(removedCAs):
+		return "old-ca"
+	}
+	return "valid"
+}
+
 // issuedIn returns the certificates for client authentication in a PEM file or a kubeconfig.
 func issuedIn(path string, data []byte) (found []issued) {
 	add := func(r issued, text []byte) {
@@ -142,6 +154,7 @@ func (i *installation) records() ([]issued, error) {
 	for _, name := range names {
 		path := filepath.Join(i.place.dir, name)
 		switch top, _, _ := strings.Cut(name, "/"); {
+		case isHidden(name):
 		case top == recordDir && filepath.Ext(name) == ".json":
 			r, err := readRecord(path)
 			if err != nil {

@@ -84,6 +84,9 @@ func (r *revoking) run(targets []string) (err error) {
 		return nil
 	}
 	if admin := issuedAt(adminFile); len(admin) > 0 && admin[0].revoked(list) {
+		if err := r.checkAdminStep(); err != nil {
+			return err
+		}
 		r.step("# Replace the revoked certificate in %s.", adminFile)
 		r.addAdminStep()
 	} else if !exists(adminFile) && slices.Contains(r.users, "admin") && !r.keepNewest {
@@ -111,7 +114,7 @@ func (r *revoking) revokeUser(user string) error {
 			entries = append(entries, revocation.Entry{Name: c.fingerprint()})
 		}
 	}
-	r.note("revoked the certificates of user %q: %d recorded, and any others that became valid before %s", user, len(own), entries[0].Before.UTC().Format(time.RFC3339))
+	r.note("revoked the certificates of user %q: %d recorded, and any earlier ones", user, len(own))
 	return r.addRevocations(entries, fmt.Sprintf("%q", user))
 }
 
@@ -134,6 +137,13 @@ func (r *revoking) revokeOne(target string) error {
 	owner := "an unknown owner"
 	if len(found) > 0 {
 		owner = fmt.Sprintf("%s %q", found[0].kind(), found[0].name())
+		_, list, _ := r.revocations() // adding the entry reports an error
+		removed := r.removedCAs()
+		if slices.ContainsFunc(r.known, func(c issued) bool {
+			return c.kind() == revocation.User && c.name() == found[0].name() && c.fingerprint() != fingerprint && c.status(list, removed) == "valid"
+		}) {
+			r.note("note: %s has other valid certificates; to revoke all of them, specify --user", owner)
+		}
 	}
 	r.note("revoked the certificate %s of %s", fingerprint, owner)
 	return r.addRevocations([]revocation.Entry{{Name: fingerprint}}, owner)
@@ -244,21 +254,19 @@ func (i *installation) list(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	removed, _ := i.out.read(filepath.Join(i.place.dir, recordDir, formerCAs)) // it exists only after a rotation
+	removed := i.removedCAs()
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "KIND\tNAME\tSTATUS\tISSUED\tEXPIRES\tFINGERPRINT\tGROUPS")
 	for _, c := range all {
-		cert, status := c.chain[0], "valid"
-		switch {
-		case time.Now().After(cert.NotAfter):
+		cert, status := c.chain[0], c.status(revoked, removed)
+		if status == "expired" {
 			continue
-		case c.revoked(revoked):
-			status = "revoked"
-		case c.signedBy(removed):
-			status = "old-ca"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.kind(), printable.Line(c.name()), status, c.Time.Format(time.DateOnly),
 			cert.NotAfter.Format(time.DateOnly), c.fingerprint(), cmp.Or(printable.Line(strings.Join(cert.Subject.Organization, ",")), "-"))
+	}
+	if exists(i.script()) {
+		i.note("warning: %s has not finished, so the nodes may not have these revocations yet", i.script())
 	}
 	return table.Flush()
 }

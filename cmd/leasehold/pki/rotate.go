@@ -197,6 +197,9 @@ func (r *rotation) rotateNode(node siteNode) error {
 			return err
 		}
 		if r.phase == phaseFinish {
+			for _, ca := range certificatesIn(withoutCAs(current, slices.Concat(encode(r.clients.old.all), encode(r.peers.old.all), encode(next.trusted)))) {
+				r.note("warning: the nodes also stop trusting the CA %q; to keep it, add it to %s before you run the steps", ca.Subject, r.source(name))
+			}
 			current = nil
 		}
 		r.out.put(r.kept(node, name), withCAs(current, encode(next.trusted)), 0o644)
@@ -269,15 +272,19 @@ func (r *rotation) recordPhase() {
 		r.out.put(r.state("phase"), []byte(phaseSwitch+"\n"), 0o644)
 	case phaseFinish:
 		r.note("also copy %s to all other clients and load balancers that verify the nodes, and replace your backup of %s", ca, r.place.dir)
-		path := filepath.Join(r.place.dir, recordDir, formerCAs)
-		earlier, _ := r.out.read(path) // it exists only after a rotation
-		r.out.put(path, withCAs(earlier, encode([]*x509.Certificate{r.clients.old.cert, r.peers.old.cert})), 0o644)
+		r.out.put(filepath.Join(r.place.dir, recordDir, formerCAs), withCAs(r.removedCAs(), encode([]*x509.Certificate{r.clients.old.cert, r.peers.old.cert})), 0o644)
 		r.out.remove(r.state("phase")) // first, because it says that the others exist
 		for _, ca := range []*Authority{r.clients.old, r.clients.next, r.peers.old, r.peers.next} {
 			r.out.remove(ca.files.Key)
 			r.out.remove(ca.files.Cert)
 		}
 	}
+}
+
+// removedCAs returns the content of formerCAs.
+func (i *installation) removedCAs() []byte {
+	data, _ := i.out.read(filepath.Join(i.place.dir, recordDir, formerCAs)) // it exists only after a rotation
+	return data
 }
 
 // withCAs returns the certificates of two PEM files, each once.

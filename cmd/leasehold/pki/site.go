@@ -40,7 +40,7 @@ type siteNode struct {
 	SSHUser string  `json:"sshUser,omitempty"` // only for the printed steps
 
 	Peer    *address `json:"peer,omitempty"`    // unless it is the default
-	Joined  bool     `json:"joined,omitempty"`  // it was added to a running cluster
+	Joined  bool     `json:"joined,omitempty"`  // it joins the others if it has no data
 	Retired bool     `json:"retired,omitempty"` // it was removed, and its certificates are revoked
 	Adopted string   `json:"adopted,omitempty"` // see bundle.Manifest
 }
@@ -151,7 +151,8 @@ func (s *site) add(user string, api address, joined bool, dir string) {
 func (s *site) split(id, dir string) (node siteNode, others []siteNode, err error) {
 	i := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id })
 	if i < 0 && s.knows(id) {
-		return node, nil, fmt.Errorf("node %q is already retired in %s; to update the hosts, run leasehold config bundle", id, filepath.Join(dir, siteFile))
+		return node, nil, fmt.Errorf("node %q is already retired in %s; run leasehold cluster remove %[1]s --ignore-not-found "+
+			"or, to keep it, delete its line \"retired: true\"; only then run leasehold config bundle", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n siteNode) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })

@@ -101,6 +101,8 @@ func (i *installation) applySource(node siteNode, files bundle.Files) error {
 		case path.Ext(name) == ".env" && files[env] != nil:
 			target = env
 		case isCAFile(name):
+		case isHidden(path.Base(name)) && !slices.Contains(inputs, name):
+			continue
 		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
 			return fmt.Errorf("%s: bundles already have a file of this name; rename or delete it", file)
 		case !isRBAC && !slices.Contains(inputs, name):
@@ -110,6 +112,9 @@ func (i *installation) applySource(node siteNode, files bundle.Files) error {
 		data, err := i.out.read(file)
 		if err != nil {
 			return err
+		}
+		if !isRBAC && len(withoutCAs(data, i.removedCAs())) < len(withoutCAs(data, nil)) {
+			i.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config bundle", file)
 		}
 		if isCAFile(name) {
 			if data = encode(certificatesIn(data)); data == nil {

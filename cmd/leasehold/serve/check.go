@@ -67,7 +67,7 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 
 // CheckFile validates a configuration file and the files that it names, on any machine. It ignores the environment, missing files, and
 // everything else that only the node's own host can tell.
-func CheckFile(path string) error {
+func CheckFile(path string, warnings io.Writer) error {
 	var config Config
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.register(flags)
@@ -81,7 +81,7 @@ func CheckFile(path string) error {
 	}
 	config.Complete()
 	config.offline, config.Authorization.Kubeconfig = true, ""
-	_, _, err := readFiles(config, hclog.NewNullLogger())
+	_, _, err := readFiles(config, (&report{out: warnings, told: map[string]bool{}}).logger())
 	return errors.Join(slices.DeleteFunc(faultsOf(err), func(err error) bool { return errors.Is(err, os.ErrNotExist) })...)
 }
 

@@ -52,7 +52,12 @@ type Manifest struct {
 	Items   Digests   `json:"items"` // see Home.Items
 	// Adopted is the Host.State whose edits the source has adopted, so that this bundle may replace them.
 	Adopted string `json:"adopted,omitempty"`
+	// History has the IDs of all bundles that the source has built for this node.
+	History []string `json:"history,omitempty"`
 }
+
+// ID identifies the content of the bundle.
+func (m *Manifest) ID() string { return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, m.Files))) }
 
 // ParseManifest rejects a manifest that names files which are not a node's.
 func ParseManifest(data []byte) (*Manifest, error) {

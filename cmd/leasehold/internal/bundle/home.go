@@ -3,6 +3,7 @@ package bundle
 import (
 	"crypto/x509"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -136,20 +137,23 @@ func (h Home) Settings(files Files) (*Settings, error) {
 	return ParseSettings(h.Resolve(SettingsFile), files[h.Name(SettingsFile)])
 }
 
+// Checker validates a configuration file of leasehold serve.
+type Checker = func(settingsFile string, warnings io.Writer) error
+
 // settingsLine matches a line number in the merged file, which the user does not edit.
 var settingsLine = regexp.MustCompile(SettingsFile + `:\d+`)
 
 // Check passes a temporary copy of the bundle's SettingsFile to check, with paths that lead to copies of the other files.
-func (b *Bundle) Check(check func(settingsFile string) error) error {
+func (b *Bundle) Check(check Checker) (warnings string, err error) {
 	dir, err := os.MkdirTemp("", "leasehold-bundle")
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer os.RemoveAll(dir)
 	home := filepath.Join(dir, string(b.Home))
 	settings, err := b.Home.Settings(b.Content)
 	if err != nil {
-		return err
+		return "", err
 	}
 	settings.MapPaths(func(file string) string { return filepath.Join(home, path.Join("/", b.Home.Relative(file))) })
 	for name, data := range b.Content {
@@ -157,17 +161,20 @@ func (b *Bundle) Check(check func(settingsFile string) error) error {
 			data = settings.YAML()
 		}
 		if err := os.MkdirAll(filepath.Join(dir, path.Dir(name)), 0o700); err != nil {
-			return err
+			return "", err
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			return err
+			return "", err
 		}
 	}
-	if err := check(filepath.Join(home, SettingsFile)); err != nil {
-		text := settingsLine.ReplaceAllString(strings.ReplaceAll(err.Error(), home+"/", ""), SettingsFile)
-		return fmt.Errorf("the configuration of %s is invalid, so nothing was changed:\n%s", b.Node, text)
+	plain := func(text string) string {
+		return strings.TrimSpace(settingsLine.ReplaceAllString(strings.ReplaceAll(text, home+"/", ""), SettingsFile))
 	}
-	return nil
+	var out strings.Builder
+	if err := check(filepath.Join(home, SettingsFile), &out); err != nil {
+		return "", fmt.Errorf("the configuration of %s is invalid, so nothing was changed:\n%s", b.Node, plain(err.Error()))
+	}
+	return plain(out.String()), nil
 }
 
 // Certificates returns those of a PEM file, nil if it is none.

@@ -9,7 +9,7 @@ var (
 	// flagsLine matches the assignment in a proxy's EnvironmentFile. See systemd.exec(5).
 	flagsLine = regexp.MustCompile(`(?m)^[ \t]*PROXY_FLAGS[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|((?:\\\n|.)*))[ \t]*$`)
 	// backendFlag matches what bundles derive from the list of nodes.
-	backendFlag = regexp.MustCompile(`(?:^| )--(?:(?:backends|forward-port)[ =]\S+|(?:ca-file[ =]/etc/` + ProxyCA + `|kubeconfig[ =]/etc/` + ProxyKubeconfig + `)\b)`)
+	backendFlag = regexp.MustCompile(`--(?:(?:backends|forward-port)[ =]\S+|ca-file[ =]/etc/` + ProxyCA + `|kubeconfig[ =]/etc/` + ProxyKubeconfig + `)(?: |$)`)
 )
 
 // EditProxyFlags returns a proxy's EnvironmentFile with other flags.

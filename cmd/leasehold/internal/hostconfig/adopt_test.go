@@ -105,3 +105,79 @@ func TestFormerInstallationIsRenewedWithTarAndAdoptedBeforeOtherChanges(t *testi
 	assert.Error(t, s.revoked("d").CheckClient(s.chain("alice.lost")), "a certificate that was never recorded")
 	assert.Equal(t, s.sh("tar -xOf a-renewed.tar leasehold/peer.crt"), s.read("a", "peer.crt"))
 }
+
+func TestAdoptionMovesNoOtherHostsDataDirectory(t *testing.T) {
+	s := newSite(t)
+	s.sh(`sed -i.bak 's,^data-dir.*,data-dir: /mnt/ssd,' [ab]/etc/leasehold/serve.yaml`)
+	s.deliver(s.adopt("abc"))
+	assert.Contains(t, s.read("b", "serve.yaml"), "data-dir: /mnt/ssd")
+	assert.Contains(t, s.read("c", "serve.yaml"), "data-dir: /var/lib/leasehold")
+}
+
+func TestEtcdProxyFollowsEtcdListen(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := site{t}
+	s.run("pki init --dir k/etcd")
+	s.add("pki/config/serve.yaml", "etcd-listen: 0.0.0.0:2479")
+	s.run("init --kubeadm=k a b c")
+	assert.Contains(t, s.sh("tar -xOf a.tar leasehold-proxy/etcd-proxy.env"), "--forward-port 2479")
+}
+
+func TestLateHostDoesNotSilentlyGainPermissions(t *testing.T) {
+	s := recordedSite(t, "v0.4.0")
+	s.edit("a", "rights/former.yaml", binding("gone"))
+	s.run(s.adopt("a"))
+	s.install(".bundle", "a")
+	s.refuses(s.adopt("abc"), "missing in n2, n3")
+	s.deliver(s.adopt("abc") + " --prefer n2")
+	assert.NoFileExists(t, "a/etc/leasehold/rights/former.yaml")
+}
+
+func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
+	s := newSite(t)
+	s.run("pki init --dir corp")
+	old, corp := s.sh("cat pki/ca.crt"), s.sh("cat corp/ca.crt")
+	s.deliver("pki rotate start")
+	s.deliver("pki rotate switch --force")
+	s.edit("abc", "ca.crt", corp)
+	s.run("pki rotate finish --force")
+	s.deliver(s.adopt("abc") + " --prefer n1")
+	assert.Equal(t, s.sh("cat pki/ca.crt")+corp, s.read("a", "ca.crt"))
+	s.add("pki/config/ca.crt", old)
+	assert.Contains(t, program.Messages(t, "config", "bundle"), "rotated out")
+}
+
+func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
+	s := recordedSite(t, "v0.4.0")
+	s.sh(`sed -i.bak 's/ca.crt/&.corp/' ?/etc/*/proxy.env`)
+	s.deliver(s.adopt("abc"))
+	assert.Contains(t, s.read("a", "../leasehold-proxy/proxy.env"), ":7493 --ca-file /etc/leasehold-proxy/ca.crt.corp ")
+}
+
+func TestRestoredBackupAdoptsLaterRevocations(t *testing.T) {
+	s := newSite(t)
+	s.run("kubeconfig --user alice")
+	s.sh("cp -R pki backup")
+	s.deliver("pki revoke --user alice")
+	s.sh("rm -r pki; mv backup pki")
+	s.deliver(s.adopt("abc"))
+	assert.Error(t, s.revoked("a").CheckClient(s.chain("alice.kubeconfig")))
+}
+
+func TestOutdatedCopyOfTheDirectoryBringsNoPermissionBack(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/rights/gone.yaml", binding("gone"))
+	s.deliver("config bundle")
+	s.sh("cp -a pki backup; rm pki/config/rights/gone.yaml")
+	s.add("pki/config/serve.yaml", "token-auth-file: .tokens")
+	s.add("pki/config/.tokens", token)
+	s.deliver("config bundle")
+	s.sh("rm -r pki; mv backup pki")
+	s.run("config bundle")
+	s.refuses("config install --root a a.bundle", "another copy of the directory")
+	s.refuses(s.adopt("abc"), "rights/gone.yaml: version 1 in pki/config; missing in n1, n2, n3")
+	s.deliver(s.adopt("abc") + " --prefer n1")
+	assert.Equal(t, "n1: up to date\nn2: up to date\nn3: up to date\n", s.deliver("config bundle"))
+	assert.NoFileExists(t, "c/etc/leasehold/rights/gone.yaml")
+	assert.Equal(t, token+"\n", s.read("c", ".tokens"))
+}

@@ -44,7 +44,7 @@ func TestMistakenRevocationChangesNothing(t *testing.T) {
 		s.refuses("pki revoke "+args, message)
 	}
 	s.run("init --remove n3")
-	s.refuses("init --remove n3", "already retired")
+	s.refuses("init --remove n3", "already retired in pki/cluster.yaml; run leasehold cluster remove n3")
 	s.refuses("init --remove n2 d", "takes no host")
 	s.refuses("pki node --id n3 --force", "already be revoked")
 }
@@ -89,4 +89,11 @@ func TestFilesOfEachRotationPhaseWorkWithThoseOfTheNext(t *testing.T) {
 	assert.Equal(t, "admin.kubeconfig app.kubeconfig gone.kubeconfig moved.kubeconfig\n", s.sh("echo *.kubeconfig; find pki -name 'old-*'"))
 	assert.Equal(t, s.read("a", "../"+bundle.ProxyKubeconfig), s.sh("tar -xOf app-proxy.tar "+bundle.ProxyKubeconfig))
 	assert.Regexp(t, `(?s)app +old-ca.*app +valid`, s.run("pki list"))
+}
+
+func TestRevokingTheAdminAsksForTheCA(t *testing.T) {
+	s := newSite(t)
+	s.sh("mv pki/ca.crt pki/ca.key .")
+	s.refuses("pki revoke --user admin", "specify --ca-cert")
+	s.run("pki revoke --user admin --ca-cert ca.crt --ca-key ca.key")
 }

@@ -17,8 +17,8 @@ import (
 
 const rootUsage = "directory to use in place of / or, without the package, of the working directory"
 
-// InstallCommand returns the command config install. check validates a configuration file of serve.
-func InstallCommand(check func(settingsFile string) error) *cobra.Command {
+// InstallCommand returns the command config install.
+func InstallCommand(check bundle.Checker) *cobra.Command {
 	var i installer
 	command := &cobra.Command{
 		Use:   "install BUNDLE",
@@ -29,8 +29,9 @@ create bundles print this step for each host. The output says if a service needs
 Without --force, the command changes nothing if:
 
   - a file was edited on this host, and "leasehold config adopt" has not adopted the edit;
-  - the bundle is older than the installed one, or lacks one of its revocations;
+  - the bundle is older than the installed one, is from an outdated copy of the directory, or lacks a revocation;
   - the bundle is for another node or cluster;
+  - the bundle changes data-dir to a directory without the data;
   - the bundle revokes a node that is still a member.`,
 		Example: `  # Install the bundle of this host
   sudo leasehold config install host1.bundle`,
@@ -43,7 +44,7 @@ Without --force, the command changes nothing if:
 			if i.next, err = bundle.Decode(data); err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			if err := i.next.Check(check); err != nil {
+			if _, err := i.next.Check(check); err != nil {
 				return err
 			}
 			i.home, i.out = i.next.Home, cmd.OutOrStdout()

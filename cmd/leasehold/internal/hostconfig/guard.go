@@ -21,7 +21,7 @@ func (i *installer) guard(ctx context.Context) error {
 	switch {
 	case i.host.Node == "":
 		return nil
-	case i.host.Node != i.next.Node && !i.hasData():
+	case i.host.Node != i.next.Node && !i.hasData(i.hostSettings()):
 		return nil // a replacement on the same host
 	case i.host.Node != i.next.Node:
 		return fmt.Errorf("the bundle is for node %q, but this host has the data of %q", i.next.Node, i.host.Node)
@@ -34,11 +34,21 @@ func (i *installer) guard(ctx context.Context) error {
 	if err := i.guardEdits(); err != nil {
 		return err
 	}
-	return i.guardRevocations(ctx)
+	if err := i.guardRevocations(ctx); err != nil {
+		return err
+	}
+	switch {
+	case installed != nil && !slices.Contains(i.next.History, installed.ID()) && i.next.Adopted != i.host.State():
+		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
+			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
+	case i.hasData(i.hostSettings()) && !i.hasData(i.settings):
+		return fmt.Errorf("the bundle changes data-dir to %q, which has no data; stop the node and move its data there first", i.settings.Value("data-dir"))
+	}
+	return nil
 }
 
-func (i *installer) hasData() bool {
-	entries, _ := os.ReadDir(i.resolve(i.hostSettings().Value("data-dir"))) // a missing directory has none
+func (i *installer) hasData(settings *bundle.Settings) bool {
+	entries, _ := os.ReadDir(i.resolve(settings.Value("data-dir"))) // a missing directory has none
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" && e.Name()[0] != '.' })
 }
 
@@ -65,7 +75,8 @@ func (i *installer) guardRevocations(ctx context.Context) error {
 	next, _ := revocation.Parse(i.next.Content[name])
 	for _, entry := range current.Entries() {
 		if !next.Covers(entry) {
-			return fmt.Errorf("the bundle lacks the revocation of %s, so it may be from an outdated copy of the directory; add --force to undo the revocation", entry)
+			return fmt.Errorf("the bundle lacks the revocation of %s, so it may be from an outdated copy of the directory; "+
+				"run leasehold config adopt to keep the revocation, or add --force to undo it", entry)
 		}
 	}
 	newlyRevoked := func(entry revocation.Entry) bool {

@@ -70,7 +70,9 @@ func (i *installer) awaitReload(ctx context.Context) (*admin.Node, error) {
 		}
 		problem := "it has not read them"
 		if status.Reloaded.After(written) {
-			k := slices.IndexFunc(status.Unusable, func(file admin.UnusableFile) bool { return len(status.PendingKeys) == 0 || file.Flag == "revocation-file" })
+			k := slices.IndexFunc(status.Unusable, func(file admin.UnusableFile) bool {
+				return len(status.PendingKeys) == 0 || file.Flag == "revocation-file"
+			})
 			if k < 0 { // until a restart, the node may look for files that the new settings no longer name
 				return status, nil
 			}
@@ -167,10 +169,14 @@ func (i *installer) makeDirs() error {
 	return err
 }
 
-// saveEdited copies the files whose content no bundle had.
+// saveEdited copies the files whose content the source has never had.
 func (i *installer) saveEdited() error {
 	edited := bundle.Files{}
-	for _, name := range i.edited {
+	names := i.edited
+	if installed := i.host.Installed; installed != nil && !slices.Contains(i.next.History, installed.ID()) {
+		names = i.changed
+	}
+	for _, name := range names {
 		if data, ok := i.current[name]; ok {
 			edited[name] = data
 		}

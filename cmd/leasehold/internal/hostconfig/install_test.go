@@ -2,6 +2,7 @@ package hostconfig
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,6 +83,8 @@ func TestInvalidSourceGivesNoBundle(t *testing.T) {
 	}
 	s.add("pki/config/team.yaml", binding("app"))
 	assert.Contains(t, program.Messages(t, "config", "bundle"), "no setting uses pki/config/team.yaml")
+	s.add("pki/config/rights/team.yaml", strings.Replace(binding("app"), "edit", "editor", 1))
+	assert.Contains(t, program.Messages(t, "config", "bundle"), "editor")
 	s.add("pki/config/rights/team.yaml", "kind: [")
 	s.run("pki renew")
 	s.refuses("config install --force --root a a-renewed.tar", "rights/team.yaml")
@@ -119,6 +122,9 @@ func TestWrongBundleIsRejected(t *testing.T) {
 	s.refuses("config install --root a b.bundle", `has the data of "n1"`)
 	s.refuses("config install --root a cut.tar", "bundle")
 	s.refuses("config install --root a admin.kubeconfig", "not a complete bundle")
+	s.add("pki/config/serve.yaml", "data-dir: /srv/new")
+	s.run("config bundle")
+	s.refuses("config install --root a a.bundle", "which has no data")
 	s.run("config bundle --dir outdated")
 	s.refuses("config install --root a a.bundle", "lacks the revocation of")
 	s.sh("rm a.tar admin.kubeconfig")
@@ -141,5 +147,6 @@ func TestRecordedDirectoryAndBundlesStillWork(t *testing.T) {
 	s.run("config bundle")
 	s.install(".bundle", "abd")
 	assert.Regexp(t, `(?s)user "alice".*node "n3"`, s.read("a", "revoked.txt"))
-	assert.Contains(t, s.read("a", "serve.yaml"), "join: b:7543,d:7543")
+	assert.Contains(t, s.read("d", "serve.yaml"), "join: a:7543,b:7543")
+	assert.NotContains(t, s.read("a", "serve.yaml"), "join", "a clone would inherit it")
 }

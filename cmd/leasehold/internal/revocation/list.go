@@ -87,7 +87,7 @@ func Parse(data []byte) (*List, error) {
 	return l, nil
 }
 
-var namedLine = regexp.MustCompile(`^(user|node)\s+("(?:[^"\\]|\\.)+"|[^\s"'#][^\s"]*)(?:\s+([^\s#]+))?(?:\s+#.*)?$`)
+var namedLine = regexp.MustCompile(`^(user|node)\s+("(?:[^"\\]|\\.)+"|[^\s"'#][^\s"#]*)(?:\s+([^\s#]+))?(?:\s+#.*)?$`)
 
 func parseEntry(line string) (entry Entry, err error) {
 	fields := namedLine.FindStringSubmatch(line)

@@ -68,6 +68,7 @@ func TestInvalidListIsRejected(t *testing.T) {
 		"#\nabcd":                  "line 2: expected",
 		"-----BEGIN X509 CRL-----": "CRLs are not supported",
 		"user Ann Lee":             "double quotes",
+		"user ann#lost":            "expected",
 		"user 'ann'":               "expected",
 		`user "\q"`:                "escape",
 	} {

@@ -22,7 +22,12 @@ func TestRunbookAddsAndRemovesANodeAndTransfersLeadership(t *testing.T) {
 	o := installed(t)
 	lease := o.lease(1)
 	o.follow("members.md", "List the members")
-	o.follow("members.md", "Add a node")
+	for commands := range o.steps("members.md", "Add a node") {
+		if strings.Contains(commands, "init --join") {
+			o.run("echo '# after the bundles were built' >pki/config/rights/late.yaml")
+		}
+	}
+	assert.FileExists(t, o.path(4, "etc/leasehold/rights/late.yaml"))
 	o.assertServes(lease, 1, 2, 3, 4)
 
 	o.follow("members.md", "Remove a node")
@@ -49,9 +54,16 @@ func TestRunbookRepairsANodeAndReplacesADeadOne(t *testing.T) {
 	o.assertServes(lease, 1, 2, 3)
 
 	o.crash(3)
-	o.run("cp pki/cluster.yaml .; leasehold init --remove n2; scp host1.bundle host1:; mv cluster.yaml pki") // the wrong node
-	out, _ := o.try("ssh -t host1 sudo leasehold config install host1.bundle")
+	out, _ := o.await("leasehold cluster members --kubeconfig admin.kubeconfig", regexp.MustCompile(" no "))
+	require.Contains(t, out, " no ")
+	mistake, err := o.try("leasehold init --join host4 --replace n2; sh pki/deliver.sh")
+	require.Error(t, err, mistake)
+	out, _ = o.try("leasehold config bundle >/dev/null; sh pki/deliver.sh")
+	require.Regexp(t, `(?s)also run: sh pki/members.sh.*This member is retired`, out)
+	out, _ = o.try("scp host1.bundle host1:; ssh -t host1 sudo leasehold config install host1.bundle")
 	require.Contains(t, out, "still a member")
+	o.run(regexp.MustCompile(`mv pki.*`).FindString(mistake))
+	o.edit = strings.NewReplacer("n4", "n5")
 	o.follow("members.md", "Replace a dead node")
 	o.assertServes(lease, 1, 2, 4)
 	assert.NotContains(t, o.run("cat admin.kubeconfig scheduler.kubeconfig"), "host3")

@@ -15,7 +15,7 @@ func TestAStaticPodRejectsTheCertificateOfALostHost(t *testing.T) {
 	members := []string{"cluster", "members", "--kubeconfig", h.path("host4", "kubeconfig")}
 	h.await(1, `host1 .* leader`, members...)
 
-	h.write([]byte("node host4\nuser host4\n"), "lists/revoked.txt")
+	h.write([]byte("node host4\n"), "lists/revoked.txt")
 	h.await(1, `revoked|Unauthorized|401`, members...)
 	h.awaitMembers(1, `host1 .* leader`)
 }
