@@ -194,6 +194,7 @@ func (r *remoteKeys) fetch(client *http.Client) (*keySet, error) {
 	}
 	known := published.usable()
 	if len(known.keys) == 0 {
+		r.url = "" // as above
 		return nil, fmt.Errorf("%s: no usable key", url)
 	}
 	if client == r.scheduled { // the other one replaces Cache-Control

@@ -97,6 +97,24 @@ func TestTheDiscoveryDocumentCanBeElsewhere(t *testing.T) {
 	}
 }
 
+func TestDiscoveryIsRepeatedAfterAResponseWithoutKeys(t *testing.T) {
+	former, h := openHouse(t), openHouse(t)
+	token := sign(t, h.newKey(t, "one", jose.ES256), claims(h.URL, nil))
+	keysAt := func(url string) {
+		h.claims.Store(new(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"issuer":%q,"jwks_uri":%q}`, h.URL, url+"/keys")
+		})))
+	}
+	keysAt(former.URL)
+	s := issuers(t, strings.Replace(configuration(h.URL, h.authority()), "    audiences", "    discoveryURL: "+h.URL+"/claims/\n    audiences", 1), nil)
+	s.Hurry()
+	_, err := s.Authenticate(token)
+	require.ErrorContains(t, err, "no usable key")
+
+	keysAt(h.URL)
+	assert.Eventually(t, func() bool { _, err := s.Authenticate(token); return err == nil }, 5*time.Second, 10*time.Millisecond)
+}
+
 // RFC 7517, section 5.
 func TestKeysOfUnknownTypesHinderNoOthers(t *testing.T) {
 	h := openHouse(t)
