@@ -322,6 +322,7 @@ groups:
         expr: |
           leasehold_certificate_days_left{job="leasehold"}
             < (leasehold_certificate_warning_days{job="leasehold"} * 7 / 30 or leasehold_certificate_days_left{job="leasehold"} * 0 + 7)
+          or leasehold_certificate_days_left{job="leasehold"} < clamp_max(leasehold_certificate_warning_days{job="leasehold"}, 1 / 24)
         for: 5m
         labels: {severity: critical}
         annotations:

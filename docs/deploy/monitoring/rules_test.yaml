@@ -602,6 +602,22 @@ tests:
         eval_time: 14m
         exp_samples: []
 
+  - name: A one-hour certificate raises an alert before it expires
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_certificate_days_left{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '0.041667-0.000694x60'}
+      - {series: 'leasehold_certificate_warning_days{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '0.010417x60'}
+    promql_expr_test:
+      - expr: *CertificateAboutToExpire
+        eval_time: 49m
+        exp_samples: []
+      - expr: *CertificateAboutToExpire
+        eval_time: 52m
+        exp_samples: [{labels: '{cluster="a", instance="a1", certificate="peer"}', value: 1}]
+      - expr: *CertificateAboutToExpire
+        eval_time: 60m
+        exp_samples: [{labels: '{cluster="a", instance="a1", certificate="peer"}', value: 1}]
+
   - name: The thresholds follow the lifetime of a three-day certificate
     interval: 1m
     input_series:
