@@ -123,7 +123,7 @@ func (i *installation) compare(e *export) error {
 	e.host, e.source = e.items.Digests(), next.Items
 	if e.Installed != nil {
 		e.base = e.Installed.Items
-		if built, err := i.builds(e.Node); err != nil || slices.Contains(built, e.Installed.ID()) {
+		if built, err := i.builds(e.Node); err != nil || e.Installed.Precedes(built) {
 			delete(e.base, bundle.RevokedFile) // only config install --force undoes a revocation
 			return err
 		}
@@ -146,12 +146,23 @@ func (i *installation) compareWithoutBase(e *export) error {
 	for id, at := range e.settings.Pairs("initial-cluster") {
 		if !i.site.knows(id) {
 			return fmt.Errorf("%s knows the node %q at %q, which %s lacks; add it there with \"joined: true\", mark any removed node with \"retired: true\", "+
-				"and run leasehold pki node for the new one", e.Node, id, at, siteFile)
+				"run leasehold pki node for the new one, and then run leasehold config adopt again", e.Node, id, at, siteFile)
 		}
 	}
 	e.base = maps.Clone(e.host)
+	next, err := i.build(*e.node)
+	if err != nil {
+		return err
+	}
+	var added []byte // by a rotation that the host may not have yet
+	for _, name := range []string{"new-ca.crt", "new-peer-ca.crt"} {
+		data, _ := i.out.read(filepath.Join(i.place.dir, rotationDir, name)) // it exists only during a rotation
+		added = withCAs(added, data)
+	}
 	for _, item := range bundle.Changed(e.host, e.source) {
-		e.base[item] = "unknown"
+		if before := withoutCAs(next.Content[e.Home.Name(item)], added); before == nil || !slices.Equal(before, e.items[item]) {
+			e.base[item] = "unknown"
+		}
 	}
 	return nil
 }

@@ -112,7 +112,7 @@ func (i *installation) builds(node string) (ids []string, err error) {
 
 // recordBuild adds a bundle to buildsFile, and sets its history.
 func (i *installation) recordBuild(b *bundle.Bundle) (err error) {
-	if b.History, err = i.builds(b.Node); err != nil || slices.Contains(b.History, b.ID()) {
+	if b.History, err = i.builds(b.Node); err != nil || len(b.History) > 0 && b.History[len(b.History)-1] == b.ID() {
 		return err
 	}
 	b.History = append(b.History, b.ID())

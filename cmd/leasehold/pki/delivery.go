@@ -132,8 +132,14 @@ func (i *installation) addAdminStep() {
 
 func (i *installation) script() string { return filepath.Join(i.place.dir, "deliver.sh") }
 
-// savedScript keeps an unfinished change of the members when another command writes a script.
-func (i *installation) savedScript() string { return filepath.Join(i.place.dir, "members.sh") }
+// savedScript returns a free name for an unfinished change of the members, when another command writes a script.
+func (i *installation) savedScript() string {
+	path := filepath.Join(i.place.dir, "members.sh")
+	for n := 2; exists(path); n++ {
+		path = filepath.Join(i.place.dir, fmt.Sprintf("members-%d.sh", n))
+	}
+	return path
+}
 
 // changesMembers is the second line of a script that adds or removes a node.
 const changesMembers = "# These steps change the members.\n"
@@ -153,7 +159,7 @@ func (i *installation) addScript() {
 		start += fmt.Sprintf("leasehold config bundle%s %s\n", i.dirFlag(), spent)
 	}
 	if len(i.members) > 0 {
-		start, spent = changesMembers+start, spent+" "+printable.ShellWord(i.previousSite())
+		start = changesMembers + start
 	}
 	i.out.put(i.script(), []byte("#!/bin/sh\n"+start+strings.Join(i.steps, "\n")+"\nrm -f -- "+spent+self), 0o700)
 }
@@ -167,11 +173,17 @@ func (i *installation) addRetiredCheck() {
 	for _, node := range i.site.retired {
 		ids = append(ids, regexp.QuoteMeta(node.ID))
 	}
-	if len(ids) > 0 {
-		i.step(`if leasehold cluster members%s 2>/dev/null | grep -E %s; then echo "This member is retired in %s. `+
-			`Run leasehold cluster remove for it, or delete its line retired: true."; false; fi`,
-			adminFlag(), printable.ShellWord("^("+strings.Join(ids, "|")+") "), siteFile)
+	if len(ids) == 0 {
+		return
 	}
+	members, previous := "leasehold cluster members"+adminFlag(), printable.ShellWord(i.previousSite())
+	if exists(i.previousSite()) && i.former == nil { // otherwise a delivery needs no quorum
+		i.step("test ! -e %s || %s >/dev/null || { echo %s; false; }", previous, members, printable.ShellWord(fmt.Sprintf(
+			"A retired node may still be a member. If the last leasehold init has taken effect, delete %s. If not, rename it to %s and run leasehold config bundle.",
+			i.previousSite(), siteFile)))
+	}
+	i.step(`if %s 2>/dev/null | grep -E %s; then echo "This member is retired in %s. Run leasehold cluster remove for it, or undo leasehold init."; false; fi`,
+		members, printable.ShellWord("^("+strings.Join(ids, "|")+") "), siteFile)
 }
 
 func (i *installation) dirFlag() string {

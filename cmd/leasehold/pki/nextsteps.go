@@ -45,8 +45,8 @@ func (i *installation) addChangeSteps(added []siteNode) error {
 		return err
 	}
 	i.out.put(i.previousSite(), previous, 0o644)
-	i.note("to undo this before the cluster has changed: mv %s %s && rm -f %s %s",
-		printable.ShellWord(i.previousSite()), printable.ShellWord(filepath.Join(i.place.dir, siteFile)), printable.ShellWord(i.script()), printable.ShellWord(i.savedScript()))
+	i.note("to undo this before the cluster has changed: mv %s %s && rm -f %s",
+		printable.ShellWord(i.previousSite()), printable.ShellWord(filepath.Join(i.place.dir, siteFile)), printable.ShellWord(i.script()))
 	kind := firstBundle
 	if !i.adopted() {
 		kind = updateBundle // the adoption creates it
@@ -67,6 +67,7 @@ func (i *installation) addChangeSteps(added []siteNode) error {
 	if len(added) > 0 {
 		i.addStartSteps(kind, added)
 	}
+	i.step("rm -f %s", printable.ShellWord(i.previousSite()))
 	i.step("# Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
 	i.step("# Add --local-proxy for a client that has its own proxy. Also update any load balancer of your own.")
 	i.addAdminStep()
@@ -173,7 +174,11 @@ func (i *installation) addStepsWithoutPackage(kind string, nodes []siteNode) {
 	}
 	line("# Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
 	for _, node := range nodes {
-		line("%s", s.on(node, fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))))
+		start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))
+		if i.join { // the script may be repeated
+			start = fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null || { %s; }`, s.home(node), start)
+		}
+		line("%s", s.on(node, start))
 	}
 	line("# To stop a node later, run its line on its host, in the same directory:")
 	for _, node := range nodes {

@@ -152,7 +152,7 @@ func (s *site) split(id, dir string) (node siteNode, others []siteNode, err erro
 	i := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id })
 	if i < 0 && s.knows(id) {
 		return node, nil, fmt.Errorf("node %q is already retired in %s; run leasehold cluster remove %[1]s --ignore-not-found "+
-			"or, to keep it, delete its line \"retired: true\"; only then run leasehold config bundle", id, filepath.Join(dir, siteFile))
+			"or, to keep it, delete its line \"retired: true\" and the entry of any replacement; only then run leasehold config bundle", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n siteNode) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })

@@ -107,7 +107,7 @@ func (s *site) reuseHosts() {
 	s.follow("members.md", "Add a node", "host4", "host3")
 	s.follow("members.md", "Remove a node", "host4", "host3", "n4", "n6")
 	s.run(`ssh host3 'sudo rm -r /var/lib/leasehold && sudo systemctl start leasehold'`)
-	s.await("ssh host3 sudo cat /var/log/units", "rejects this node")
+	s.await("ssh host3 sudo cat /var/log/units", "says: certificate is revoked")
 	assert.NotContains(s.t, s.run("leasehold cluster members --kubeconfig admin.kubeconfig"), "host3")
 	s.requireHeld()
 }

@@ -52,12 +52,17 @@ type Manifest struct {
 	Items   Digests   `json:"items"` // see Home.Items
 	// Adopted is the Host.State whose edits the source has adopted, so that this bundle may replace them.
 	Adopted string `json:"adopted,omitempty"`
-	// History has the IDs of all bundles that the source has built for this node.
+	// History has the IDs of all bundles that the source has built for this node, in order. Undoing a change repeats an ID.
 	History []string `json:"history,omitempty"`
 }
 
 // ID identifies the content of the bundle.
 func (m *Manifest) ID() string { return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, m.Files))) }
+
+// Precedes reports whether a history continues that of the bundle.
+func (m *Manifest) Precedes(history []string) bool {
+	return len(m.History) <= len(history) && slices.Equal(m.History, history[:len(m.History)])
+}
 
 // ParseManifest rejects a manifest that names files which are not a node's.
 func ParseManifest(data []byte) (*Manifest, error) {

@@ -133,6 +133,20 @@ func TestLateHostDoesNotSilentlyGainPermissions(t *testing.T) {
 	assert.NoFileExists(t, "a/etc/leasehold/rights/former.yaml")
 }
 
+func TestRestoredBackupAdoptsAfterARotationHasStarted(t *testing.T) {
+	s := newSite(t)
+	s.sh("cp -a pki backup")
+	s.add("pki/config/rights/app.yaml", binding("app"))
+	s.deliver("config bundle")
+	s.sh("rm -r pki; mv backup pki")
+	s.run("pki rotate start")
+	s.deliver(s.adopt("abc") + " --prefer n1")
+	assert.FileExists(t, "a/etc/leasehold/rights/app.yaml")
+	for _, name := range []string{"ca.crt", "peer-ca.crt", "../" + bundle.ProxyCA} {
+		assert.Len(t, bundle.Certificates([]byte(s.read("a", name))), 2, name)
+	}
+}
+
 func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
 	s := newSite(t)
 	s.run("pki init --dir corp")
@@ -147,11 +161,37 @@ func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
 	assert.Contains(t, program.Messages(t, "config", "bundle"), "rotated out")
 }
 
+func TestOnlyAHostThatMissedARotationIsToldToForce(t *testing.T) {
+	s := newSite(t)
+	s.sh("cp -a pki backup")
+	for _, phase := range []string{"start", "switch", "finish"} {
+		s.run("pki rotate --force " + phase)
+		s.install(".bundle", "a")
+	}
+	s.refuses("config install --root b b.bundle", "add --force")
+	s.sh("rm -r pki; mv backup pki")
+	s.run("config bundle")
+	s.refuses("config install --root a a.bundle", "predates a CA rotation")
+}
+
 func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
 	s := recordedSite(t, "v0.4.0")
 	s.sh(`sed -i.bak 's/ca.crt/&.corp/' ?/etc/*/proxy.env`)
 	s.deliver(s.adopt("abc"))
 	assert.Contains(t, s.read("a", "../leasehold-proxy/proxy.env"), ":7493 --ca-file /etc/leasehold-proxy/ca.crt.corp ")
+}
+
+func TestOutdatedCopyIsDetectedAfterAChangeWasUndone(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/rights/gone.yaml", binding("gone"))
+	s.deliver("config bundle")
+	s.sh("cp -a pki backup; rm pki/config/rights/gone.yaml")
+	s.deliver("config bundle")
+	s.sh("rm -r pki; mv backup pki")
+	s.run("config bundle")
+	s.refuses("config install --root a a.bundle", "another copy of the directory")
+	s.deliver(s.adopt("abc") + " --prefer n1")
+	assert.NoFileExists(t, "a/etc/leasehold/rights/gone.yaml")
 }
 
 func TestRestoredBackupAdoptsLaterRevocations(t *testing.T) {

@@ -28,6 +28,9 @@ func (i *installer) guard(ctx context.Context) error {
 	case installed != nil && i.next.Created.Before(installed.Created):
 		return fmt.Errorf("the bundle is older than the installed one, from %s; create a new one with leasehold config bundle, "+
 			"or add --force if that time is wrong", installed.Created.Format(time.RFC3339))
+	case hasPeer && !bundle.Trusts(peerCA, peer) && installed != nil && !slices.Contains(i.next.History, installed.ID()):
+		return errors.New("the bundle has another peer CA than this node, and is for another cluster or from a copy of the directory " +
+			"that predates a CA rotation; use the current copy")
 	case hasPeer && !bundle.Trusts(peerCA, peer):
 		return errors.New("the bundle has another peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
 	}
@@ -38,7 +41,7 @@ func (i *installer) guard(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case installed != nil && !slices.Contains(i.next.History, installed.ID()) && i.next.Adopted != i.host.State():
+	case installed != nil && !installed.Precedes(i.next.History) && i.next.Adopted != i.host.State():
 		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
 			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
 	case i.hasData(i.hostSettings()) && !i.hasData(i.settings):
@@ -96,7 +99,7 @@ func (i *installer) guardRevocations(ctx context.Context) error {
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the bundle revokes %q, which is still a member; remove it with leasehold cluster remove or, "+
-				"to keep it, delete its line \"retired: true\" in cluster.yaml and run leasehold config bundle", status.Members[k].ID)
+				"to keep it, delete its line \"retired: true\" and the entry of any replacement in cluster.yaml, and run leasehold config bundle", status.Members[k].ID)
 		}
 	}
 }

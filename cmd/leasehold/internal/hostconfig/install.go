@@ -113,6 +113,15 @@ func (i *installer) compare() (err error) {
 			i.edited = append(i.edited, name)
 		}
 	}
+	former := i.hostSettings()
+	for key, file := range former.Paths() {
+		if next := i.settings.Value(key); next != "" && i.home.Relative(next) != i.home.Relative(former.Value(key)) { // the node reads the former path until a restart
+			inUse := i.home.Name(i.home.Relative(file))
+			i.changed = slices.DeleteFunc(i.changed, func(name string) bool {
+				return i.next.Files[name] == "" && (name == inUse || filepath.Dir(name) == inUse)
+			})
+		}
+	}
 	return nil
 }
 
@@ -120,6 +129,9 @@ func (i *installer) compare() (err error) {
 func (i *installer) write() error {
 	manifest, content := i.home.Name(bundle.ManifestFile), maps.Clone(i.next.Content)
 	content[manifest] = i.next.JSON()
+	if tokens := i.home.Name(i.home.Relative(i.hostSettings().Value("token-auth-file"))); content[tokens] == nil {
+		content[tokens] = []byte("# No tokens.\n") // if the file were deleted, the node would keep its tokens until a restart
+	}
 	var steps []func() error
 	for _, name := range slices.Concat(i.changed, []string{manifest}) {
 		data, wanted := content[name]
@@ -173,7 +185,7 @@ func (i *installer) makeDirs() error {
 func (i *installer) saveEdited() error {
 	edited := bundle.Files{}
 	names := i.edited
-	if installed := i.host.Installed; installed != nil && !slices.Contains(i.next.History, installed.ID()) {
+	if installed := i.host.Installed; installed != nil && !installed.Precedes(i.next.History) {
 		names = i.changed
 	}
 	for _, name := range names {
@@ -236,7 +248,7 @@ func (i *installer) keysForRestart(status *admin.Node) (keys []string) {
 	switch {
 	case status == nil:
 	case !status.Reloaded.IsZero():
-		return status.PendingKeys
+		keys = status.PendingKeys
 	case i.settings.Has("revocation-file"): // it still runs an older version
 		keys = []string{"revocation-file"}
 	}

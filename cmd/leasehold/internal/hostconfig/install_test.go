@@ -41,11 +41,35 @@ func TestEveryBundleHasTheSettingsOfTheSource(t *testing.T) {
 		assert.Error(t, s.revoked(host).CheckPeer(bundle.Certificates([]byte(s.read("c", "peer.crt")))))
 	}
 
-	s.sh("rm pki/config/rights/team.yaml")
+	s.sh("rm pki/config/rights/team.yaml pki/config/tokens.csv")
 	s.run("config bundle")
 	s.install(".bundle", "a")
 	assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
 	assert.Contains(t, s.install(".bundle", "a"), "up to date")
+	assert.Equal(t, "# No tokens.\n", s.read("a", "tokens.csv"))
+}
+
+func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.add("pki/config/tokens.csv", token)
+	s.deliver("config bundle")
+	s.sh("cd pki/config; mv rights rbac; mv tokens.csv users.csv")
+	s.add("pki/config/serve.yaml", "rbac-path: rbac\ntoken-auth-file: users.csv")
+	assert.Contains(t, s.deliver("config bundle"), "RESTART NEEDED for rbac-path, token-auth-file")
+	assert.Equal(t, s.read("a", "rbac/team.yaml")+s.read("a", "users.csv"), s.read("a", "rights/team.yaml")+s.read("a", "tokens.csv"))
+}
+
+func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *testing.T) {
+	s := newSite(t)
+	s.run("init --remove n3")
+	s.run("init --join d")
+	steps := s.run("config bundle")
+	s.sh("grep 'cluster remove n3' pki/members.sh; grep 'install d.tar' pki/members-2.sh")
+	const withoutQuorum = `sh -ec 'leasehold() { false; }; ssh() { :; }; scp() { echo copied; }; eval "$0"' "$0" || :`
+	assert.Regexp(t, "^A retired node may still be a member.*\n$", s.sh(withoutQuorum, steps))
+	s.sh("rm pki/cluster.yaml.previous")
+	assert.Equal(t, "copied\ncopied\ncopied\n", s.sh(withoutQuorum, steps))
 }
 
 func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
