@@ -138,7 +138,7 @@ func checkService(t *testing.T, run func(string, ...string) string) {
 	awaitText(t, "/var/log/events", "started", 1)
 	run("systemctl start standby")
 	awaitText(t, "/var/log/units", "waiting, the holder is", 1)
-	awaitText(t, "/var/log/units", `lease default/scheduler: warning: the client certificate of user "scheduler" expires`, 2)
+	awaitText(t, "/var/log/units", `lease default/scheduler: warning: the client certificate of user "scheduler-host1" expires`, 2)
 	const processes = "systemctl show -p MainPID -p NRestarts scheduler standby"
 	before := run(processes)
 
@@ -172,7 +172,7 @@ func checkCronJob(t *testing.T, run func(string, ...string) string) {
 	shorten(t, "backup-host1.kubeconfig", time.Now().AddDate(0, 0, 2))
 	run(blocks[2])
 	night()
-	assert.Equal(t, 2, strings.Count(sh(t, "cat /var/mail/all"), `certificate of user "backup" expires`))
+	assert.Equal(t, 2, strings.Count(sh(t, "cat /var/mail/all"), `certificate of user "backup-host1" expires`))
 	assert.Equal(t, "1", sh(t, "grep -c backup /var/log/events"))
 	assert.Regexp(t, `^healthy: the last run, .* succeeded\n`, run("leasehold leases backup --kubeconfig backup-host1.kubeconfig"))
 
