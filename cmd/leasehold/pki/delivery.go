@@ -2,6 +2,7 @@ package pki
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -133,12 +134,20 @@ func (i *installation) addAdminStep() {
 func (i *installation) script() string { return filepath.Join(i.place.dir, "deliver.sh") }
 
 // savedScript returns a free name for an unfinished change of the members, when another command writes a script.
-func (i *installation) savedScript() string {
+func (i *installation) savedScript(taken string) string {
 	path := filepath.Join(i.place.dir, "members.sh")
-	for n := 2; exists(path); n++ {
+	for n := 2; exists(path) || path == taken; n++ {
 		path = filepath.Join(i.place.dir, fmt.Sprintf("members-%d.sh", n))
 	}
 	return path
+}
+
+// pendingScript returns the script if it is an unfinished change of the members.
+func (i *installation) pendingScript() []byte {
+	if script, _ := i.out.read(i.script()); strings.Contains(string(script), changesMembers) && exists(i.previousSite()) {
+		return script
+	}
+	return nil
 }
 
 // changesMembers is the second line of a script that adds or removes a node.
@@ -148,8 +157,8 @@ const changesMembers = "# These steps change the members.\n"
 // contain keys, and itself.
 func (i *installation) addScript() {
 	self := " " + printable.ShellWord(i.script()) + "\n"
-	if pending, _ := i.out.read(i.script()); strings.Contains(string(pending), changesMembers) && exists(i.previousSite()) {
-		saved := i.savedScript()
+	if pending := i.pendingScript(); pending != nil {
+		saved := i.savedScript("")
 		i.out.put(saved, []byte(strings.TrimSuffix(string(pending), self)+" "+printable.ShellWord(saved)+"\n"), 0o700)
 		i.note("warning: the script of the last leasehold init has not finished; unless you ran its steps yourself, also run: sh %s", printable.ShellWord(saved))
 	}
@@ -181,6 +190,14 @@ func (i *installation) addRetiredCheck() {
 		i.step("test ! -e %s || %s >/dev/null || { echo %s; false; }", previous, members, printable.ShellWord(fmt.Sprintf(
 			"A retired node may still be a member. If the last leasehold init has taken effect, delete %s. If not, rename it to %s and run leasehold config bundle.",
 			i.previousSite(), siteFile)))
+	}
+	entries, _ := os.ReadDir(i.place.dir) // writing reports an error
+	for _, entry := range entries {
+		saved := filepath.Join(i.place.dir, entry.Name())
+		if match, _ := filepath.Match("members*.sh", entry.Name()); match && i.former == nil {
+			i.step("test ! -e %s || %s >/dev/null || { echo %s; false; }", printable.ShellWord(saved), members,
+				printable.ShellWord("A retired node may still be a member. If the steps in "+saved+" have taken effect, delete that file."))
+		}
 	}
 	i.step(`if %s 2>/dev/null | grep -E %s; then echo "This member is retired in %s. Run leasehold cluster remove for it, or undo leasehold init."; false; fi`,
 		members, printable.ShellWord("^("+strings.Join(ids, "|")+") "), siteFile)

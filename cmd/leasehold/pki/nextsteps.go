@@ -45,8 +45,12 @@ func (i *installation) addChangeSteps(added []siteNode) error {
 		return err
 	}
 	i.out.put(i.previousSite(), previous, 0o644)
-	i.note("to undo this before the cluster has changed: mv %s %s && rm -f %s",
-		printable.ShellWord(i.previousSite()), printable.ShellWord(filepath.Join(i.place.dir, siteFile)), printable.ShellWord(i.script()))
+	saved := i.savedScript("")
+	if i.pendingScript() != nil { // that one gets the first free name
+		saved = i.savedScript(saved)
+	}
+	i.note("to undo this before the cluster has changed: mv %s %s && rm -f %s %s",
+		printable.ShellWord(i.previousSite()), printable.ShellWord(filepath.Join(i.place.dir, siteFile)), printable.ShellWord(i.script()), printable.ShellWord(saved))
 	kind := firstBundle
 	if !i.adopted() {
 		kind = updateBundle // the adoption creates it
@@ -176,7 +180,7 @@ func (i *installation) addStepsWithoutPackage(kind string, nodes []siteNode) {
 	for _, node := range nodes {
 		start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))
 		if i.join { // the script may be repeated
-			start = fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null || { %s; }`, s.home(node), start)
+			start = fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || { %s; }`, s.home(node), start)
 		}
 		line("%s", s.on(node, start))
 	}

@@ -114,11 +114,12 @@ func (i *installer) compare() (err error) {
 		}
 	}
 	former := i.hostSettings()
+	rights := i.home.Name(i.home.Relative(i.settings.Value("rbac-path"))) // a file that stayed here would apply after the restart too
 	for key, file := range former.Paths() {
 		if next := i.settings.Value(key); next != "" && i.home.Relative(next) != i.home.Relative(former.Value(key)) { // the node reads the former path until a restart
 			inUse := i.home.Name(i.home.Relative(file))
 			i.changed = slices.DeleteFunc(i.changed, func(name string) bool {
-				return i.next.Files[name] == "" && (name == inUse || filepath.Dir(name) == inUse)
+				return i.next.Files[name] == "" && filepath.Dir(name) != rights && (name == inUse || filepath.Dir(name) == inUse)
 			})
 		}
 	}
@@ -237,6 +238,9 @@ func (i *installer) tell(status *admin.Node) {
 	keys := i.keysForRestart(status)
 	if len(keys) > 0 {
 		i.say("RESTART NEEDED for %s: restart the nodes one at a time, while all others are ready", strings.Join(keys, ", "))
+	}
+	if slices.Contains(keys, "token-auth-file") || slices.Contains(keys, "rbac-path") || slices.Contains(keys, "authentication-config") {
+		i.say("warning: until then, this node uses its previous access settings, and the files that they name")
 	}
 	if slices.Contains(keys, "revocation-file") {
 		i.say("warning: until then, this node accepts revoked certificates")

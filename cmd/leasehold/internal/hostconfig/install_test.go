@@ -49,6 +49,18 @@ func TestEveryBundleHasTheSettingsOfTheSource(t *testing.T) {
 	assert.Equal(t, "# No tokens.\n", s.read("a", "tokens.csv"))
 }
 
+func TestDeletedFileDoesNotStayInTheNewRBACDirectory(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/rights/all.yaml", binding("gone"))
+	s.add("pki/config/n1/serve.yaml", "rbac-path: rights/all.yaml")
+	s.deliver("config bundle")
+	s.sh("rm pki/config/rights/all.yaml pki/config/n1/serve.yaml")
+	s.add("pki/config/rights/app.yaml", binding("app"))
+	s.deliver("config bundle")
+	assert.NoFileExists(t, "a/etc/leasehold/rights/all.yaml")
+	s.deliver("pki revoke --user admin")
+}
+
 func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 	s := newSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
@@ -56,7 +68,7 @@ func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 	s.deliver("config bundle")
 	s.sh("cd pki/config; mv rights rbac; mv tokens.csv users.csv")
 	s.add("pki/config/serve.yaml", "rbac-path: rbac\ntoken-auth-file: users.csv")
-	assert.Contains(t, s.deliver("config bundle"), "RESTART NEEDED for rbac-path, token-auth-file")
+	assert.Regexp(t, "RESTART NEEDED for rbac-path, token-auth-file.*\n.*previous access settings", s.deliver("config bundle"))
 	assert.Equal(t, s.read("a", "rbac/team.yaml")+s.read("a", "users.csv"), s.read("a", "rights/team.yaml")+s.read("a", "tokens.csv"))
 }
 
@@ -68,8 +80,22 @@ func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *t
 	s.sh("grep 'cluster remove n3' pki/members.sh; grep 'install d.tar' pki/members-2.sh")
 	const withoutQuorum = `sh -ec 'leasehold() { false; }; ssh() { :; }; scp() { echo copied; }; eval "$0"' "$0" || :`
 	assert.Regexp(t, "^A retired node may still be a member.*\n$", s.sh(withoutQuorum, steps))
-	s.sh("rm pki/cluster.yaml.previous")
-	assert.Equal(t, "copied\ncopied\ncopied\n", s.sh(withoutQuorum, steps))
+	s.sh("mv pki/cluster.yaml.previous pki/cluster.yaml; rm pki/members-2.sh")
+	steps = s.run("config bundle")
+	assert.Regexp(t, "^A retired node .* pki/members.sh .*\n$", s.sh(withoutQuorum, steps))
+	s.sh("rm pki/members.sh")
+	assert.Equal(t, "copied\ncopied\n", s.sh(withoutQuorum, steps))
+}
+
+func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
+	s := newSite(t)
+	_, undo, _ := strings.Cut(program.Messages(t, "init", "--remove", "n3"), "before the cluster has changed: ")
+	undo, _, _ = strings.Cut(undo, "\n")
+	s.run("config bundle")
+	s.sh(undo)
+	s.run("init --join d")
+	s.run("config bundle")
+	assert.NotContains(t, s.sh("cat pki/members.sh"), "cluster remove n3")
 }
 
 func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
