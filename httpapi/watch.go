@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
+	"github.com/leasehold/leasehold/httpapi/internal/keyfilter"
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
@@ -247,6 +248,10 @@ func (w *watch) nextBookmark(now time.Time, after time.Duration) time.Time {
 
 // catchUp shows all events that the history holds by now.
 func (w *watch) catchUp() error {
+	var filter keyfilter.Filter
+	if w.interest != follow.Namespaces { // a namespace also changes with the objects in it
+		filter = keyfilter.New(w.server.store, fsm.Key{Resource: w.interest.Resource, Namespace: w.interest.Namespace, Name: w.selector.name})
+	}
 	for {
 		events, err := w.reader.Next()
 		if errors.Is(err, fsm.ErrExpired) {
@@ -258,9 +263,14 @@ func (w *watch) catchUp() error {
 		if len(events) == 0 {
 			return w.flush()
 		}
-		for i := range events {
+		for i := 0; i < len(events); i++ {
 			if err := w.pace.step(); err != nil {
 				return err
+			}
+			skipped, read := filter.Skip(events[i:])
+			w.pace.steps += read
+			if i += skipped; i == len(events) {
+				break
 			}
 			if err := w.scene.showEvent(&events[i]); err != nil {
 				return err

@@ -9,13 +9,15 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
+	"github.com/leasehold/leasehold/httpapi/internal/keyfilter"
 )
 
 // watch is a cursor into the history, with what its client wants to see.
 type watch struct {
 	id     int64
 	spans  []span
-	cursor uint64 // the client has, or does not want, all events up to this revision
+	key    fsm.Key // zero unless the spans hold only this key
+	cursor uint64  // the client has, or does not want, all events up to this revision
 
 	previous, progressNotify bool
 	puts, deletes            bool
@@ -28,6 +30,9 @@ func newWatch(id int64, request *pb.WatchCreateRequest, keys Keyspace, current u
 		previous: request.PrevKv, progressNotify: request.ProgressNotify,
 		puts:    !slices.Contains(request.Filters, pb.WatchCreateRequest_NOPUT),
 		deletes: !slices.Contains(request.Filters, pb.WatchCreateRequest_NODELETE),
+	}
+	if len(request.RangeEnd) == 0 {
+		_, w.key, _ = keys.parse(request.Key) // zero for a key that cannot exist
 	}
 	if request.StartRevision > 0 {
 		w.cursor = uint64(request.StartRevision) - 1
@@ -49,7 +54,7 @@ func (w *watch) reachedCut(m fsm.Move) bool {
 
 // next moves the cursor towards revision, and returns the watch's events on the way, one chunk of them at most.
 // A watch of keys that cannot exist never expires. Errors: fsm.ErrExpired.
-func (w *watch) next(history *fsm.History, revision uint64, pairs *chunk) ([]*mvccpb.Event, error) {
+func (w *watch) next(history *fsm.History, revision uint64, filter *keyfilter.Filter, pairs *chunk) ([]*mvccpb.Event, error) {
 	if len(w.spans) == 0 {
 		w.cursor = revision
 		return nil, nil
@@ -57,6 +62,11 @@ func (w *watch) next(history *fsm.History, revision uint64, pairs *chunk) ([]*mv
 	changes, _, err := history.After(w.cursor, int(revision-w.cursor))
 	var events []*mvccpb.Event
 	for i := 0; i < len(changes) && !pairs.full(); i++ {
+		skipped, _ := filter.Skip(changes[i:])
+		w.cursor += uint64(skipped)
+		if i += skipped; i == len(changes) {
+			break
+		}
 		if event := w.event(&changes[i], pairs); event != nil {
 			events = append(events, event)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
+	"github.com/leasehold/leasehold/httpapi/internal/keyfilter"
 )
 
 const (
@@ -144,10 +145,10 @@ func (w *watchStream) count(watch *watch, n int64) {
 
 // sendEvents moves a watch up to w.revision, or cancels it if the history has lost its next event.
 func (w *watchStream) sendEvents(watch *watch) error {
-	history := w.node.History()
+	history, filter := w.node.History(), keyfilter.New(w.node, watch.key)
 	for watch.cursor < w.revision {
 		w.pairs.reset()
-		events, err := watch.next(history, w.revision, &w.pairs)
+		events, err := watch.next(history, w.revision, &filter, &w.pairs)
 		if errors.Is(err, fsm.ErrExpired) {
 			return w.cancel(watch.id, history.Oldest()+1)
 		}
