@@ -18,6 +18,8 @@ const (
 	// headStart is the first part of that time, in which hosts are cut only while few handshakes queue. The nodes complete hardly any
 	// during an election, and electors reconnect only with their next renewal.
 	headStart = 3 * time.Second
+	// longestPause is how long an evacuation waits in all while no node is ready. A longer outage expires a kubelet's Lease anyway.
+	longestPause = 30 * time.Second
 	// reconnectTime is how long a host takes to reconnect during an evacuation.
 	reconnectTime = 750 * time.Millisecond
 	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
@@ -27,12 +29,15 @@ const (
 // evacuation is a backend's state for cutting connections. Clients that send frequently are cut at once. The others follow as fast as the
 // remaining nodes complete handshakes, so that no holder has to queue behind a fleet. A node that recovers keeps the rest.
 //
+// They wait while no node is ready. If they were cut, they would dial in vain, and all arrive at once when the outage ends.
+//
 // The backend's lock guards all fields.
 type evacuation struct {
-	drain    *time.Timer // set while the node should lose its clients
-	draining bool        // drain has fired
-	began    time.Time   // of the first sweep; zero unless another is due
-	least    int         // connections that each sweep cuts
+	drain    *time.Timer   // set while the node should lose its clients
+	draining bool          // drain has fired
+	began    time.Time     // of the first sweep; zero unless another is due
+	paused   time.Duration // since began
+	least    int           // connections that each sweep cuts
 }
 
 // drainAfter makes a node lose its clients after a time. The caller holds b.mu.
@@ -128,15 +133,21 @@ func (s *backends) sweep(b *backend, batch int) {
 		b.cut(next.client)
 	}
 	if len(due) <= batch {
-		b.began, b.least = time.Time{}, 0
+		b.began, b.paused, b.least = time.Time{}, 0, 0
 		return
 	}
-	if now.Sub(b.began) >= headStart {
+	if now.Sub(b.began) >= headStart+b.paused {
 		b.least = max(b.least, len(due)/int((longestEvacuation-headStart)/sweepEvery)+1)
 	}
 	time.AfterFunc(sweepEvery, func() {
+		outage := len(s.away()) == len(s.all())
 		b.mu.Lock()
 		defer b.mu.Unlock()
+		if outage && b.paused < longestPause {
+			b.paused += time.Since(now)
+			s.sweep(b, 0)
+			return
+		}
 		s.sweep(b, max(b.least, min(maxBatch, reconnect.AtOnce-s.handshaking())))
 	})
 }

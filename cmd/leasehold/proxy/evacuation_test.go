@@ -104,6 +104,65 @@ func TestHostsLearnGraduallyThatTheirNodeWasKilled(t *testing.T) {
 	})
 }
 
+// killAll fails both nodes, and closes the first one's connections.
+func (f *fleet) killAll() {
+	time.Sleep(orderlyClose)
+	f.report(f.b, closed, "")
+	f.report(f.a, closed, "")
+	for c, ctx := range f.open {
+		go func() { f.awaitTurn(ctx, f.a, c); c.cut() }()
+	}
+}
+
+func TestHostsReconnectGraduallyOnlyAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.killAll()
+		assert.Equal(t, 1, f.cut(f.elector))
+		time.Sleep(20 * time.Second)
+		assert.Zero(t, f.cut(f.hosts...), "no node could take them")
+		f.b.inProgress.Store(1000)
+		f.report(f.b, ready, "")
+		time.Sleep(headStart)
+		assert.Zero(t, f.cut(f.hosts...), "the electors' handshakes come first")
+		time.Sleep(longestEvacuation - headStart)
+		assert.Equal(t, 1500, f.cut(f.hosts...))
+		time.Sleep(time.Second) // the last sweep
+	})
+}
+
+func TestHostsLearnOfALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.killAll()
+		time.Sleep(longestPause + longestEvacuation)
+		assert.Equal(t, 1500, f.cut(f.hosts...))
+	})
+}
+
+func TestAHostLearnsAtOnceOfAnOrderlyClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		host := f.hosts[0]
+		host.answer() // close_notify
+		go func() { f.awaitTurn(f.open[host], f.a, host); host.cut() }()
+		assert.Equal(t, 1, f.cut(host))
+		time.Sleep(longestEvacuation)
+	})
+}
+
+func TestADrainThatIsCancelledAsItBeginsCutsNoClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, a, _, cut := twoBackends(t, 0)
+		s.report(a, unready, "")
+		timer := a.drain
+		s.report(a, ready, "")
+		timer.Reset(0) // Stop cannot recall a function that waits for the lock
+		time.Sleep(longestEvacuation)
+		assert.False(t, cut.Load())
+	})
+}
+
 // Over HTTP/1.1, an elector whose connection is cut takes the next one from its pool.
 func TestARequestToAFailedNodeIsCutAtOnceUnlessItIsARegularRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

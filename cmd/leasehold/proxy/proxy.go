@@ -173,20 +173,21 @@ func (p *Proxy) connect(ctx context.Context, c *client) (*backend, net.Conn) {
 	}
 }
 
-// tryBackends tries one ready node after the other and waits for one if there is none, for at most Patience.
+// tryBackends tries one ready node after the other and waits for one if there is none, for at most Patience. That limit does not apply to
+// a dial, whose timeout would count against a healthy node.
 func (p *Proxy) tryBackends(ctx context.Context, c *client) (*backend, net.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, p.config.Patience)
+	patient, cancel := context.WithTimeout(ctx, p.config.Patience)
 	defer cancel()
 	for {
 		b, changed := p.backends.pick(c.source)
 		if b == nil {
-			if !p.await(ctx, changed, nil) {
+			if !p.await(ctx, patient, changed, nil) {
 				return nil, nil
 			}
 			continue
 		}
-		if wait := p.backends.waitForBetter(ctx, b); wait > 0 {
-			if !p.await(ctx, changed, time.After(wait)) {
+		if wait := p.backends.waitForBetter(patient, b); wait > 0 {
+			if !p.await(ctx, patient, changed, time.After(wait)) {
 				return nil, nil
 			}
 			continue
@@ -203,18 +204,22 @@ func (p *Proxy) tryBackends(ctx context.Context, c *client) (*backend, net.Conn)
 			_, why := b.explainDial(err)
 			p.backends.report(b, closed, why) // one lost packet must not cut the node's other clients: the next check decides
 		}
+		if patient.Err() != nil {
+			return nil, nil
+		}
 	}
 }
 
-// await waits until a node has become ready or limit fires, and returns false if ctx ends first. A crowd then continues gradually: thousands of dials at
-// once would time out, and would all go to the first node.
-func (p *Proxy) await(ctx context.Context, changed <-chan struct{}, limit <-chan time.Time) bool {
+// await waits until a node has become ready or limit fires, and returns false if patient ends first. A crowd then continues gradually:
+// thousands of dials at once would time out, and would all go to the first node.
+func (p *Proxy) await(ctx, patient context.Context, changed <-chan struct{}, limit <-chan time.Time) bool {
 	p.unserved.Add(1)
 	defer p.unserved.Add(-1)
 	select {
 	case <-changed:
 	case <-limit:
-	case <-ctx.Done():
+	case <-patient.Done():
+		return false
 	}
 	if crowd := p.unserved.Load(); crowd > reconnect.AtOnce {
 		pause(ctx, rand.N(time.Duration(crowd)*dialEvery))

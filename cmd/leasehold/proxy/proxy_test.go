@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/httpapi"
 )
 
@@ -158,6 +160,61 @@ func TestOneDialThatTimesOutCutsNoOtherClient(t *testing.T) {
 	_, node := p.connect(t.Context(), new(client))
 	require.Nil(t, node)
 	assert.Positive(t, p.backends.grace(b.condition))
+}
+
+func TestAClientsExpiredWaitDoesNotCountAgainstANode(t *testing.T) {
+	p, err := New(Config{Backends: []string{startNode(t, "a").address()}, Timeout: patience})
+	require.NoError(t, err)
+	b := p.backends.all()[0]
+	p.backends.report(b, ready, "")
+	for i := range 50 {
+		p.config.Patience = time.Duration(1+4*i) * time.Microsecond // it ends before or during the dial
+		_, node := p.connect(t.Context(), new(client))
+		require.True(t, b.is(ready), b.why)
+		require.NotNil(t, node)
+		node.Close()
+	}
+}
+
+func TestAConnectionWaitsLongerDuringAnElection(t *testing.T) {
+	for found, rounds := range map[condition]int{dead: 1, unready: 1, electing: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newProxy(Config{Backends: []string{"a:1"}}.withDefaults())
+			p.backends.report(p.backends.all()[0], found, "")
+			go p.carry(t.Context(), new(client))
+			for range rounds {
+				assert.Zero(t, p.failed.Load(), "condition %d", found)
+				time.Sleep(p.config.Patience)
+				synctest.Wait()
+			}
+			assert.EqualValues(t, 1, p.failed.Load(), "condition %d", found)
+		})
+	}
+}
+
+func TestOnlyACrowdOfWaitingConnectionsContinuesGradually(t *testing.T) {
+	for crowd, atOnce := range map[int64]int64{reconnect.AtOnce: reconnect.AtOnce, 2000: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			p, changed := new(Proxy), make(chan struct{})
+			patient, expire := context.WithCancel(t.Context())
+			var continued atomic.Int64
+			for range crowd {
+				go func() {
+					if p.await(t.Context(), patient, changed, nil) {
+						continued.Add(1)
+					}
+				}()
+			}
+			synctest.Wait()
+			close(changed)
+			synctest.Wait()
+			assert.InDelta(t, atOnce, continued.Load(), 1)
+			expire()
+			time.Sleep(time.Duration(crowd) * dialEvery)
+			synctest.Wait()
+			assert.Equal(t, crowd, continued.Load(), "a node became ready in time for all")
+		})
+	}
 }
 
 func TestConnectionWaitsForTheFirstReadyNode(t *testing.T) {
