@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"encoding/binary"
 	"errors"
 	"net"
 	"sync/atomic"
@@ -33,13 +34,14 @@ func (g *greeter) Accept() (net.Conn, error) {
 	return &guest{Conn: conn, turns: g.turns}, nil
 }
 
-// guest is a connection that holds a turn from the end of a Read to the next Read or Write: while the server computes its part
-// of the handshake, and never while it waits for the client.
+// guest is a connection that holds a turn from the Read that completes a TLS record to the next Read or Write: while the server
+// computes its part of the handshake, and never while it waits for the client.
 type guest struct {
 	net.Conn
 	turns   *turns
 	turn    atomic.Pointer[turn] // nil while this connection holds none
 	greeted bool                 // the server has sent its certificate; until then one goroutine at a time reads and writes
+	records records              // read until then
 }
 
 func (g *guest) Read(p []byte) (int, error) {
@@ -50,6 +52,9 @@ func (g *guest) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	if n == 0 || err != nil {
 		return n, err
+	}
+	if !g.records.complete(p[:n]) {
+		return n, nil
 	}
 	return n, g.enter()
 }
@@ -82,4 +87,30 @@ func (g *guest) leave() {
 	if own := g.turn.Swap(nil); own != nil {
 		g.turns.release(own)
 	}
+}
+
+// records finds the ends of the TLS records in a stream (RFC 8446, section 5.1). crypto/tls computes nothing before a record is complete, and
+// needs two reads for a hello with a post-quantum key.
+type records struct {
+	header [5]byte // type, version and length
+	filled int     // bytes of header
+	left   int     // bytes of the body, once header is filled
+}
+
+// complete consumes the next bytes, and reports whether a record ends in them.
+func (r *records) complete(data []byte) (ended bool) {
+	for len(data) > 0 {
+		if r.filled < len(r.header) {
+			n := copy(r.header[r.filled:], data)
+			if data, r.filled = data[n:], r.filled+n; r.filled < len(r.header) {
+				break
+			}
+			r.left = int(binary.BigEndian.Uint16(r.header[3:]))
+		}
+		n := min(r.left, len(data))
+		if data, r.left = data[n:], r.left-n; r.left == 0 {
+			r.filled, ended = 0, true
+		}
+	}
+	return ended
 }

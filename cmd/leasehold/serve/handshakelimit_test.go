@@ -1,10 +1,12 @@
 package serve
 
 import (
+	"bytes"
 	"crypto/tls"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -70,5 +72,58 @@ func TestWhoSaysHalfAHelloHoldsNobodyUp(t *testing.T) {
 		_, err = conn.Write([]byte(words))
 		require.NoError(t, err)
 		assert.NoError(t, greet(address), "%q", words)
+	}
+}
+
+func TestAHelloQueuesOnceHoweverManyReadsItTakes(t *testing.T) {
+	turns, order := newTurns(1), make(chan string, 8)
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Listener = &greeter{server.Listener, turns}
+	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		order <- hello.ServerName
+		return nil, nil
+	}}
+	server.StartTLS()
+	defer server.Close()
+	own, err := turns.take(nil)
+	require.NoError(t, err)
+	var all sync.WaitGroup
+	for i, name := range "abcdefgh" {
+		all.Go(func() {
+			conn, err := tls.Dial("tcp", server.Listener.Addr().String(), &tls.Config{InsecureSkipVerify: true, ServerName: string(name)})
+			if assert.NoError(t, err) {
+				conn.Close()
+			}
+		})
+		require.Eventually(t, func() bool {
+			turns.mu.Lock()
+			defer turns.mu.Unlock()
+			return turns.waiting.Len() == i+1
+		}, time.Minute, time.Millisecond)
+	}
+	turns.pass(own)
+	all.Wait()
+	got := ""
+	for len(order) > 0 {
+		got += <-order
+	}
+	assert.Equal(t, "hagbfced", got, "the newest and the oldest take turns")
+}
+
+func TestTheEndsOfRecordsAreFoundWithReadsOfAnySize(t *testing.T) {
+	var stream []byte
+	var ends []int
+	for _, length := range []int{300, 1, 0, 20} {
+		stream = slices.Concat(stream, []byte{22, 3, 1, byte(length >> 8), byte(length)}, bytes.Repeat([]byte{1}, length))
+		ends = append(ends, len(stream))
+	}
+	for size := 1; size <= len(stream); size++ {
+		var r records
+		at := 0
+		for read := range slices.Chunk(stream, size) {
+			want := slices.ContainsFunc(ends, func(end int) bool { return at < end && end <= at+len(read) })
+			require.Equal(t, want, r.complete(read), "%d bytes at %d", len(read), at)
+			at += len(read)
+		}
 	}
 }
