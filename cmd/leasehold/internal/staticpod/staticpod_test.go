@@ -47,6 +47,15 @@ func TestThePodMountsOneKeyAndHasNoPrivileges(t *testing.T) {
 	assert.Equal(t, "/livez", container.LivenessProbe.HTTPGet.Path, "a lost quorum must restart no node")
 }
 
+func TestProbesTolerateAWaveOfReconnections(t *testing.T) {
+	pod, _ := render(t, podOn("b", "a", "b"))
+	container := pod.Spec.Containers[0]
+	for _, probe := range []*corev1.Probe{container.StartupProbe, container.LivenessProbe, container.ReadinessProbe} {
+		assert.Greater(t, probe.TimeoutSeconds, int32(8), "a TLS handshake can queue for 8 s")
+		assert.GreaterOrEqual(t, probe.FailureThreshold, int32(3), "and can then be rejected")
+	}
+}
+
 func TestEveryPodHasJoinAndOnlyTheFirstAMarker(t *testing.T) {
 	const marker = "--bootstrap-marker-file=/etc/kubernetes/pki/leasehold/bootstrapped"
 	alone := podOn("a")

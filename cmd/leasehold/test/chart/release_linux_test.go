@@ -33,6 +33,10 @@ func TestPodsServeClientsProbesAndPrometheus(t *testing.T) {
 
 			alone := c.startNode(t, 0)
 			container := alone.spec.Containers[0]
+			for _, probe := range []*corev1.Probe{container.StartupProbe, container.LivenessProbe, container.ReadinessProbe} {
+				assert.Greater(t, probe.TimeoutSeconds, int32(8), "a TLS handshake can queue for 8 s")
+				assert.GreaterOrEqual(t, probe.FailureThreshold, int32(3), "and can then be rejected")
+			}
 			alone.probe(t, container.StartupProbe, http.StatusOK)
 			alone.probe(t, container.LivenessProbe, http.StatusOK)
 			alone.probe(t, container.ReadinessProbe, http.StatusServiceUnavailable)

@@ -53,21 +53,22 @@ spec:
     ports:
     - {name: https, containerPort: 7443}
     - {name: peer, containerPort: 7543}
+    # Each probe needs a TLS handshake, which can wait 8 s while many clients connect.
     startupProbe:
       httpGet: {path: /livez, port: https, scheme: HTTPS}
       periodSeconds: 2
-      timeoutSeconds: 2
+      timeoutSeconds: 10
       failureThreshold: 150
     # Not /readyz: a restart does not bring back a majority.
     livenessProbe:
       httpGet: {path: /livez, port: https, scheme: HTTPS}
-      timeoutSeconds: 5
+      timeoutSeconds: 10
       failureThreshold: 6
     readinessProbe:
       httpGet: {path: /readyz, port: https, scheme: HTTPS}
       periodSeconds: 2
-      timeoutSeconds: 2
-      failureThreshold: 2
+      timeoutSeconds: 10
+      failureThreshold: 3
     volumeMounts:
     - {name: data, mountPath: /var/lib/leasehold}
     - {name: files, mountPath: /etc/leasehold, readOnly: true}
