@@ -128,6 +128,12 @@ func (n *Node) Summary() Status {
 	return s
 }
 
+// LeaderChanged returns a channel that is closed at the next change of Status.Leader. To miss no change, call it before Summary.
+func (n *Node) LeaderChanged() <-chan struct{} {
+	_, changed := n.leaders.View()
+	return changed
+}
+
 // logEnd returns the last entry of the log, or of the snapshot if that is newer. r may be nil.
 func logEnd(r *raft.Raft) (end lineage.Point) {
 	if r == nil {

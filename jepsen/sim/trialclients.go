@@ -95,6 +95,7 @@ func (t *trial) writeWatched(ctx context.Context, p *process) error {
 func (t *trial) read(ctx context.Context, p *process) error {
 	before := t.oracle.known()
 	t.count("operations")
+	defer t.expectLeaderNews(p)()
 	if err := p.node.Barrier(ctx); err != nil {
 		return err
 	}
@@ -105,6 +106,23 @@ func (t *trial) read(ctx context.Context, p *process) error {
 	t.formed.Store(true)
 	t.blame(p, t.oracle.read(before, state))
 	return nil
+}
+
+// expectLeaderNews returns a function that fails the trial if the node's leader has changed meanwhile without a signal from LeaderChanged.
+func (t *trial) expectLeaderNews(p *process) (check func()) {
+	changed := p.node.LeaderChanged()
+	leader := p.node.Summary().Leader
+	return func() {
+		if p.dead() || p.node.Summary().Leader == leader {
+			return
+		}
+		select {
+		case <-changed:
+			t.reach(leaderSignalled)
+		default:
+			t.blame(p, errors.New("the leader changed without a signal"))
+		}
+	}
 }
 
 // knowsMembers returns an error unless a node has the members of the last change that any node has applied.

@@ -36,6 +36,7 @@ type agreement struct {
 	others    int                 // members that were asked
 	settled   bool                // see settle
 	reason    string              // see reasonToAvoid
+	compared  chan struct{}       // nil, or closed by the next compare
 }
 
 // run compares until ctx ends, and as soon as the node becomes ready.
@@ -82,6 +83,20 @@ func (a *agreement) compare(own settings, answers map[string]cluster.Answer) {
 	}
 	a.different, a.clocks, a.known = differences(current), clocks, known
 	a.others, a.reason = len(answers), reasonToAvoid(a.id, own, known)
+	if a.compared != nil {
+		close(a.compared)
+		a.compared = nil
+	}
+}
+
+// nextComparison returns a channel that is closed when there are new results.
+func (a *agreement) nextComparison() <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.compared == nil {
+		a.compared = make(chan struct{})
+	}
+	return a.compared
 }
 
 // anyEtcdPort reports whether another member has an etcd port.

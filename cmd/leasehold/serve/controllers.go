@@ -7,7 +7,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/controllers/coordinated"
@@ -57,8 +56,8 @@ func newControllers(leader controllers.Leader, store httpapi.Store, g standing, 
 		tasks = append(tasks, expired.New(store, writer, rules, collected, logger.Named("expired")))
 		metrics = append(metrics, collected)
 	}
-	for i, task := range tasks { // during a move the objects are a copy
-		tasks[i] = onlyWhile{func() bool { return store.State().Move().Phase == fsm.Own }, task}
+	for i, task := range tasks {
+		tasks[i] = unlessMoving(store, task)
 	}
 	return func(ctx context.Context) { controllers.WhileLeading(ctx, leader, tasks...) }, metrics, nil
 }

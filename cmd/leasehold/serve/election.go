@@ -12,6 +12,7 @@ import (
 // electorate holds the methods of a cluster node that an election needs.
 type electorate interface {
 	Summary() cluster.Status
+	LeaderChanged() <-chan struct{}
 	AskMembers(ctx context.Context, question string) map[string]cluster.Answer
 }
 
@@ -24,15 +25,25 @@ type election struct {
 	timing  cluster.Timing
 	newTerm func() // called by run
 	until   atomic.Pointer[time.Time]
+	wanted  chan struct{} // capacity 1: inProgress was called, so the node is not ready
+}
+
+func newElection(node electorate, timing cluster.Timing, newTerm func()) *election {
+	return &election{node: node, timing: timing, newTerm: newTerm, wanted: make(chan struct{}, 1)}
 }
 
 // inProgress reports whether this node has recently seen a new term, or a majority of voters that does not serve clients either.
 func (e *election) inProgress() bool {
+	select {
+	case e.wanted <- struct{}{}:
+	default:
+	}
 	until := e.until.Load()
 	return until != nil && time.Now().Before(*until)
 }
 
-// run observes the node until ctx ends. It asks the other members only while the node has no leader or is not ready.
+// run observes the node until ctx ends. It asks the other members only while the node has no leader or is not ready. While the node
+// serves, it sleeps until the leader changes or its result is wanted.
 func (e *election) run(ctx context.Context) {
 	ticker := time.NewTicker(e.timing.CheckEvery / 2)
 	defer ticker.Stop()
@@ -43,6 +54,7 @@ func (e *election) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
+		changed := e.node.LeaderChanged()
 		own := e.node.Summary()
 		electing := own.Term != term // with pre-vote, an isolated node stays in its term
 		if term = own.Term; electing {
@@ -60,6 +72,14 @@ func (e *election) run(ctx context.Context) {
 		}
 		if electing {
 			e.until.Store(new(time.Now().Add(2 * e.timing.Call))) // for two attempts at a read barrier
+		}
+		if serves(own) {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-e.wanted:
+			case <-time.After(e.timing.ReadyEvery):
+			}
 		}
 	}
 }

@@ -21,9 +21,28 @@ type view struct {
 	delay   time.Duration
 }
 
-type observed struct{ atomic.Pointer[view] }
+type observed struct {
+	atomic.Pointer[view]
+	changed chan struct{}
+	looks   atomic.Int32
+}
+
+func newObserved(v *view) *observed {
+	o := &observed{changed: make(chan struct{}, 1)}
+	o.Store(v)
+	return o
+}
+
+func (o *observed) change(v *view) {
+	if o.Swap(v).leader != v.leader && len(o.changed) == 0 {
+		o.changed <- struct{}{}
+	}
+}
+
+func (o *observed) LeaderChanged() <-chan struct{} { return o.changed }
 
 func (o *observed) Summary() cluster.Status {
+	o.looks.Add(1)
 	v := o.Load()
 	return cluster.Status{ID: "n1", Leader: v.leader, Ready: v.ready, Term: v.term,
 		Members: []cluster.Member{{ID: "n1", Voter: true}, {ID: "n2", Voter: true}, {ID: "n3", Voter: true}, {ID: "n4"}}}
@@ -58,23 +77,36 @@ func TestAnElectionIsToldFromIsolation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				node := new(observed)
-				healthy := &view{leader: "n2", ready: true}
-				node.Store(healthy)
-				e := &election{node: node, timing: cluster.TimingOf(0), newTerm: func() {}}
+				node := newObserved(&view{leader: "n2", ready: true})
+				e := newElection(node, cluster.TimingOf(0), func() {})
 				go e.run(t.Context())
-				synctest.Wait()
+				time.Sleep(e.timing.CheckEvery)
 
-				node.Store(&c.view)
+				node.change(&c.view)
 				time.Sleep(time.Second) // a node is ready for at least this long after it has lost its leader
 				assert.Equal(t, c.electing, e.inProgress())
 
-				node.Store(&view{term: c.term})
+				node.change(&view{term: c.term})
 				time.Sleep(4 * time.Second)
 				assert.False(t, e.inProgress(), "the node has been isolated meanwhile")
 			})
 		})
 	}
+}
+
+func TestTheElectionObserverSleepsUntilItIsNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := newObserved(&view{leader: "n2", ready: true})
+		e := newElection(node, cluster.TimingOf(0), func() {})
+		go e.run(t.Context())
+		time.Sleep(time.Minute + e.timing.CheckEvery)
+		assert.Less(t, node.looks.Load(), int32(70))
+
+		node.change(&view{leader: "n2", answers: map[string]string{"n3": "false"}}) // an overloaded leader
+		assert.False(t, e.inProgress())
+		time.Sleep(2 * e.timing.CheckEvery)
+		assert.True(t, e.inProgress())
+	})
 }
 
 func TestAStoppingNodeIsAloneWhenNoOtherMemberServes(t *testing.T) {

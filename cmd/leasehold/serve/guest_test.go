@@ -30,10 +30,14 @@ import (
 )
 
 // toldGuest is a cluster of which the node learns only by asking.
-type toldGuest struct{ is, known atomic.Bool }
+type toldGuest struct {
+	account
+	is atomic.Bool
+}
 
-func (g *toldGuest) isGuest() bool              { return g.known.Load() }
-func (g *toldGuest) askMembers(context.Context) { g.known.Store(g.is.Load()) }
+func (g *toldGuest) askMembers(context.Context) {
+	g.agreement.compare(settings{}, map[string]cluster.Answer{"n2": {Body: []byte(`{"etcdPort":` + strconv.FormatBool(g.is.Load()) + `}`)}})
+}
 
 // loneStore is a node without Raft.
 type loneStore struct{ *onemachine.Store }
@@ -120,10 +124,52 @@ func TestATaskRestsWhileAMemberHasAnEtcdPort(t *testing.T) {
 		})}.Run(t.Context())
 		synctest.Wait()
 		for _, is := range []bool{false, true, false} {
-			g.known.Store(is)
-			time.Sleep(time.Second)
+			g.is.Store(is)
+			g.askMembers(t.Context())
+			synctest.Wait()
 			assert.Equal(t, !is, running.Load())
 		}
+	})
+}
+
+// machineStore is a store that counts how often its state is read.
+type machineStore struct {
+	loneStore
+	reads atomic.Int32
+}
+
+func (s *machineStore) State() *fsm.State {
+	s.reads.Add(1)
+	return s.loneStore.State()
+}
+
+func (s *machineStore) WaitRevision(ctx context.Context, revision uint64) error {
+	if events, more, err := s.History().After(revision-1, 1); err == nil && len(events) == 0 {
+		select {
+		case <-more:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+func TestATaskRestsDuringAMoveWithoutPolling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running atomic.Bool
+		store := &machineStore{loneStore: loneStore{onemachine.New(t)}}
+		store.Apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
+		go unlessMoving(store, taskFunc(func(ctx context.Context) {
+			running.Store(true)
+			<-ctx.Done()
+			running.Store(false)
+		})).Run(t.Context())
+		for _, phase := range []fsm.Phase{fsm.Own, fsm.Relay, fsm.Own} {
+			time.Sleep(time.Minute)
+			require.Equal(t, fsm.Accepted, store.Apply(fsm.MoveCommand(store.State().Revision(), fsm.Move{Phase: phase}, nil)).Outcome)
+			synctest.Wait()
+			assert.Equal(t, phase == fsm.Own, running.Load(), phase)
+		}
+		assert.Less(t, store.reads.Load(), int32(20))
 	})
 }
 

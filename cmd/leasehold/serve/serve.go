@@ -238,7 +238,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		parts.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
 	}
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients})
-	elections := &election{node: node, timing: cluster.TimingOf(config.ElectionTimeout), newTerm: ports.turns.remeasure}
+	elections := newElection(node, cluster.TimingOf(config.ElectionTimeout), ports.turns.remeasure)
 	parts.add("election observer", process.Background(ctx, elections.run))
 	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, room, config, logger)
 	if err != nil {
