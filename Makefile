@@ -42,6 +42,7 @@ BUILD   := $(GO) build -buildvcs=auto
 SEEDED  := jepsenbugs,grpcnotrace
 # A run of the workload holders. Its first pass over the faults is whole, however short the limit.
 HOLDERS  = --workload holders --nemesis $(FAULTS) --time-limit $(LIMIT)
+FLEET    = --workload holders --hosts $(HOSTS) --nemesis leader-killed,leader-frozen,all-nodes --interval 14s
 # A run of the workload lock, with more than 1,000 hand-overs.
 LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
@@ -204,16 +205,21 @@ jepsen: build ## Test a cluster under faults for four minutes; the reports are u
 holders: build electors ## Judge that electors keep their Leases through each fault of one node, a failed DNS server and each flood (FAULTS; LIMIT=1h for more passes)
 	bin/jepsen run $(HOLDERS) --direct-electors bin/electors
 
-holders-kubernetes: FAULTS = one-node,flood
-holders-kubernetes: build ## Do the same behind a kube-apiserver: with etcd, etcd behind HAProxy, and Leasehold (FAULTS, LIMIT; needs haproxy)
+peers: ## Build bin/kube-apiserver and bin/etcd, for comparisons
 	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/kube-apiserver k8s.io/kubernetes/cmd/kube-apiserver
 	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
+
+holders-kubernetes: FAULTS = one-node,flood
+holders-kubernetes: build peers ## Run the test of make holders behind a kube-apiserver: with etcd, etcd behind HAProxy, and Leasehold (FAULTS, LIMIT; needs haproxy)
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd || test $$? = 1
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd --haproxy haproxy || test $$? = 1
 	bin/jepsen run $(HOLDERS) --kube-apiserver bin/kube-apiserver --etcd bin/etcd
 
 fleet: build ## Check that a fleet stays connected through a failover and a rolling restart, and recovers from an outage (HOSTS)
-	bin/jepsen run --workload holders --hosts $(HOSTS) --nemesis leader-killed,leader-frozen,all-nodes --interval 14s
+	bin/jepsen run $(FLEET)
+
+fleet-kubernetes: build peers ## Run the test of make fleet against three kube-apiservers with etcd (HOSTS; needs haproxy)
+	bin/jepsen run $(FLEET) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd --haproxy haproxy
 
 host-loss: export TEST_LEASEHOLD_BINARY := $(SERVER)
 host-loss: test-server ## Power off each host under electors in every recommended setup, three times (as root; needs keepalived and nft)

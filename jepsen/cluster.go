@@ -51,7 +51,7 @@ func openCluster(ctx context.Context, spec Spec, dir string, now func() int64, l
 	c := &cluster{}
 	bed, err := testbed.Open(ctx, testbed.Options{
 		Binary: spec.Binary, Former: spec.Former, Nodes: spec.Nodes, Mode: testbed.Mode(spec.Mode), Dir: dir, Flags: spec.Flags, Env: spec.Env, Logger: logger,
-		Etcd: spec.Protocol == protocolEtcd, RoundTrip: spec.RoundTrip, Front: spec.front(), DiskBytes: spec.diskBytes(),
+		Etcd: spec.Protocol == protocolEtcd, RoundTrip: spec.RoundTrip, Front: spec.front(), DiskBytes: spec.diskBytes(), Direct: spec.direct(),
 		OnExit: func(e testbed.Exit) { c.note(report.Exit{Node: e.Node, At: now(), What: e.String(), Last: e.Tail}) },
 	})
 	if err != nil {

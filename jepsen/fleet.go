@@ -20,6 +20,13 @@ const FleetCommand = "fleet"
 // Fleet runs the hosts for which a run has started this process.
 func Fleet(ctx context.Context, in io.Reader, out io.Writer) error { return fleet.Serve(ctx, in, out) }
 
+// direct reports whether the run has a fleet, and needs nothing of the harness's network. Forwarding a fleet's packets takes a quarter of a core.
+func (s *Spec) direct() bool {
+	kinds, _ := nemesis.SelectTurns(s.Nemesis...) // Validate has checked the names
+	return s.Holders.Hosts > 0 && s.RoundTrip == 0 &&
+		!slices.ContainsFunc(kinds, func(k nemesis.Kind) bool { return k.Family == nemesis.Partitioning || k.Family == nemesis.Packets })
+}
+
 // withFleet runs a fleet beside the electors, and adds it to their hooks.
 func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(context.Context) error, error) {
 	bed, h := r.cluster.bed, r.spec.Holders
@@ -61,6 +68,9 @@ func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(
 		}
 		if err != nil && ctx.Err() == nil {
 			return err
+		}
+		if len(r.Fleet) == 0 {
+			r.progress.say("before the first fault: %s", fleet.MeasureUsage(ctx, bed.ServerPIDs()))
 		}
 		return settleElectors(ctx)
 	}

@@ -38,7 +38,8 @@ type Holders struct {
 	FloodBytes int64 `json:"floodBytes,omitempty"`
 	// PacketLoss is the percentage of packets that a lossy node loses. With 0 each fault draws its own.
 	PacketLoss int `json:"packetLoss,omitempty"`
-	// HAProxy is the path of an HAProxy between kube-apiserver and the members of etcd.
+	// HAProxy is the path of an HAProxy between kube-apiserver and the members of etcd. With Hosts, each member has its own
+	// kube-apiserver, and HAProxy is in front of those.
 	HAProxy string `json:"haproxy,omitempty"`
 	// Hosts is the size of a fleet that runs beside the electors. With HostsWatch each host also watches its Lease. EagerPercent of the hosts
 	// ignore Retry-After.
@@ -48,6 +49,9 @@ type Holders struct {
 	// DirectElectors is the path of the program whose electors use leaselock and no proxy, or "".
 	DirectElectors string `json:"directElectors,omitempty"`
 }
+
+// balanced reports whether the clients' connections are spread over the nodes.
+func (h Holders) balanced() bool { return h.APIServer == "" || h.Hosts > 0 }
 
 func (s *Spec) holds() bool { return slices.Contains(s.Workloads, HoldersWorkload) }
 
@@ -68,7 +72,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store: etcd needs --kube-apiserver")
 	require(h.HAProxy == "" || h.Store == storeEtcd, "--haproxy needs --lease-store etcd")
 	require(h.Hosts >= 0 && h.Hosts <= 100_000, "--hosts: %d is not from 0 to 100,000", h.Hosts)
-	require(h.Hosts == 0 || h.APIServer == "", "--hosts and --kube-apiserver exclude each other")
+	require(h.Hosts == 0 || h.APIServer == "" || h.HAProxy != "", "--hosts with --kube-apiserver needs --lease-store etcd and --haproxy")
 	require(h.DirectElectors == "" || h.APIServer == "" && h.Hosts == 0, "--direct-electors takes neither --kube-apiserver nor --hosts")
 	require(h.Hosts == 0 || len(s.Nemesis) > 0, "--hosts needs --nemesis")
 	require(h.EagerPercent >= 0 && h.EagerPercent <= 100, "--ignore-retry-after: %d is not from 0 to 100", h.EagerPercent)
@@ -100,7 +104,7 @@ func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error, e
 	bed := r.cluster.bed
 	r.progress.say("%d electors %s", workload.HolderCount(r.spec.Nodes), bed.Route())
 	holders := workload.NewHolders(workload.HoldersOptions{URL: bed.FrontURL(), CAFile: bed.CAFile(), Token: bed.TokenOf(testbed.Holder),
-		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.APIServer == "", Imbalance: r.spec.Holders.Hosts / 30})
+		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.balanced(), Imbalance: r.spec.Holders.Hosts / 30})
 	hooks.Settle, hooks.Flood, hooks.SilenceDNS = holders.Settle, r.flood, bed.SilenceNameServer
 	if r.spec.Holders.Hosts > 0 {
 		return r.withFleet(hooks, holders)
@@ -163,7 +167,7 @@ func Flood(ctx context.Context) (string, error) {
 
 // holdersOptions returns the checker's options for a run of the workload holders.
 func (s *Spec) holdersOptions(f facts) check.HoldersOptions {
-	o := check.HoldersOptions{Electors: workload.HolderCount(s.Nodes), Nodes: f.Nodes, Kinds: f.Kinds, Balanced: s.Holders.APIServer == ""}
+	o := check.HoldersOptions{Electors: workload.HolderCount(s.Nodes), Nodes: f.Nodes, Kinds: f.Kinds, Balanced: s.Holders.balanced()}
 	if s.Holders.DirectElectors != "" {
 		o.Electors, o.Contenders = o.Electors+workload.DirectHolderCount(s.Nodes), true
 	}

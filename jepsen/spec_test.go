@@ -114,3 +114,14 @@ func TestHoldersRejectWhatWouldShowNothing(t *testing.T) {
 		assert.ErrorContains(t, s.Validate(), message)
 	}
 }
+
+func TestAFleetBypassesTheHarnessUnlessAFaultNeedsItsNetwork(t *testing.T) {
+	for fault, direct := range map[string]bool{"all-nodes": true, "frozen": true, "dns": true, "isolated": false, "lossy": false, "one-node": false} {
+		s := Spec{Nemesis: []string{"leader-killed", fault}}
+		assert.False(t, s.direct(), "%s without a fleet", fault)
+		s.Holders.Hosts = 100
+		assert.Equal(t, direct, s.direct(), fault)
+		s.RoundTrip = time.Millisecond
+		assert.False(t, s.direct(), "%s with a round trip", fault)
+	}
+}

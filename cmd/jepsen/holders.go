@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/leasehold/leasehold/jepsen"
 )
@@ -18,7 +19,7 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for holders: the electors use this kube-apiserver binary, which keeps its Leases in the nodes; needs --etcd")
 	flags.StringVar(&h.Etcd, "etcd", "", "for holders: the binary of kube-apiserver's main etcd, and of the members of --lease-store etcd")
 	flags.StringVar(&h.Store, "lease-store", "", "for holders: the Lease store behind --kube-apiserver, leasehold or etcd (default leasehold)")
-	flags.StringVar(&h.HAProxy, "haproxy", "", "for holders with --lease-store etcd: kube-apiserver reaches the members through this HAProxy binary, with health checks")
+	flags.StringVar(&h.HAProxy, "haproxy", "", "for holders with --lease-store etcd: kube-apiserver reaches the members through this HAProxy binary, with health checks; with --hosts, clients reach a kube-apiserver on each node through it")
 	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for holders: also run electors that use leaselock and no proxy, with this binary (make electors builds bin/electors)")
 	flags.IntVar(&h.Hosts, "hosts", 0, "for holders: also run this many hosts, each with its own certificate, connection and 40 s Lease, on other CPUs than the servers")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
@@ -81,6 +82,7 @@ func fleetCommand() *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			utilruntime.ErrorHandlers = nil // their rate limit would make all hosts wait for each other
 			return jepsen.Fleet(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
 		},
 	}

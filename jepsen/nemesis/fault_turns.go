@@ -14,6 +14,9 @@ import (
 // afterTransfer lets clients recover from a transfer of leadership before the fault strikes.
 const afterTransfer = 2 * time.Second
 
+// slowStart is how long a rolling restart waits for a node. A kube-apiserver on a busy core needs much of it.
+const slowStart = 2 * time.Minute
+
 func theBusyLeader(a *attack) error { return a.chooseBusy(true) }
 func aFollower(a *attack) error     { return a.chooseBusy(false) }
 
@@ -76,7 +79,11 @@ func restartEach(a *attack) error {
 	a.ctx = a.lasting
 	return a.inTurn(func(_ int, node string) (bool, error) {
 		a.hooks.Strike(a.Name, []string{node})
-		return a.cluster.restart(a.lasting, node, nil)
+		done, err := a.cluster.restart(a.lasting, node, nil)
+		if done && err == nil {
+			a.observer.awaitReady(a.lasting, node, slowStart)
+		}
+		return done, err
 	})
 }
 

@@ -35,6 +35,8 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 		reason = "mode proxy passes streams on and sees no packets that it could lose"
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk) && t.mode != Root:
 		reason = fmt.Sprintf("in mode %s nodes have no disks of their own", t.mode)
+	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk || c == nemesis.CanLosePackets) && t.options.Direct:
+		reason = "the nodes use the network and the disk directly"
 	default:
 		return nil
 	}

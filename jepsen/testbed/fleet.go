@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 )
 
@@ -14,6 +15,15 @@ import (
 // for hosts that are reconnecting.
 func (t *Testbed) proxies() (int, error) {
 	const defaultMaxConnections = 20000
+	most, err := t.openFiles()
+	if err != nil {
+		return 0, err
+	}
+	return 1 + t.options.Front.Hosts/(min(most/2, defaultMaxConnections)*2/3), nil
+}
+
+// openFiles returns a process's limit of open files, or an error if that is too low for the Front's hosts.
+func (t *Testbed) openFiles() (int, error) {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return 0, err
@@ -22,7 +32,7 @@ func (t *Testbed) proxies() (int, error) {
 	if hosts > most*2/3 {
 		return 0, fmt.Errorf("%d hosts need a limit of %d open files, and it is %d", hosts, hosts*3/2, most)
 	}
-	return 1 + hosts/(min(most/2, defaultMaxConnections)*2/3), nil
+	return most, nil
 }
 
 // FrontURLs returns the URLs of all proxies. The first is FrontURL.
@@ -53,6 +63,20 @@ func (t *Testbed) Pinning() string {
 	return fmt.Sprintf("clients on CPUs %v, nodes and proxies on CPUs %v", clients, servers)
 }
 
+// ServerPIDs returns the process IDs of the running nodes and of the Front.
+func (t *Testbed) ServerPIDs() (pids []int) {
+	all := slices.Clone(t.front.processes)
+	for _, node := range t.order {
+		all = append(all, t.current(node), t.apiServerOf(node))
+	}
+	for _, p := range all {
+		if p.running() {
+			pids = append(pids, p.pid())
+		}
+	}
+	return pids
+}
+
 // StartClient starts a program beside the Front, on other CPUs than the servers. It returns a connection to the program's standard input and
 // output. Close kills the program.
 func (t *Testbed) StartClient(name string, argv ...string) (io.ReadWriteCloser, error) {
@@ -69,7 +93,7 @@ func (t *Testbed) StartClient(name string, argv ...string) (io.ReadWriteCloser, 
 	c, theirs := &clientProcess{File: os.NewFile(uintptr(pair[0]), name), thread: startNodeThread()}, os.NewFile(uintptr(pair[1]), name)
 	defer theirs.Close()
 	clients, _ := splitCPUs()
-	// The harness forwards Raft's packets, and must not wait for the clients.
+	// The harness runs the electors and may forward Raft's packets, so it must not wait for the clients.
 	if err = c.thread.do(func() error { return errors.Join(pinThread(clients), lowerThreadPriority()) }); err == nil {
 		// The clients have few CPUs, and stand for many machines: trade memory for time.
 		c.process, err = startConnected(c.thread, argv, append(os.Environ(), "GOGC=300"), t.frontLog(name), theirs, func(*process) {})

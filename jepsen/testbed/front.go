@@ -27,7 +27,8 @@ type Front struct {
 	EtcdNodes bool
 	// HAProxy is the path of an HAProxy through which kube-apiserver reaches the members of etcd, or "".
 	HAProxy string
-	// Hosts is how many clients with certificates the proxies must carry. With any, nodes and proxies get only half of the CPUs.
+	// Hosts is how many clients with certificates the proxies must carry. With any, nodes and proxies get only half of the CPUs. With
+	// EtcdNodes, each node then has its own kube-apiserver, and HAProxy is in front of those. That needs Options.Direct.
 	Hosts int
 	// Names makes the proxy and the nodes reach the nodes by DNS names, where the mode allows it.
 	Names bool
@@ -110,6 +111,9 @@ func (t *Testbed) openFront(ctx context.Context) (err error) {
 	if err := errors.Join(t.pinServers(t.front.thread), os.MkdirAll(t.frontDir(), 0o700)); err != nil {
 		return err
 	}
+	if t.stacked() {
+		return t.balanceAPIServers(ctx)
+	}
 	if t.behindKubernetes() {
 		return t.startKubernetes(ctx)
 	}
@@ -176,22 +180,9 @@ func (t *Testbed) startInFront(name string, argv ...string) error {
 
 // awaitFront waits until the Front answers an administrator's request for a path with 200. name is the process that clients talk to.
 func (t *Testbed) awaitFront(ctx context.Context, name, path string) error {
-	roots := x509.NewCertPool()
-	roots.AddCert(t.clientCA.cert)
-	client := newClient(roots, func(ctx context.Context) (net.Conn, error) { return t.net.dial(ctx, t.front.address) })
-	client.Timeout = 5 * time.Second
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, t.FrontURL()+path, nil)
-	if err != nil {
-		return err
-	}
-	request.Header.Set("Authorization", "Bearer "+t.token)
-	request.Close = true
-	for {
-		if response, err := client.Do(request); err == nil {
-			if response.Body.Close(); response.StatusCode == http.StatusOK {
-				return nil
-			}
-		}
+	client := t.localClient(t.front.address)
+	defer client.CloseIdleConnections()
+	for !t.serves(ctx, client, path) {
 		for _, p := range t.front.processes {
 			if !p.running() {
 				return fmt.Errorf("%s has ended (%s); its log is in %s", p.cmd.Path, p.cmd.ProcessState, t.frontDir())
@@ -201,6 +192,32 @@ func (t *Testbed) awaitFront(ctx context.Context, name, path string) error {
 			return fmt.Errorf("waiting for %s to serve: %w; its log ends with:\n%s", name, ctx.Err(), strings.Join(logTail(t.frontLog(name), 10), "\n"))
 		}
 	}
+	return nil
+}
+
+// localClient returns a client that sends each request to an address of 127.0.0.1.
+func (t *Testbed) localClient(address string) *http.Client {
+	roots := x509.NewCertPool()
+	roots.AddCert(t.clientCA.cert)
+	client := newClient(roots, func(ctx context.Context) (net.Conn, error) { return t.net.dial(ctx, address) })
+	client.Timeout = 5 * time.Second
+	return client
+}
+
+// serves reports whether the server of a localClient responds with 200 to an administrator's request for a path.
+func (t *Testbed) serves(ctx context.Context, client *http.Client, path string) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://127.0.0.1"+path, nil)
+	if err != nil {
+		return false
+	}
+	request.Header.Set("Authorization", "Bearer "+t.token)
+	response, err := client.Do(request)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	_, err = io.Copy(io.Discard, response.Body)
+	return err == nil && response.StatusCode == http.StatusOK
 }
 
 // RunClient runs a program beside the Front until it ends, or kills it when ctx ends. It returns the last line of its output.
@@ -234,6 +251,9 @@ func (t *Testbed) StreamClient(ctx context.Context, name string, argv ...string)
 }
 
 func (t *Testbed) closeFront() (err error) {
+	for _, p := range t.front.ports {
+		defer p.release()
+	}
 	if t.front.thread == nil {
 		return nil
 	}
@@ -241,9 +261,6 @@ func (t *Testbed) closeFront() (err error) {
 		p.asked.Store(true)
 		err = errors.Join(err, p.signal(syscall.SIGKILL))
 		p.await(killedWithin)
-	}
-	for _, p := range t.front.ports {
-		p.release()
 	}
 	t.front.thread.close()
 	return errors.Join(err, os.RemoveAll(t.mainEtcdDir()))

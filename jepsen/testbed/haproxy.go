@@ -37,12 +37,16 @@ func (t *Testbed) startHAProxy(ctx context.Context) (string, error) {
 		_, checkPort, _ := strings.Cut(at.public, ":") // not the etcd port, whose packets Carrier counts
 		config += fmt.Sprintf("    server %s %s port %s\n", node, at.publicEtcd, checkPort)
 	}
+	return "https://" + address, t.runHAProxy(ctx, config)
+}
+
+func (t *Testbed) runHAProxy(ctx context.Context, config string) error {
 	file := filepath.Join(t.frontDir(), "haproxy.cfg")
 	if err := replaceFile(file, []byte(config)); err != nil {
-		return "", err
+		return err
 	}
 	if _, err := t.run(ctx, t.options.Front.HAProxy, "-c", "-f", file); err != nil {
-		return "", err
+		return err
 	}
-	return "https://" + address, t.startInFront("haproxy", t.options.Front.HAProxy, "-db", "-f", file)
+	return t.startInFront("haproxy", t.options.Front.HAProxy, "-db", "-f", file)
 }

@@ -39,18 +39,12 @@ func (t *Testbed) startKubernetes(ctx context.Context) error {
 		return err
 	}
 	t.front.address = address
-	host, port, _ := net.SplitHostPort(address)
 	err = errors.Join(
 		t.startInFront("etcd", t.options.Front.Etcd, "--data-dir", t.mainEtcdDir(), "--listen-peer-urls", "http://"+peer,
 			"--listen-client-urls", "https://"+main, "--advertise-client-urls", "https://"+main, "--cert-file", server+".crt", "--key-file", server+".key"),
-		t.startInFront("kube-apiserver", t.options.Front.APIServer,
+		t.startInFront("kube-apiserver", append(t.apiServerCommand(address, server),
 			"--etcd-servers", "https://"+main, "--etcd-servers-overrides", "coordination.k8s.io/leases#"+strings.Join(stores, ";"),
-			"--etcd-cafile", t.CAFile(), "--etcd-certfile", client+".crt", "--etcd-keyfile", client+".key",
-			"--bind-address", host, "--secure-port", port, "--tls-cert-file", server+".crt", "--tls-private-key-file", server+".key",
-			"--token-auth-file", filepath.Join(t.secrets(), tokensFile),
-			// It does not start without these. Nothing uses the addresses.
-			"--advertise-address", "10.231.0.254", "--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.232.0.0/24",
-			"--service-account-issuer", t.FrontURL(), "--service-account-key-file", server+".crt", "--service-account-signing-key-file", server+".key"))
+			"--etcd-cafile", t.CAFile(), "--etcd-certfile", client+".crt", "--etcd-keyfile", client+".key")...))
 	if err != nil {
 		return err
 	}
@@ -62,14 +56,30 @@ func (t *Testbed) startKubernetes(ctx context.Context) error {
 	return nil
 }
 
+// apiServerCommand returns the command for a kube-apiserver, without its storage. server.crt and server.key are its certificate and key.
+func (t *Testbed) apiServerCommand(address, server string) []string {
+	host, port, _ := net.SplitHostPort(address)
+	return []string{t.options.Front.APIServer,
+		"--bind-address", host, "--secure-port", port, "--tls-cert-file", server + ".crt", "--tls-private-key-file", server + ".key",
+		"--token-auth-file", filepath.Join(t.secrets(), tokensFile),
+		// It does not start without these. Nothing uses the addresses.
+		"--advertise-address", "10.231.0.254", "--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.232.0.0/24",
+		"--service-account-issuer", "https://" + address, "--service-account-key-file", server + ".crt", "--service-account-signing-key-file", server + ".key"}
+}
+
+func (t *Testbed) etcdVersion(ctx context.Context) (string, error) {
+	version, err := t.run(ctx, t.options.Front.Etcd, "--version")
+	version, _, _ = strings.Cut(version, "\n")
+	return version, err
+}
+
 // leaseStores returns the URLs at which kube-apiserver finds its Leases. It starts a proxy for them if the server has one for etcd ports.
 func (t *Testbed) leaseStores(ctx context.Context) (urls []string, err error) {
 	for _, node := range t.order {
 		urls = append(urls, "https://"+t.net.addresses(node).publicEtcd)
 	}
 	if t.runsEtcd() {
-		version, err := t.run(ctx, t.options.Front.Etcd, "--version")
-		version, _, _ = strings.Cut(version, "\n")
+		version, err := t.etcdVersion(ctx)
 		t.front.route = fmt.Sprintf("through kube-apiserver, which lists the members of etcd (%s)", version)
 		if err != nil || t.options.Front.HAProxy == "" {
 			return urls, err
@@ -115,8 +125,12 @@ func (t *Testbed) Carrier(ctx context.Context) (string, error) {
 // status at the address of a node's API.
 func (t *Testbed) memberCommand(n *node) []string {
 	at, own := t.net.addresses(n.id), filepath.Join(t.secrets(), n.id, serverName)
+	scheme := "https://"
+	if t.stacked() {
+		scheme = "http://"
+	}
 	return []string{t.options.Front.Etcd, "--name", n.id, "--data-dir", n.data(),
-		"--listen-client-urls", "https://" + at.etcd + ",https://" + at.api, "--advertise-client-urls", "https://" + at.publicEtcd,
+		"--listen-client-urls", scheme + at.etcd + ",https://" + at.api, "--advertise-client-urls", scheme + at.publicEtcd,
 		"--cert-file", own + ".crt", "--key-file", own + ".key",
 		"--listen-peer-urls", "http://" + at.peer, "--initial-advertise-peer-urls", "http://" + at.peer,
 		"--initial-cluster", strings.ReplaceAll(t.members(n.id), "=", "=http://")}
@@ -137,7 +151,8 @@ func (t *Testbed) transferMember(ctx context.Context, leader, to string) error {
 	return err
 }
 
-// sampleMember is Sample for a member of etcd. A member counts as ready while it knows a leader, which it names by number.
+// sampleMember is Sample for a member of etcd. A member counts as ready while it knows a leader, which it names by number, and its
+// own kube-apiserver, if any, is ready.
 func (t *Testbed) sampleMember(ctx context.Context, name string) (history.Sample, error) {
 	var status struct {
 		Header struct {
@@ -154,6 +169,9 @@ func (t *Testbed) sampleMember(ctx context.Context, name string) (history.Sample
 		Applied: status.RaftAppliedIndex, Ready: status.Leader != ""}
 	if status.Leader == status.Header.Member {
 		s.Role = "leader"
+	}
+	if n := t.nodes[name]; s.Ready && t.stacked() {
+		s.Ready = t.serves(ctx, n.apiClient, "/readyz")
 	}
 	return s, nil
 }

@@ -49,6 +49,8 @@ func (t *Testbed) Link(from, to string, c nemesis.Condition) error {
 		return fmt.Errorf("link from %s to %s: there is no such node", from, to)
 	case from == to:
 		return fmt.Errorf("link from %s to itself: nothing passes there", from)
+	case t.options.Direct && c != nemesis.Condition{}:
+		return fmt.Errorf("link from %s to %s: the connection is direct: %w", from, to, nemesis.ErrUnsupported)
 	case c.Loss < 0 || c.Loss > 1:
 		return fmt.Errorf("link from %s to %s: a loss of %v is no share between 0 and 1", from, to, c.Loss)
 	case c.Delay < 0 || c.Jitter < 0:

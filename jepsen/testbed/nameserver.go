@@ -50,11 +50,15 @@ func (t *Testbed) startNameServer() (err error) {
 	for _, node := range t.order {
 		s.hosts[hostName(node)+"."] = netip.MustParseAddrPort(t.net.addresses(node).public).Addr()
 	}
-	if s.conn, err = net.ListenPacket("udp", nameServerAddress+":53"); err != nil {
+	address := nameServerAddress
+	if t.options.Direct {
+		address = "127.0.0.1"
+	}
+	if s.conn, err = net.ListenPacket("udp", address+":53"); err != nil {
 		return err
 	}
 	file := filepath.Join(t.secrets(), "resolv.conf")
-	if err = replaceFile(file, []byte("nameserver "+nameServerAddress+"\n")); err == nil {
+	if err = replaceFile(file, []byte("nameserver "+address+"\n")); err == nil {
 		s.restore, err = mountOver("/etc/resolv.conf", file)
 	}
 	if err != nil {

@@ -26,8 +26,12 @@ type node struct {
 	client  *http.Client // uses the link from the clients
 	monitor *http.Client // bypasses all network faults
 
+	apiAddress string // of its kube-apiserver, if the testbed is stacked
+	apiClient  *http.Client
+
 	mu         sync.Mutex // guards the fields below and the state of image; held while a process starts
 	process    *process   // the current process or the last, nil before the first
+	apiServer  *process   // likewise, its kube-apiserver
 	starts     int
 	disk       nemesis.Disk
 	tracer     *process // strace, while disk is not good and the node runs
@@ -50,14 +54,20 @@ func (n *node) stderr() string { return filepath.Join(n.dir, stderrFile) }
 func (n *node) argv() string   { return filepath.Join(n.dir, "argv") }
 
 // addNode creates a node's directory, HTTP clients and disk.
-func (t *Testbed) addNode(id string) error {
+func (t *Testbed) addNode(id string) (err error) {
 	roots := x509.NewCertPool()
 	roots.AddCert(t.clientCA.cert)
 	n := &node{id: id, dir: t.Dir(id), binary: cmp.Or(t.options.Former, t.options.Binary),
 		client:  newClient(roots, func(ctx context.Context) (net.Conn, error) { return t.net.dial(ctx, t.net.addresses(id).public) }),
 		monitor: newClient(roots, func(ctx context.Context) (net.Conn, error) { return t.net.inside(ctx, id) })}
 	t.nodes[id] = n
-	if err := os.MkdirAll(n.data(), 0o700); err != nil || t.mode != Root {
+	if t.stacked() {
+		if n.apiAddress, err = t.frontAddress(); err != nil {
+			return err
+		}
+		n.apiClient = t.localClient(n.apiAddress)
+	}
+	if err := os.MkdirAll(n.data(), 0o700); err != nil || t.mode != Root || t.options.Direct {
 		return err
 	}
 	return n.createDisk(cmp.Or(t.options.DiskBytes, diskBytes))
@@ -108,7 +118,10 @@ func (t *Testbed) start(n *node, options nemesis.StartOptions) error {
 	n.process = p
 	n.client.CloseIdleConnections()
 	t.options.Logger.Debug("node started", "node", n.id, "life", number, "pid", p.pid())
-	return t.attachTracer(n)
+	if t.stacked() {
+		err = t.startAPIServer(n)
+	}
+	return errors.Join(err, t.attachTracer(n))
 }
 
 // flags returns the flags of serve. The caller holds the node's lock.

@@ -28,6 +28,10 @@ type Options struct {
 	DiskBytes int64         // of each node's disk in mode Root; 1 GiB if 0
 	Front     *Front        // what stands between clients and nodes; nil for nothing
 
+	// Direct connects all processes over the loopback interface and keeps their data in plain directories, so that the harness adds no CPU
+	// time to theirs. Network faults, RoundTrip, full disks and power losses are then impossible.
+	Direct bool
+
 	// OnExit is called for each process that ends without the harness having ended it, from its own goroutine, before anything else
 	// notices. It must not call the testbed. It may be nil.
 	OnExit func(Exit)
@@ -65,6 +69,8 @@ func (o *Options) validate() error {
 		return errors.New("no directory is named")
 	case o.RoundTrip < 0:
 		return fmt.Errorf("a round trip of %s is negative", o.RoundTrip)
+	case o.Direct && o.RoundTrip > 0:
+		return errors.New("a round trip cannot be added to direct connections")
 	case err != nil:
 		return fmt.Errorf("the server's binary: %w", err)
 	case info.IsDir() || info.Mode()&0o111 == 0:

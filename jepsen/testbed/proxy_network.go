@@ -18,7 +18,8 @@ type proxyNetwork struct {
 	ports    []*proxyPort
 }
 
-func newProxyNetwork(nodes []string) (network, error) {
+// newProxyNetwork returns such a network. If direct is set, it has no ports of the harness, and ignores all conditions.
+func newProxyNetwork(nodes []string, direct bool) (network, error) {
 	n := &proxyNetwork{links: newLinks(), starter: startNodeThread(), nodes: map[string]addresses{}}
 	// Each node listens at three ports, and is reached through two for the clients and one for each other node.
 	for range len(nodes) * (len(nodes) + 4) {
@@ -35,6 +36,9 @@ func newProxyNetwork(nodes []string) (network, error) {
 		return n.reserved[used-1].address
 	}
 	proxy := func(way direction, to string) string {
+		if direct {
+			return to
+		}
 		p := newProxyPort(n.links, way, next(), to)
 		n.ports = append(n.ports, p)
 		return p.address

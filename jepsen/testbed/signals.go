@@ -94,6 +94,9 @@ func (t *Testbed) signal(s syscall.Signal, names ...string) (processes map[strin
 			processes[name] = p
 		}
 	}
+	for _, name := range names {
+		err = errors.Join(err, t.signalAPIServer(s, name))
+	}
 	for _, p := range processes {
 		if s == syscall.SIGKILL || s == syscall.SIGTERM {
 			p.asked.Store(true)

@@ -67,7 +67,10 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 	if err := t.inspectBinaries(ctx); err != nil {
 		return err
 	}
-	if t.behindKubernetes() && t.mode == Proxy {
+	if t.stacked() && !t.options.Direct {
+		return fmt.Errorf("a fleet with kube-apiserver allows neither network faults nor a round trip: %w", nemesis.ErrUnsupported)
+	}
+	if t.behindKubernetes() && !t.stacked() && (t.mode == Proxy || t.options.Direct) {
 		return fmt.Errorf("a kube-apiserver needs mode root or userns, in which each node has its own address: %w", nemesis.ErrUnsupported)
 	}
 	if (t.options.Etcd || t.behindKubernetes()) && !t.hasFlag("--etcd-listen") {
@@ -76,8 +79,8 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 	for k := range t.options.Nodes {
 		t.order = append(t.order, fmt.Sprintf("n%d", k+1))
 	}
-	if t.mode == Proxy {
-		t.net, err = newProxyNetwork(t.order)
+	if t.mode == Proxy || t.options.Direct {
+		t.net, err = newProxyNetwork(t.order, t.options.Direct)
 	} else {
 		t.net, err = newPacketNetwork(t.order)
 	}

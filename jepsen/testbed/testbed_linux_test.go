@@ -250,3 +250,13 @@ func serversUnder(t *testing.T, dir string) (pids []int) {
 	}
 	return pids
 }
+
+func TestClientsOfADirectTestbedUseTheNodesOwnPort(t *testing.T) {
+	b := open(t, testbed.Options{Nodes: 1, Direct: true})
+	b.create("n1", "a")
+	argv, err := os.ReadFile(filepath.Join(b.Dir("n1"), "argv"))
+	require.NoError(t, err)
+	assert.Contains(t, string(argv), "--listen 127.0.0.1:"+strings.TrimPrefix(b.URL("n1"), "https://127.0.0.1:")+" ")
+	assert.ErrorIs(t, b.Link(nemesis.Client, "n1", nemesis.Condition{Drop: true}), nemesis.ErrUnsupported)
+	assert.ErrorIs(t, b.Supports(nemesis.CanLosePower), nemesis.ErrUnsupported)
+}

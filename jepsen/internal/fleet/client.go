@@ -5,13 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 )
 
 // Client controls a fleet, and records what each fault does to it. It is not safe for concurrent use.
 type Client struct {
 	requests *json.Encoder
 	replies  *json.Decoder
-	turn     *Turn // from a fault's first Strike until Settle
+	turn     *Turn     // from a fault's first Strike until Settle
+	struck   time.Time // that Strike
 
 	// Turns has an element for each fault.
 	Turns []Turn
@@ -24,6 +26,8 @@ type Turn struct {
 	Affected int `json:"affected"`
 	// Outage means that all nodes were down together, so that nothing but recovery is promised.
 	Outage bool `json:"outage,omitempty"`
+	// Recovery is the time from the start of the fault until the last late renewal was acknowledged, or 0 if none was late.
+	Recovery time.Duration `json:"recovery,omitempty"`
 	Counts
 }
 
@@ -37,7 +41,7 @@ func Start(conn io.ReadWriter, options Options) (*Client, error) {
 func (c *Client) Strike(fault string, nodes []string, outage bool) error {
 	r, err := c.ask(askCensus)
 	if c.turn == nil {
-		c.turn = &Turn{Fault: fault, Outage: outage}
+		c.turn, c.struck = &Turn{Fault: fault, Outage: outage}, time.Now()
 	}
 	for _, node := range nodes {
 		c.turn.Affected += r.Connections[node]
@@ -49,8 +53,10 @@ func (c *Client) Strike(fault string, nodes []string, outage bool) error {
 func (c *Client) Settle() error {
 	r, err := c.ask(askSettle)
 	if c.turn != nil {
-		c.turn.Counts = r.Counts
+		c.turn.Counts, c.turn.Recovery = r.Counts, max(0, r.Counts.LastLate.Sub(c.struck))
 		c.Turns, c.turn = append(c.Turns, *c.turn), nil
+	} else if err == nil && r.Counts.Expired > 0 {
+		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
 	}
 	return err
 }
@@ -60,11 +66,7 @@ func (c *Client) Spread() error {
 	if _, err := c.ask(askSpread); err != nil {
 		return err
 	}
-	r, err := c.ask(askSettle)
-	if err == nil && r.Counts.Expired > 0 {
-		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
-	}
-	return err
+	return c.Settle()
 }
 
 func (c *Client) ask(request string) (r reply, err error) {

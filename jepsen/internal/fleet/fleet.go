@@ -6,18 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/jepsen/wait"
 )
 
 const (
-	// startsPerSecond is the rate at which hosts start.
-	startsPerSecond = 250
-	// movesPerSecond is the rate at which spread moves hosts. It is low, so that spread is not a fault of its own.
-	movesPerSecond = 100
+	// Outside a fault, hosts connect at no more than connectsPerSecond, and no more than connectsAtOnce wait for their first response. So slow
+	// servers lower the rate, and are not overloaded.
+	connectsPerSecond = 100
+	connectsAtOnce    = 16
 	// settleWithin bounds the wait for a fleet to recover.
 	settleWithin = 2 * time.Minute
 )
@@ -45,9 +46,10 @@ type Counts struct {
 	// established: Go's transport dials for each waiting request, and keeps only the first connection.
 	Reconnections int           `json:"reconnections"`
 	Duplicates    int           `json:"duplicates"`
-	Failed        int           `json:"failed"`  // requests without a response, or with 429 or 5xx
-	Expired       int           `json:"expired"` // Leases
-	Gap           time.Duration `json:"gap"`     // the longest from a Lease's renewTime until its next renewal was acknowledged
+	Failed        int           `json:"failed"`            // requests without a response, or with 429 or 5xx
+	Expired       int           `json:"expired"`           // Leases
+	Gap           time.Duration `json:"gap"`               // the longest from a Lease's renewTime until its next renewal was acknowledged
+	LastLate      time.Time     `json:"lastLate,omitzero"` // when the last gap above lateAfter ended
 }
 
 // tally collects Counts.
@@ -76,6 +78,9 @@ func (t *tally) gap(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.counts.Gap = max(t.counts.Gap, d)
+	if d > lateAfter {
+		t.counts.LastLate = time.Now()
+	}
 	if d > leaseDuration {
 		t.counts.Expired++
 	}
@@ -94,6 +99,7 @@ type fleet struct {
 	options Options
 	hosts   []*host
 	tally   tally
+	failed  error // why not all hosts have started
 }
 
 // The requests of a Client.
@@ -128,17 +134,17 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	ramp := max(1, time.Duration(len(f.hosts))*time.Second/startsPerSecond/renewEvery) * renewEvery // whole periods give an even load
-	for _, h := range f.hosts {
-		running.Go(func() {
-			wait.For(ctx, rand.N(ramp))
-			lease := h.fetch(ctx) // it opens the connection
-			if f.options.Watch && lease != nil {
-				running.Go(func() { h.watch(ctx) })
-			}
-			h.renew(ctx)
-		})
-	}
+	ramp := (time.Duration(len(f.hosts))*time.Second/connectsPerSecond + renewEvery - 1).Truncate(renewEvery) // whole periods give an even load
+	f.failed = pace(ctx, f.hosts, ramp, func(h *host) error {
+		if err := h.connect(ctx); err != nil {
+			return err
+		}
+		if f.options.Watch {
+			running.Go(func() { h.watch(ctx) })
+		}
+		running.Go(func() { h.renew(ctx) })
+		return nil
+	})
 	for ctx.Err() == nil {
 		var request string
 		if err := requests.Decode(&request); errors.Is(err, io.EOF) {
@@ -153,7 +159,32 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	return nil
 }
 
+// pace calls connect for each host, evenly over a period, or more slowly if the calls take long. It stops at the first error.
+func pace(ctx context.Context, hosts []*host, period time.Duration, connect func(*host) error) error {
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(connectsAtOnce)
+	next := time.Now()
+	for i, h := range hosts {
+		group.Go(func() error {
+			if err := connect(h); err != nil {
+				return fmt.Errorf("connect host %d of %d: %w", i+1, len(hosts), err)
+			}
+			return nil
+		})
+		if time.Since(next) > time.Second/10 { // make up for a late timer, but not for a slow server
+			next = time.Now()
+		}
+		if next = next.Add(period / time.Duration(len(hosts))); !wait.For(running, time.Until(next)) {
+			break
+		}
+	}
+	return errors.Join(group.Wait(), ctx.Err())
+}
+
 func (f *fleet) respond(ctx context.Context, request string) (r reply) {
+	if f.failed != nil {
+		return reply{Error: f.failed.Error()}
+	}
 	var err error
 	switch request {
 	case askSettle:
@@ -202,18 +233,23 @@ func (f *fleet) settle(ctx context.Context) error {
 func (f *fleet) spread(ctx context.Context) error {
 	share := len(f.hosts)/len(f.options.URLs)/len(f.options.Nodes) + 1
 	for began := time.Now(); time.Since(began) < settleWithin; {
-		seen, moved := make(map[[2]string]int), 0
+		var surplus []*host
+		seen := make(map[[2]string]int)
 		for _, h := range f.hosts {
 			route := [2]string{h.url, h.lastNode()}
 			if seen[route]++; seen[route] > share+share/50+3 || h.open.Load() > 1 {
-				h.disconnect()
-				if moved++; moved%10 == 0 {
-					wait.For(ctx, 10*time.Second/movesPerSecond)
-				}
+				surplus = append(surplus, h)
 			}
 		}
-		if moved == 0 {
+		if len(surplus) == 0 {
 			return nil
+		}
+		err := pace(ctx, surplus, time.Duration(len(surplus))*time.Second/connectsPerSecond, func(h *host) error {
+			h.disconnect()
+			return h.connect(ctx)
+		})
+		if err != nil {
+			return err
 		}
 		if err := f.settle(ctx); err != nil {
 			return err

@@ -1,12 +1,17 @@
 package fleet
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"encoding/pem"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -51,4 +56,43 @@ func TestSpreadDisconnectsAHostWhoseWatchStayedOnAnOldConnection(t *testing.T) {
 	require.Zero(t, h.open.Load())
 	_, err = io.ReadAll(watch)
 	assert.Error(t, err, "the watch is closed")
+}
+
+func TestHostsConnectNoFasterThanTheServersRespond(t *testing.T) {
+	for response, want := range map[time.Duration]int{time.Millisecond: connectsPerSecond, time.Second: connectsAtOnce} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			var started atomic.Int32
+			err := pace(ctx, make([]*host, 60*connectsPerSecond), time.Minute, func(*host) error {
+				started.Add(1)
+				time.Sleep(response)
+				return nil
+			})
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			assert.InDelta(t, 10*want, started.Load(), 2, "responses take %s", response)
+		})
+	}
+}
+
+func TestRecoveryLastsUntilTheLastLateRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := new(fleet)
+		h := &host{tally: &f.tally}
+		var replies bytes.Buffer
+		c := &Client{requests: json.NewEncoder(io.Discard), replies: json.NewDecoder(&replies)}
+		for _, gap := range []time.Duration{25 * time.Second, renewEvery} {
+			h.acknowledge(time.Now())
+			replies.WriteString("{}")
+			require.NoError(t, c.Strike("fault", nil, false))
+			for _, pause := range []time.Duration{gap, renewEvery} {
+				time.Sleep(pause)
+				h.acknowledge(time.Now())
+			}
+			require.NoError(t, json.NewEncoder(&replies).Encode(f.respond(t.Context(), askSettle)))
+			require.NoError(t, c.Settle())
+		}
+		assert.Equal(t, 25*time.Second, c.Turns[0].Recovery)
+		assert.Zero(t, c.Turns[1].Recovery)
+	})
 }

@@ -33,6 +33,9 @@ const (
 	updateTries   = 5
 )
 
+// lateAfter is the longest time between two renewals of a healthy host.
+const lateAfter = renewEvery + 2*time.Second
+
 const namespace = "kube-node-lease"
 
 // host is one member of the fleet.
@@ -67,6 +70,16 @@ func newHost(o *Options, i int, t *tally) (h *host, err error) {
 		},
 	})
 	return h, err
+}
+
+// connect opens the host's connection with a first request.
+func (h *host) connect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, leaseDuration)
+	defer cancel()
+	if h.fetch(ctx) == nil {
+		return ctx.Err()
+	}
+	return nil
 }
 
 // renew keeps the host's Lease until ctx ends.
@@ -215,8 +228,7 @@ func (h *host) lastNode() string {
 func (h *host) current(watches bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	const slack = 2 * time.Second
-	return h.node != "" && time.Since(h.renewed) < renewEvery+slack && (!watches || time.Since(h.observed) < renewEvery+slack)
+	return h.node != "" && time.Since(h.renewed) < lateAfter && (!watches || time.Since(h.observed) < lateAfter)
 }
 
 func (h *host) disconnect() {

@@ -39,9 +39,10 @@ func (t Turn) ratio() float64 { return float64(t.Reconnections) / float64(t.Affe
 func table(turns []Turn) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "fleet\taffected connections\treconnections\tratio\tduplicate dials\tfailed requests\texpired Leases\tlongest gap")
+	fmt.Fprintln(w, "fleet\taffected connections\treconnections\tratio\tduplicate dials\tfailed requests\texpired Leases\tlongest gap\trecovery")
 	for _, t := range turns {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%.2f\t%d\t%d\t%d\t%.1f s\n", t.Fault, t.Affected, t.Reconnections, t.ratio(), t.Duplicates, t.Failed, t.Expired, t.Gap.Seconds())
+		fmt.Fprintf(w, "%s\t%d\t%d\t%.2f\t%d\t%d\t%d\t%.1f s\t%.1f s\n",
+			t.Fault, t.Affected, t.Reconnections, t.ratio(), t.Duplicates, t.Failed, t.Expired, t.Gap.Seconds(), t.Recovery.Seconds())
 	}
 	w.Flush()
 	return text.String()
