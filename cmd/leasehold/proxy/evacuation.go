@@ -77,7 +77,11 @@ func (s *backends) awaitTurn(ctx context.Context, b *backend, c *client) {
 // rank orders clients by how often they send. A client that renews more often has less time to reconnect. Rank 0 includes client-go's default
 // elector, also with slow renewals. The caller holds b.mu.
 func (s *backends) rank(b *backend, c *client) int {
-	return int(max(time.Duration(c.pause.Load()), c.silence(b.success)) / (s.config.timing().Patience * 5 / 3))
+	healthy := b.success
+	if b.open[c] && healthy.After(b.began) { // the node has restarted; waiting for it does not make a client less urgent
+		healthy = b.began
+	}
+	return int(max(time.Duration(c.pause.Load()), c.silence(healthy)) / (s.config.timing().Patience * 5 / 3))
 }
 
 // lead estimates the time until a client's next request before which it can still reconnect. Clients that reconnect in time lose no

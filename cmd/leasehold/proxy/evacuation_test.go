@@ -260,3 +260,36 @@ func TestARegularRenewalToAKilledNodeWaitsForItsTurn(t *testing.T) {
 }
 
 func (c *client) answer() { c.answered.Store(int64(time.Since(c.accepted))) }
+
+func TestASlowElectorStaysAheadOfTheHostsAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		const retryPeriod = 6 * time.Second
+		time.Sleep(retryPeriod)
+		for _, host := range f.hosts {
+			host.speak()
+			host.pause.Store(int64(10 * time.Second))
+			host.answer()
+		}
+		f.elector.speak()
+		f.elector.pause.Store(int64(retryPeriod))
+		f.elector.answer()
+		time.Sleep(retryPeriod - time.Second)
+		f.report(f.a, ready, "")
+		f.killAll()
+		time.Sleep(time.Second)
+		f.elector.speak() // a regular renewal, which hangs
+		time.Sleep(4 * time.Second)
+		for _, host := range f.hosts {
+			host.speak()
+		}
+		time.Sleep(11 * time.Second)
+		f.report(f.a, ready, "")
+		restarted := time.Now()
+		for f.cut(f.elector) == 0 {
+			time.Sleep(sweepEvery)
+		}
+		assert.LessOrEqual(t, time.Since(restarted), sweepEvery)
+		time.Sleep(longestEvacuation)
+	})
+}
