@@ -78,7 +78,7 @@ func (e *election) run(ctx context.Context) {
 			case <-ctx.Done():
 			case <-changed:
 			case <-e.wanted:
-			case <-time.After(e.timing.ReadyEvery):
+			case <-time.After(e.timing.ReadyEvery): // a new term can have the same leader
 			}
 		}
 	}

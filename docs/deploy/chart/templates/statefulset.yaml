@@ -68,7 +68,7 @@ spec:
       httpGet: {path: /readyz, port: https, scheme: HTTPS}
       periodSeconds: 2
       timeoutSeconds: 10
-      failureThreshold: 3
+      failureThreshold: 2
     volumeMounts:
     - {name: data, mountPath: /var/lib/leasehold}
     - {name: files, mountPath: /etc/leasehold, readOnly: true}
