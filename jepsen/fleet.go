@@ -59,6 +59,7 @@ func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(
 	hooks.Strike = func(fault string, nodes []string) {
 		failed = errors.Join(failed, hosts.Strike(fault, nodes, len(nodes) > 1))
 	}
+	measured := false
 	hooks.Settle = func(ctx context.Context) error {
 		err := errors.Join(failed, hosts.Settle())
 		r.Fleet = slices.Clone(hosts.Turns)
@@ -69,8 +70,11 @@ func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
-		if len(r.Fleet) == 0 {
-			r.progress.say("before the first fault: %s", fleet.MeasureUsage(ctx, bed.ServerPIDs()))
+		if !measured {
+			measured = true
+			if usage := fleet.MeasureUsage(ctx, bed.ServerPIDs()); ctx.Err() == nil {
+				r.progress.say("before the first fault: %s", usage)
+			}
 		}
 		return settleElectors(ctx)
 	}

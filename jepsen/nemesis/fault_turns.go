@@ -15,7 +15,7 @@ import (
 const afterTransfer = 2 * time.Second
 
 // slowStart is how long a rolling restart waits for a node. A kube-apiserver on a busy core needs much of it.
-const slowStart = 2 * time.Minute
+const slowStart = time.Minute
 
 func theBusyLeader(a *attack) error { return a.chooseBusy(true) }
 func aFollower(a *attack) error     { return a.chooseBusy(false) }
@@ -81,7 +81,8 @@ func restartEach(a *attack) error {
 		a.hooks.Strike(a.Name, []string{node})
 		done, err := a.cluster.restart(a.lasting, node, nil)
 		if done && err == nil {
-			a.observer.awaitReady(a.lasting, node, slowStart)
+			a.observer.awaitReady(a.running, node, slowStart)
+			err = a.lasting.Err() // the other nodes would be skipped
 		}
 		return done, err
 	})

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// apiServerBalancer is HAProxy's configuration for the kube-apiservers. Its checks are patient and ignore etcd, so that neither an election
-// nor a busy server costs clients their connections.
+// apiServerBalancer is HAProxy's configuration for the kube-apiservers. Its checks ignore etcd, so an election disconnects no client.
+// With L7OKC, a server that is stopping gets no new connections, and closes its watches gradually. One that does not respond loses its clients.
 const apiServerBalancer = `global
     maxconn %d
 listen kube-apiserver
@@ -22,6 +22,7 @@ listen kube-apiserver
     timeout server 24h
     option httpchk
     http-check send meth GET uri /readyz?exclude=etcd&exclude=etcd-readiness hdr Authorization "Bearer %s"
+    http-check expect error-status L7OKC status 200
     timeout check 2s
     default-server check check-ssl verify required ca-file %q inter 2s fastinter 100ms fall 2 rise 1 on-marked-down shutdown-sessions
 `

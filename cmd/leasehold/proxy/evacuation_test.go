@@ -285,11 +285,8 @@ func TestASlowElectorStaysAheadOfTheHostsAfterAnOutage(t *testing.T) {
 		}
 		time.Sleep(11 * time.Second)
 		f.report(f.a, ready, "")
-		restarted := time.Now()
-		for f.cut(f.elector) == 0 {
-			time.Sleep(sweepEvery)
-		}
-		assert.LessOrEqual(t, time.Since(restarted), sweepEvery)
+		time.Sleep(sweepEvery)
+		assert.Equal(t, 1, f.cut(f.elector))
 		time.Sleep(longestEvacuation)
 	})
 }

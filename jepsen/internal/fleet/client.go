@@ -28,6 +28,8 @@ type Turn struct {
 	Outage bool `json:"outage,omitempty"`
 	// Recovery is the time from the start of the fault until the last late renewal was acknowledged, or 0 if none was late.
 	Recovery time.Duration `json:"recovery,omitempty"`
+	// Unrecovered means that the run gave up waiting for that.
+	Unrecovered bool `json:"unrecovered,omitempty"`
 	Counts
 }
 
@@ -53,10 +55,8 @@ func (c *Client) Strike(fault string, nodes []string, outage bool) error {
 func (c *Client) Settle() error {
 	r, err := c.ask(askSettle)
 	if c.turn != nil {
-		c.turn.Counts, c.turn.Recovery = r.Counts, max(0, r.Counts.LastLate.Sub(c.struck))
+		c.turn.Counts, c.turn.Recovery, c.turn.Unrecovered = r.Counts, max(0, r.Counts.LastLate.Sub(c.struck)), err != nil
 		c.Turns, c.turn = append(c.Turns, *c.turn), nil
-	} else if err == nil && r.Counts.Expired > 0 {
-		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
 	}
 	return err
 }
@@ -66,7 +66,11 @@ func (c *Client) Spread() error {
 	if _, err := c.ask(askSpread); err != nil {
 		return err
 	}
-	return c.Settle()
+	r, err := c.ask(askSettle)
+	if err == nil && r.Counts.Expired > 0 {
+		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
+	}
+	return err
 }
 
 func (c *Client) ask(request string) (r reply, err error) {

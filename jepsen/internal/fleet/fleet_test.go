@@ -94,5 +94,10 @@ func TestRecoveryLastsUntilTheLastLateRenewal(t *testing.T) {
 		}
 		assert.Equal(t, 25*time.Second, c.Turns[0].Recovery)
 		assert.Zero(t, c.Turns[1].Recovery)
+
+		replies.WriteString(`{} {"Error": "hosts do not renew"}`)
+		require.NoError(t, c.Strike("fault", nil, false))
+		require.Error(t, c.Settle())
+		assert.Contains(t, table(c.Turns), "not reached")
 	})
 }

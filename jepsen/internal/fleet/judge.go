@@ -41,8 +41,12 @@ func table(turns []Turn) string {
 	w := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "fleet\taffected connections\treconnections\tratio\tduplicate dials\tfailed requests\texpired Leases\tlongest gap\trecovery")
 	for _, t := range turns {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%.2f\t%d\t%d\t%d\t%.1f s\t%.1f s\n",
-			t.Fault, t.Affected, t.Reconnections, t.ratio(), t.Duplicates, t.Failed, t.Expired, t.Gap.Seconds(), t.Recovery.Seconds())
+		recovery := fmt.Sprintf("%.1f s", t.Recovery.Seconds())
+		if t.Unrecovered {
+			recovery = "not reached"
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%.2f\t%d\t%d\t%d\t%.1f s\t%s\n",
+			t.Fault, t.Affected, t.Reconnections, t.ratio(), t.Duplicates, t.Failed, t.Expired, t.Gap.Seconds(), recovery)
 	}
 	w.Flush()
 	return text.String()
