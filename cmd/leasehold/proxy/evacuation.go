@@ -20,6 +20,9 @@ const (
 	headStart = 3 * time.Second
 	// longestPause is how long an evacuation waits in all while no node is ready. A longer outage expires a kubelet's Lease anyway.
 	longestPause = 30 * time.Second
+	// queueAfterOutage is how many handshakes may queue once the nodes are back. All hosts are late by then, and busy nodes complete more
+	// handshakes from a long queue. A longer one would delay the electors.
+	queueAfterOutage = 8 * reconnect.AtOnce
 	// reconnectTime is how long a host takes to reconnect during an evacuation.
 	reconnectTime = 750 * time.Millisecond
 	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
@@ -152,7 +155,11 @@ func (s *backends) sweep(b *backend, batch int) {
 			s.sweep(b, 0)
 			return
 		}
-		s.sweep(b, max(b.least, min(maxBatch, reconnect.AtOnce-s.handshaking())))
+		queue := reconnect.AtOnce
+		if b.paused > 0 && b.condition == ready {
+			queue = queueAfterOutage
+		}
+		s.sweep(b, max(b.least, min(maxBatch, queue-s.handshaking())))
 	})
 }
 

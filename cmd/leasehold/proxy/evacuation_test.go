@@ -131,6 +131,23 @@ func TestHostsReconnectGraduallyOnlyAfterAnOutage(t *testing.T) {
 	})
 }
 
+func TestMoreHandshakesMayQueueAfterAnOutageThanAfterAnElection(t *testing.T) {
+	for restarted, want := range map[bool]int{true: 10 * maxBatch, false: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t)
+			f.killAll()
+			time.Sleep(5*time.Second + sweepEvery/2)
+			f.b.inProgress.Store(queueAfterOutage / 2)
+			if f.report(f.b, ready, ""); restarted {
+				f.report(f.a, ready, "")
+			}
+			time.Sleep(10 * sweepEvery)
+			assert.Equal(t, want, f.cut(f.hosts...))
+			time.Sleep(longestEvacuation)
+		})
+	}
+}
+
 func TestHostsLearnOfALongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
