@@ -20,8 +20,8 @@ const (
 	headStart = 3 * time.Second
 	// longestPause is how long an evacuation waits in all while no node is ready. A longer outage expires a kubelet's Lease anyway.
 	longestPause = 30 * time.Second
-	// queueAfterOutage is how many handshakes may queue once the nodes are back. All hosts are late by then, and busy nodes complete more
-	// handshakes from a long queue. A longer one would delay the electors.
+	// queueAfterOutage is how many handshakes may queue once the nodes are back and headStart is over. All remaining hosts are late by
+	// then, and busy nodes complete more handshakes from a long queue.
 	queueAfterOutage = 8 * reconnect.AtOnce
 	// reconnectTime is how long a host takes to reconnect during an evacuation.
 	reconnectTime = 750 * time.Millisecond
@@ -156,7 +156,7 @@ func (s *backends) sweep(b *backend, batch int) {
 			return
 		}
 		queue := reconnect.AtOnce
-		if b.paused > 0 && b.condition == ready {
+		if b.paused > 0 && b.condition == ready && time.Since(b.began) >= headStart+b.paused {
 			queue = queueAfterOutage
 		}
 		s.sweep(b, max(b.least, min(maxBatch, queue-s.handshaking())))

@@ -132,7 +132,7 @@ func TestHostsReconnectGraduallyOnlyAfterAnOutage(t *testing.T) {
 }
 
 func TestMoreHandshakesMayQueueAfterAnOutageThanAfterAnElection(t *testing.T) {
-	for restarted, want := range map[bool]int{true: 10 * maxBatch, false: 0} {
+	for _, restarted := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t)
 			f.killAll()
@@ -141,8 +141,10 @@ func TestMoreHandshakesMayQueueAfterAnOutageThanAfterAnElection(t *testing.T) {
 			if f.report(f.b, ready, ""); restarted {
 				f.report(f.a, ready, "")
 			}
+			time.Sleep(headStart - sweepEvery)
+			assert.Zero(t, f.cut(f.hosts...), "the electors' handshakes come first")
 			time.Sleep(10 * sweepEvery)
-			assert.Equal(t, want, f.cut(f.hosts...))
+			assert.Equal(t, restarted, f.cut(f.hosts...) == 10*maxBatch)
 			time.Sleep(longestEvacuation)
 		})
 	}
