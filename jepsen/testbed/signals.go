@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -20,8 +22,12 @@ func (t *Testbed) Kill(names ...string) error {
 	for name, p := range processes {
 		err = errors.Join(err, t.nodes[name].killTracer(p))
 	}
-	for _, p := range processes {
-		if !p.await(killedWithin) {
+	dying := slices.Collect(maps.Values(processes))
+	for name := range processes {
+		dying = append(dying, t.apiServerOf(name))
+	}
+	for _, p := range dying {
+		if p != nil && !p.await(killedWithin) {
 			err = errors.Join(err, fmt.Errorf("process %d does not die of SIGKILL", p.pid()))
 		}
 	}

@@ -59,7 +59,7 @@ func (t *Testbed) apiServerOf(name string) *process {
 	return n.apiServer
 }
 
-// signalAPIServer sends a signal to a node's kube-apiserver, if it has one. It waits for an exit, which needs etcd if it is graceful.
+// signalAPIServer sends a signal to a node's kube-apiserver, if it has one. After SIGTERM it waits for the exit, which needs etcd.
 func (t *Testbed) signalAPIServer(s syscall.Signal, name string) error {
 	p := t.apiServerOf(name)
 	if p == nil {
@@ -69,7 +69,7 @@ func (t *Testbed) signalAPIServer(s syscall.Signal, name string) error {
 		return p.signal(s)
 	}
 	p.asked.Store(true)
-	if err := p.signal(s); err != nil || p.await(stoppedWithin) {
+	if err := p.signal(s); err != nil || s == syscall.SIGKILL || p.await(stoppedWithin) {
 		return err
 	}
 	return fmt.Errorf("the kube-apiserver of %s did not exit within %s", name, stoppedWithin)
