@@ -38,14 +38,14 @@ type backend struct {
 	dialer  *dial.Dialer
 	asked   atomic.Pointer[time.Time] // when watch began the last health check
 
-	mu         sync.Mutex       // guards what follows
-	condition  condition        // written under backends.mu too, so that either lock allows reading
-	why        string           // why the node is not ready
-	news       news             // what was logged of the condition
-	success    time.Time        // when it last reported that it is ready
-	readySince time.Time        // when it last became ready
-	taken      int              // connections to it so far
-	open       map[*client]bool // connected to the node; true if the node has closed its side, and the client does not know yet
+	mu         sync.Mutex            // guards what follows
+	condition  condition             // written under backends.mu too, so that either lock allows reading
+	why        string                // why the node is not ready
+	news       news                  // what was logged of the condition
+	success    time.Time             // when it last reported that it is ready
+	readySince time.Time             // when it last became ready
+	taken      int                   // connections to it so far
+	open       map[*client]time.Time // connected to the node; when the node closed its side, which the client does not know yet, or zero
 	evacuation
 	handshakes
 	reputation
@@ -86,7 +86,7 @@ func (s *backends) set(addresses []string) {
 			next = append(next, s.all()[known])
 			continue
 		}
-		b := &backend{address: address, forward: s.config.forwardAddress(i, address), open: map[*client]bool{}}
+		b := &backend{address: address, forward: s.config.forwardAddress(i, address), open: map[*client]time.Time{}}
 		b.dialer = &dial.Dialer{Timeout: s.config.Timeout, Lookup: s.config.lookup}
 		b.client = &http.Client{Transport: &http.Transport{MaxIdleConns: 1, DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return b.dialTLS(ctx, s.config.tlsFor(address), s.config.Timeout)
@@ -185,7 +185,7 @@ func (b *backend) hold(c *client) bool {
 	if b.condition != ready {
 		return false
 	}
-	b.open[c] = false
+	b.open[c] = time.Time{}
 	b.taken++
 	return true
 }

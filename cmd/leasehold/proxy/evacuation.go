@@ -67,11 +67,12 @@ func (b *backend) cancelDrain() {
 // connections at once. ctx ends when the connection is cut.
 func (s *backends) awaitTurn(ctx context.Context, b *backend, c *client) {
 	b.mu.Lock()
-	if _, open := b.open[c]; !open || len(b.open) <= reconnect.AtOnce || s.rank(b, c) == 0 || c.answeredWithin(orderlyClose) {
+	closedAt, open := b.open[c]
+	if !open || len(b.open) <= reconnect.AtOnce || s.rank(b, c) == 0 || c.answeredWithin(orderlyClose) {
 		b.mu.Unlock()
 		return
 	}
-	b.open[c] = true
+	b.open[c] = cmp.Or(closedAt, time.Now())
 	s.startSweeps(b)
 	b.mu.Unlock()
 	<-ctx.Done()
@@ -81,8 +82,8 @@ func (s *backends) awaitTurn(ctx context.Context, b *backend, c *client) {
 // elector, also with slow renewals. The caller holds b.mu.
 func (s *backends) rank(b *backend, c *client) int {
 	healthy := b.success
-	if b.open[c] && healthy.After(b.began) { // the node has restarted; waiting for it does not make a client less urgent
-		healthy = b.began
+	if closedAt := b.open[c]; !closedAt.IsZero() && healthy.After(closedAt) { // the node has restarted; waiting for it does not make a client less urgent
+		healthy = closedAt
 	}
 	return int(max(time.Duration(c.pause.Load()), c.silence(healthy)) / (s.config.timing().Patience * 5 / 3))
 }
@@ -123,8 +124,8 @@ func (s *backends) sweep(b *backend, batch int) {
 	}
 	var due []candidate
 	now := time.Now()
-	for c, closed := range b.open {
-		if !closed && !b.draining {
+	for c, closedAt := range b.open {
+		if closedAt.IsZero() && !b.draining {
 			continue
 		}
 		if rank := s.rank(b, c); rank > 0 && (!c.unanswered(b.success) || c.regular.Load()) {

@@ -309,3 +309,27 @@ func TestASlowElectorStaysAheadOfTheHostsAfterAnOutage(t *testing.T) {
 		time.Sleep(longestEvacuation)
 	})
 }
+
+func TestHostsOfARestartedNodeLeaveGraduallyIfItIsKilledAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.b.inProgress.Store(1000)
+		f.killAll()
+		time.Sleep(5 * time.Second)
+		f.report(f.a, ready, "")
+		ctx, cut := context.WithCancel(t.Context())
+		host := &client{Conn: talker{}, accepted: time.Now(), cut: cut}
+		f.open[host] = ctx
+		require.True(t, f.a.hold(host))
+		time.Sleep(8 * time.Second)
+		require.Less(t, f.cut(f.hosts...), 1000, "the first evacuation is still in progress")
+
+		f.report(f.a, ready, "")
+		f.report(f.a, closed, "")
+		go func() { f.awaitTurn(ctx, f.a, host); host.cut() }()
+		time.Sleep(time.Second)
+		assert.Zero(t, f.cut(host))
+		time.Sleep(longestPause + longestEvacuation)
+		assert.Equal(t, 1, f.cut(host))
+	})
+}
