@@ -21,8 +21,8 @@ const (
 	// longestPause is how long an evacuation waits in all while no node is ready. A longer outage expires a kubelet's Lease anyway.
 	longestPause = 30 * time.Second
 	// queueAfterOutage is how many handshakes may queue once the nodes are back and headStart is over. All remaining hosts are late by
-	// then, and busy nodes complete more handshakes from a long queue.
-	queueAfterOutage = 8 * reconnect.AtOnce
+	// then, and busy nodes complete more handshakes from a long queue. With twice as many, handshakes on one core time out.
+	queueAfterOutage = 4 * reconnect.AtOnce
 	// reconnectTime is how long a host takes to reconnect during an evacuation.
 	reconnectTime = 750 * time.Millisecond
 	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
