@@ -18,6 +18,8 @@ const (
 	// headStart is the first part of that time, in which hosts are cut only while few handshakes queue. The nodes complete hardly any
 	// during an election, and electors reconnect only with their next renewal.
 	headStart = 3 * time.Second
+	// shortestOutage is how long no node must be ready for an outage. Anything shorter counts as an election.
+	shortestOutage = 3 * time.Second
 	// longestPause is how long an evacuation waits in all while no node is ready. A longer outage expires a kubelet's Lease anyway.
 	longestPause = 30 * time.Second
 	// queueAfterOutage is how many handshakes may queue once the nodes are back and headStart is over. All remaining hosts are late by
@@ -38,7 +40,7 @@ const (
 type evacuation struct {
 	drain    *time.Timer   // set while the node should lose its clients
 	draining bool          // drain has fired
-	began    time.Time     // of the first sweep; zero unless another is due
+	began    time.Time     // of the first sweep or of an outage; zero unless another sweep is due
 	paused   time.Duration // since began
 	least    int           // connections that each sweep cuts
 }
@@ -148,16 +150,19 @@ func (s *backends) sweep(b *backend, batch int) {
 		b.least = max(b.least, len(due)/int((longestEvacuation-headStart)/sweepEvery)+1)
 	}
 	time.AfterFunc(sweepEvery, func() {
-		outage := len(s.away()) == len(s.all())
+		noneReady := len(s.away()) == len(s.all())
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if outage && b.paused < longestPause {
-			b.paused += time.Since(now)
+		outage := b.paused >= shortestOutage
+		if noneReady && b.paused < longestPause {
+			if b.paused += time.Since(now); !outage && b.paused >= shortestOutage {
+				b.began, b.least = time.Now().Add(-b.paused), 0 // the electors of nodes that failed later need a head start too
+			}
 			s.sweep(b, 0)
 			return
 		}
 		queue := reconnect.AtOnce
-		if b.paused > 0 && b.condition == ready && time.Since(b.began) >= headStart+b.paused {
+		if outage && b.condition == ready && time.Since(b.began) >= headStart+b.paused {
 			queue = queueAfterOutage
 		}
 		s.sweep(b, max(b.least, min(maxBatch, queue-s.handshaking())))

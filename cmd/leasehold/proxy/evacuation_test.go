@@ -132,20 +132,50 @@ func TestHostsReconnectGraduallyOnlyAfterAnOutage(t *testing.T) {
 }
 
 func TestMoreHandshakesMayQueueAfterAnOutageThanAfterAnElection(t *testing.T) {
-	for _, restarted := range []bool{true, false} {
+	for name, c := range map[string]struct {
+		noneReady        time.Duration
+		restarted, queue bool
+	}{
+		"an outage":                      {5 * time.Second, true, true},
+		"a long election":                {5 * time.Second, false, false},
+		"an election and a fast restart": {time.Second, true, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t)
 			f.killAll()
-			time.Sleep(5*time.Second + sweepEvery/2)
+			time.Sleep(c.noneReady + sweepEvery/2)
 			f.b.inProgress.Store(queueAfterOutage / 2)
-			if f.report(f.b, ready, ""); restarted {
+			if f.report(f.b, ready, ""); c.restarted {
 				f.report(f.a, ready, "")
 			}
 			time.Sleep(headStart - sweepEvery)
-			assert.Zero(t, f.cut(f.hosts...), "the electors' handshakes come first")
+			assert.Zero(t, f.cut(f.hosts...), "%s: the electors' handshakes come first", name)
 			time.Sleep(10 * sweepEvery)
-			assert.Equal(t, restarted, f.cut(f.hosts...) == 10*maxBatch)
+			assert.Equal(t, c.queue, f.cut(f.hosts...) == 10*maxBatch, name)
 			time.Sleep(longestEvacuation)
+			f.a.mu.Lock()
+			defer f.a.mu.Unlock()
+			assert.Zero(t, f.a.paused, "%s: the next evacuation starts afresh", name)
+		})
+	}
+}
+
+func TestElectorsReconnectFirstAfterNodesFailedOneAfterAnother(t *testing.T) {
+	for _, gap := range []time.Duration{headStart / 2, 2 * headStart} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t)
+			f.b.inProgress.Store(queueAfterOutage / 2)
+			f.killAll()
+			f.report(f.b, ready, "")
+			time.Sleep(gap + sweepEvery/2)
+			f.report(f.b, closed, "")
+			time.Sleep(5 * time.Second)
+			before := f.cut(f.hosts...)
+			f.report(f.a, ready, "")
+			time.Sleep(headStart - sweepEvery)
+			assert.Equal(t, before, f.cut(f.hosts...), gap)
+			time.Sleep(longestEvacuation)
+			assert.Equal(t, 1500, f.cut(f.hosts...), gap)
 		})
 	}
 }

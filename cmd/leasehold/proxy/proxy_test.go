@@ -210,6 +210,8 @@ func TestOnlyACrowdOfWaitingConnectionsContinuesGradually(t *testing.T) {
 			synctest.Wait()
 			assert.InDelta(t, atOnce, continued.Load(), 1)
 			expire()
+			synctest.Wait()
+			assert.InDelta(t, atOnce, continued.Load(), 1, "the end of their wait does not release a crowd")
 			time.Sleep(time.Duration(crowd) * dialEvery)
 			synctest.Wait()
 			assert.Equal(t, crowd, continued.Load(), "a node became ready in time for all")
