@@ -109,6 +109,19 @@ func TestTheElectionObserverSleepsUntilItIsNeeded(t *testing.T) {
 	})
 }
 
+func TestANewTermWithTheSameLeaderIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var terms atomic.Int32
+		node := newObserved(&view{leader: "n2", ready: true})
+		e := newElection(node, cluster.TimingOf(0), func() { terms.Add(1) })
+		go e.run(t.Context())
+		time.Sleep(time.Minute)
+		node.change(&view{leader: "n2", ready: true, term: 1})
+		time.Sleep(2 * e.timing.ReadyEvery)
+		assert.EqualValues(t, 1, terms.Load())
+	})
+}
+
 func TestAStoppingNodeIsAloneWhenNoOtherMemberServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := new(observed)

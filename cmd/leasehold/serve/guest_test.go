@@ -144,7 +144,11 @@ func (s *machineStore) State() *fsm.State {
 }
 
 func (s *machineStore) WaitRevision(ctx context.Context, revision uint64) error {
-	if events, more, err := s.History().After(revision-1, 1); err == nil && len(events) == 0 {
+	for ctx.Err() == nil {
+		events, more, err := s.History().After(revision-1, 1)
+		if err != nil || len(events) > 0 || s.loneStore.State().Revision() >= revision {
+			break
+		}
 		select {
 		case <-more:
 		case <-ctx.Done():
