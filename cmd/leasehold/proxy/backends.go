@@ -58,6 +58,8 @@ type backends struct {
 	list   atomic.Pointer[[]*backend] // written by set
 	idle   atomic.Bool                // health checks are stopped for lack of clients; written by checker
 
+	duplicates duplicates
+
 	mu      sync.Mutex    // guards what follows; taken before a backend's
 	next    int           // where the search for the least used node begins
 	changed chan struct{} // closed when some node becomes ready

@@ -23,8 +23,8 @@ const (
 	// longestPause is how long an evacuation waits in all while no node is ready. A longer outage expires a kubelet's Lease anyway.
 	longestPause = 30 * time.Second
 	// queueAfterOutage is how many handshakes may queue once the nodes are back and headStart is over. All remaining hosts are late by
-	// then, and busy nodes complete more handshakes from a long queue. With twice as many, handshakes on one core time out.
-	queueAfterOutage = 4 * reconnect.AtOnce
+	// then, and busy nodes complete more handshakes from a long queue.
+	queueAfterOutage = 2 * reconnect.AtOnce
 	// reconnectTime is how long a host takes to reconnect during an evacuation.
 	reconnectTime = 750 * time.Millisecond
 	// orderlyClose is the most time between a node's last bytes, such as close_notify, and the end of a connection that it closes on purpose.
@@ -140,6 +140,9 @@ func (s *backends) sweep(b *backend, batch int) {
 		return cmp.Or(cmp.Compare(x.rank, y.rank), cmp.Compare(x.lead, y.lead))
 	})
 	for _, next := range due[:min(batch, len(due))] {
+		if c := next.client; b.recovering() && c.spoke.Load() > c.answered.Load() {
+			s.duplicates.expect(c.source)
+		}
 		b.cut(next.client)
 	}
 	if len(due) <= batch {
@@ -162,11 +165,16 @@ func (s *backends) sweep(b *backend, batch int) {
 			return
 		}
 		queue := reconnect.AtOnce
-		if outage && b.condition == ready && time.Since(b.began) >= headStart+b.paused {
+		if b.recovering() {
 			queue = queueAfterOutage
 		}
 		s.sweep(b, max(b.least, min(maxBatch, queue-s.handshaking())))
 	})
+}
+
+// recovering reports whether the node is back after an outage, and the electors' head start is over. The caller holds b.mu.
+func (b *backend) recovering() bool {
+	return b.paused >= shortestOutage && b.condition == ready && time.Since(b.readySince) >= headStart
 }
 
 // cut ends a connection. The caller holds b.mu.

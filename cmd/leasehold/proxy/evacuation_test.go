@@ -148,7 +148,7 @@ func TestMoreHandshakesMayQueueAfterAnOutageThanAfterAnElection(t *testing.T) {
 			if f.report(f.b, ready, ""); c.restarted {
 				f.report(f.a, ready, "")
 			}
-			time.Sleep(headStart - sweepEvery)
+			time.Sleep(headStart)
 			assert.Zero(t, f.cut(f.hosts...), "%s: the electors' handshakes come first", name)
 			time.Sleep(10 * sweepEvery)
 			assert.Equal(t, c.queue, f.cut(f.hosts...) == 10*maxBatch, name)
@@ -172,7 +172,7 @@ func TestElectorsReconnectFirstAfterNodesFailedOneAfterAnother(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			before := f.cut(f.hosts...)
 			f.report(f.a, ready, "")
-			time.Sleep(headStart - sweepEvery)
+			time.Sleep(headStart)
 			assert.Equal(t, before, f.cut(f.hosts...), gap)
 			time.Sleep(longestEvacuation)
 			assert.Equal(t, 1500, f.cut(f.hosts...), gap)

@@ -79,6 +79,7 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 				continue
 			}
 		}
+		first := p.backends.duplicates.pair(open, c)
 		tasks.Go(func() {
 			defer p.clients.remove(c)
 			defer cut()
@@ -88,7 +89,9 @@ func (p *Proxy) Run(ctx context.Context, listener net.Listener) error {
 					return
 				}
 			}
-			p.carry(open, c)
+			if first == nil || !first.succeeds(open) {
+				p.carry(open, c)
+			}
 		})
 	}
 }
