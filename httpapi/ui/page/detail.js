@@ -5,6 +5,7 @@ import {$, fill, setText} from './dom.js';
 import {feed, isLive} from './feed.js';
 import {readReports, readTerms} from './history.js';
 import {judge} from './lease.js';
+import {jobFacts} from './run.js';
 import {focusRow} from './table.js';
 import {mergeTerms} from './terms.js';
 import {clockTime, duration, second} from './time.js';
@@ -71,6 +72,7 @@ function drawState(found) {
 function drawFacts() {
   const {holder, shortHolder, acquired, renewed, lasts, skew} = lease, pause = lease.terms.at(-1)?.longestPause;
   const facts = [
+    ...jobFacts(lease, judge(lease, lastSeen).problem),
     ['Holder', holder || 'nobody'],
     ['Held since', holder && acquired && `${clockTime(acquired)} UTC`],
     ['Last renewal', renewed && `${clockTime(renewed)} UTC, ${duration(feed.asOf - renewed)} ago`],

@@ -16,13 +16,14 @@ const orders = new Map([
 
 // applyFilter draws the controls, and returns the keys of the matching leases in order.
 export function applyFilter() {
-  const counts = {all: feed.leases.size, held: 0, risk: 0, expired: 0, new: 0, free: 0}, matches = [];
+  const counts = {all: feed.leases.size, held: 0, risk: 0, expired: 0, failed: 0, warning: 0, job: 0, new: 0, free: 0}, matches = [];
   const words = (view.find ?? '').toLowerCase().split(/\s+/);
   for (const lease of feed.leases.values()) {
-    const {kind, rank} = judge(lease, feed.asOf), isNew = hasNewHolder(lease, feed.asOf);
+    const {kind, rank, problem} = judge(lease, feed.asOf), isNew = hasNewHolder(lease, feed.asOf);
     counts[kind]++;
     if (isNew) counts.new++;
-    const wanted = !view.kind || view.kind === kind || view.kind === 'new' && isNew;
+    if (problem) counts.job++;
+    const wanted = !view.kind || view.kind === kind || view.kind === 'new' && isNew || view.kind === 'job' && problem;
     if (wanted && words.every(word => lease.searchText.includes(word))) matches.push({lease, rank});
   }
   const sort = orders.has(view.sort) ? view.sort : 'state', order = orders.get(sort);
@@ -40,7 +41,8 @@ function drawControls(counts, sort) {
     button.ariaPressed = kind === (view.kind ?? 'all');
   }
   for (const head of $('heads').children) head.ariaSort = head.firstElementChild.dataset.sort === sort ? 'ascending' : null;
-  const news = isLive() ? [counts.risk && `${counts.risk} at risk`, counts.expired && `${counts.expired} expired`] : ['Not live'];
+  const jobs = counts.job && `${counts.job} job problem${counts.job > 1 ? 's' : ''}`;
+  const news = isLive() ? [counts.risk && `${counts.risk} at risk`, counts.expired && `${counts.expired} expired`, jobs] : ['Not live'];
   document.title = [...news, 'Leasehold'].filter(Boolean).join(' – ');
 }
 

@@ -1,5 +1,6 @@
 // What the page knows of a lease, and the state that follows from it.
 
+import {parseJob, problemOf} from './run.js';
 import {addVersion} from './terms.js';
 import {day, duration, minute, nodeTime, second} from './time.js';
 
@@ -7,7 +8,7 @@ import {day, duration, minute, nodeTime, second} from './time.js';
 const riskAfter = 2 / 3;
 
 // The order of the table. Heartbeats follow the locks, because there may be thousands.
-export const ranks = {risk: 0, expired: 1, held: 2, heartbeat: 3, free: 4, abandoned: 5};
+export const ranks = {risk: 0, expired: 1, failed: 2, warning: 3, held: 4, heartbeat: 5, free: 6, abandoned: 7};
 
 export const keyOf = ({metadata}) => `${metadata.namespace}/${metadata.name}`;
 
@@ -28,8 +29,17 @@ export function nextLease(current, object, source) {
   return next;
 }
 
-// judge returns the state of a lease at a time.
-export function judge({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate, transitions}, time) {
+// judge returns the state of a lease at a time. It has `problem` if the lease's job is not running, and its last run did not succeed.
+export function judge(lease, time) {
+  const state = judgeRenewal(lease, time);
+  const problem = lease.job && (state.kind === 'free' || state.kind === 'expired') && problemOf(lease.job);
+  if (!problem) return state;
+  if (state.kind === 'expired') return {...state, problem};
+  const ago = lease.renewed ? ` ${duration(time - lease.renewed)} ago` : '';
+  return {kind: problem.kind, rank: ranks[problem.kind], text: problem.text + ago, problem};
+}
+
+function judgeRenewal({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate, transitions}, time) {
   const rank = shortHolder === name && !acquireTime ? ranks.heartbeat : ranks.held;
   const unheld = transitions ? 'released' : 'never held';
   if (!holder) return {kind: 'free', rank: ranks.free, text: renewed ? `released ${duration(time - renewed)} ago` : unheld};
@@ -61,6 +71,7 @@ function parse(object) {
     renewedLate: 0,
     lasts: (spec.leaseDurationSeconds ?? 0) * second,
     transitions: spec.leaseTransitions ?? 0,
+    job: parseJob(metadata.annotations, acquireTime),
     searchText: [key, holder, ...labels].join('\n').toLowerCase(),
   };
 }

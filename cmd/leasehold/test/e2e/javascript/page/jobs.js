@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { inTab } from './browser.js';
+import { hold, remove, stamp } from './cluster.js';
+
+const { LEASEHOLD, LEASEHOLD_DEV_DIR } = process.env;
+const lock = (name, script) => spawnSync(LEASEHOLD, ['lock', '--kubeconfig', `${LEASEHOLD_DEV_DIR}/kubeconfig`, '-n', 'jobs', name, '--', 'sh', '-c', script]).status;
+
+const began = Date.now() - 600_000;
+const record = (fields) => JSON.stringify({ host: 'host2', started: stamp(began), finished: stamp(began + 60_000), exitStatus: 0, ...fields });
+const recorded = (key, holder, text, more) => hold(key, holder, { renewed: began, annotations: { 'leasehold/last-run': text }, ...more });
+
+export default {
+  'a job that did not succeed stands out': inTab(async (tab, page) => {
+    assert.deepEqual([lock('failed', 'exit 3'), lock('good', 'true')], [3, 0]);
+    await recorded('jobs/lost', '', record({ exitStatus: 75, leaseLost: true }));
+    await recorded('jobs/untidy', '', record({ terminated: true }));
+    await recorded('jobs/died', 'host3', record(), { renewed: began + 120_000, seconds: 15 });
+    await recorded('jobs/cleared', '', record(), { renewed: began + 120_000 });
+    await recorded('jobs/running', 'host3', record({ exitStatus: 1 }), { renewed: Date.now() });
+    await hold('jobs/old', 'host3', { renewed: began - 3e8, annotations: { 'leasehold/once': 'monday' } });
+    await tab.open('namespace=jobs');
+    await tab.sees('#rows b', ['died', 'failed', 'lost', 'cleared', 'old', 'untidy', 'running', 'good']);
+    await tab.sees('.state', /^expired .*\nrun failed .*\nlease lost .*\nno result .*\nno result 3 days ago\nleft processes .*\non time\nreleased .*$/);
+    await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 6', 'Unused 1']);
+    assert.match(await page.title(), /6 job problems/);
+    for (const [name, facts] of Object.entries({
+      failed: /Last run\nexited with status 3\n/,
+      good: /Last run\nsucceeded\n.*Exit status\n0/s,
+      lost: /Last run\nlost the lease and was terminated\nRan on\nhost2\n.*after 60 s/s,
+      untidy: /status 0, but left processes that were terminated/,
+      died: /Last run\nhost3 stopped renewing without a result\nEarlier run\nsucceeded/,
+      cleared: /recorded no result\nEarlier run/,
+      running: /^Earlier run\nexited with status 1/,
+      old: /Once key\nmonday\nLast run\nhost3 stopped/,
+    })) {
+      await page.click(`[data-key="jobs/${name}"]`);
+      await tab.sees('dt, dd', facts);
+    }
+    await page.click('[data-kind=job]');
+    assert.equal(lock('failed', 'true'), 0);
+    await tab.sees('#rows b', ['died', 'lost', 'cleared', 'old', 'untidy']);
+    for (const name of ['died', 'lost', 'cleared', 'old', 'untidy']) await remove(`jobs/${name}`);
+  }),
+
+  'an invalid record is ignored, and a hostile one stays text': inTab(async (tab, page) => {
+    const invalid = ['{', 'null', '[]', '3', '['.repeat(20_000), ...[
+      { exitStatus: undefined }, { exitStatus: '3' }, { exitStatus: -1 }, { exitStatus: 1.5 }, { host: { toString: 1 } }, { leaseLost: 'no' },
+      { started: { toString: 1 } }, { finished: 1e99 }, { finished: '2026-13-01T00:00:00.000000Z' },
+    ].map((fields) => record({ exitStatus: 3, ...fields }))];
+    await Promise.all(invalid.map((text, i) => recorded(`records/invalid-${i}`, '', text)));
+    await recorded('records/hostile', '', record({ exitStatus: 3, host: `<img src=x>\u202e${'W'.repeat(20_000)}`, finished: '9999-12-31T23:59:59.000000Z' }));
+    await page.setViewportSize({ width: 320, height: 640 });
+    await tab.open('namespace=records&lease=records/hostile');
+    await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 1', `Unused ${invalid.length}`]);
+    await tab.sees('dd', /^<img src=x>\\u202eW{241}…$/m);
+    assert.equal(await page.$eval('#detail', (e) => e.scrollWidth - e.clientWidth), 0);
+    await remove('records/hostile');
+  }),
+};

@@ -1,0 +1,62 @@
+// What `leasehold lock` has recorded in a lease's annotations. The rules are those of `leasehold leases` and the Go package lastrun.
+
+import {clockTime, duration} from './time.js';
+
+const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)$/;
+
+// parseJob returns undefined unless the lease belongs to a job. `latest` is the run if nobody has acquired the lease since.
+export function parseJob(annotations, acquireTime) {
+  const run = parseRun(annotations?.['leasehold/last-run']), once = shorten(annotations?.['leasehold/once'] ?? '');
+  return run || once ? {run, once, latest: run?.started === acquireTime ? run : undefined} : undefined;
+}
+
+// problemOf returns the kind and a short text for a job that is not running, or undefined if its last run succeeded.
+export function problemOf({latest}) {
+  if (!latest) return {kind: 'warning', text: 'no result'};
+  if (latest.leaseLost) return {kind: 'failed', text: 'lease lost'};
+  if (latest.exitStatus) return {kind: 'failed', text: 'run failed'};
+  return latest.terminated ? {kind: 'warning', text: 'left processes'} : undefined;
+}
+
+// jobFacts returns names and values for the panel. `problem` is from judge.
+export function jobFacts({job, holder, shortHolder}, problem) {
+  if (!job) return [];
+  const {run, once, latest} = job, facts = [['Once key', once]];
+  if (problem && !latest) {
+    facts.push(['Last run', holder ? `${shortHolder} stopped renewing without a result` : 'released the lease, and recorded no result']);
+  }
+  if (!run) return facts;
+  return [...facts,
+    [latest ? 'Last run' : 'Earlier run', result(run)],
+    ['Ran on', run.host],
+    ['Started', `${clockTime(run.started)} UTC`],
+    ['Finished', `${clockTime(run.finished)} UTC, after ${duration(run.finished - run.started)}`],
+    ['Exit status', String(run.exitStatus)],
+  ];
+}
+
+function result({leaseLost, terminated, exitStatus}) {
+  if (leaseLost) return 'lost the lease and was terminated';
+  if (terminated) return `exited with status ${exitStatus}, but left processes that were terminated`;
+  return exitStatus ? `exited with status ${exitStatus}` : 'succeeded';
+}
+
+// parseRun returns undefined unless the text is a complete record. Anyone who may update the lease can write any text.
+function parseRun(text) {
+  if (!text) return undefined;
+  let record;
+  try {
+    record = JSON.parse(text) ?? {};
+  } catch {
+    return undefined;
+  }
+  const {exitStatus} = record, host = record.host ?? '', leaseLost = record.leaseLost ?? false, terminated = record.terminated ?? false;
+  const started = parseTime(record.started), finished = parseTime(record.finished);
+  const valid = started && finished && Number.isSafeInteger(exitStatus) && exitStatus >= 0 &&
+    typeof host === 'string' && typeof leaseLost === 'boolean' && typeof terminated === 'boolean';
+  return valid ? {host: shorten(host), started, finished, exitStatus, leaseLost, terminated} : undefined;
+}
+
+const parseTime = value => typeof value === 'string' && microTime.test(value) && Date.parse(value);
+
+const shorten = text => text.length > 253 ? `${text.slice(0, 253)}…` : text;
