@@ -119,6 +119,19 @@ func present(paths []string) []string {
 
 // looked returns a text that says where Load searched for a kubeconfig.
 func looked(rules *clientcmd.ClientConfigLoadingRules) string {
+	paths := rules.Precedence
+	if os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" {
+		paths = append(slices.Clone(paths), DevFile)
+	}
+	for _, path := range paths {
+		switch _, err := os.Stat(path); {
+		case err == nil || smallfile.Absent(path):
+		case errors.Is(err, os.ErrNotExist):
+			return fmt.Sprintf("%q is a symbolic link to a file that does not exist", path)
+		default:
+			return err.Error()
+		}
+	}
 	if list := os.Getenv(clientcmd.RecommendedConfigPathEnvVar); list != "" {
 		return fmt.Sprintf("KUBECONFIG is %q, but no such file exists", list)
 	}

@@ -75,7 +75,7 @@ func startEtcd(t *testing.T) testEtcd {
 	flags.register(pflag.NewFlagSet("", pflag.ContinueOnError))
 	flags.etcdctl.VisitAll(func(flag *pflag.Flag) { t.Setenv(etcdctlVariable(flag), "") })
 	t.Setenv("ETCDCTL_ENDPOINTS", listener.Addr().String())
-	client, err := openEtcd(&flags)
+	client, err := openEtcd(&flags, t.Output())
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
 	return testEtcd{client, t, node}

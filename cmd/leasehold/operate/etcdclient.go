@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -42,17 +43,21 @@ type etcdClient struct {
 	timeout   time.Duration
 }
 
-func openEtcd(f *etcdFlags) (*etcdClient, error) {
+func openEtcd(f *etcdFlags, warnings io.Writer) (*etcdClient, error) {
 	if err := f.readEnvironment(); err != nil {
 		return nil, err
 	}
-	f.usePod(staticpod.Find())
+	pod, problem := staticpod.Find()
+	if problem != nil && (!f.hasEndpoints() || f.cacert+f.cert+f.key == "" || !f.all.Changed("etcd-prefix")) {
+		fmt.Fprintf(warnings, "leasehold: warning: %s; check --endpoints, --cacert, --cert, --key and --etcd-prefix, whose defaults it sets\n", printable.Line(problem.Error()))
+	}
+	f.usePod(pod)
 	if err := f.validate(); err != nil {
 		return nil, err
 	}
 	secure, err := f.tlsConfig()
 	if err != nil {
-		return nil, err
+		return nil, f.filesFrom.Explain(err)
 	}
 	client, err := clientv3.New(clientv3.Config{Endpoints: f.endpoints, TLS: secure, Logger: zap.NewNop()})
 	if err != nil {

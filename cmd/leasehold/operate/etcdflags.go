@@ -29,7 +29,8 @@ type etcdFlags struct {
 	cacert, cert, key string
 	timeout           time.Duration
 	prefix            string
-	all, etcdctl      *pflag.FlagSet // the command's flags, and those that etcdctl has too
+	all, etcdctl      *pflag.FlagSet   // the command's flags, and those that etcdctl has too
+	filesFrom         *staticpod.Local // nil unless cacert, cert and key are the static Pod's
 }
 
 func (f *etcdFlags) register(flags *pflag.FlagSet) {
@@ -62,15 +63,20 @@ func (f *etcdFlags) usePod(pod *staticpod.Local) {
 	if pod == nil {
 		return
 	}
-	if endpoints := f.etcdctl.Lookup("endpoints"); !endpoints.Changed && os.Getenv(etcdctlVariable(endpoints)) == "" && len(pod.EtcdEndpoints) > 0 {
+	if !f.hasEndpoints() && len(pod.EtcdEndpoints) > 0 {
 		f.endpoints = pod.EtcdEndpoints
 	}
 	if f.cacert+f.cert+f.key == "" {
-		f.cacert, f.cert, f.key = pod.CA, pod.Cert, pod.Key
+		f.cacert, f.cert, f.key, f.filesFrom = pod.CA, pod.Cert, pod.Key, pod
 	}
 	if !f.all.Changed("etcd-prefix") {
 		f.prefix = cmp.Or(pod.EtcdPrefix, f.prefix)
 	}
+}
+
+func (f *etcdFlags) hasEndpoints() bool {
+	endpoints := f.etcdctl.Lookup("endpoints")
+	return endpoints.Changed || os.Getenv(etcdctlVariable(endpoints)) != ""
 }
 
 func (f *etcdFlags) validate() error {

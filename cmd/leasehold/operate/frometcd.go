@@ -40,7 +40,7 @@ The objects keep their resourceVersions. The backup's revision is far above etcd
 			if err := target.check(); err != nil {
 				return explainFromEtcd(err, target.file)
 			}
-			client, err := openEtcd(&flags)
+			client, err := openEtcd(&flags, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -75,7 +75,7 @@ func (s *sealing) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	client, err := openEtcd(&s.etcd)
+	client, err := openEtcd(&s.etcd, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ These are the values from the time of the cutover. To write newer ones to etcd, 
 			if manifest.Node != sealNode {
 				return fmt.Errorf("%s was not saved by move seal: `leasehold snapshot to-etcd` writes any backup to etcd", args[0])
 			}
-			client, err := openEtcd(&flags)
+			client, err := openEtcd(&flags, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -57,7 +57,7 @@ from any node that is ready, or only from the server of --context.` + staticPodH
 			}
 			at, err := client.SnapshotSource(cmd.Context())
 			if err != nil {
-				return fmt.Errorf("--kubeconfig: %w", err)
+				return admin.NameSource(err)
 			}
 			manifest, tell, err := target.save(cmd, func(w io.Writer) error { return admin.FetchSnapshot(cmd.Context(), at, w) })
 			if err != nil {

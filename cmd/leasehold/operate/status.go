@@ -54,7 +54,7 @@ exit status is 1. A node that lacks the keys of an OIDC issuer does not count as
 			case wait > 0 && watch:
 				return errors.New("--wait cannot be used with --watch")
 			}
-			ask, err := from.source()
+			ask, err := from.source(cmd.Context())
 			if err != nil {
 				return err
 			}

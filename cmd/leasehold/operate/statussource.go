@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
@@ -35,25 +36,38 @@ type statusSource func(context.Context) ([]admin.Node, error)
 
 // source returns the source that the flags name. Without flags it uses a kubeconfig, or else the server's environment or usualConfig:
 // in the server's container, and on a machine that was set up by the manual, no flag is needed.
-func (f statusFlags) source() (statusSource, error) {
+func (f statusFlags) source(ctx context.Context) (statusSource, error) {
 	if f.dataDir != "" || f.config != "" {
 		if f.kube.Path != "" || f.kube.Context != "" {
 			return nil, errors.New("--kubeconfig and --context cannot be used with --data-dir or --config")
 		}
 		return f.local()
 	}
-	if f.kube.Context == "" {
-		if pod := admin.StaticPod(f.kube.Path); pod != nil {
-			return askPod(pod), nil
-		}
+	pod, problem := admin.StaticPod(&f.kube)
+	if pod != nil {
+		f.warnOfFlags(ctx, pod)
+		return askPod(pod), nil
 	}
 	config, err := f.kube.Load()
 	if errors.Is(err, kubeconfig.ErrNone) {
 		if f.kube.Context != "" {
 			return nil, err
 		}
-		if local, failed := f.local(); failed == nil {
+		local, failed := f.local()
+		if failed == nil {
+			if !errors.Is(problem, os.ErrPermission) { // the manifest may not exist
+				f.kube.Warn(problem)
+			}
 			return local, nil
+		}
+		if hasNodeVariables() || !smallfile.Absent(usualConfig) {
+			problem = errors.Join(problem, fmt.Errorf("cannot use this host's node configuration: %w", failed))
+		}
+		if errors.Is(failed, os.ErrPermission) {
+			problem = fmt.Errorf("%w (run `sudo leasehold status`)", problem)
+		}
+		if problem != nil {
+			return nil, f.kube.Instead(problem)
 		}
 		return nil, fmt.Errorf("%w\non a node's host, no kubeconfig is needed: run `leasehold status --data-dir DIR` as the user that runs the server, "+
 			"or `sudo leasehold status` if it was installed from the package", err)
@@ -104,13 +118,25 @@ func statusContexts(config *kubeconfig.Config, name string) ([]kubeconfig.Contex
 	return all, nil
 }
 
+// warnOfFlags names an invalid flag in the manifest, unless the node runs: its image may have another version.
+func (f statusFlags) warnOfFlags(ctx context.Context, pod *staticpod.Local) {
+	if f.node == nil {
+		return
+	}
+	if invalid := pod.CheckFlags(f.node()); invalid != nil {
+		if _, down := admin.AskLocally(ctx, pod.DataDir); down != nil {
+			f.kube.Warn(invalid)
+		}
+	}
+}
+
 // askPod asks the static Pod's node, which knows all members. While that is down, it asks the hosts that its manifest names.
 func askPod(pod *staticpod.Local) statusSource {
 	return func(ctx context.Context) ([]admin.Node, error) {
 		if nodes, err := admin.AskLocally(ctx, pod.DataDir); err == nil {
 			return nodes, nil
 		}
-		contexts, err := kubeconfig.New(pod.Kubeconfig(), staticpod.ManifestFile).Nodes()
+		contexts, err := pod.Nodes()
 		if err != nil {
 			return nil, err
 		}
@@ -121,11 +147,15 @@ func askPod(pod *staticpod.Local) statusSource {
 // usualConfig is the YAML file of a systemd service in docs/operations/install.md.
 const usualConfig = "/etc/leasehold/serve.yaml"
 
+func hasNodeVariables() bool {
+	return os.Getenv(setting.Variable("config")) != "" || os.Getenv(setting.Variable("data-dir")) != ""
+}
+
 // local asks the node of a data directory, which is found as `leasehold serve` finds it.
 func (f statusFlags) local() (statusSource, error) {
 	if f.dataDir == "" {
 		flags := f.node()
-		if f.config == "" && os.Getenv(setting.Variable("config")) == "" && os.Getenv(setting.Variable("data-dir")) == "" {
+		if f.config == "" && !hasNodeVariables() {
 			f.config = usualConfig
 		}
 		if f.config != "" {

@@ -47,7 +47,7 @@ with a resourceVersion above etcd's revision are written, because the others may
 			if err != nil {
 				return err
 			}
-			client, err := openEtcd(&flags)
+			client, err := openEtcd(&flags, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

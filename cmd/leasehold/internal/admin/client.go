@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -22,22 +23,35 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
-// StaticPod returns the static Pod of this host if commands are to use it: no kubeconfig is named, and the default one is missing or
-// belongs to this host's Kubernetes cluster. Otherwise it returns nil.
-func StaticPod(path string) *staticpod.Local {
-	if path != "" {
-		return nil
+// StaticPod returns the static Pod of this host if commands are to use it: no kubeconfig or context is named, and the default one is
+// missing or belongs to this host's Kubernetes cluster. Otherwise it returns nil. A problem with the manifest is an error if nothing
+// else can be used, and a warning if the command can continue.
+func StaticPod(flags *kubeflags.Flags) (*staticpod.Local, error) {
+	if flags.Path != "" || flags.Context != "" {
+		return nil, nil
 	}
-	pod := staticpod.Find()
-	if pod == nil {
-		return nil
+	pod, problem := staticpod.Find()
+	if pod == nil && problem == nil {
+		return nil, nil
+	}
+	if pod == nil && slices.ContainsFunc(filepath.SplitList(os.Getenv("KUBECONFIG")), isPipe) {
+		return nil, nil // the command must be the first to read it
 	}
 	config, err := kubeconfig.Load("")
 	unnamed := errors.Is(err, kubeconfig.ErrNone) && os.Getenv("KUBECONFIG") == "" // a mistyped one may mean another cluster
-	if unnamed || err == nil && config.Trusts(pod.KubernetesCA()) {
-		return pod
+	if unnamed && pod == nil {
+		return nil, problem
 	}
-	return nil
+	if unnamed || err == nil && config.Trusts(pod.KubernetesCA()) {
+		flags.Warn(problem)
+		return pod, nil
+	}
+	return nil, nil
+}
+
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
 }
 
 // Client reaches one cluster by any of its nodes.
@@ -81,10 +95,10 @@ func (c *Client) readyFirst(ctx context.Context) ([]kubeconfig.Context, error) {
 
 // loadNodes returns the nodes of the selected cluster. A named context never selects the static Pod.
 func (c *Client) loadNodes() ([]kubeconfig.Context, error) {
-	if c.Kubeconfig.Context == "" {
-		if pod := StaticPod(c.Kubeconfig.Path); pod != nil {
-			return kubeconfig.New(pod.Kubeconfig(), staticpod.ManifestFile).NodesOfOneCluster()
-		}
+	if pod, err := StaticPod(&c.Kubeconfig); err != nil {
+		return nil, c.Kubeconfig.Instead(err)
+	} else if pod != nil {
+		return pod.Nodes()
 	}
 	config, err := c.Kubeconfig.Load()
 	if err != nil {
@@ -119,7 +133,7 @@ func ClusterOf(config *kubeconfig.Config, name string) ([]kubeconfig.Context, er
 func (c *Client) Request(ctx context.Context, method, path string, body, into any) error {
 	contexts, err := c.readyFirst(ctx)
 	if err != nil {
-		return fmt.Errorf("--kubeconfig: %w", err)
+		return NameSource(err)
 	}
 	var silent []error
 	for _, at := range contexts {
@@ -139,6 +153,14 @@ func (c *Client) Request(ctx context.Context, method, path string, body, into an
 		return json.Unmarshal(answer.body, into)
 	}
 	return fmt.Errorf("no node responded: %w", errors.Join(silent...))
+}
+
+// NameSource attributes an error in selecting nodes to --kubeconfig, unless it names the static Pod's manifest.
+func NameSource(err error) error {
+	if _, local := errors.AsType[*staticpod.Error](err); local {
+		return err
+	}
+	return fmt.Errorf("--kubeconfig: %w", err)
 }
 
 // isTLSAlert reports whether the server ended the connection with an alert. With TLS 1.3 it rejects a certificate only after the

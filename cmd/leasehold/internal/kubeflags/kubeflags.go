@@ -46,6 +46,23 @@ func (f *Flags) Load() (*kubeconfig.Config, error) {
 	return config, err
 }
 
+// Warn prints a problem with a local file that the command can do without. err may be nil.
+func (f *Flags) Warn(err error) {
+	if err != nil && f.command != nil {
+		fmt.Fprintf(f.command.ErrOrStderr(), "leasehold: warning: %s\n", printable.Line(err.Error()))
+	}
+}
+
+// Instead returns the error for a local file that was to replace a missing kubeconfig. It also reports the missing kubeconfig if the user
+// named one, or may not read the file.
+func (f *Flags) Instead(err error) error {
+	if errors.Is(err, os.ErrPermission) || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" {
+		_, none := f.Load()
+		return errors.Join(err, none)
+	}
+	return fmt.Errorf("%w\ncorrect this, or select a cluster with --kubeconfig", err)
+}
+
 func hidesHomeFile() bool {
 	dev, devErr := os.Stat(kubeconfig.DevFile)
 	home, homeErr := os.Stat(clientcmd.RecommendedHomeFile)

@@ -3,10 +3,13 @@
 package smallfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"syscall"
 )
 
 const (
@@ -27,6 +30,16 @@ func ReadUpTo(path string, limit int) ([]byte, error) {
 	}
 	defer file.Close()
 	return Receive(path, file, limit)
+}
+
+// Absent reports whether an optional file is known not to exist. It is false for a dangling link, and in an unreadable directory.
+func Absent(path string) bool {
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return errors.Is(err, syscall.ENOTDIR)
+	}
+	dir := filepath.Dir(path)
+	_, err := os.Stat(dir)
+	return err == nil || dir == path || Absent(dir)
 }
 
 // Receive is ReadUpTo for a stream, which errors call name.

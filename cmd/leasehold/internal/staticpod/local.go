@@ -1,18 +1,19 @@
 package staticpod
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
-	"sigs.k8s.io/yaml"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
 
 // ManifestFile is where the documentation puts the manifest.
@@ -25,48 +26,60 @@ type Local struct {
 	Hosts         []string
 	EtcdEndpoints []string
 	EtcdPrefix    string
+
+	file string   // the manifest; "" inside the Pod
+	args []string // of its container
 }
 
-// Find returns the Pod in which this process runs, or else that of ManifestFile. It returns nil if there is none.
-func Find() *Local {
-	if local := fromVariables(os.Getenv); local != nil {
-		return local
+// Find returns the Pod in which this process runs, or else that of ManifestFile, or nil and no error if there is none. It returns both a
+// Pod and an error if an invalid manifest still has the settings: commands can then reach the other hosts.
+func Find() (*Local, error) {
+	if local, err := fromSettings(func(flag string) string { return os.Getenv(setting.Variable(flag)) }); err == nil {
+		return local, nil
 	}
 	return fromManifest(ManifestFile)
 }
 
-func fromManifest(file string) *Local {
-	var pod corev1.Pod
-	if data, err := smallfile.Read(file); err != nil || yaml.Unmarshal(data, &pod) != nil || len(pod.Spec.Containers) == 0 {
-		return nil
-	}
-	variables := make(map[string]string)
-	for _, variable := range pod.Spec.Containers[0].Env {
-		variables[variable.Name] = variable.Value
-	}
-	return fromVariables(func(name string) string { return variables[name] })
-}
-
-func fromVariables(lookup func(string) string) *Local {
-	value := func(flag string) string { return lookup(setting.Variable(flag)) }
+func fromSettings(value func(flag string) string) (*Local, error) {
 	list := func(flag string) []string { return strings.Fields(strings.ReplaceAll(value(flag), ",", " ")) }
 	local := &Local{
 		DataDir: value("data-dir"), CA: value("peer-ca-file"), Cert: value("peer-cert-file"), Key: value("peer-key-file"),
 		EtcdEndpoints: list("move-etcd-endpoints"), EtcdPrefix: value("etcd-prefix"),
 	}
-	if value("shared-ca") != "true" || local.CA == "" || local.Cert == "" || local.Key == "" {
-		return nil
+	if !slices.Contains([]string{"true", "t", "1", "yes", "y", "on"}, strings.ToLower(value("shared-ca"))) {
+		return nil, fmt.Errorf("%s is not set to true", setting.Variable("shared-ca"))
+	}
+	for _, flag := range []string{"peer-ca-file", "peer-cert-file", "peer-key-file"} {
+		if value(flag) == "" {
+			return nil, fmt.Errorf("%s is not set", setting.Variable(flag))
+		}
 	}
 	for _, peer := range list("join") {
 		if host, _, err := net.SplitHostPort(peer); err == nil {
 			local.Hosts = append(local.Hosts, host)
 		}
 	}
-	return local
+	return local, nil
 }
 
-// KubernetesCA returns the file of the CA that signs kube-apiserver's serving certificate.
-func (l *Local) KubernetesCA() string { return filepath.Join(l.CA, "../../ca.crt") }
+// KubernetesCA returns the file of the CA that signs kube-apiserver's serving certificate. For nil it is kubeadm's default.
+func (l *Local) KubernetesCA() string {
+	if l == nil {
+		return filepath.Join(Default().CertDir, "ca.crt")
+	}
+	return filepath.Join(l.CA, "../../ca.crt")
+}
+
+// Nodes returns the contexts of Kubeconfig.
+func (l *Local) Nodes() ([]kubeconfig.Context, error) {
+	nodes, err := kubeconfig.New(l.Kubeconfig(), ManifestFile).NodesOfOneCluster()
+	if err != nil { // these errors name the file, and no context
+		_, badCA := trust.ReadAuthorities(l.CA)
+		_, _, badPair := trust.ReadPair(l.Cert, l.Key)
+		return nil, l.Explain(cmp.Or(badCA, badPair, err))
+	}
+	return nodes, nil
+}
 
 // Kubeconfig returns a kubeconfig for the local node, as node-1, and for the other hosts.
 func (l *Local) Kubeconfig() api.Config {

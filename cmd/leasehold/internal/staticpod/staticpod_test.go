@@ -24,7 +24,9 @@ func render(t *testing.T, p Pod) (pod corev1.Pod, local *Local) {
 	require.NoError(t, yaml.UnmarshalStrict(text, &pod))
 	file := filepath.Join(t.TempDir(), "leasehold.yaml")
 	require.NoError(t, os.WriteFile(file, text, 0o600))
-	return pod, fromManifest(file)
+	local, err = fromManifest(file)
+	require.NoError(t, err)
+	return pod, local
 }
 
 func TestThePodMountsOneKeyAndHasNoPrivileges(t *testing.T) {
@@ -77,10 +79,9 @@ func TestCommandsReadTheManifestBack(t *testing.T) {
 	_, local := render(t, p)
 	assert.Equal(t, &Local{
 		DataDir: "/srv/données", CA: "/srv/pki/etcd/ca.crt", Cert: "/srv/pki/etcd/peer.crt", Key: "/srv/pki/etcd/peer.key",
-		Hosts: []string{"a"}, EtcdEndpoints: p.EtcdEndpoints, EtcdPrefix: "123",
+		Hosts: []string{"a"}, EtcdEndpoints: p.EtcdEndpoints, EtcdPrefix: "123", file: local.file, args: local.args,
 	}, local)
 	assert.Equal(t, "/srv/pki/ca.crt", local.KubernetesCA())
-	assert.Nil(t, fromManifest(filepath.Join(t.TempDir(), "missing")))
 }
 
 func TestBadSettingsAreNamed(t *testing.T) {
