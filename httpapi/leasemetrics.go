@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
@@ -23,7 +24,7 @@ const (
 )
 
 // leaseMetrics counts the stored objects at each scrape: objects by resource, and Leases and expired Leases by namespace. A Lease is
-// expired when this node's clock has passed lease.End.
+// expired when it has a holder, and this node's clock has passed lease.End.
 type leaseMetrics struct {
 	store     interface{ State() *fsm.State }
 	leases    *decide.Kind
@@ -44,7 +45,7 @@ type namespaceCount struct {
 var (
 	objectsDesc = prometheus.NewDesc("apiserver_storage_objects", "Objects stored, by resource.", []string{"resource"}, nil)
 	leasesDesc  = prometheus.NewDesc("leasehold_leases", "Leases stored, by namespace; counted at most every 15 s. The 100 largest namespaces have their own series, the others share one.", []string{"namespace"}, nil)
-	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Expired Leases, by namespace as in leasehold_leases.", []string{"namespace"}, nil)
+	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Leases whose holder has neither renewed them in time nor released them, by namespace as in leasehold_leases.", []string{"namespace"}, nil)
 )
 
 func newLeaseMetrics(store interface{ State() *fsm.State }, kinds []*decide.Kind, now func() time.Time) *leaseMetrics {
@@ -122,7 +123,7 @@ func (m *leaseMetrics) expired(version *fsm.Object, now time.Time) bool {
 		return false
 	}
 	stored, ok := object.(*coordinationv1.Lease)
-	if !ok {
+	if !ok || ptr.Deref(stored.Spec.HolderIdentity, "") == "" {
 		return false
 	}
 	end, ends := lease.End(&stored.Spec)

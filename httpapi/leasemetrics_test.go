@@ -37,8 +37,8 @@ func TestLeasesAndExpiredOnesAreCountedByNamespace(t *testing.T) {
 	at := func(ago time.Duration) string {
 		return time.Now().Add(-ago).UTC().Format("2006-01-02T15:04:05.000000Z")
 	}
-	createLease(t, d, "a", "fresh", `"renewTime":"`+at(0)+`","leaseDurationSeconds":3600`)
-	createLease(t, d, "a", "expired", `"renewTime":"`+at(time.Hour)+`","leaseDurationSeconds":15`)
+	createLease(t, d, "a", "fresh", `"renewTime":"`+at(0)+`","holderIdentity":"x","leaseDurationSeconds":3600`)
+	createLease(t, d, "a", "expired", `"renewTime":"`+at(time.Hour)+`","holderIdentity":"x","leaseDurationSeconds":15`)
 	createLease(t, d, "b", "timeless", "")
 	assert.Equal(t, []string{`leasehold_leases{namespace="a"} 2`, `leasehold_leases{namespace="b"} 1`}, metricsOf(t, d, "leasehold_leases{"))
 	assert.Equal(t, []string{`leasehold_expired_leases{namespace="a"} 1`, `leasehold_expired_leases{namespace="b"} 0`}, metricsOf(t, d, "leasehold_expired_leases{"))
@@ -49,10 +49,18 @@ func TestLeasesAndExpiredOnesAreCountedByNamespace(t *testing.T) {
 func TestLeasesExpireFromTheLaterOfTheirTimes(t *testing.T) {
 	d := openDoor(t)
 	const old, future = `"2020-01-01T00:00:00.000000Z"`, `"2999-01-01T00:00:00.000000Z"`
-	createLease(t, d, "a", "never-renewed", `"leaseDurationSeconds":15,"acquireTime":`+old)
-	createLease(t, d, "b", "never-renewed", `"leaseDurationSeconds":15,"acquireTime":`+future)
-	createLease(t, d, "b", "taken-over", `"leaseDurationSeconds":15,"renewTime":`+old+`,"acquireTime":`+future)
+	createLease(t, d, "a", "never-renewed", `"holderIdentity":"x","leaseDurationSeconds":15,"acquireTime":`+old)
+	createLease(t, d, "b", "never-renewed", `"holderIdentity":"x","leaseDurationSeconds":15,"acquireTime":`+future)
+	createLease(t, d, "b", "taken-over", `"holderIdentity":"x","leaseDurationSeconds":15,"renewTime":`+old+`,"acquireTime":`+future)
 	assert.Equal(t, []string{`leasehold_expired_leases{namespace="a"} 1`, `leasehold_expired_leases{namespace="b"} 0`}, metricsOf(t, d, "leasehold_expired_leases{"))
+}
+
+func TestReleasedLeasesDoNotCountAsExpired(t *testing.T) {
+	d := openDoor(t)
+	const old = `"leaseDurationSeconds":1,"renewTime":"2020-01-01T00:00:00.000000Z"`
+	createLease(t, d, "a", "empty-holder", old+`,"holderIdentity":""`)
+	createLease(t, d, "a", "no-holder", old)
+	assert.Equal(t, []string{`leasehold_expired_leases{namespace="a"} 0`}, metricsOf(t, d, "leasehold_expired_leases{"))
 }
 
 func TestManyNamespacesMakeNoMoreThanAHundredSeries(t *testing.T) {

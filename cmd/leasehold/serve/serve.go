@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reconnect"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/holders"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi"
@@ -212,6 +213,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	disks := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
 
+	monitor := holders.New(node, config.DataDir, logger.Named("leases"))
+	parts.addWithin(process.ReadGrace, "log of holders", process.Background(ctx, monitor.Run))
 	runControllers, controllerMetrics, err := newControllers(node, node, self, &config, logger)
 	if err != nil {
 		return err
@@ -237,7 +240,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		promotion := promoteAt(config.PromoteAt, node, logger)
 		parts.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
 	}
-	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients})
+	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients, monitor})
 	elections := newElection(node, cluster.TimingOf(config.ElectionTimeout), ports.turns.remeasure)
 	parts.add("election observer", process.Background(ctx, elections.run))
 	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, room, config, logger)

@@ -112,6 +112,31 @@ groups:
           description: 'The term of cluster {{ $labels.cluster }} changed {{ $value }} times in 15 minutes.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdfrequentelections
 
+  - name: leasehold-leases
+    rules:
+      - alert: LeaseholdLeaseFlapping
+        expr: max by (cluster, namespace, lease) (leasehold_lease_recent_takeovers{job="leasehold"}) >= 5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The holders of a Lease keep losing it.
+          description: 'Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} was taken over at least {{ $value }} times in 30 minutes.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdleaseflapping
+
+      # Only ready nodes count: one that is cut off sees no renewals.
+      - alert: LeaseholdManyLeasesExpired
+        expr: |
+          max by (cluster, namespace) (
+            leasehold_recently_expired_leases{job="leasehold"} >= clamp(leasehold_active_leases{job="leasehold"} / 5, 10, 100)
+            and leasehold_ready{job="leasehold"} == 1
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Many Leases have expired at once.
+          description: '{{ $value }} Leases of cluster {{ $labels.cluster }} expired in the last 10 minutes.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmanyleasesexpired
+
   - name: leasehold-requests
     rules:
       - alert: LeaseholdRequestsFailing
@@ -206,14 +231,19 @@ groups:
           description: 'Watches on {{ $labels.instance }} of cluster {{ $labels.cluster }} lag by more than a second.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdwatcheslate
 
-      # A node keeps 256 descriptors in reserve, so with a limit of 1024 it never uses much more than 75%.
+      # A node whose heap is full turns connections away below its limit.
       - alert: LeaseholdConnectionsNearLimit
-        expr: process_open_fds{job="leasehold"} / process_max_fds{job="leasehold"} > 0.7
+        expr: |
+          leasehold_connections{job="leasehold"} > 0.7 * leasehold_connections_limit{job="leasehold"}
+          or leasehold_connections{job="leasehold"} and (
+            increase(leasehold_connections_over_limit_total{job="leasehold"}[5m]) > 0
+            or increase(leasehold_connections_evicted_total{job="leasehold"}[5m]) > 0
+          )
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A node is running out of file descriptors.
-          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its file descriptors.'
+          summary: A node is at or near its connection limit.
+          description: '{{ $labels.instance }} of cluster {{ $labels.cluster }} has {{ $value }} connections, and room for few or no more.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdconnectionsnearlimit
 
       - alert: LeaseholdCoordinatedElectionStuck
@@ -404,3 +434,14 @@ groups:
           summary: A load balancer has no ready node.
           description: 'Load balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} has no ready node for new client connections.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdbalancerhasnonode
+
+      - alert: LeaseholdBalancerNearLimit
+        expr: |
+          sum without (backend) (leasehold_proxy_connections{job="leasehold-balancer"}) > 0.7 * leasehold_proxy_connections_limit{job="leasehold-balancer"}
+          or increase(leasehold_proxy_connections_over_limit_total{job="leasehold-balancer"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A load balancer is at or near its connection limit.
+          description: 'Load balancer {{ $labels.instance }} of cluster {{ $labels.cluster }} has room for few or no more connections.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdbalancernearlimit

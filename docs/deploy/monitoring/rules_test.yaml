@@ -392,22 +392,91 @@ tests:
         eval_time: 19m
         exp_samples: []
 
-  - name: LeaseholdConnectionsNearLimit fires before the limit is reached
+  - name: LeaseholdConnectionsNearLimit fires before the limit is reached, and when the heap is full
     interval: 1m
     input_series:
-      - {series: 'process_open_fds{job="leasehold", cluster="a", instance="a1"}', values: '700x4 760x12 700x3'}
-      - {series: 'process_open_fds{job="leasehold", cluster="a", instance="a2"}', values: '700x20'}
-      - {series: 'process_max_fds{job="leasehold", cluster="a", instance="a1"}', values: '1024x30'}
-      - {series: 'process_max_fds{job="leasehold", cluster="a", instance="a2"}', values: '1024x30'}
+      - {series: 'leasehold_connections{job="leasehold", cluster="a", instance="a1"}', values: '700x4 760x12 700x3'}
+      - {series: 'leasehold_connections{job="leasehold", cluster="a", instance="a2"}', values: '700x20'}
+      - {series: 'leasehold_connections{job="leasehold", cluster="a", instance="a3"}', values: '700x20'}
+      - {series: 'leasehold_connections{job="leasehold", cluster="a", instance="a4"}', values: '700x20'}
+      - {series: 'leasehold_connections_limit{job="leasehold", cluster="a", instance="a1"}', values: '1024x20'}
+      - {series: 'leasehold_connections_limit{job="leasehold", cluster="a", instance="a2"}', values: '1024x20'}
+      - {series: 'leasehold_connections_limit{job="leasehold", cluster="a", instance="a3"}', values: '1024x20'}
+      - {series: 'leasehold_connections_limit{job="leasehold", cluster="a", instance="a4"}', values: '1024x20'}
+      - {series: 'leasehold_connections_over_limit_total{job="leasehold", cluster="a", instance="a2"}', values: '0x4 1+1x15'}
+      - {series: 'leasehold_connections_evicted_total{job="leasehold", cluster="a", instance="a3"}', values: '0x4 1+1x15'}
+      - {series: 'leasehold_connections_over_limit_total{job="leasehold", cluster="a", instance="a4"}', values: '0x4 9x15'}
     promql_expr_test:
       - expr: &ConnectionsNearLimit sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdConnectionsNearLimit"})
         eval_time: 14m
         exp_samples: []
       - expr: *ConnectionsNearLimit
         eval_time: 15m
-        exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}]
+        exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}, {labels: '{cluster="a", instance="a2"}', value: 1}, {labels: '{cluster="a", instance="a3"}', value: 1}]
       - expr: *ConnectionsNearLimit
         eval_time: 19m
+        exp_samples: [{labels: '{cluster="a", instance="a2"}', value: 1}, {labels: '{cluster="a", instance="a3"}', value: 1}]
+
+  - name: LeaseholdBalancerNearLimit adds up the nodes
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_proxy_connections{job="leasehold-balancer", cluster="a", instance="a1", backend="n1"}', values: '300x4 400x12 300x3'}
+      - {series: 'leasehold_proxy_connections{job="leasehold-balancer", cluster="a", instance="a1", backend="n2"}', values: '300x4 400x12 300x3'}
+      - {series: 'leasehold_proxy_connections_limit{job="leasehold-balancer", cluster="a", instance="a1"}', values: '1000x20'}
+      - {series: 'leasehold_proxy_connections_over_limit_total{job="leasehold-balancer", cluster="a", instance="a2"}', values: '0x4 1+1x15'}
+    promql_expr_test:
+      - expr: &BalancerNearLimit sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdBalancerNearLimit"})
+        eval_time: 14m
+        exp_samples: []
+      - expr: *BalancerNearLimit
+        eval_time: 15m
+        exp_samples: [{labels: '{cluster="a", instance="a1"}', value: 1}, {labels: '{cluster="a", instance="a2"}', value: 1}]
+      - expr: *BalancerNearLimit
+        eval_time: 19m
+        exp_samples: [{labels: '{cluster="a", instance="a2"}', value: 1}]
+
+  - name: LeaseholdLeaseFlapping fires once for each Lease
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_lease_recent_takeovers{job="leasehold", cluster="a", instance="a1", lease="ns/x"}', values: '4x4 5x4 stale'}
+      - {series: 'leasehold_lease_recent_takeovers{job="leasehold", cluster="a", instance="a1", lease="ns/y"}', values: '4x20'}
+      - {series: 'leasehold_lease_recent_takeovers{job="leasehold", cluster="a", instance="a2", lease="ns/x"}', values: '4x4 5x4 stale'}
+      - {series: 'leasehold_lease_recent_takeovers{job="leasehold", cluster="a", instance="a2", lease="ns/y"}', values: '4x20'}
+    promql_expr_test:
+      - expr: &LeaseFlapping sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdLeaseFlapping"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: *LeaseFlapping
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="a", lease="ns/x"}', value: 1}]
+      - expr: *LeaseFlapping
+        eval_time: 10m
+        exp_samples: []
+
+  - name: LeaseholdManyLeasesExpired scales with the cluster, and ignores a node that is cut off
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_recently_expired_leases{job="leasehold", cluster="a", instance="a1"}', values: '9x4 10x4 0'}
+      - {series: 'leasehold_active_leases{job="leasehold", cluster="a", instance="a1"}', values: '12x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x10'}
+      - {series: 'leasehold_recently_expired_leases{job="leasehold", cluster="b", instance="b1"}', values: '39x4 40x4 0'}
+      - {series: 'leasehold_active_leases{job="leasehold", cluster="b", instance="b1"}', values: '200x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="b", instance="b1"}', values: '1x10'}
+      - {series: 'leasehold_recently_expired_leases{job="leasehold", cluster="c", instance="c1"}', values: '99x4 100x4 0'}
+      - {series: 'leasehold_active_leases{job="leasehold", cluster="c", instance="c1"}', values: '5000x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="c", instance="c1"}', values: '1x10'}
+      - {series: 'leasehold_recently_expired_leases{job="leasehold", cluster="c", instance="c2"}', values: '5000x10'}
+      - {series: 'leasehold_active_leases{job="leasehold", cluster="c", instance="c2"}', values: '5000x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="c", instance="c2"}', values: '0x10'}
+    promql_expr_test:
+      - expr: &ManyLeasesExpired sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdManyLeasesExpired"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: *ManyLeasesExpired
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="a"}', value: 1}, {labels: '{cluster="b"}', value: 1}, {labels: '{cluster="c"}', value: 1}]
+      - expr: *ManyLeasesExpired
+        eval_time: 10m
         exp_samples: []
 
   - name: LeaseholdCoordinatedElectionStuck fires for a single failed election

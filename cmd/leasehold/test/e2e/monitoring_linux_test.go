@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,16 +36,25 @@ func TestAlertsFireOnFaultsAndPanelsHaveData(t *testing.T) {
 	}
 	c := startWatchedCluster(t)
 	first, second, third := c.addressAt(0), c.addressAt(1), c.addressAt(2)
-	load := c.renew([]int{1, 2, 3}, 3, 10)
+	c.setHolder(1, "cron", "", 0) // a rate needs an earlier sample
 	c.witness(c.newestRevision(), []int{3})
 	p := c.startPrometheus()
 	p.awaitValue("sum(up) == 4 and sum(leasehold_is_voter) == 3")
 	c.renewThroughEtcdPort()
+	for i := range 4 { // enough for the panel, but not for the alert
+		c.setHolder(1, "leader", fmt.Sprint("replica-", i), 0)
+	}
+	for i := range 20 { // cron jobs
+		for _, name := range []string{"cron", fmt.Sprint("cron-", i)} {
+			c.setHolder(1, name, fmt.Sprint("job-", i), 0)
+			c.setHolder(1, name, "", 61*time.Minute)
+		}
+	}
+	p.awaitValue(`min(leasehold_lease_holder_changes_total{reason="released"}) >= 40`)
 	for _, query := range panelQueries(t) {
 		p.awaitValue(query)
 	}
 	p.awaitValue(`leasehold_coordinated_elections_total{decision="trouble"} == 0`)
-	load.stop()
 	p.awaitAlerts()
 
 	t.Log("a disk fills")
@@ -63,18 +73,26 @@ func TestAlertsFireOnFaultsAndPanelsHaveData(t *testing.T) {
 	mountInMemory(t, c.path("backups"), "1m", syscall.MS_RDONLY)
 	p.awaitAlerts("BackupFailing " + third)
 
-	t.Log("a node is killed")
+	t.Log("a node is killed, a leader flaps, and many Leases expire")
+	for i := range 10 {
+		c.setHolder(1, "leader", fmt.Sprint("replica-", i), 0)
+		c.setHolder(1, fmt.Sprint("heartbeat-", i), "host", 61*time.Minute)
+	}
 	c.kill(1)
-	p.awaitAlerts("BackupFailing "+third, "NodeDown "+first, "QuorumAtRisk")
+	const flapping = "LeaseFlapping default/leader"
+	p.awaitAlerts("BackupFailing "+third, "NodeDown "+first, "QuorumAtRisk", flapping, "ManyLeasesExpired")
+	for i := range 10 {
+		c.setHolder(2, fmt.Sprint("heartbeat-", i), "host", 0)
+	}
 	require.NoError(t, syscall.Unmount(c.path("backups"), syscall.MNT_DETACH))
 
 	t.Log("it vanishes from service discovery")
 	p.discover("leasehold", 1, 2)
-	p.awaitAlerts("MemberMissing", "QuorumAtRisk")
+	p.awaitAlerts("MemberMissing", "QuorumAtRisk", flapping)
 
 	t.Log("the majority is lost")
 	c.kill(2)
-	p.awaitAlerts("Unavailable", "NodeDown "+second, "NodeNotReady "+third, "BalancerHasNoNode "+c.addressAt(watchedBalancerMetricsPort))
+	p.awaitAlerts("Unavailable", flapping, "NodeDown "+second, "NodeNotReady "+third, "BalancerHasNoNode "+c.addressAt(watchedBalancerMetricsPort))
 }
 
 // startWatchedCluster runs three nodes and a balancer with metrics. Node 3 has a small disk, backups and a known etcd port. All files

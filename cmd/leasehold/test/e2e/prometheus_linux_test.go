@@ -79,7 +79,7 @@ func (p prometheus) awaitValue(query string) {
 }
 
 // awaitAlerts waits until all rules have been evaluated again, exactly these alerts fire, and no other is pending. An alert is given by
-// its name without the prefix Leasehold, and its labels instance, directory and certificate as far as it has them.
+// its name without the prefix Leasehold, and its labels instance, lease, directory and certificate as far as it has them.
 func (p prometheus) awaitAlerts(want ...string) {
 	p.t.Helper()
 	began := time.Now()
@@ -107,7 +107,7 @@ func (p prometheus) awaitAlerts(want ...string) {
 				for _, alert := range rule.Alerts {
 					assert.Equal(t, "firing", alert.State, name)
 					assert.Contains(t, alert.Annotations["description"], "cluster main")
-					got = append(got, strings.TrimSpace(name+" "+alert.Labels["instance"]+" "+alert.Labels["directory"]+alert.Labels["certificate"]))
+					got = append(got, strings.TrimSpace(name+" "+alert.Labels["instance"]+alert.Labels["lease"]+" "+alert.Labels["directory"]+alert.Labels["certificate"]))
 				}
 			}
 		}

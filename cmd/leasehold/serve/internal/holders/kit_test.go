@@ -1,0 +1,114 @@
+package holders
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
+)
+
+// testNode runs a Monitor on a real state machine.
+type testNode struct {
+	*onemachine.Store
+	t        *testing.T
+	dir      string
+	isolated atomic.Bool
+	monitor  *Monitor
+	stop     func()
+
+	mu  sync.Mutex // guards log
+	log strings.Builder
+}
+
+// withNode runs a test in simulated time, which begins on 1 January 2000.
+func withNode(t *testing.T, test func(*testing.T, *testNode)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &testNode{Store: onemachine.New(t), t: t, dir: t.TempDir()}
+		n.start()
+		defer func() { n.stop() }()
+		test(t, n)
+	})
+}
+
+func (n *testNode) start() {
+	n.monitor = New(n, n.dir, hclog.New(&hclog.LoggerOptions{Output: &n.log, Mutex: &n.mu, DisableTime: true}))
+	n.stop = process.Background(n.t.Context(), n.monitor.Run)
+	synctest.Wait()
+}
+
+func (n *testNode) Barrier(context.Context) error { return n.Ready() }
+
+func (n *testNode) Ready() error {
+	if n.isolated.Load() {
+		return errors.New("no quorum")
+	}
+	return nil
+}
+
+// hold writes a Lease of 15 s, as a client with a correct clock does.
+func (n *testNode) hold(name, holder string) { n.holdAt(name, holder, time.Now()) }
+
+func (n *testNode) holdAt(name, holder string, renewed time.Time) {
+	n.put(name, coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: new(int32(15)), RenewTime: &metav1.MicroTime{Time: renewed}})
+}
+
+func (n *testNode) put(name string, spec coordinationv1.LeaseSpec) {
+	data, err := (&coordinationv1.Lease{Spec: spec}).Marshal()
+	require.NoError(n.t, err)
+	command := fsm.Command{Op: fsm.OpCreate, Key: keyOf(name), Object: data}
+	if n.State().Get(command.Key) != nil {
+		command.Op = fsm.OpUpdate
+	}
+	require.Equal(n.t, fsm.Accepted, n.Apply(command).Outcome)
+}
+
+func keyOf(name string) fsm.Key { return fsm.Key{Resource: resource, Namespace: "ns", Name: name} }
+
+// lines lets the monitor read, and returns what it has logged since the last call.
+func (n *testNode) lines() (lines []string) {
+	time.Sleep(readInterval)
+	synctest.Wait()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for line := range strings.Lines(n.log.String()) {
+		lines = append(lines, strings.TrimPrefix(strings.TrimSpace(line), "[INFO]  holder changed: "))
+	}
+	n.log.Reset()
+	return lines
+}
+
+// metric returns the series of a metric that are not zero, by their label.
+func (n *testNode) metric(name string) map[string]int {
+	time.Sleep(scanInterval)
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(n.monitor)
+	families, err := registry.Gather()
+	require.NoError(n.t, err)
+	values := map[string]int{}
+	for _, family := range families {
+		for _, series := range family.Metric {
+			label, value := "", int(series.GetGauge().GetValue()+series.GetCounter().GetValue())
+			if len(series.Label) > 0 {
+				label = series.Label[0].GetValue()
+			}
+			if family.GetName() == "leasehold_"+name && value != 0 {
+				values[label] = value
+			}
+		}
+	}
+	return values
+}

@@ -1,0 +1,170 @@
+package holders
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/httpapi/lease"
+	"github.com/leasehold/leasehold/httpapi/wallclock"
+)
+
+// The descriptions of the metrics state most of these values.
+const (
+	takeoverWindow = 30 * time.Minute
+	expiryWindow   = 10 * time.Minute
+
+	minTakeovers, maxTakeovers = 3, 50 // of a Lease that has a series
+	maxSeries                  = 20
+	maxTracked                 = 5000 // Leases with takeovers
+	// scanInterval is how long scrapes share one scan of all Leases.
+	scanInterval = time.Second
+)
+
+var (
+	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
+		"How often a Lease went to another holder without a release in the last 30 minutes, up to 50. Only the 20 Leases with the most takeovers, and at least 3, have a series.",
+		[]string{"lease"}, nil)
+	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
+		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
+	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that have a valid holder, or count as recently expired.", nil, nil)
+)
+
+// Metrics is the prometheus.Collector of a Monitor.
+type Metrics struct {
+	node    Node
+	changes *prometheus.CounterVec
+	started time.Time
+
+	mu        sync.Mutex           // guards takeovers
+	takeovers map[string]takeovers // by namespace/name
+
+	scanning        sync.Mutex // guards what follows
+	scanned         time.Time
+	active, expired int
+}
+
+// takeovers says until when the takeovers of one Lease count, as times since Metrics.started.
+type takeovers struct {
+	until        []time.Duration // ascending
+	expiredUntil time.Duration   // for the last one from an expired holder
+}
+
+func newMetrics(node Node) *Metrics {
+	m := &Metrics{node: node, started: time.Now(), takeovers: make(map[string]takeovers)}
+	m.changes = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "leasehold_lease_holder_changes_total",
+		Help: "Changes of a Lease's holder, by reason: acquired, released, expired, replaced, deleted or unknown. Every node counts all changes of the cluster.",
+	}, []string{"reason"})
+	for _, r := range []reason{acquired, released, expired, replaced, deleted, unknown} {
+		m.changes.WithLabelValues(string(r))
+	}
+	return m
+}
+
+func (m *Metrics) count(c change) {
+	m.changes.WithLabelValues(string(c.reason)).Inc()
+	if len(c.previous) == 0 || len(c.next) == 0 {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	name, now := c.Object.Key.String(), time.Since(m.started)
+	t, tracked := m.takeovers[name]
+	if !tracked && len(m.takeovers) >= maxTracked {
+		m.evict()
+	}
+	t.until = append(t.until[max(0, len(t.until)+1-maxTakeovers):], now+takeoverWindow)
+	if c.reason == expired {
+		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.end))
+	}
+	m.takeovers[name] = t
+}
+
+// evict forgets the Lease with the fewest takeovers among a few random ones. The caller holds m.mu.
+func (m *Metrics) evict() {
+	victim, fewest, left := "", maxTakeovers+1, 8
+	for name, t := range m.takeovers {
+		if len(t.until) < fewest {
+			victim, fewest = name, len(t.until)
+		}
+		if left--; left == 0 {
+			break
+		}
+	}
+	delete(m.takeovers, victim)
+}
+
+// Describe implements prometheus.Collector.
+func (m *Metrics) Describe(descs chan<- *prometheus.Desc) {
+	m.changes.Describe(descs)
+	descs <- takeoversDesc
+	descs <- expiredDesc
+	descs <- activeDesc
+}
+
+// Collect implements prometheus.Collector.
+func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
+	m.changes.Collect(metrics)
+	frequent, takenOver := m.recent()
+	for _, f := range frequent {
+		// The etcd port accepts names that are no valid labels.
+		if metric, err := prometheus.NewConstMetric(takeoversDesc, prometheus.GaugeValue, float64(f.count), f.name); err == nil {
+			metrics <- metric
+		}
+	}
+	active, expired := m.scan(takenOver)
+	metrics <- prometheus.MustNewConstMetric(activeDesc, prometheus.GaugeValue, float64(active))
+	metrics <- prometheus.MustNewConstMetric(expiredDesc, prometheus.GaugeValue, float64(expired))
+}
+
+type leaseCount struct {
+	name  string
+	count int
+}
+
+// recent forgets old takeovers. It returns the Leases that get a series, and those that were taken over after a recent expiry.
+func (m *Metrics) recent() (frequent []leaseCount, takenOver map[string]bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, takenOver := time.Since(m.started), make(map[string]bool)
+	for name, t := range m.takeovers {
+		old, _ := slices.BinarySearch(t.until, now)
+		if count := len(t.until) - old; count == 0 {
+			delete(m.takeovers, name)
+		} else if count >= minTakeovers {
+			frequent = append(frequent, leaseCount{name, count})
+		}
+		if now < t.expiredUntil {
+			takenOver[name] = true
+		}
+	}
+	slices.SortFunc(frequent, func(a, b leaseCount) int { return cmp.Or(b.count-a.count, cmp.Compare(a.name, b.name)) })
+	return frequent[:min(len(frequent), maxSeries)], takenOver
+}
+
+// scan counts the active and the recently expired Leases.
+func (m *Metrics) scan(takenOver map[string]bool) (active, expired int) {
+	m.scanning.Lock()
+	defer m.scanning.Unlock()
+	if time.Since(m.scanned) < scanInterval {
+		return m.active, m.expired
+	}
+	now, valid, expired := wallclock.Now(), 0, len(takenOver)
+	for object := range m.node.State().Scan(resource, "", "") {
+		spec := field(object.Data, specField)
+		if len(field(spec, holderField)) == 0 || len(takenOver) > 0 && takenOver[object.Key.String()] {
+			continue
+		}
+		if end, expires := lease.End(decodeSpec(spec)); !expires || !now.After(end) {
+			valid++
+		} else if now.Sub(end) < expiryWindow {
+			expired++
+		}
+	}
+	m.scanned, m.active, m.expired = time.Now(), valid+expired, expired
+	return m.active, m.expired
+}
