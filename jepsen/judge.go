@@ -82,7 +82,11 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 		verdict = check.JudgeHolders(h, spec.holdersOptions(f))
 		figures = measureHolders(&spec, h, verdict, f.Fleet)
 	} else {
-		verdict = check.Judge(h, spec.checkOptions(f))
+		options := spec.checkOptions(f)
+		if options.Remembers && spec.Former == "" { // the nodes log from their history
+			options.NodeLogs = os.DirFS(filepath.Join(dir, "nodes"))
+		}
+		verdict = check.Judge(h, options)
 		figures = measure(&spec, h, verdict)
 	}
 	if len(h.Windows) > 0 {

@@ -19,6 +19,9 @@ func Judge(h *history.History, options Options) Report {
 	} {
 		report.Results = append(report.Results, judge(l))
 	}
+	if options.NodeLogs != nil {
+		report.Results = append(report.Results, judgeHolderLog(l))
+	}
 	report.Results = append(report.Results, judgeValidity(l, report))
 	if options.LinearOperations > 0 {
 		report.Results = append(report.Results, judgeLinear(l, report.Results))

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +35,8 @@ type Options struct {
 
 	// Ended lists the node processes that ended although the harness had not ended them.
 	Ended []End
+	// NodeLogs has the file NODE/stderr.log for each node. If it is nil, the logged changes of holders are not judged.
+	NodeLogs fs.FS
 
 	// Own lists the key prefixes to judge. An empty list means all keys.
 	Own []string

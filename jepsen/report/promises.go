@@ -52,6 +52,7 @@ var promises = [...]Promise{
 	{"A4", "nothing is sent on twice", "A node passes a request on again only when it knows that the first copy had no effect."},
 	{"E1", "one holder in the store", "A lease changes its holder only by a write that had read the state before; the count of changes rises by one each time."},
 	{"E2", "one leader at a time", "While no elector is paused or on a wrong clock, no two of them believe at the same time that they hold the same lease."},
+	{"E3", "changes of holder are logged", "The nodes' logs together name each change of a Lease's holder, or count it as dropped, and name no other."},
 	{"H1", "a healthy holder keeps its Lease", "An elector with client-go's default timing keeps its Lease through any fault of one node, and whatever another user sends."},
 	{"H2", "a fleet stays connected", "When one node fails, no Lease of a host expires, and there are at most 1.2 reconnections for each connection of that node."},
 	{"K1", "one command at a time", "No process of a command under leasehold lock runs once the next command has begun, whatever happens to its wrapper, its guard, its link or the nodes."},
