@@ -75,6 +75,12 @@ func TestAlertsPanelsAndRunbooksUseMetricsOfTheReference(t *testing.T) {
 	}
 }
 
+func TestDashboardShowsTheHoldersOfLeases(t *testing.T) {
+	for _, metric := range []string{"leasehold_lease_holder_changes_total", "leasehold_lease_recent_takeovers", "leasehold_recently_expired_leases"} {
+		assert.True(t, strings.Contains(string(monitoringFile(t, "dashboard.json")), metric), metric)
+	}
+}
+
 func alertRules(t *testing.T) (rules []alertRule) {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []alertRule } }

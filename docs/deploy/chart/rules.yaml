@@ -131,7 +131,7 @@ groups:
             and leasehold_ready{job="leasehold"} == 1
           )
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Many Leases have expired at once.
           description: '{{ $value }} Leases of cluster {{ $labels.cluster }} expired in the last 10 minutes.'

@@ -67,9 +67,13 @@ func (n *testNode) holdAt(name, holder string, renewed time.Time) {
 }
 
 func (n *testNode) put(name string, spec coordinationv1.LeaseSpec) {
-	data, err := (&coordinationv1.Lease{Spec: spec}).Marshal()
+	n.store(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}, Spec: spec})
+}
+
+func (n *testNode) store(lease *coordinationv1.Lease) {
+	data, err := lease.Marshal()
 	require.NoError(n.t, err)
-	command := fsm.Command{Op: fsm.OpCreate, Key: keyOf(name), Object: data}
+	command := fsm.Command{Op: fsm.OpCreate, Key: onemachine.Key(lease), Object: data}
 	if n.State().Get(command.Key) != nil {
 		command.Op = fsm.OpUpdate
 	}

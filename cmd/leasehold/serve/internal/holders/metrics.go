@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/controllers/identity"
 	"github.com/leasehold/leasehold/httpapi/lease"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
@@ -67,7 +70,7 @@ func newMetrics(node Node) *Metrics {
 
 func (m *Metrics) count(c change) {
 	m.changes.WithLabelValues(string(c.reason)).Inc()
-	if len(c.previous) == 0 || len(c.next) == 0 {
+	if len(c.previous) == 0 || len(c.next) == 0 || isIdentity(c.Object) {
 		return
 	}
 	m.mu.Lock()
@@ -82,6 +85,12 @@ func (m *Metrics) count(c change) {
 		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.end))
 	}
 	m.takeovers[name] = t
+}
+
+// isIdentity reports whether a Lease announces a server, which replaces the holder at each start.
+func isIdentity(object *fsm.Object) bool {
+	var stored coordinationv1.Lease
+	return object.Key.Namespace == identity.Namespace && stored.Unmarshal(object.Data) == nil && stored.Labels[identity.Label] != ""
 }
 
 // evict forgets the Lease with the fewest takeovers among a few random ones. The caller holds m.mu.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -219,6 +220,10 @@ func TestOnlyRepeatedTakeoversOfOneLeaseCountAsFlapping(t *testing.T) {
 			n.hold("leader", strconv.Itoa(i))
 			n.hold("cron", strconv.Itoa(i))
 			n.hold("cron", "")
+			n.store(&coordinationv1.Lease{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "restarted", Labels: map[string]string{"apiserver.kubernetes.io/identity": "kube-apiserver"}},
+				Spec:       coordinationv1.LeaseSpec{HolderIdentity: new(strconv.Itoa(i))},
+			})
 			n.hold(fmt.Sprint("once-", i), "a")
 			n.hold(fmt.Sprint("once-", i), "b")
 			time.Sleep(time.Minute)
