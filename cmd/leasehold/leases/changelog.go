@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"time"
 )
@@ -83,9 +84,9 @@ func (log *changeLog) compare(b *board, key string) {
 
 func (log *changeLog) differ(current, next row) bool {
 	if log.json {
-		return current.record() != next.record()
+		return !reflect.DeepEqual(current.record(), next.record())
 	}
-	return current.holder != next.holder || current.rank.state() != next.rank.state()
+	return current.holder != next.holder || current.rank.state() != next.rank.state() || (current.rank == blocked) != (next.rank == blocked)
 }
 
 func (log *changeLog) print(b *board, r row, gone bool) {

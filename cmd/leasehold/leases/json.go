@@ -12,17 +12,18 @@ import (
 
 // record is a Lease in the output of -o json. Times that are unset are null.
 type record struct {
-	Namespace   string           `json:"namespace"`
-	Name        string           `json:"name"`
-	Holder      string           `json:"holder"`
-	Since       metav1.MicroTime `json:"since"`
-	Renewed     metav1.MicroTime `json:"renewed"`
-	Expires     metav1.MicroTime `json:"expires"`
-	Transitions int32            `json:"transitions"`
-	State       string           `json:"state"`
-	Once        string           `json:"once,omitempty"`
-	LastRun     lastrun.Run      `json:"lastRun,omitzero"`
-	Deleted     bool             `json:"deleted,omitempty"`
+	Namespace   string            `json:"namespace"`
+	Name        string            `json:"name"`
+	Holder      string            `json:"holder"`
+	Since       metav1.MicroTime  `json:"since"`
+	Renewed     metav1.MicroTime  `json:"renewed"`
+	Expires     metav1.MicroTime  `json:"expires"`
+	Transitions int32             `json:"transitions"`
+	State       string            `json:"state"`
+	Once        string            `json:"once,omitempty"`
+	LastRun     lastrun.Run       `json:"lastRun,omitzero"`
+	Unkillable  lastrun.Processes `json:"unkillable,omitempty"`
+	Deleted     bool              `json:"deleted,omitempty"`
 }
 
 func (r row) record() record {
@@ -30,6 +31,7 @@ func (r row) record() record {
 		Namespace: r.namespace, Name: r.name, Holder: r.holder,
 		Since: metav1.NewMicroTime(r.since), Renewed: metav1.NewMicroTime(r.renewed), Expires: metav1.NewMicroTime(r.expires()),
 		Transitions: r.transitions, State: r.rank.state(), Once: r.once, LastRun: ptr.Deref(r.lastRun, lastrun.Run{}),
+		Unkillable: r.unkillable,
 	}
 }
 

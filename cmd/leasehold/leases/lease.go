@@ -6,17 +6,22 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 const day = 24 * time.Hour
+
+// longestProcessName is Linux's limit. Any client can write a longer name.
+const longestProcessName = 15
 
 // object is the part of a Lease's JSON that the command reads.
 type object struct {
 	Metadata struct {
 		Namespace, Name, ResourceVersion string
 		Annotations                      struct { // those of package lastrun; others would only take memory
-			LastRun string `json:"leasehold/last-run"`
-			Once    string `json:"leasehold/once"`
+			LastRun    string `json:"leasehold/last-run"`
+			Once       string `json:"leasehold/once"`
+			Unkillable string `json:"leasehold/unkillable"`
 		}
 	}
 	Spec struct {
@@ -33,8 +38,9 @@ type lease struct {
 	since, renewed       time.Time // by the holder's clock; zero if unset
 	duration             time.Duration
 	transitions          int32
-	once                 string       // the last key of leasehold lock --once
-	lastRun              *lastrun.Run // nil without a valid record
+	once                 string            // the last key of leasehold lock --once
+	lastRun              *lastrun.Run      // nil without a valid record
+	unkillable           lastrun.Processes // that the holder has failed to terminate
 
 	ahead time.Duration // how far the holder's clock is ahead of the server's
 	late  time.Time     // of the last renewal that came when the Lease was at risk
@@ -51,6 +57,7 @@ func (o object) lease() *lease {
 		since: s.AcquireTime, renewed: s.RenewTime,
 		duration: time.Duration(s.LeaseDurationSeconds) * time.Second, transitions: s.LeaseTransitions,
 		once: m.Annotations.Once, lastRun: lastrun.Decode(m.Annotations.LastRun),
+		unkillable: lastrun.DecodeUnkillable(m.Annotations.Unkillable, s.HolderIdentity),
 	}
 }
 
@@ -98,6 +105,7 @@ type rank int
 const (
 	atRisk rank = iota
 	expired
+	blocked // held for processes that leasehold lock cannot terminate
 	held
 	heartbeat // on time
 	free
@@ -107,7 +115,7 @@ const (
 
 // state returns the word for r in JSON.
 func (r rank) state() string {
-	return [ranks]string{atRisk: "atRisk", expired: "expired", held: "held", heartbeat: "held", free: "free", longExpired: "expired"}[r]
+	return [ranks]string{atRisk: "atRisk", expired: "expired", blocked: "held", held: "held", heartbeat: "held", free: "free", longExpired: "expired"}[r]
 }
 
 func (r rank) isExpired() bool { return r == expired || r == longExpired }
@@ -131,6 +139,8 @@ func (l *lease) judge(now time.Time) row {
 		r.rank = expired
 	case r.runsOut() || now.Before(l.late.Add(time.Minute)):
 		r.rank = atRisk
+	case len(l.unkillable) > 0:
+		r.rank = blocked
 	case l.since.IsZero() && l.shortHolder == l.name:
 		r.rank = heartbeat
 	}
@@ -147,7 +157,7 @@ func (r row) renewal(now time.Time) string {
 		return "released"
 	case r.holder == "" && r.renewed.IsZero():
 		return "never held"
-	case r.holder == "" && r.lastRunIsLatest() && r.lastRun.ExitStatus != 0:
+	case r.failed():
 		return "run FAILED " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.holder == "":
 		return "released " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
@@ -161,6 +171,8 @@ func (r row) renewal(now time.Time) string {
 		return span(max(r.left, time.Second)) + " left"
 	case r.rank == atRisk:
 		return "renews late"
+	case r.rank == blocked:
+		return "BLOCKED by " + printable.Line(shorten(r.unkillable[0].Name, longestProcessName))
 	}
 	return "on time"
 }

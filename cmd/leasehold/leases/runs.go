@@ -14,6 +14,9 @@ func (l *lease) lastRunIsLatest() bool {
 	return l.lastRun != nil && l.lastRun.Started.Time.Equal(l.since)
 }
 
+// failed reports whether the Lease was last released by a run that failed.
+func (r row) failed() bool { return r.holder == "" && r.lastRunIsLatest() && r.lastRun.ExitStatus != 0 }
+
 // lacksResult reports whether r is the Lease of a job whose last holder has gone without a record.
 func (r row) lacksResult() bool {
 	return (r.lastRun != nil || r.once != "") && (r.rank == free || r.rank.isExpired()) && !r.lastRunIsLatest()
@@ -51,7 +54,7 @@ func runs(rows []row) string {
 		fmt.Fprintf(&text, "%-16s%s\n", name+":", printable.Line(fmt.Sprintf(format, args...)))
 	}
 	for _, r := range rows {
-		if r.lastRun == nil && r.once == "" {
+		if r.lastRun == nil && r.once == "" && len(r.unkillable) == 0 {
 			continue
 		}
 		if text.WriteString("\n"); len(rows) > 1 {
@@ -68,6 +71,9 @@ func runs(rows []row) string {
 			field("Last run", "started %s on %s, and stopped renewing without a result", stamp(r.since), r.shortHolder)
 		default:
 			field("Running", "since %s on %s", stamp(r.since), r.shortHolder)
+		}
+		if len(r.unkillable) > 0 {
+			field("Cannot kill", "%s on %s", r.unkillable, r.shortHolder)
 		}
 		if run := r.lastRun; run != nil {
 			name := "Last run"

@@ -178,3 +178,25 @@ func TestAnOldResultNeverPassesForTheLatestRun(t *testing.T) {
 		assert.Regexp(t, c.want, table(boardOf(filter{name: "job"}, o.lease()), terminal{}))
 	}
 }
+
+func TestFailedRunsAreNotHealthy(t *testing.T) {
+	ran := func(key string, status int) *lease {
+		l := sample(key, "", -60)
+		l.lastRun = &lastrun.Run{Started: metav1.NewMicroTime(l.since), ExitStatus: status}
+		return l
+	}
+	assert.Regexp(t, "^FAILED: the last run of a/y, and 1 more\n", table(boardOf(filter{}, ran("a/x", 0), ran("a/y", 1), ran("a/z", 2)), terminal{}))
+	assert.Regexp(t, "^healthy", table(boardOf(filter{}, ran("a/x", 0)), terminal{}))
+}
+
+func TestUnkillableProcessesAreShownOnlyForTheirHolder(t *testing.T) {
+	var o object
+	o.Metadata.Namespace, o.Metadata.Name, o.Spec.RenewTime, o.Spec.LeaseDurationSeconds = "a", "job", noon, 15
+	o.Metadata.Annotations.Unkillable = lastrun.Unkillable{Holder: "one", Processes: lastrun.Processes{{PID: 7, Name: "x\n"}}}.Encode()
+	o.Spec.HolderIdentity = "one"
+	b := boardOf(filter{}, sample("a/a", "h", 0), o.lease())
+	assert.Regexp(t, `(?s)^BLOCKED: a/job cannot terminate x\\n \(PID 7\) on one\n.*BLOCKED by x\\n\na/a`, table(b, terminal{}))
+	assert.Contains(t, jsonLine(b.rows()[0], false), `"state":"held","unkillable":[{"pid":7,"name":"x\n"}]`)
+	o.Spec.HolderIdentity = "two"
+	assert.NotContains(t, table(boardOf(filter{}, o.lease()), terminal{}), "BLOCKED")
+}

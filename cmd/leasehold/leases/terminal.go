@@ -38,7 +38,7 @@ func terminalOf(out io.Writer) terminal {
 
 func (t terminal) paint(text string, r rank) string {
 	switch {
-	case t.colour && r == atRisk:
+	case t.colour && (r == atRisk || r == blocked):
 		return amber + text + plain
 	case t.colour && r == expired:
 		return red + text + plain

@@ -12,9 +12,12 @@ import (
 // verdict returns one sentence about rows, which are b.rows().
 func verdict(b *board, rows []row) string {
 	var count [ranks]int
-	onTime := 0
+	onTime, failed := 0, 0
 	for _, r := range rows {
 		count[r.rank]++
+		if r.failed() {
+			failed++
+		}
 		if r.rank == heartbeat || r.rank == held && !r.expires().IsZero() {
 			onTime++
 		}
@@ -35,6 +38,11 @@ func verdict(b *board, rows []row) string {
 			count[expired] = len(rows)
 		}
 		return fmt.Sprintf("EXPIRED: %d, the last %s ago", count[expired], span(-rows[0].left))
+	case count[blocked] > 0:
+		return fmt.Sprintf("BLOCKED: %s cannot terminate %s on %s%s", b.name(rows[0]), printable.Line(rows[0].unkillable.String()),
+			printable.Line(rows[0].shortHolder), andMore(count[blocked]))
+	case failed > 0:
+		return "FAILED: the last run of " + b.name(rows[slices.IndexFunc(rows, row.failed)]) + andMore(failed)
 	case b.filter.expired:
 		return fmt.Sprintf("healthy: %s expired more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):
@@ -72,12 +80,17 @@ func risk(b *board, rows []row, lost int) string {
 	if first.runsOut() {
 		text += "has "
 	}
-	text += first.renewal(b.asOf)
-	if len(rows) > 1 {
-		text += fmt.Sprintf(", and %d more", len(rows)-1)
-	}
+	text += first.renewal(b.asOf) + andMore(len(rows))
 	if lost > 0 {
 		text += fmt.Sprintf("; expired: %d", lost)
 	}
 	return text
+}
+
+// andMore follows the first of n Leases.
+func andMore(n int) string {
+	if n == 1 {
+		return ""
+	}
+	return fmt.Sprintf(", and %d more", n-1)
 }

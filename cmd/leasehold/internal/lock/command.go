@@ -42,7 +42,7 @@ type options struct {
 	kube                              kubeflags.Flags
 	name, namespace, once, signalMode string
 	duration, wait, gracePeriod       time.Duration
-	quiet                             bool
+	quiet, keepDetached               bool
 	command                           []string
 }
 
@@ -67,7 +67,12 @@ const example = `  # Run a job on one host at a time
   leasehold lock backup -- ./backup
 
   # Run it once a day, however many hosts have this line in their crontab
-  leasehold lock backup -q --wait 10m --once "$(date -u +%F)" -- ./backup
+  leasehold lock backup -q --keep-detached --wait 10m \
+    --once "$(date +%F)" -- ./backup
+
+  # Run it once an hour, in UTC because a local hour repeats in autumn
+  leasehold lock backup -q --keep-detached --wait 10m \
+    --once "$(date -u +%FT%H)" -- ./backup
 
   # Run a service on one host, with standbys on the others
   leasehold lock jobs/scheduler --signal-mode command -- ./scheduler`
@@ -114,7 +119,9 @@ func Command() *cobra.Command {
 		"Lease duration: how long others wait after the holder stops renewing, in whole seconds from 15s to 24h")
 	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for a holder that is alive, such as 0 or 5m, before exiting with 75 (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long to keep the Lease and wait for child processes after the command has exited by itself; then they are terminated")
+		"how long to keep the Lease and wait for child processes after the command has exited, also after a stop signal; then they are terminated")
+	flags.BoolVar(&o.keepDetached, "keep-detached", false,
+		"when the command exits by itself, leave processes in other sessions running without the Lease, such as gpg-agent or a shared ssh connection")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		"group forwards signals to the command's process group; command forwards them to the command only, and a standby ignores HUP, USR1 and USR2")
 	flags.StringVar(&o.once, "once", "",

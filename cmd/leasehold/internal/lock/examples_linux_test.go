@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -35,7 +37,7 @@ func (s *scene) example(heading string) string {
 // service stops the unit as systemd does with KillMode=mixed: SIGTERM goes to the main process alone.
 func (s *scene) service() {
 	unit := s.example("A systemd service")
-	s.write("scheduler", "#!/bin/sh\nexec work $NAME\n")
+	s.write("scheduler", "#!/bin/sh\nwork $NAME deaf; :\n")
 	s.write("scheduler.service", unit)
 	if _, err := exec.LookPath("systemd-analyze"); err == nil {
 		s.expect(`mkdir units; install -m 644 scheduler.service units; systemd-analyze verify units/* 2>&1 | grep scheduler.service`, 1, `^$`)
@@ -47,6 +49,7 @@ func (s *scene) service() {
 	s.awaitWork("A")
 	s.start(s.shell("NAME=B exec " + line)).awaitOutput("waiting")
 	s.signal(syscall.SIGTERM, a.pid())
+	assert.Equal(s.t, 143, a.status())
 	s.handOver("A", "B")
 }
 
@@ -54,7 +57,7 @@ func (s *scene) service() {
 func (s *scene) cronJob() {
 	line := strings.SplitN(s.example("A cron job on many hosts"), " ", 7)[6]
 	require.Equal(s.t, strings.Count(line, `\%`), strings.Count(line, "%"))
-	s.write("backup", "#!/bin/sh\necho ran >> runs\n")
+	s.write("backup", "#!/bin/sh\necho ran >> runs; setsid work helper &\n")
 	s.write("date", "#!/bin/sh\nexec /bin/date -d 2030-01-02T03:00Z \"$@\"\n") // the test may run at midnight
 	host := func() *process {
 		return s.start(s.shell(`PATH=$PWD:$PATH KUBECONFIG= sh -c "$1"`, strings.ReplaceAll(line, `\%`, "%")))
@@ -66,6 +69,7 @@ func (s *scene) cronJob() {
 		assert.Empty(s.t, p.Output(), "cron would send mail")
 	}
 	assert.Equal(s.t, "ran\n", s.read("runs"))
+	assert.True(s.t, s.runs(s.awaitWork("helper").pid))
 }
 
 func (s *scene) journal() {
@@ -76,4 +80,46 @@ func (s *scene) journal() {
 	require.NoError(s.t, err)
 	s.expect(`./append `+strconv.Itoa(former)+` late`, 1, `too old`)
 	assert.Regexp(s.t, `^\d+ first\n\d+ second\n\d+ third\n$`, s.read("journal"))
+}
+
+// A job runs if its key sorts after the previous one. This tries every hour of a year as the time of the job.
+func TestTheDocumentedKeysSkipNoRun(t *testing.T) {
+	text := example
+	for _, page := range []string{"develop/distributed-locks.md", "reference/lock.md"} {
+		data, err := os.ReadFile("../../../../docs/" + page)
+		require.NoError(t, err)
+		text += strings.ReplaceAll(string(data), `\%`, "%")
+	}
+	commands := map[string]bool{}
+	for _, match := range regexp.MustCompile(`--once "\$\((.*?)\)"`).FindAllStringSubmatch(text, -1) {
+		commands[match[1]] = true
+	}
+	require.NotEmpty(t, commands)
+	for _, name := range []string{"Europe/London", "America/New_York", "Australia/Adelaide"} {
+		zone, err := time.LoadLocation(name)
+		if _, missing := os.Stat("/usr/share/zoneinfo/" + name); err != nil || missing != nil {
+			t.Skip("tzdata is not installed")
+		}
+		var times []time.Time
+		var input strings.Builder
+		for at := time.Date(2027, 1, 1, 0, 0, 1, 0, zone); at.Year() == 2027; at = at.Add(time.Hour) {
+			times = append(times, at)
+			input.WriteString(at.Format(time.RFC3339) + "\n")
+		}
+		for command := range commands {
+			date := exec.Command("sh", "-c", "TZ="+name+" "+command+" -f -")
+			date.Stdin = strings.NewReader(input.String())
+			out, err := date.Output()
+			require.NoError(t, err)
+			keys := strings.Fields(string(out))
+			require.Len(t, keys, len(times))
+			for i, at := range times {
+				if !strings.Contains(command, "%H") { // one key for each local day, and the same one in every zone
+					require.Equal(t, at.Format(time.DateOnly), keys[i], "%s at %v", command, at)
+				} else if i > 0 {
+					require.Greater(t, keys[i], keys[i-1], "%s at %v", command, at)
+				}
+			}
+		}
+	}
 }

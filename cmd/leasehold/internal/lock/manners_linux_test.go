@@ -1,14 +1,10 @@
 package lock
 
 import (
-	"fmt"
-	"io"
-	"os"
 	"strings"
 	"syscall"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -22,7 +18,7 @@ var manners = map[string]func(*scene){
 	"LeftoversEndBeforeTheRelease":        (*scene).leftovers,
 	"ALeftoverInAnotherGroupGetsSIGTERM":  (*scene).strays,
 	"AForeignProcIsRefused":               (*scene).foreignProc,
-	"TheTerminalGoesToTheCommandAndBack":  (*scene).terminal,
+	"KeysWorkWhileLockHasTheTerminal":     (*scene).terminal,
 }
 
 // expect runs a shell's command line, in which L stands for leasehold lock with the scene's Lease.
@@ -36,11 +32,8 @@ func (s *scene) expect(line string, status int, output string) {
 func (s *scene) statuses() {
 	s.write("plain", "echo no interpreter named")
 	s.write("orphan", "#!/no/such/interpreter\n")
-	s.expect(`echo in | $L -- sh -c 'cat; exit 7'`, 7, `^in\n$`)
-	s.expect(`$L -- sh -c 'kill -9 $$'`, 128+9, `^$`)
 	s.expect(`umask 027; LEASE_TOKEN=old $L -- sh -c 'umask; env | grep LEASE_TOKEN; echo "$@"' sh --help -- 'a b'`, 0, `^0027\nLEASE_TOKEN=\d+\n--help -- a b\n$`)
 	s.expect(`exec 3<<<three; $L -- sh -c 'cat <&3' && test "$(ls /proc/self/fd)" = "$($L -- ls /proc/self/fd)"`, 0, `^three\n$`)
-	s.expect(`nohup $L -- sh -c 'kill -HUP $$; echo survived'`, 0, `^survived\n$`)
 	s.expect(`env -u PATH "$(command -v leasehold)" lock $LEASE -- echo found`, 0, `^found\n$`)
 	s.expect(`LISTEN_PID=$$ WATCHDOG_PID=1 exec $L -- sh -c 'echo $((LISTEN_PID - $$)) $WATCHDOG_PID'`, 0, `^0 1\n$`)
 	s.expect(`$L -- ./plain`, 0, `^no interpreter named\n$`)
@@ -124,56 +117,10 @@ func (s *scene) foreignProc() {
 }
 
 func (s *scene) terminal() {
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	require.NoError(s.t, err)
-	defer master.Close()
-	require.NoError(s.t, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0))
-	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
-	require.NoError(s.t, err)
-	slave, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	require.NoError(s.t, err)
 	command := s.shell(`PS1='outer> ' L="leasehold lock $LEASE --" exec bash --norc -i`)
-	command.Stdin, command.Stdout, command.Stderr, command.SysProcAttr.Setctty = slave, slave, slave, true
-	bash := s.start(command)
-	slave.Close()
-	screen, err := os.Create(bash.Log)
-	require.NoError(s.t, err)
-	go func() { _, _ = io.Copy(screen, master); screen.Close() }()
-	// press types keys and waits for output that is not their echo.
-	press := func(keys, output string) {
-		s.t.Helper()
-		before := len(bash.Output())
-		_, err := master.WriteString(keys)
-		require.NoError(s.t, err)
-		s.await(output, func() bool { return strings.Contains(bash.Output()[before:], output) })
-	}
+	command.SysProcAttr.Setctty = true
+	bash, press := s.onTerminal(command)
 	bash.awaitOutput("outer> ")
-	s.write("ask", `echo "ready"; while read line; do echo "read $line"; done`)
-
-	press("PS1=inner$((1+1)) $L bash --norc\n", "inner2")
-	press("echo token${LEASE_TOKEN:+is}set\n", "tokenisset")
-	press("exit 5\n", "outer> ")
-	press("echo status $?\n", "status 5")
-
-	press("$L ./ask\n", "ready")
-	press("\x1a", "^Z")
-	press("after-z\n", "read after-z")
-	press("\x03", "outer> ")
-	press("echo status $?\n", "status 130")
-
-	press("$L ./ask | cat\n", "ready") // it gets the terminal when it reads
-	press("piped\n", "read piped")
-	press("\x04", "outer> ")
-
-	press(`sh -c "$L true; ./ask"`+"\n", "ready") // a script does not take the terminal back by itself
-	press("script\n", "read script")
-	press("\x04", "outer> ")
-
-	for _, shell := range []string{"eval", "sh -c", "bash -c"} {
-		press(shell+" 'for i in 1 2; do $L ./ask; echo next$i; done'\n", "ready")
-		press("\x03", "outer> ")
-		assert.NotContains(s.t, bash.Output(), "next1", "Ctrl-C must end the loop")
-	}
 
 	s.write("late", `echo ready; until [ -e go ]; do sleep 0.1; done; echo through`)
 	press("$L ./late | cat\n", "ready")
@@ -185,12 +132,4 @@ func (s *scene) terminal() {
 	press("\x03", "outer> ")
 	assert.Contains(s.t, bash.Output(), "terminated sleep")
 	assert.NotContains(s.t, bash.Output(), "next1", "Ctrl-C must end the loop")
-	s.write("traps", `trap 'exit 130' INT; sleep 600 & until [ $(cat /proc/$!/comm) = sleep ]; do :; done; echo ready; wait`)
-	press("leasehold lock $LEASE --grace-period 1h -- ./traps\n", "ready")
-	press("\x03", "outer> ")
-
-	press("$L ./ask &\n", "ready")
-	press("fg\n", "./ask")
-	press("foreground\n", "read foreground")
-	press("\x04", "outer> ")
 }

@@ -99,7 +99,8 @@ func (o options) run(credentials *credentials, messages io.Writer) (err error) {
 	err = w.run()
 	stop()
 	w.guard.Close()
-	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) || w.interrupted && w.terminated {
+	// After Ctrl-C, bash continues a script unless the running step dies of the signal, as flock does.
+	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) || w.interrupted && (w.terminated || guard.InScript()) {
 		guard.EndByInterrupt(!w.interrupted)
 	}
 	return err
@@ -172,18 +173,25 @@ func (w *wrapper) hold(hold contend.Hold) error {
 	if w.waited {
 		w.tell("acquired")
 	}
-	policy := guard.Policy{GracePeriod: w.gracePeriod, CommandOnly: w.signalMode == signalCommand}
+	policy := guard.Policy{GracePeriod: w.gracePeriod, KeepDetached: w.keepDetached, CommandOnly: w.signalMode == signalCommand}
 	w.guard.Run(deadlines(hold.Sent, w.duration), policy, "LEASE_TOKEN="+hold.Token)
 	running, stop := context.WithCancel(context.Background())
 	go func() {
 		defer stop()
-		for {
+		for warned := false; ; {
 			select {
 			case s := <-w.signals:
 				w.interrupted = w.interrupted || s == syscall.SIGINT
 				w.guard.Signal(s.(syscall.Signal))
 			case left := <-w.guard.Lingering():
 				go w.tell("the command has exited; waiting up to %v (--grace-period) for %s", w.gracePeriod, list(left))
+			case left := <-w.guard.Unkillable():
+				w.recordUnkillable(left)
+				if len(left) > 0 && !warned {
+					go w.warn("warning: cannot terminate %s; holding the Lease until they exit; to stop waiting, send SIGTERM to PID %d%s",
+						list(left), os.Getpid(), w.detachedHint())
+				}
+				warned = len(left) > 0
 			case <-w.guard.Done():
 				return
 			}
@@ -200,23 +208,44 @@ func (w *wrapper) hold(hold contend.Hold) error {
 // finish releases the Lease, and only then prints what went wrong. failure is the error of the last renewal.
 func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 	w.ctrlC, w.terminated = outcome.CtrlC, len(outcome.Terminated) > 0
+	w.interrupted = w.interrupted || outcome.Interrupted
 	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated}
 	if result.LeaseLost {
 		result.ExitStatus = statusLost
 	}
+	w.contender.Result = &result
 	if len(outcome.Survivors) == 0 {
-		w.contender.Result = &result
 		w.release(!outcome.NeverRan)
-	} else {
-		w.warn("cannot kill the processes %v; they keep running without the Lease", outcome.Survivors)
+	} else { // until the Lease expires, systemd or a container runtime has time to kill them
+		w.recordUnkillable(outcome.Survivors)
+		_ = w.contender.Abandon() // fails if the Lease is lost
+		w.warn("cannot kill the processes %s; they keep running without the Lease", list(outcome.Survivors))
+	}
+	if len(outcome.Kept) > 0 {
+		w.tell("left %s running (--keep-detached)", list(outcome.Kept))
 	}
 	if result.Terminated {
-		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period", list(outcome.Terminated))
+		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period%s", list(outcome.Terminated), w.detachedHint())
 	}
 	if result.LeaseLost {
 		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its guard process was stopped or killed")))
 	}
 	return exit(result.ExitStatus)
+}
+
+func (w *wrapper) recordUnkillable(processes []guard.Process) {
+	var record lastrun.Processes
+	for _, p := range processes {
+		record = append(record, lastrun.Process(p))
+	}
+	w.contender.Unkillable.Store(&record)
+}
+
+func (w *wrapper) detachedHint() string {
+	if w.keepDetached {
+		return ""
+	}
+	return "; to leave helpers such as gpg-agent running, use --keep-detached"
 }
 
 func (w *wrapper) release(started bool) {

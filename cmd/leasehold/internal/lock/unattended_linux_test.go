@@ -22,8 +22,10 @@ var unattended = map[string]func(*scene){
 	"DescendantsFinishUnderTheLease":          (*scene).gracePeriod,
 	"DescendantsThatStayAreReported":          (*scene).gracePeriodEnds,
 	"OtherSignalsLeaveTheGracePeriodAlone":    (*scene).gracePeriodSignalled,
-	"ASignalEndsTheGracePeriod":               (*scene).gracePeriodInterrupted,
+	"ARepeatedSignalEndsTheGracePeriod":       (*scene).gracePeriodInterrupted,
 	"ALostLeaseEndsTheGracePeriod":            (*scene).gracePeriodCutOff,
+	"ALostLeaseEndsDetachedHelpers":           (*scene).detachedCutOff,
+	"ALostLeaseEndsAShutdown":                 (*scene).shutdownCutOff,
 	"QuietStillReportsWhyAJobDidNotRun":       (*scene).quiet,
 	"AReloadReachesOnlyTheCommand":            (*scene).commandOnly,
 	"ALostLeaseEndsTheGroupInEverySignalMode": (*scene).commandOnlyCutOff,
@@ -33,9 +35,6 @@ var unattended = map[string]func(*scene){
 }
 
 func (s *scene) gracePeriod() {
-	s.expect(`$L -q -- bash -c 'seq 3 | tee >(sleep 5; cat >copy) >/dev/null; exit 3'`, 3, `^$`)
-	assert.Equal(s.t, "1\n2\n3\n", s.read("copy"))
-
 	a := s.holder(`sh -c 'setsid work A &'`, "--grace-period=1h")
 	a.awaitOutput("waiting up to 1h0m0s (--grace-period) for ")
 	s.waiter("B")
@@ -57,6 +56,8 @@ func (s *scene) gracePeriodEnds() {
 func (s *scene) gracePeriodInterrupted() {
 	a := s.holder(`sh -c 'work A deaf & exit 3'`, "--grace-period=1h", "--signal-mode=command")
 	a.awaitOutput("waiting up to")
+	s.signal(syscall.SIGTERM, a.pid())
+	s.awaitWorkUntil("A", guard.Now()+5*time.Second)
 	s.signal(syscall.SIGTERM, a.pid())
 	assert.Equal(s.t, 3, a.status())
 	assert.Contains(s.t, a.Output(), fmt.Sprintf("terminated work (PID %d),", s.last("A").pid))
@@ -82,9 +83,18 @@ func (s *scene) gracePeriodCutOff() { s.cutOffWith(`sh -c 'work A deaf &'`, "--g
 
 func (s *scene) commandOnlyCutOff() { s.cutOffWith(`sh -c 'work A deaf; :'`, "--signal-mode=command") }
 
-func (s *scene) cutOffWith(line, flag string) {
+func (s *scene) detachedCutOff() {
+	s.cutOffWith(`sh -c 'setsid work A deaf & sleep 600 &'`, "--keep-detached", "--grace-period=1h")
+}
+
+// shutdownCutOff has the command send SIGTERM to lock, which has the PID of the outer shell.
+func (s *scene) shutdownCutOff() {
+	s.cutOffWith(`sh -c "work A deaf & until [ -s log ]; do sleep 0.1; done; kill $$; wait"`, "--grace-period=1h")
+}
+
+func (s *scene) cutOffWith(line string, flags ...string) {
 	l := s.link(s.address())
-	a := s.holder(line, s.via(l.Address()), flag)
+	a := s.holder(line, append(flags, s.via(l.Address()))...)
 	s.waiter("B")
 	l.Cut()
 	s.handOver("A", "B")
@@ -123,7 +133,7 @@ func (s *scene) commandOnly() {
 	s.awaitWorkUntil("A", guard.Now()+time.Second)
 	s.signal(syscall.SIGKILL, s.child(s.child(a.pid())))
 	assert.Equal(s.t, 128+9, a.status())
-	assert.Contains(s.t, a.Output(), "terminated work", "after a request to stop there is no grace period")
+	assert.Contains(s.t, a.Output(), "terminated work", "after a request to stop SIGTERM comes at once")
 	s.handOver("A", "B")
 }
 

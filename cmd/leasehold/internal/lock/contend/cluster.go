@@ -188,7 +188,7 @@ func (c *Cluster) Read(ctx context.Context) (*coordinationv1.Lease, error) {
 	}
 }
 
-// Write drops the record of the last run if the store is too full for it: the lock matters more.
+// Write drops the records of package lastrun if the store is too full for them: the lock matters more.
 func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	c.adoptReplacement()
 	at := c.addresses[0]
@@ -200,10 +200,12 @@ func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coord
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || exists && isMissing(err) {
 		return nil, errChanged
 	}
-	if _, recorded := next.Annotations[lastrun.Annotation]; recorded && isFull(err) {
-		next = next.DeepCopy()
-		delete(next.Annotations, lastrun.Annotation)
-		return c.Write(ctx, next)
+	for _, key := range []string{lastrun.UnkillableAnnotation, lastrun.Annotation} {
+		if _, recorded := next.Annotations[key]; recorded && isFull(err) {
+			next = next.DeepCopy()
+			delete(next.Annotations, key)
+			return c.Write(ctx, next)
+		}
 	}
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		c.Close()

@@ -7,6 +7,7 @@ package contend
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -53,7 +54,7 @@ type Server interface {
 	Addresses() int
 }
 
-// Contender holds a Lease at most once. Its methods are called one after the other: Acquire, Keep, Release.
+// Contender holds a Lease at most once. Its methods are called one after the other: Acquire, Keep, and Release or Abandon.
 type Contender struct {
 	Server   Server
 	Identity string        // never used by another contender
@@ -63,8 +64,10 @@ type Contender struct {
 	Now func() time.Duration
 	// Tell gets a line for each routine event of the wait, and Warn one for each problem.
 	Tell, Warn func(format string, args ...any)
-	// Result is recorded by Release, which adds the times. It may be nil.
+	// Result is recorded by Release and Abandon, which add the times. It may be nil.
 	Result *lastrun.Run
+	// Unkillable is recorded by each renewal. Any goroutine may set it.
+	Unkillable atomic.Pointer[lastrun.Processes]
 
 	lease     *coordinationv1.Lease // the version that the next write replaces
 	sent      time.Duration         // when the last acknowledged write was sent
@@ -116,16 +119,14 @@ func (c *Contender) Release(started bool) error {
 		next.Spec.HolderIdentity = new("")
 		next.Spec.RenewTime = new(metav1.NowMicro()) // as client-go does; readers take it for the time of the release
 		delete(next.Annotations, markKey)
+		delete(next.Annotations, lastrun.UnkillableAnnotation)
 		if ours && !started && c.Once != "" {
 			delete(next.Annotations, onceKey)
 			if c.formerKey != "" {
 				metav1.SetMetaDataAnnotation(&next.ObjectMeta, onceKey, c.formerKey)
 			}
 		}
-		if c.Result != nil {
-			c.Result.Started, c.Result.Finished = c.acquired, finished
-			metav1.SetMetaDataAnnotation(&next.ObjectMeta, lastrun.Annotation, c.Result.Encode())
-		}
+		c.recordResult(next, finished)
 		return ours
 	}
 	for began := c.Now(); ; time.Sleep(retryPause) {
@@ -136,6 +137,23 @@ func (c *Contender) Release(started bool) error {
 		if c.Now() >= max(began+patience, c.sent+defaultDuration) { // until then a release still saves the successor time
 			return err
 		}
+	}
+}
+
+// Abandon records the result in a last renewal, and leaves the Lease to expire. It is for work that may not have ended.
+func (c *Contender) Abandon() error {
+	return c.change(context.Background(), func(next *coordinationv1.Lease) bool {
+		held := holder(next) == c.Identity
+		c.stamp(next)
+		c.recordResult(next, metav1.NowMicro())
+		return held
+	})
+}
+
+func (c *Contender) recordResult(next *coordinationv1.Lease, finished metav1.MicroTime) {
+	if c.Result != nil {
+		c.Result.Started, c.Result.Finished = c.acquired, finished
+		metav1.SetMetaDataAnnotation(&next.ObjectMeta, lastrun.Annotation, c.Result.Encode())
 	}
 }
 
@@ -166,6 +184,10 @@ func (c *Contender) stamp(next *coordinationv1.Lease) {
 	next.Spec.RenewTime = new(metav1.NowMicro())
 	next.Spec.LeaseDurationSeconds = new(int32(c.Duration / time.Second))
 	metav1.SetMetaDataAnnotation(&next.ObjectMeta, markKey, c.Identity)
+	delete(next.Annotations, lastrun.UnkillableAnnotation)
+	if left := ptr.Deref(c.Unkillable.Load(), nil); len(left) > 0 {
+		next.Annotations[lastrun.UnkillableAnnotation] = lastrun.Unkillable{Holder: c.Identity, Processes: left}.Encode()
+	}
 }
 
 func (c *Contender) read(ctx context.Context) (*coordinationv1.Lease, error) {

@@ -33,21 +33,57 @@ func (p Process) String() string {
 
 // status is a line of /proc/PID/stat.
 type status struct {
-	name          string
-	zombie        bool
-	parent, group int
+	name               string
+	zombie, stopped    bool
+	pid, parent, group int
+	ignored            uint64 // bit n-1 stands for signal n
 }
 
-// descendants returns up to MaxListed running descendants of this process, except the members of one process group.
-func descendants(exceptGroup int) (found []Process) {
-	for next := children(); len(next) > 0 && len(found) < MaxListed; next = next[1:] {
-		if s, ok := statusOf(next[0]); ok && !s.zombie && s.group != exceptGroup {
-			found = append(found, Process{next[0], s.name})
+func (s status) ignores(signal syscall.Signal) bool { return s.ignored&(1<<(signal-1)) != 0 }
+
+// descendants yields those of this process, parents first. Of the zombies it yields only its own children: they may have running
+// threads, or children that were adopted too late to be seen.
+func descendants(yield func(status) bool) {
+	for next := children(); len(next) > 0; next = append(next[1:], childrenOf(next[0])...) {
+		s, ok := statusOf(next[0])
+		if !ok && !killable(next[0]) { // /proc is mounted with hidepid
+			s, ok = status{pid: next[0], name: "unknown"}, true
 		}
-		next = append(next, childrenOf(next[0])...)
+		if ok && (!s.zombie || s.parent == os.Getpid()) && !yield(s) {
+			return
+		}
+	}
+}
+
+func anyDescendant(match func(status) bool) bool {
+	for s := range descendants {
+		if match(s) {
+			return true
+		}
+	}
+	return false
+}
+
+// listDescendants returns up to MaxListed running descendants.
+func listDescendants(match func(status) bool) (found []Process) {
+	for s := range descendants {
+		if !s.zombie && match(s) {
+			if found = append(found, Process{s.pid, s.name}); len(found) == MaxListed {
+				break
+			}
+		}
 	}
 	return found
 }
+
+// detached reports whether a process is in another session than this one. It can never return, and neither can its later children.
+func detached(pid int) bool {
+	own, _ := unix.Getsid(0)
+	its, err := unix.Getsid(pid)
+	return err == nil && its != own
+}
+
+func killable(pid int) bool { return unix.Kill(pid, 0) != unix.EPERM }
 
 func children() []int { return childrenOf(os.Getpid()) }
 

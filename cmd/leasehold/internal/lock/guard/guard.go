@@ -1,7 +1,8 @@
 // Package guard runs a command so that it ends by a deadline, whatever happens to the program that started it. It uses no network.
 //
 // Three processes of this binary take part. The wrapper calls Start and sends deadlines. Its child, the guard, enforces them. The guard's
-// child waits, and then becomes the command; so its process group exists and is guarded before the command's first instruction.
+// child waits, and then becomes the command; so its process group exists and is guarded before the command's first instruction. On a
+// terminal there is a fourth, the relay.
 //
 //	wrapper killed          the guard reads end of file, and kills
 //	wrapper stopped         no new deadline arrives
@@ -17,6 +18,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,8 +34,9 @@ type Deadlines struct {
 
 // Policy says how a command is treated while its Lease is held. It does not affect Deadlines.
 type Policy struct {
-	GracePeriod time.Duration // how long descendants may run on after the command has exited by itself
-	CommandOnly bool          // Signal reaches the command, and not its process group
+	GracePeriod  time.Duration // how long descendants may run on after the command has exited
+	KeepDetached bool          // if it exits by itself, descendants in other sessions are left running
+	CommandOnly  bool          // Signal reaches the command, and not its process group
 }
 
 // Outcome is the end of a command.
@@ -42,10 +45,14 @@ type Outcome struct {
 	Ended    bool // by the guard or by Kill, so Status means nothing
 	NeverRan bool
 	CtrlC    bool // it had the terminal, and SIGINT ended it
+	// Interrupted says that the terminal sent it SIGINT, which was passed on to the wrapper's process group.
+	Interrupted bool
+	// Kept are the descendants that Policy.KeepDetached has left running.
+	Kept []Process `json:",omitempty"`
 	// Terminated are descendants that outlived the command and were signalled for that reason.
 	Terminated []Process `json:",omitempty"`
 	// Survivors are descendants that could not be killed, such as those of another user.
-	Survivors []int `json:"-"`
+	Survivors []Process `json:",omitempty"`
 }
 
 // order goes from the wrapper to the guard, and from the guard to its child.
@@ -54,16 +61,19 @@ type order struct {
 	Env       []string       `json:",omitempty"` // start the command, with these variables added
 	Policy    Policy         `json:",omitzero"`  // with Env
 	Signal    syscall.Signal `json:",omitempty"`
+	Terminal  bool           `json:",omitempty"` // give the terminal back to the wrapper's group
 }
 
-// report goes from the guard to the wrapper: first the group, and the outcome when no descendant is left.
+// report goes from the guard to the wrapper: first the group, and the outcome when no descendant is left to wait for.
 type report struct {
-	Group     int       `json:",omitempty"`
-	Lingering []Process `json:",omitempty"` // at most once, during the grace period
-	Outcome   *Outcome  `json:",omitempty"`
+	Group      int            `json:",omitempty"`
+	Lingering  []Process      `json:",omitempty"` // at most once, during the grace period
+	Unkillable []Process      `json:",omitzero"`  // at each change, so it may be empty
+	Typed      syscall.Signal `json:",omitempty"` // the terminal has sent it to the command's group
+	Outcome    *Outcome       `json:",omitempty"`
 }
 
-// sweepTime bounds the wrapper's attempts to kill what a dead guard left.
+// sweepTime is how long a process may outlive SIGKILL before it counts as unkillable.
 const sweepTime = 5 * time.Second
 
 // Guard is the wrapper's handle. Its methods may be called from any goroutine.
@@ -74,8 +84,9 @@ type Guard struct {
 	done    chan struct{} // closed after outcome is set
 	outcome Outcome
 	reaped  chan struct{}
+	group   atomic.Int64 // the command's; written by await
 
-	lingering chan []Process
+	lingering, unkillable chan []Process
 }
 
 // Start starts the guard for a command, which does not run before Run. The caller must call Close.
@@ -89,6 +100,7 @@ func Start(command []string) (*Guard, error) {
 		return nil, err
 	}
 	g := &Guard{process: process, link: link, done: make(chan struct{}), reaped: make(chan struct{}), lingering: make(chan []Process, 1)}
+	g.unkillable = make(chan []Process)
 	g.overdue = time.AfterFunc(math.MaxInt64, g.Kill)
 	go g.await(reapAdopted(process.Pid, strangers))
 	return g, nil
@@ -102,9 +114,11 @@ func (g *Guard) Extend(until Deadlines) {
 
 // Run starts the command with more variables, NAME=VALUE, unless the first deadline has passed.
 func (g *Guard) Run(until Deadlines, policy Policy, env ...string) {
+	stops := make(chan os.Signal, 3)
+	signal.Notify(stops, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	g.send(order{Deadlines: &until, Env: env, Policy: policy})
 	g.overdue.Reset(until.Kernel - Now())
-	go keepRunning(g.reaped)
+	go g.keepRunning(stops)
 }
 
 // Signal sends a signal to the running command's process group, or to the command alone if the Policy says so.
@@ -113,11 +127,15 @@ func (g *Guard) Signal(s syscall.Signal) { g.send(order{Signal: s}) }
 // Kill ends the command and its descendants at once, also if the guard is stopped.
 func (g *Guard) Kill() { _ = g.process.Kill() } // fails if it has ended
 
-// Done is closed when the command and its descendants have ended, and if the guard dies before Run.
+// Done is closed when the command and its descendants have ended, except those that the Outcome lists, and if the guard dies before Run.
 func (g *Guard) Done() <-chan struct{} { return g.done }
 
 // Lingering delivers the descendants that still run a moment after the command has exited, at most once.
 func (g *Guard) Lingering() <-chan []Process { return g.lingering }
+
+// Unkillable delivers the processes that the guard waits for because it cannot terminate them, whenever they change. The caller of Run
+// must receive from it until Done.
+func (g *Guard) Unkillable() <-chan []Process { return g.unkillable }
 
 // Outcome waits for Done.
 func (g *Guard) Outcome() Outcome {
@@ -125,7 +143,7 @@ func (g *Guard) Outcome() Outcome {
 	return g.outcome
 }
 
-// Close ends all processes and waits for them.
+// Close ends all processes, except those that the Outcome has left running, and waits for them.
 func (g *Guard) Close() {
 	g.Kill()
 	<-g.reaped
@@ -140,10 +158,16 @@ func (g *Guard) await(stopReaping func() (strangers []int)) {
 	var told report
 	reports := json.NewDecoder(g.link)
 	for told.Outcome == nil && reports.Decode(&told) == nil {
-		if told.Lingering != nil {
+		g.group.Store(int64(told.Group))
+		switch {
+		case told.Lingering != nil:
 			g.lingering <- told.Lingering
-			told.Lingering = nil
+		case told.Unkillable != nil:
+			g.unkillable <- told.Unkillable
+		case told.Typed != 0: // a sudo that runs lock would forward it if the guard sent it
+			_ = unix.Kill(0, told.Typed)
 		}
+		told = report{Group: told.Group, Outcome: told.Outcome}
 	}
 	if told.Outcome != nil {
 		g.outcome = *told.Outcome
@@ -158,6 +182,7 @@ func (g *Guard) await(stopReaping func() (strangers []int)) {
 	if tty := openTerminal(); told.Group != 0 && tty.foreground() == told.Group {
 		signal.Ignore(syscall.SIGTTOU)
 		tty.give(unix.Getpgrp())
+		_ = unix.Kill(0, syscall.SIGCONT)
 	}
 	close(g.done)
 }
@@ -166,6 +191,7 @@ func (g *Guard) await(stopReaping func() (strangers []int)) {
 const (
 	guardRole  = "leasehold-lock-guard"
 	launchRole = "leasehold-lock-waiting"
+	relayRole  = "leasehold-lock-relay"
 )
 
 // Exit statuses of a command that did not run, as in env(1) and timeout(1).
@@ -178,16 +204,19 @@ const (
 // init does not return if Start made this process. It runs before the packages of Kubernetes fill their tables, which takes most of a
 // start's time and memory; and an exec must free that memory during the hand-over.
 func init() {
-	if len(os.Args) < 3 || os.Args[0] != guardRole && os.Args[0] != launchRole {
+	if len(os.Args) < 3 || os.Args[0] != guardRole && os.Args[0] != launchRole && os.Args[0] != relayRole {
 		return
 	}
 	fd, err := strconv.Atoi(os.Args[1])
 	if err == nil {
 		unix.CloseOnExec(fd)
-		if link := os.NewFile(uintptr(fd), "link"); os.Args[0] == guardRole {
+		switch link := os.NewFile(uintptr(fd), "link"); os.Args[0] {
+		case guardRole:
 			err = watchOver(link, os.Args[2:])
-		} else {
+		case launchRole:
 			err = launch(link, os.Args[2:])
+		case relayRole:
+			err = reportSignals(link, os.Args[2])
 		}
 	}
 	if err != nil {

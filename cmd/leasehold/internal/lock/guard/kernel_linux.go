@@ -123,9 +123,13 @@ func statusOf(pid int) (s status, ok bool) {
 	if from < 0 || to < from {
 		return status{}, false
 	}
-	var state string
-	_, err := fmt.Sscan(string(stat[to+1:]), &state, &s.parent, &s.group)
-	s.name, s.zombie = string(stat[from+1:to]), state == "Z"
+	const sigignore = 33 - 3 // proc_pid_stat(5) counts from 1, and STATE is its third field
+	fields := strings.Fields(string(stat[to+1:]))
+	if len(fields) <= sigignore {
+		return status{}, false
+	}
+	s = status{pid: pid, name: string(stat[from+1 : to]), zombie: fields[0] == "Z", stopped: fields[0] == "T"}
+	_, err := fmt.Sscan(fields[1]+" "+fields[2]+" "+fields[sigignore], &s.parent, &s.group, &s.ignored)
 	return s, err == nil
 }
 

@@ -35,17 +35,14 @@ func Reloads(s os.Signal) bool {
 }
 
 // sweep kills and reaps a dead guard's descendants, which this process has adopted. It returns those that outlive sweepTime.
-func sweep(group int, strangers []int) []int {
+func sweep(group int, strangers []int) []Process {
 	for began := Now(); ; time.Sleep(time.Millisecond + (Now()-began)/4) {
-		left := killChildren(group, strangers)
+		left := killChildren(group, func(pid int) bool { return slices.Contains(strangers, pid) })
 		if len(left) == 0 && !groupExists(group) {
 			return nil
 		}
 		if Now()-began >= sweepTime {
-			if len(left) == 0 {
-				return []int{-group}
-			}
-			return left
+			return survivors(group, left)
 		}
 		for _, pid := range left {
 			_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
@@ -53,29 +50,30 @@ func sweep(group int, strangers []int) []int {
 	}
 }
 
+// survivors lists some children with their descendants, or else the group.
+func survivors(group int, pids []int) []Process {
+	found := listDescendants(func(s status) bool {
+		if slices.Contains(pids, s.parent) {
+			pids = append(pids, s.pid)
+		}
+		return slices.Contains(pids, s.pid)
+	})
+	if len(found) == 0 {
+		return []Process{{PID: -group}}
+	}
+	return found
+}
+
 // killChildren kills a group and all children but those to spare, and returns these children. Their children become ours when they end.
 // Nobody else reaps them, so no id can have been reused.
-func killChildren(group int, spare []int) []int {
+func killChildren(group int, spare func(pid int) bool) []int {
 	signalGroup(group, syscall.SIGKILL)
-	found := slices.DeleteFunc(children(), func(pid int) bool { return slices.Contains(spare, pid) })
+	found := slices.DeleteFunc(children(), spare)
 	for _, pid := range found {
 		signalGroup(pid, syscall.SIGKILL) // if it leads one: this is faster than a tree that forks
 		_ = unix.Kill(pid, syscall.SIGKILL)
 	}
 	return found
-}
-
-// termStrays sends SIGTERM to the children that have left a group, and to the groups that they lead.
-func termStrays(group int) {
-	for _, pid := range children() {
-		switch its, err := unix.Getpgid(pid); {
-		case err != nil, its == group:
-		case its == pid:
-			signalGroup(pid, syscall.SIGTERM)
-		default:
-			_ = unix.Kill(pid, syscall.SIGTERM)
-		}
-	}
 }
 
 // signalGroup does nothing for a group that is not known yet: kill(2) has other meanings for 0 and -1.

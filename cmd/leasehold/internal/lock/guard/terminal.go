@@ -29,20 +29,32 @@ func (t terminal) foreground() int {
 // give fails if the terminal or the group has gone. The caller must ignore SIGTTOU.
 func (t terminal) give(group int) { _ = unix.IoctlSetPointerInt(int(t), unix.TIOCSPGRP, group) }
 
-// keepRunning keeps the terminal from stopping this process, which would cost the command its deadlines. It continues the rest of a
-// pipeline after Ctrl-Z, because the shell waits for all of it to stop.
-func keepRunning(until <-chan struct{}) {
-	signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU)
-	stops := make(chan os.Signal, 1)
-	signal.Notify(stops, syscall.SIGTSTP)
+// keepRunning handles the signals with which the terminal would stop this process, which would cost the command its deadlines.
+func (g *Guard) keepRunning(stops <-chan os.Signal) {
+	defer signal.Ignore(syscall.SIGTTOU)
+	tty := openTerminal()
+	defer unix.Close(int(tty))
 	for {
 		select {
-		case <-stops:
-			_ = unix.Kill(0, syscall.SIGCONT)
-		case <-until:
+		case s := <-stops:
+			switch owner := tty.foreground(); {
+			case s == syscall.SIGTSTP, owner == unix.Getpgrp(): // the shell waits for all of a pipeline to stop
+				_ = unix.Kill(0, syscall.SIGCONT)
+			case owner == int(g.group.Load()): // another process of the pipeline needs the terminal
+				g.send(order{Terminal: true})
+			case s == syscall.SIGTTOU: // in the background with "stty tostop", a message would raise it without end
+				signal.Ignore(s)
+			}
+		case <-g.reaped:
 			return
 		}
 	}
+}
+
+// InScript reports whether this process shares its parent's process group, unlike a job of an interactive shell.
+func InScript() bool {
+	group, err := unix.Getpgid(os.Getppid())
+	return err == nil && os.Getppid() != 0 && group == unix.Getpgrp()
 }
 
 // EndByInterrupt ends this process by SIGINT if it is a foreground job of a shell, which only then leaves a loop or a script. If Ctrl-C

@@ -6,8 +6,6 @@ import (
 	"math"
 	"os"
 	"os/signal"
-	"runtime"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -16,17 +14,9 @@ import (
 )
 
 const (
-	// leftoverTime is what a command's descendants get between SIGTERM and SIGKILL when it has ended.
-	leftoverTime = 3 * time.Second
-	// A command that exits within obeyTime of SIGINT, SIGQUIT or SIGABRT has obeyed it. Many survive them: a JVM prints its threads.
-	obeyTime = 5 * time.Second
-	// settleTime keeps processes that exit on the same signal as the command out of the report.
-	settleTime = 100 * time.Millisecond
-	// lingerTime is how long after the command's exit its remaining descendants are reported.
-	lingerTime = time.Second
 	// longestSleep bounds the delay after the machine has slept, during which Go's timers stand still.
 	longestSleep = 500 * time.Millisecond
-	// execTime bounds the wait for the command's start.
+	// execTime bounds the wait for the command's start, and for the relay's exit.
 	execTime = time.Second
 )
 
@@ -37,27 +27,21 @@ type watcher struct {
 	dieAt    func(time.Duration) error
 	reports  *json.Encoder
 
-	until        Deadlines
-	policy       Policy
-	started      bool
-	askedUntil   time.Duration // an exit before this time was asked for, and has no grace period
-	termed       bool          // the group has had a SIGTERM; for many programs a second one means "hurry"
-	straysTermed bool
-	exited       bool          // the command itself has ended
-	lingerAt     time.Duration // when to report its leftovers; 0 afterwards
-	stopAt       time.Duration // when they get SIGTERM
-	killed       time.Duration // when the first SIGKILL was sent
-	outcome      Outcome
+	until   Deadlines
+	policy  Policy
+	started bool
+	exited  bool          // the command itself has ended
+	killed  time.Duration // when the first SIGKILL was sent
+	outcome Outcome
 
-	tty      terminal
-	wrapper  int  // the wrapper's group
-	wantsTTY bool // the command gets the terminal as soon as the wrapper has it
-	hasTTY   bool
+	leftovers
+	foreground
 }
 
-// watchOver is the guard process. It ends when no descendant is left and the wrapper has gone.
+// watchOver is the guard process. It ends when no descendant is left to wait for and the wrapper has gone.
 func watchOver(link *os.File, command []string) error {
-	Notify(make(chan os.Signal, 1)) // the wrapper passes on those that are meant for the command
+	signals := make(chan os.Signal, 16)
+	Notify(signals) // the wrapper passes on those that are meant for the command
 	ends := make(chan os.Signal, 1)
 	signal.Notify(ends, syscall.SIGCHLD)
 	w, err := prepare(command)
@@ -70,7 +54,7 @@ func watchOver(link *os.File, command []string) error {
 	go readOrders(link, orders)
 
 	timer := time.NewTimer(longestSleep)
-	for next := orders; w.reap(); timer.Reset(w.enforce()) {
+	for next := orders; w.reap() && !w.leaves(); timer.Reset(w.enforce()) {
 		select {
 		case o, open := <-next:
 			if !open {
@@ -79,13 +63,21 @@ func watchOver(link *os.File, command []string) error {
 			} else if w.obey(o) != nil {
 				w.abort()
 			}
+		case s, open := <-w.relay.signals:
+			if open {
+				w.typed(s)
+			} else {
+				w.relay.signals = nil
+			}
+		case s := <-signals:
+			if Stops(s) { // systemd is stopping the whole unit, and the command may exit before the wrapper says so
+				w.keeping, w.disturbedUntil = false, Now()+obeyTime
+			}
 		case <-ends:
 		case <-timer.C:
 		}
 	}
-	if w.hasTTY && !groupExists(w.tty.foreground()) {
-		w.tty.give(w.wrapper)
-	}
+	w.returnTerminal()
 	_ = w.reports.Encode(report{Outcome: &w.outcome})
 	for range orders { // the end of a process takes processor time, which the hand-over needs now
 	}
@@ -105,8 +97,14 @@ func prepare(command []string) (*watcher, error) {
 		return nil, err
 	}
 	signal.Ignore(syscall.SIGTTOU) // only now, or the command would inherit it
-	w := &watcher{group: process.Pid, launcher: launcher, dieAt: dieAt, outcome: Outcome{NeverRan: true}, tty: openTerminal()}
+	w := &watcher{group: process.Pid, launcher: launcher, dieAt: dieAt, outcome: Outcome{NeverRan: true}}
+	w.termed, w.forwarded, w.relayed = map[int]bool{}, map[syscall.Signal]int{}, map[syscall.Signal]bool{}
 	w.wrapper, _ = unix.Getpgid(os.Getppid()) // fails if the wrapper has gone
+	if w.tty = openTerminal(); w.tty >= 0 {
+		if w.relay, err = startRelay(w.group); err != nil {
+			return nil, err
+		}
+	}
 	return w, killOnExit(w.group)
 }
 
@@ -130,6 +128,9 @@ func (w *watcher) obey(o order) error {
 	}
 	if o.Env != nil {
 		return w.start(o)
+	}
+	if o.Terminal {
+		w.returnTerminal()
 	}
 	if o.Signal != 0 {
 		w.forward(o.Signal)
@@ -159,22 +160,45 @@ func (w *watcher) start(o order) error {
 	return nil
 }
 
-// forward passes on a signal from the wrapper. After the command's exit, one that asks to stop cuts the grace period short, and others
-// are dropped: they would kill descendants without a report.
+// forward passes on a signal from the wrapper. After the command's exit, those that do not ask to stop are dropped: they would kill
+// descendants without a report.
 func (w *watcher) forward(s syscall.Signal) {
-	switch {
-	case w.exited && Stops(s):
-		w.stopAt = min(w.stopAt, Now())
-	case w.exited:
-	case w.policy.CommandOnly:
-		w.signal(w.group, s)
-	default:
-		w.signal(-w.group, s)
+	switch now := Now(); {
+	case w.relayed[s]: // the command has had it from the terminal
+		w.relayed[s] = false
+	case !w.exited:
+		w.signalCommand(s, now)
+	case Stops(s), s == syscall.SIGHUP && len(w.unkillable) > 0 && !w.policy.CommandOnly:
+		w.stopLeftovers(now)
 	}
-	if s == syscall.SIGTERM {
+}
+
+func (w *watcher) signalCommand(s syscall.Signal, now time.Duration) {
+	if w.policy.CommandOnly {
+		w.signal(w.group, s)
+	} else {
+		w.signal(-w.group, s)
+		w.forwarded[s]++
+	}
+	if s == syscall.SIGHUP {
+		w.disturbedUntil = now + obeyTime
+	}
+	if !Stops(s) {
+		return
+	}
+	if w.askedUntil = max(w.askedUntil, now+obeyTime); s == syscall.SIGTERM {
 		w.askedUntil = math.MaxInt64
-	} else if Stops(s) {
-		w.askedUntil = max(w.askedUntil, Now()+obeyTime)
+	}
+	w.groupGot = !w.policy.CommandOnly
+	switch {
+	case killable(w.group):
+		w.askedAt = now
+	case len(w.unkillable) == 0:
+		w.askedAt = now
+		w.reportUnkillable(w.remaining(func(s status) bool { return !killable(s.pid) }))
+	case now >= w.askedAt+repeatTime:
+		w.impatient, w.outcome.Status = true, 128+int(s)
+		w.kill()
 	}
 }
 
@@ -184,17 +208,24 @@ func (w *watcher) signal(pid int, s syscall.Signal) {
 	if Stops(s) || s == syscall.SIGHUP {
 		_ = unix.Kill(pid, syscall.SIGCONT)
 	}
-	w.termed = w.termed || s == syscall.SIGTERM && pid < 0
+	w.termed[pid] = w.termed[pid] || s == syscall.SIGTERM
 }
 
-// working reports whether the command runs, or its descendants are within the grace period.
-func (w *watcher) working(now time.Duration) bool { return !w.exited || now < w.stopAt }
+// working reports whether the command runs, or has descendants that have not been told to exit.
+func (w *watcher) working(now time.Duration) bool { return !w.exited || now < w.stopAt || w.keeping }
 
-// abort makes enforce kill everything.
+// abort makes enforce kill everything, because the Lease is lost.
 func (w *watcher) abort() {
-	w.outcome.Ended = w.outcome.Ended || w.working(Now())
+	now := Now()
+	w.outcome.Ended, w.keeping = w.outcome.Ended || w.working(now) || now < w.graceEnd, false
+	w.kill()
+}
+
+// kill makes enforce kill all descendants that are not spared.
+func (w *watcher) kill() {
 	if w.killed == 0 {
 		w.killed = Now()
+		w.noteTerminated(func(status) bool { return true })
 	}
 }
 
@@ -211,108 +242,39 @@ func (w *watcher) reap() bool {
 			return true
 		case status.Stopped():
 			w.stopped(status.StopSignal())
-		case pid == w.group:
+		case pid == w.group && !w.exited:
 			w.commandExited(status)
+		case pid == w.relay.pid:
+			w.relay.pid = 0
 		}
-	}
-}
-
-func (w *watcher) commandExited(status unix.WaitStatus) {
-	w.exited, w.stopAt, w.outcome.Status = true, Now(), status.ExitStatus()
-	if status.Signaled() {
-		w.outcome.Status, w.outcome.CtrlC = 128+int(status.Signal()), w.hasTTY && status.Signal() == syscall.SIGINT
-	}
-	// The terminal's signals do not pass the guard, so only the status shows them.
-	typed := w.hasTTY && (w.outcome.Status == 128+int(syscall.SIGINT) || w.outcome.Status == 128+int(syscall.SIGQUIT))
-	switch {
-	case w.outcome.Ended, w.termed:
-	case typed, w.stopAt < w.askedUntil:
-		w.stopAt += settleTime
-	default:
-		w.lingerAt, w.stopAt = w.stopAt+lingerTime, w.stopAt+w.policy.GracePeriod
-		if w.hasTTY && w.tty.foreground() == w.group { // Ctrl-C must reach the wrapper, which reports what it terminates
-			w.hasTTY = false
-			w.tty.give(w.wrapper)
-		}
-	}
-}
-
-// stopped undoes Ctrl-Z: the shell would not see the stop, and a stopped command would keep its Lease.
-func (w *watcher) stopped(by syscall.Signal) {
-	switch {
-	case by == syscall.SIGTTIN, by == syscall.SIGTTOU:
-		w.wantsTTY = true
-	case by == syscall.SIGTSTP, w.hasTTY: // some editors stop themselves with SIGSTOP
-		signalGroup(w.group, syscall.SIGCONT)
-	}
-}
-
-func (w *watcher) offerTerminal() {
-	if w.wantsTTY && w.wrapper > 0 && w.tty.foreground() == w.wrapper {
-		w.wantsTTY, w.hasTTY = false, true
-		w.tty.give(w.group)
-		signalGroup(w.group, syscall.SIGCONT)
 	}
 }
 
 // enforce sends the signals that are due, and returns the time until it must look again.
 func (w *watcher) enforce() time.Duration {
 	now := Now()
-	if w.killed == 0 && (w.started && now >= w.until.Kill || w.exited && now >= w.stopAt+leftoverTime) {
+	switch {
+	case !w.started:
+	case now >= w.until.Kill:
 		w.abort()
-		w.noteTerminated(0)
+	case now >= w.until.Term && w.working(now):
+		w.outcome.Ended, w.keeping = true, false
+	case w.graceIsOver(now):
+		w.kill()
 	}
 	switch {
 	case w.killed != 0:
-		killChildren(w.group, nil)
+		killChildren(w.group, w.spared)
 		return min(longestSleep, time.Millisecond+(now-w.killed)/4)
 	case !w.started:
 		return time.Hour
-	case !w.exited && now < w.until.Term:
+	case w.outcome.Ended:
+		w.terminate()
+	case !w.exited:
 		w.offerTerminal()
 		return min(longestSleep, w.until.Term-now)
-	case now < w.stopAt && now < w.until.Term:
-		w.linger(now)
-		return min(longestSleep/10, w.until.Term-now)
+	default:
+		w.awaitLeftovers(now)
 	}
-	w.outcome.Ended = w.outcome.Ended || w.working(now)
-	if !w.straysTermed {
-		w.straysTermed = true
-		if w.termed { // on the user's request, so its members are reported only if they must be killed
-			w.noteTerminated(w.group)
-		} else {
-			w.noteTerminated(0)
-			w.signal(-w.group, syscall.SIGTERM)
-		}
-		termStrays(w.group)
-	}
-	return min(longestSleep/10, w.until.Kill-now) // on macOS no signal tells when a grandchild ends
-}
-
-// linger tells the wrapper once what it waits for. Descendants do not get the terminal: Ctrl-C would kill them without a report.
-func (w *watcher) linger(now time.Duration) {
-	if w.lingerAt != 0 && now >= w.lingerAt {
-		w.lingerAt = 0
-		_ = w.reports.Encode(report{Lingering: w.leftovers(0)}) // fails if the wrapper has gone
-	}
-}
-
-// noteTerminated adds the running descendants to the outcome, except the members of one process group. After a lost Lease it does
-// nothing, so that no signal is delayed.
-func (w *watcher) noteTerminated(exceptGroup int) {
-	if w.outcome.Ended {
-		return
-	}
-	for _, p := range w.leftovers(exceptGroup) {
-		if len(w.outcome.Terminated) < MaxListed && !slices.Contains(w.outcome.Terminated, p) {
-			w.outcome.Terminated = append(w.outcome.Terminated, p)
-		}
-	}
-}
-
-func (w *watcher) leftovers(exceptGroup int) []Process {
-	if runtime.GOOS != "linux" && exceptGroup != w.group {
-		return []Process{{PID: -w.group}}
-	}
-	return descendants(exceptGroup)
+	return min(longestSleep/10, w.until.Kill-now) // no signal tells when a process detaches, or on macOS when a grandchild ends
 }

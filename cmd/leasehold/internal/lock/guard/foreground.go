@@ -1,0 +1,60 @@
+package guard
+
+import "syscall"
+
+// foreground is the guard's state for sharing a terminal. The command and the wrapper are in different process groups, and only one
+// group can use the terminal at a time. It goes to the one that was last stopped for trying.
+type foreground struct {
+	tty      terminal
+	wrapper  int  // the wrapper's group
+	wantsTTY bool // the command gets the terminal as soon as the wrapper has it
+	hasTTY   bool
+	demanded bool // the terminal has stopped the command
+
+	relay     relay
+	forwarded map[syscall.Signal]int  // sent to the group by the guard, and not yet reported by the relay
+	relayed   map[syscall.Signal]bool // sent to the wrapper's group, and not yet forwarded back by the wrapper
+}
+
+// stopped undoes Ctrl-Z: the shell would not see the stop, and a stopped command would keep its Lease.
+func (w *watcher) stopped(by syscall.Signal) {
+	switch {
+	case by == syscall.SIGTTIN, by == syscall.SIGTTOU:
+		w.wantsTTY, w.demanded = true, true
+	case by == syscall.SIGTSTP, w.hasTTY: // some editors stop themselves with SIGSTOP
+		signalGroup(w.group, syscall.SIGCONT)
+	}
+}
+
+func (w *watcher) offerTerminal() {
+	switch owner := w.tty.foreground(); {
+	case w.wantsTTY && owner > 0 && (owner == w.wrapper || owner == w.group):
+		w.wantsTTY, w.hasTTY = false, true
+		w.tty.give(w.group)
+		signalGroup(w.group, syscall.SIGCONT)
+	case w.demanded && owner == w.group && anyDescendant(func(s status) bool { return s.stopped && s.group == w.group }):
+		// The password prompts of ssh and sudo catch SIGTTOU and then stop themselves, which may be after the SIGCONT above.
+		signalGroup(w.group, syscall.SIGCONT)
+	}
+}
+
+// returnTerminal also continues the wrapper's group, in which the terminal may have stopped a pager.
+func (w *watcher) returnTerminal() {
+	if owner := w.tty.foreground(); w.hasTTY && (owner == w.group || w.exited && !groupExists(owner)) {
+		w.hasTTY = false
+		w.tty.give(w.wrapper)
+		signalGroup(w.wrapper, syscall.SIGCONT)
+	}
+}
+
+// typed handles a signal that the relay has reported.
+func (w *watcher) typed(s syscall.Signal) {
+	switch {
+	case w.forwarded[s] > 0:
+		w.forwarded[s]--
+	case w.hasTTY && !w.relayed[s]:
+		w.relayed[s], w.groupGot, w.disturbedUntil = true, true, Now()+obeyTime
+		w.outcome.Interrupted = w.outcome.Interrupted || s == syscall.SIGINT
+		_ = w.reports.Encode(report{Typed: s}) // fails if the wrapper has gone
+	}
+}
