@@ -257,8 +257,8 @@ nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm,
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.
 nightly-race: ## Run all tests of the main module three times under the race detector
-	$(GOTEST) $(RACE) -count=3 -timeout 120m -skip '^TestLock$$' ./...
-	$(GOTEST) -race -count=3 -run '^TestLock$$' ./cmd/leasehold/internal/lock
+	$(GOTEST) $(RACE) -count=3 -timeout 120m -skip '^Test(Lock|JobsRunAsUnderFlock)$$' ./...
+	$(GOTEST) -race -count=3 -run '^Test(Lock|JobsRunAsUnderFlock)$$' ./cmd/leasehold/internal/lock
 
 $(CURRENT): $(KUBE)/go.mod
 	cd $(KUBE) && version=$$($(GO) list -m -f '{{.Version}}' k8s.io/kubernetes) && at=k8s.io/component-base/version && \

@@ -1,6 +1,6 @@
 // What the page knows of a lease, and the state that follows from it.
 
-import {parseJob, problemOf} from './run.js';
+import {blocked, parseJob, problemOf} from './run.js';
 import {addVersion} from './terms.js';
 import {day, duration, minute, nodeTime, second} from './time.js';
 
@@ -29,9 +29,10 @@ export function nextLease(current, object, source) {
   return next;
 }
 
-// judge returns the state of a lease at a time. It has `problem` if the lease's job is not running, and its last run did not succeed.
+// judge returns the state of a lease at a time. It has `problem` if the lease's job is blocked, or has ended without success.
 export function judge(lease, time) {
   const state = judgeRenewal(lease, time);
+  if (state.kind === 'held' && lease.job?.unkillable) return {...blocked, rank: ranks.warning, problem: blocked};
   const problem = lease.job && (state.kind === 'free' || state.kind === 'expired') && problemOf(lease.job);
   if (!problem) return state;
   if (state.kind === 'expired') return {...state, problem};
@@ -71,7 +72,7 @@ function parse(object) {
     renewedLate: 0,
     lasts: (spec.leaseDurationSeconds ?? 0) * second,
     transitions: spec.leaseTransitions ?? 0,
-    job: parseJob(metadata.annotations, acquireTime),
+    job: parseJob(metadata.annotations, acquireTime, holder),
     searchText: [key, holder, ...labels].join('\n').toLowerCase(),
   };
 }

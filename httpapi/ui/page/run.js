@@ -5,10 +5,13 @@ import {clockTime, duration} from './time.js';
 const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)$/;
 
 // parseJob returns undefined unless the lease belongs to a job. `latest` is the run if nobody has acquired the lease since.
-export function parseJob(annotations, acquireTime) {
+export function parseJob(annotations, acquireTime, holder) {
   const run = parseRun(annotations?.['leasehold/last-run']), once = shorten(annotations?.['leasehold/once'] ?? '');
-  return run || once ? {run, once, latest: run?.started === acquireTime ? run : undefined} : undefined;
+  const unkillable = parseUnkillable(annotations?.['leasehold/unkillable'], holder);
+  return run || once || unkillable ? {run, once, unkillable, latest: run?.started === acquireTime ? run : undefined} : undefined;
 }
+
+export const blocked = {kind: 'warning', text: 'blocked'};
 
 // problemOf returns the kind and a short text for a job that is not running, or undefined if its last run succeeded.
 export function problemOf({latest}) {
@@ -21,8 +24,8 @@ export function problemOf({latest}) {
 // jobFacts returns names and values for the panel. `problem` is from judge.
 export function jobFacts({job, holder, shortHolder}, problem) {
   if (!job) return [];
-  const {run, once, latest} = job, facts = [['Once key', once]];
-  if (problem && !latest) {
+  const {run, once, latest, unkillable} = job, facts = [['Once key', once], ['Cannot kill', unkillable]];
+  if (problem && problem !== blocked && !latest) {
     facts.push(['Last run', holder ? `${shortHolder} stopped renewing without a result` : 'released the lease, and recorded no result']);
   }
   if (!run) return facts;
@@ -55,6 +58,17 @@ function parseRun(text) {
   const valid = started && finished && Number.isSafeInteger(exitStatus) && exitStatus >= 0 &&
     typeof host === 'string' && typeof leaseLost === 'boolean' && typeof terminated === 'boolean';
   return valid ? {host: shorten(host), started, finished, exitStatus, leaseLost, terminated} : undefined;
+}
+
+// parseUnkillable returns a list of the processes that this holder cannot terminate, or '' without a valid record.
+function parseUnkillable(text, holder) {
+  if (!text || !holder) return '';
+  try {
+    const record = JSON.parse(text);
+    return record.holder === holder ? shorten(record.processes.map(({name, pid}) => `${name} (PID ${pid})`).join(', ')) : '';
+  } catch {
+    return '';
+  }
 }
 
 const parseTime = value => typeof value === 'string' && microTime.test(value) && Date.parse(value);

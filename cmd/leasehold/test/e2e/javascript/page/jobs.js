@@ -43,6 +43,16 @@ export default {
     for (const name of ['died', 'lost', 'cleared', 'old', 'untidy']) await remove(`jobs/${name}`);
   }),
 
+  'a job that cannot terminate a process is blocked': inTab(async (tab) => {
+    const annotations = { 'leasehold/unkillable': JSON.stringify({ holder: 'host1', processes: [{ pid: 7, name: 'gpg-agent' }] }) };
+    await hold('stuck/waiting', 'host1', { annotations });
+    await hold('stuck/taken', 'host2', { annotations });
+    await tab.open('namespace=stuck&lease=stuck/waiting');
+    await tab.sees('#rows .state', ['blocked', 'on time']);
+    await tab.sees('dt, dd', /Cannot kill\ngpg-agent \(PID 7\)\nHolder/);
+    await remove('stuck/waiting');
+  }),
+
   'an invalid record is ignored, and a hostile one stays text': inTab(async (tab, page) => {
     const invalid = ['{', 'null', '[]', '3', '['.repeat(20_000), ...[
       { exitStatus: undefined }, { exitStatus: '3' }, { exitStatus: -1 }, { exitStatus: 1.5 }, { host: { toString: 1 } }, { leaseLost: 'no' },
