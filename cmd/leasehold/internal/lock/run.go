@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -70,7 +71,8 @@ type wrapper struct {
 	waited    bool // the contender has reported something
 	// A SIGINT has reached this process, or from the terminal the command alone.
 	interrupted, ctrlC bool
-	terminated         bool // descendants were, so a SIGINT has cut the work short
+	terminated         bool             // descendants were, so a SIGINT has cut the work short
+	typed              []syscall.Signal // see guard.Outcome
 }
 
 func (o options) run(credentials *credentials, messages io.Writer) (err error) {
@@ -99,6 +101,10 @@ func (o options) run(credentials *credentials, messages io.Writer) (err error) {
 	err = w.run()
 	stop()
 	w.guard.Close()
+	// Not earlier: a caller that exits takes the terminal from the command, which then stops with the Lease held, and Python kills its child.
+	for _, s := range w.typed {
+		_ = syscall.Kill(0, s)
+	}
 	// After Ctrl-C, bash continues a script unless the running step dies of the signal, as flock does.
 	if err == exit(128+syscall.SIGINT) && (w.interrupted || w.ctrlC) || w.interrupted && (w.terminated || guard.InScript()) {
 		guard.EndByInterrupt(!w.interrupted)
@@ -189,7 +195,7 @@ func (w *wrapper) hold(hold contend.Hold) error {
 				w.recordUnkillable(left)
 				if len(left) > 0 && !warned {
 					go w.warn("warning: cannot terminate %s; holding the Lease until they exit; to stop waiting, send SIGTERM to PID %d%s",
-						list(left), os.Getpid(), w.detachedHint())
+						list(left), os.Getpid(), w.detachedHint(true))
 				}
 				warned = len(left) > 0
 			case <-w.guard.Done():
@@ -208,7 +214,7 @@ func (w *wrapper) hold(hold contend.Hold) error {
 // finish releases the Lease, and only then prints what went wrong. failure is the error of the last renewal.
 func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 	w.ctrlC, w.terminated = outcome.CtrlC, len(outcome.Terminated) > 0
-	w.interrupted = w.interrupted || outcome.Interrupted
+	w.typed, w.interrupted = outcome.Typed, w.interrupted || slices.Contains(outcome.Typed, syscall.SIGINT)
 	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated}
 	if result.LeaseLost {
 		result.ExitStatus = statusLost
@@ -225,7 +231,8 @@ func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 		w.tell("left %s running (--keep-detached)", list(outcome.Kept))
 	}
 	if result.Terminated {
-		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period%s", list(outcome.Terminated), w.detachedHint())
+		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period%s",
+			list(outcome.Terminated), w.detachedHint(outcome.Helpers))
 	}
 	if result.LeaseLost {
 		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its guard process was stopped or killed")))
@@ -241,8 +248,8 @@ func (w *wrapper) recordUnkillable(processes []guard.Process) {
 	w.contender.Unkillable.Store(&record)
 }
 
-func (w *wrapper) detachedHint() string {
-	if w.keepDetached {
+func (w *wrapper) detachedHint(mayHelp bool) string {
+	if w.keepDetached || !mayHelp {
 		return ""
 	}
 	return "; to leave helpers such as gpg-agent running, use --keep-detached"

@@ -1,6 +1,10 @@
 package guard
 
-import "syscall"
+import (
+	"os"
+	"slices"
+	"syscall"
+)
 
 // foreground is the guard's state for sharing a terminal. The command and the wrapper are in different process groups, and only one
 // group can use the terminal at a time. It goes to the one that was last stopped for trying.
@@ -12,8 +16,7 @@ type foreground struct {
 	demanded bool // the terminal has stopped the command
 
 	relay     relay
-	forwarded map[syscall.Signal]int  // sent to the group by the guard, and not yet reported by the relay
-	relayed   map[syscall.Signal]bool // sent to the wrapper's group, and not yet forwarded back by the wrapper
+	forwarded map[syscall.Signal]int // sent to the group by the guard, and not yet reported by the relay
 }
 
 // stopped undoes Ctrl-Z: the shell would not see the stop, and a stopped command would keep its Lease.
@@ -52,9 +55,18 @@ func (w *watcher) typed(s syscall.Signal) {
 	switch {
 	case w.forwarded[s] > 0:
 		w.forwarded[s]--
-	case w.hasTTY && !w.relayed[s]:
-		w.relayed[s], w.groupGot, w.disturbedUntil = true, true, Now()+obeyTime
-		w.outcome.Interrupted = w.outcome.Interrupted || s == syscall.SIGINT
-		_ = w.reports.Encode(report{Typed: s}) // fails if the wrapper has gone
+	case w.hasTTY && !controlsJobs(w.group):
+		w.groupGot, w.disturbedUntil = true, Now()+obeyTime
+		if !slices.Contains(w.outcome.Typed, s) {
+			w.outcome.Typed = append(w.outcome.Typed, s)
+		}
 	}
+}
+
+// controlsJobs reports whether a child has chosen to ignore the signals that an interactive shell ignores. Such a shell always has a
+// process group of its own, so its caller never gets Ctrl-C.
+func controlsJobs(pid int) bool {
+	own, _ := statusOf(os.Getpid())
+	its, _ := statusOf(pid)
+	return its.ignores(syscall.SIGTSTP) && its.ignores(syscall.SIGTTOU) && !own.ignores(syscall.SIGTSTP)
 }

@@ -45,8 +45,9 @@ type Outcome struct {
 	Ended    bool // by the guard or by Kill, so Status means nothing
 	NeverRan bool
 	CtrlC    bool // it had the terminal, and SIGINT ended it
-	// Interrupted says that the terminal sent it SIGINT, which was passed on to the wrapper's process group.
-	Interrupted bool
+	Helpers  bool // some of Terminated were detached, and no stop was requested
+	// Typed are the signals that the terminal sent to it, and that the wrapper's process group has missed.
+	Typed []syscall.Signal `json:",omitempty"`
 	// Kept are the descendants that Policy.KeepDetached has left running.
 	Kept []Process `json:",omitempty"`
 	// Terminated are descendants that outlived the command and were signalled for that reason.
@@ -66,11 +67,10 @@ type order struct {
 
 // report goes from the guard to the wrapper: first the group, and the outcome when no descendant is left to wait for.
 type report struct {
-	Group      int            `json:",omitempty"`
-	Lingering  []Process      `json:",omitempty"` // at most once, during the grace period
-	Unkillable []Process      `json:",omitzero"`  // at each change, so it may be empty
-	Typed      syscall.Signal `json:",omitempty"` // the terminal has sent it to the command's group
-	Outcome    *Outcome       `json:",omitempty"`
+	Group      int       `json:",omitempty"`
+	Lingering  []Process `json:",omitempty"` // at most once, during the grace period
+	Unkillable []Process `json:",omitzero"`  // at each change, so it may be empty
+	Outcome    *Outcome  `json:",omitempty"`
 }
 
 // sweepTime is how long a process may outlive SIGKILL before it counts as unkillable.
@@ -164,8 +164,6 @@ func (g *Guard) await(stopReaping func() (strangers []int)) {
 			g.lingering <- told.Lingering
 		case told.Unkillable != nil:
 			g.unkillable <- told.Unkillable
-		case told.Typed != 0: // a sudo that runs lock would forward it if the guard sent it
-			_ = unix.Kill(0, told.Typed)
 		}
 		told = report{Group: told.Group, Outcome: told.Outcome}
 	}

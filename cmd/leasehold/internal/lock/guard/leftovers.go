@@ -186,6 +186,7 @@ func (w *watcher) noteTerminated(match func(status) bool) {
 	for _, p := range w.remaining(func(s status) bool { return match(s) && w.awaited(s) && killable(s.pid) && s.pid != w.relay.pid }) {
 		if len(w.outcome.Terminated) < MaxListed && !slices.Contains(w.outcome.Terminated, p) {
 			w.outcome.Terminated = append(w.outcome.Terminated, p)
+			w.outcome.Helpers = w.outcome.Helpers || w.askedAt == 0 && detached(p.PID)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func prepare(command []string) (*watcher, error) {
 	}
 	signal.Ignore(syscall.SIGTTOU) // only now, or the command would inherit it
 	w := &watcher{group: process.Pid, launcher: launcher, dieAt: dieAt, outcome: Outcome{NeverRan: true}}
-	w.termed, w.forwarded, w.relayed = map[int]bool{}, map[syscall.Signal]int{}, map[syscall.Signal]bool{}
+	w.termed, w.forwarded = map[int]bool{}, map[syscall.Signal]int{}
 	w.wrapper, _ = unix.Getpgid(os.Getppid()) // fails if the wrapper has gone
 	if w.tty = openTerminal(); w.tty >= 0 {
 		if w.relay, err = startRelay(w.group); err != nil {
@@ -164,8 +164,6 @@ func (w *watcher) start(o order) error {
 // descendants without a report.
 func (w *watcher) forward(s syscall.Signal) {
 	switch now := Now(); {
-	case w.relayed[s]: // the command has had it from the terminal
-		w.relayed[s] = false
 	case !w.exited:
 		w.signalCommand(s, now)
 	case Stops(s), s == syscall.SIGHUP && len(w.unkillable) > 0 && !w.policy.CommandOnly:
