@@ -51,7 +51,7 @@ HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
 # (golang/go#78156). The detector compares the order of accesses, so it needs no second processor to find a race.
 RACE    := -race -cpu 1 -p 3 -parallel 2
 # These tests run none of the product in their own process, so the race detector would watch only the test.
-OUTSIDE := (Gated)?ThreeNodes|Lock|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)|GoAPIOfEveryReleaseCompiles
+OUTSIDE := (Gated)?ThreeNodes|Lock|JobsRunAsUnderFlock|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)|GoAPIOfEveryReleaseCompiles
 OUTSIDE := $(OUTSIDE)|LinksInPagesLeadSomewhere|(Sources|Pages)Name(Pages|Files|Tests)ThatExist|Layout.*|MakeTestLeavesNothingOut
 # These tests of make test pass many or large inputs, one at a time. Only make nightly-race repeats them under the race detector.
 SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked

@@ -4,6 +4,8 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // foreground is the guard's state for sharing a terminal. The command and the wrapper are in different process groups, and only one
@@ -14,6 +16,7 @@ type foreground struct {
 	wantsTTY bool // the command gets the terminal as soon as the wrapper has it
 	hasTTY   bool
 	demanded bool // the terminal has stopped the command
+	hungUp   bool
 
 	relay     relay
 	forwarded map[syscall.Signal]int // sent to the group by the guard, and not yet reported by the relay
@@ -38,7 +41,23 @@ func (w *watcher) offerTerminal() {
 	case w.demanded && owner == w.group && anyDescendant(func(s status) bool { return s.stopped && s.group == w.group }):
 		// The password prompts of ssh and sudo catch SIGTTOU and then stop themselves, which may be after the SIGCONT above.
 		signalGroup(w.group, syscall.SIGCONT)
+	case w.wantsTTY && w.demanded && !w.hungUp && orphaned(w.wrapper):
+		// No shell can resume the command. The kernel sends the same signals to a stopped group that becomes orphaned.
+		w.hungUp = true
+		w.signal(-w.group, syscall.SIGHUP)
 	}
+}
+
+// orphaned reports whether the wrapper's group has lost its connection to the session's shell, because a caller has exited.
+func orphaned(group int) bool {
+	if session, _ := unix.Getsid(0); session == group {
+		return false
+	}
+	ancestor := os.Getppid()
+	for s, ok := statusOf(ancestor); ok && s.group == group; s, ok = statusOf(ancestor) {
+		ancestor = s.parent
+	}
+	return detached(ancestor)
 }
 
 // returnTerminal also continues the wrapper's group, in which the terminal may have stopped a pager.

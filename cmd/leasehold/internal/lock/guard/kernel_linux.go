@@ -54,19 +54,23 @@ func newDeathTimer() (func(at time.Duration) error, error) {
 
 // killOnExit makes the kernel kill a process group when this process ends, however it ends. The process holds both ends of a pipe. The
 // end that closes first signals the owner of the other (O_ASYNC in fcntl(2)).
-func killOnExit(group int) error {
+func killOnExit(group int) (cancel func(), err error) {
 	var ends [2]int
 	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
-		return os.NewSyscallError("pipe2", err)
+		return nil, os.NewSyscallError("pipe2", err)
 	}
 	for _, fd := range ends {
 		for _, set := range [][2]int{{unix.F_SETOWN, -group}, {unix.F_SETSIG, int(unix.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}} {
 			if _, err := unix.FcntlInt(uintptr(fd), set[0], set[1]); err != nil {
-				return os.NewSyscallError("fcntl", err)
+				return nil, os.NewSyscallError("fcntl", err)
 			}
 		}
 	}
-	return nil
+	return func() {
+		for _, fd := range ends {
+			_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0) // the same call has succeeded above
+		}
+	}, nil
 }
 
 // dropProgramPages unmaps the pages that this process has only read from its files, which an exec would otherwise do during the hand-over.

@@ -26,7 +26,7 @@ func newDeathTimer() (func(time.Duration) error, error) {
 	return func(time.Duration) error { return nil }, nil
 }
 
-func killOnExit(int) error { return nil }
+func killOnExit(int) (func(), error) { return func() {}, nil }
 
 func dropProgramPages() {}
 

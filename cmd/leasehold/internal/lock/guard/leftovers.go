@@ -129,9 +129,14 @@ func (w *watcher) spared(pid int) bool { return w.keeping && detached(pid) }
 // leaves reports whether the guard is done although descendants remain, and adds those to the outcome.
 func (w *watcher) leaves() bool {
 	now := Now()
-	if w.keeping && now >= w.exitedAt+settleTime && now < w.until.Term && len(children()) > 0 && !anyDescendant(w.awaited) {
-		w.outcome.Kept = listDescendants(func(status) bool { return true })
-		return true
+	if w.keeping && now >= w.exitedAt+settleTime && now < w.until.Term && len(children()) > 0 {
+		if only, coprocesses := onlyHelpers(); only {
+			if coprocesses {
+				w.disarm()
+			}
+			w.outcome.Kept = listDescendants(func(status) bool { return true })
+			return true
+		}
 	}
 	if !w.started || w.killed == 0 || now < w.killed+sweepTime && w.anyKillable() {
 		return false

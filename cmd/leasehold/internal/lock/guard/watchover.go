@@ -25,6 +25,7 @@ type watcher struct {
 	group    int      // of the command, which leads it
 	launcher *os.File // to the process that becomes the command
 	dieAt    func(time.Duration) error
+	disarm   func() // lets the group outlive the guard
 	reports  *json.Encoder
 
 	until   Deadlines
@@ -105,7 +106,8 @@ func prepare(command []string) (*watcher, error) {
 			return nil, err
 		}
 	}
-	return w, killOnExit(w.group)
+	w.disarm, err = killOnExit(w.group)
+	return w, err
 }
 
 func readOrders(link io.Reader, orders chan<- order) {
