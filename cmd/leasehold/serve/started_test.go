@@ -62,7 +62,7 @@ func (l *stopLog) logger() hclog.Logger {
 
 var (
 	partsBeforeNode = []string{"API server", "traces", "reload on SIGHUP", "audit log", "reload of tokens and RBAC", "reload of certificates", "profiles", "peer port", "API port"}
-	partsOfNode     = []string{"watches", "memory management", "check of connections", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "node", "measurement of the data disk", "backups", "status socket", "comparison with other members"}
+	partsOfNode     = []string{"watches", "memory management", "check of connections", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "log of holders", "node", "measurement of the data disk", "backups", "status socket", "comparison with other members"}
 )
 
 func TestANodeStopsItsPartsInTheReverseOrderOfTheirStart(t *testing.T) {
