@@ -30,9 +30,9 @@ func connected(t *testing.T) (here, there *net.TCPConn) {
 func die(t *testing.T, conn *net.TCPConn) {
 	raw, err := conn.SyscallConn()
 	require.NoError(t, err)
-	nothing := []unix.SockFilter{{Code: unix.BPF_RET | unix.BPF_K}}
+	// Packets arrive with the default TTL of 64. Unlike a socket filter, this option needs no privileges.
 	require.NoError(t, raw.Control(func(fd uintptr) {
-		assert.NoError(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &nothing[0]}))
+		assert.NoError(t, unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255))
 	}))
 }
 
