@@ -67,7 +67,7 @@ NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nig
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
 
-help: ## Show what can be made
+help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## Build bin/leasehold and bin/jepsen
@@ -76,10 +76,10 @@ build: ## Build bin/leasehold and bin/jepsen
 electors: ## Build bin/electors, the chaos harness's electors that use leaselock
 	cd $(E2E) && $(GO) build -o $(CURDIR)/bin/ ./electors
 
-instrumented: ## Build bin/leasehold-instrumented, with seeded faults and a clock to be set: for the chaos harness only
+instrumented: ## Build bin/leasehold-instrumented, with seeded bugs and an adjustable clock, for the chaos harness only
 	$(BUILD) -tags $(SEEDED) -o bin/leasehold-instrumented ./cmd/leasehold
 
-release: ## Replace dist/ with archives, packages, SBOMs and sums (PLATFORMS, such as linux/amd64; default all four)
+release: ## Replace dist/ with archives, packages, SBOMs and checksums (PLATFORMS, such as linux/amd64; default all four)
 	cd $(RELEASE) && $(GO) run . $(PLATFORMS)
 
 image: PLATFORMS = linux/$(ARCH)
@@ -103,17 +103,17 @@ $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 test: ## Test the server, the commands, the harness and leaselock; needs no root and no installation
 	$(MAKE) -j 3 --no-print-directory packages conformance leaselock
 
-packages: ## Run the tests of the main module, except the recorded cases
+packages: ## Run the tests of the main module, except the conformance tests
 	$(GOTEST) -p 4 -timeout 20m -skip $(HELD) ./...
 
-conformance: ## Hold the recorded cases of a kube-apiserver with Leasehold, telling each difference and the totals
+conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/test/conformance
 
-leaselock: ## Test the module leaselock and the timings of docs/develop/timings.md, with the oldest client-go and with ours (MOVES under random faults)
+leaselock: ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)
 	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
-seeded: ## Test that each seeded fault breaks what it says, in binaries for the chaos harness alone
+seeded: ## Test that each seeded bug violates its guarantee, and that a release contains none
 	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
@@ -134,7 +134,7 @@ darwin: export GOGC = 400
 darwin: ## Check that every module and its tests compile for macOS; make nightly-darwin also vets them
 	$(GO) run ./cmd/leasehold/internal/typecheck darwin/arm64 $(MODULES)
 
-vulncheck: ## Ask Go's vulnerability database about the code that the programs can reach
+vulncheck: ## Check the reachable code for known vulnerabilities
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/leasehold ./cmd/jepsen ./cmd/leasehold/leaseholdtest
 
 clients: ## Install the clients, browser, Prometheus and package tools that tests use (as root; needs micromamba)
@@ -143,7 +143,7 @@ clients: ## Install the clients, browser, Prometheus and package tools that test
 e2e: ## Test real processes with real clients (tests of a client that is not installed skip)
 	cd $(E2E) && $(GOTEST) -count=1 -parallel 4 -timeout 20m ./...
 
-install-test: ## Install from git, and as root the .deb and .rpm into a root of their own; run, upgrade and remove them
+install-test: ## Install from Git and, as root, from the .deb and .rpm in an isolated file system; run, upgrade and remove them
 	cd $(RELEASE) && $(GOTEST) -short -v -count=1 -parallel 8 .
 
 procedures: ## Follow the operations guides with the .deb on four hosts with systemd (as root; needs apt and scp; SETUPS: NewInstallation|FormerInstallation|SkippedAdoption)
@@ -155,16 +155,16 @@ chart-test: ## Render the Helm chart and validate it; as root, run its pods as p
 bin/kubernetes-%/bin/kube-apiserver:
 	micromamba create -q -y -p $(CURDIR)/bin/kubernetes-$* -c conda-forge kubernetes-server=$*
 
-gain: ## Measure the main etcd's load, and a stall of it, before and after a move of the Leases to Leasehold (NODES)
+gain: ## Measure etcd's load and the effect of an etcd stall, before and after migrating the Leases (NODES)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GOTEST) -count=1 -v -timeout 30m -run '^TestGain$$' .
 
-compare: ## Measure Leasehold, alone and behind a kube-apiserver, beside kube-apiserver with etcd and etcd alone (ROUNDS, SECONDS)
+compare: ## Benchmark Leasehold against kube-apiserver and etcd (ROUNDS, SECONDS)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_ROUNDS=$(ROUNDS) LEASEHOLD_KUBETEST_SECONDS=$(SECONDS) $(GOTEST) -count=1 -v -timeout 2h -run '^TestCompare$$' .
 
-lock-table: ## Measure leasehold lock beside etcdctl lock, on three nodes with TLS each: a clean hand-over, and faults
+lock-table: ## Compare leasehold lock with etcdctl lock, in a normal handover and under faults
 	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GOTEST) -count=1 -v -timeout 30m -run '^TestLockTable$$' .
 
-kube-storage: ## Run kube-apiserver's own storage tests through the etcd port, except those that assert a time, and the move with a real etcd; compare the OpenAPI descriptions with their generator's
+kube-storage: ## Run kube-apiserver's storage tests on the etcd port, test the live migration with etcd, and check the OpenAPI descriptions
 	cd $(KUBE) && $(GOTEST) -short -parallel 8 ./storage
 	cd $(KUBE) && $(GOTEST) -parallel 8 ./relay
 	cd $(KUBE) && $(GOTEST) -run '^TestPages' ./kubeadm
@@ -185,16 +185,16 @@ kubeadm: ## Run the guides in docs/migrate and the Helm chart on kubeadm cluster
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
 		$(GOTEST) -count=1 -v -timeout 3h $(KUBEFLAGS) -run '^Test($(SETUPS))$$/^($(PARTS))$$' ./kubeadm
 
-sim: build ## Run short trials of the core in the simulator; traces of failures are under store/sim (SEEDS, from SEED on; LEDGER=FILE records them)
+sim: build ## Test fsm and cluster in the simulator; traces of failures are in store/sim (SEEDS, starting at SEED; LEDGER=FILE records the run)
 	bin/jepsen sim --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)
 
-sim-move: build ## Do the same with trials of the live move, against a model of etcd (SEEDS, SEED, LEDGER)
+sim-move: build ## Test the live migration in the simulator, against a model of etcd (SEEDS, SEED, LEDGER)
 	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)
 
 smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and seeded bugs (as root)
 	.ci/smoke
 
-sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the move
+sim-smoke: build ## Simulate two hours, 1,000 trials of fsm and cluster, and 40 live migrations
 	bin/jepsen sim --hours 2
 	bin/jepsen sim --seeds 1000 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
@@ -202,7 +202,7 @@ sim-smoke: build ## Simulate two hours, 1,000 trials of the core and 40 of the m
 jepsen: build ## Test a cluster under faults for four minutes; the reports are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
-holders: build electors ## Judge that electors keep their Leases through each fault of one node, a failed DNS server and each flood (FAULTS; LIMIT=1h for more passes)
+holders: build electors ## Check that electors keep their Leases through each fault of one node, a DNS failure and each flood (FAULTS; LIMIT=1h for more passes)
 	bin/jepsen run $(HOLDERS) --direct-electors bin/electors
 
 peers: ## Build bin/kube-apiserver and bin/etcd, for comparisons
@@ -225,17 +225,17 @@ host-loss: export TEST_LEASEHOLD_BINARY := $(SERVER)
 host-loss: test-server ## Power off each host under electors in every recommended setup, three times (as root; needs keepalived and nft)
 	cd $(E2E) && LEASEHOLD_E2E_HOST_LOSS=3 $(GOTEST) -count=1 -v -parallel 2 -timeout 60m -run '^TestHostLoss$$' .
 
-locks: build ## Judge that no two commands under leasehold lock overlap, in five minutes of faults of nodes and wrappers (SEED)
+locks: build ## Check that commands under leasehold lock never overlap, during five minutes of faults (SEED)
 	bin/jepsen run $(LOCKS) --seed $(SEED)
 
-jepsen-night: build electors instrumented ## Two hours of clusters under faults, an hour of holders, the locks, every seeded bug, thirty simulated days; fills the ledger
+jepsen-night: build electors instrumented ## Run the chaos harness for several hours, with every workload and seeded bug, and record the runs in the ledger
 	bin/jepsen matrix --budget 2h --keep-going --ledger jepsen/ledger.jsonl || test $$? = 3
 	bin/jepsen run --workload holders --direct-electors bin/electors --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
 	bin/jepsen run $(LOCKS) --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 	bin/jepsen selftest --slow --seeds 10 --ledger jepsen/ledger.jsonl
 	bin/jepsen sim --hours 720 --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 
-bench: build ## Measure rounds of every mode against echo, on a cluster of its own (ROUNDS, SECONDS)
+bench: build ## Benchmark a temporary cluster, with an echo server as the baseline (ROUNDS, SECONDS)
 	bin/leasehold bench suite --rounds $(ROUNDS) --duration $(SECONDS)s
 
 # In executions rather than in time: a run that its time ends is sometimes reported as one that failed. Go's minimising of
@@ -252,7 +252,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Repeat what finds rare faults: make each nightly-... below, kubeadm, fleet, host-loss and procedures, also after one has failed
+nightly: ## Run each nightly-... target, kubeadm, fleet, host-loss and procedures; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.
@@ -265,13 +265,13 @@ $(CURRENT): $(KUBE)/go.mod
 		$(GO) build -o $(CURDIR)/$@ -ldflags "-s -w -X $$at.gitVersion=$$version -X $$at.gitMajor=1 -X $$at.gitMinor=$$(echo $$version | cut -d . -f 2)" \
 		k8s.io/kubernetes/cmd/kubectl
 
-nightly-e2e: $(CURRENT) ## Run the long forms of make e2e: 20 kills, every kubectl and one built from source, the whole page, long floods
+nightly-e2e: $(CURRENT) ## Run the long forms of make e2e: 20 kills, every kubectl, all web UI tests, long floods
 	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
 
 nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
 	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m -skip '^TestProcedures' .
 
-nightly-sim: ## Run 30,000 trials of the core, 5,000 of the live move, two simulated hours, 2,000 of leaselock, 3,000 histories for the checkers, and new damage to logs
+nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	$(MAKE) sim SEEDS=30000 SEED=$(TODAY)
 	$(MAKE) sim-move SEEDS=5000 SEED=$(TODAY)
 	bin/jepsen sim --seed $(TODAY) --hours 2 $(LEDGER:%=--ledger %)
