@@ -21,8 +21,8 @@ import (
 // The Go API of a release is in these files of its directory:
 //
 //	api.txt          the declarations of all importable packages (see declare)
-//	api-changed.txt  the names in api.txt that are gone or have changed, one on each line. docs/operations/upgrades.md lists their replacements,
-//	                 unless the line ends in " alias": apidiff does not follow an alias from one package to another
+//	api-changed.txt  the names in api.txt that are gone or have changed, one on each line. docs/reference/older-releases.md lists their
+//	                 replacements, unless the line ends in " alias": apidiff does not follow an alias from one package to another
 //	NAME.api         one package as apidiff -w writes it, up to v0.2.0; NAME has - for /
 const (
 	apiFile        = "api.txt"
@@ -97,7 +97,7 @@ func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
 }
 
 func TestUpgradesPageNamesEveryChangeOfTheGoAPI(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(repository, "docs", "operations", "upgrades.md"))
+	page, err := os.ReadFile(filepath.Join(repository, "docs", "reference", "older-releases.md"))
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Go API\n")
 	for _, file := range releasedFiles(t, apiChangedFile) {

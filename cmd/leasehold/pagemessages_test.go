@@ -29,12 +29,6 @@ var foreignMessages = []string{
 	"the server has asked for the client to provide credentials", "the server rejected our request for an unknown reason",
 	`leases.coordination.k8s.io "backup" not found`,
 	"leader election lost", "mvcc: database space exceeded", "Election timeout reached, restarting election",
-	// v0.3.1.
-	"bad configuration:", "data is damaged or lost, and this node must not go on from it",
-	"snapshot is torn, damaged or of an unknown version", "ending the process at once",
-	"this node is no member of the cluster any more and ends", "to be removed from the cluster, but was not removed",
-	"no quorum of the cluster answered", "has a data directory from before", "the cluster from before the restore runs",
-	"there is a cluster already",
 }
 
 func TestPagesOnTroubleshootingQuoteMessagesThatExist(t *testing.T) {
