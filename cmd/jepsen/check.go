@@ -8,7 +8,7 @@ import (
 
 func checkCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "check FOLDER",
+		Use:   "check RUN_DIR",
 		Short: "Check a recorded history again with the current checkers",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -24,8 +24,8 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	flags.IntVar(&h.Hosts, "hosts", 0, "for holders: also run this many hosts, each with its own certificate, connection and 40 s Lease, on other CPUs than the servers")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
-	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for holders: the percentage of packets that a lossy node loses (default 10 to 30, drawn for each fault)")
-	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the maximum size that the flood-creates fault stores; each node needs several times as much memory")
+	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for holders: the percentage of packets that a lossy node loses (default 10 to 30, chosen at random for each fault)")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the maximum number of bytes that the flood-creates fault stores; each node needs several times as much memory")
 }
 
 // completeHolders sets the defaults of the workload holders, and finds its programs.

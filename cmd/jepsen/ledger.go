@@ -34,10 +34,10 @@ func ledgerCommand() *cobra.Command {
 			return nil
 		},
 	}
-	command.Flags().BoolVar(&verify, "verify", false, "check that the lines are valid, LEDGER.md is current and the histories in the store are unchanged")
+	command.Flags().BoolVar(&verify, "verify", false, "check that the lines are valid, LEDGER.md is current and the histories in --store are unchanged")
 	command.Flags().BoolVar(&force, "force", false, "replace LEDGER.md even if jepsen did not generate it")
 	command.Flags().StringVar(&dir, "dir", "jepsen", "directory that contains ledger.jsonl and LEDGER.md")
-	command.Flags().StringVar(&store, "store", "store", "directory that holds a folder for each run")
+	command.Flags().StringVar(&store, "store", "store", "results directory, with a subdirectory for each run")
 	return command
 }
 

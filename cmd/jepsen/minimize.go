@@ -13,7 +13,7 @@ func minimizeCommand() *cobra.Command {
 	var f runFlags
 	var tries int
 	command := &cobra.Command{
-		Use:   "minimize FOLDER",
+		Use:   "minimize RUN_DIR",
 		Short: "Reduce a run that violated a guarantee to fewer faults and clients",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,7 +39,7 @@ func minimizeCommand() *cobra.Command {
 		},
 	}
 	command.Flags().IntVar(&tries, "tries", 3, "number of attempts before a smaller run counts as passing")
-	command.Flags().StringVar(&f.token, "token-file", "", "file with the bearer token, if the run was of a cluster at --url (or JEPSEN_TOKEN)")
-	command.Flags().StringVar(&f.store, "out", "store", "directory that holds a folder for each run")
+	command.Flags().StringVar(&f.token, "token-file", "", "file with the bearer token, if the run used --url (or JEPSEN_TOKEN)")
+	command.Flags().StringVar(&f.store, "out", "store", "results directory, with a subdirectory for each run")
 	return command
 }

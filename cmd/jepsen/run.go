@@ -47,7 +47,7 @@ func runCommand() *cobra.Command {
 	f.add(command)
 	f.addRemote(command)
 	f.addHolders(command)
-	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "what clients do: "+strings.Join(jepsen.Workloads(), ", ")+"; or holders alone")
+	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "client workloads: "+strings.Join(jepsen.Workloads(), ", ")+"; or holders, which cannot be combined with others")
 	command.Flags().StringSliceVar(&f.spec.Nemesis, "nemesis", nil, "kinds or families of faults, each on its own schedule; none by default (jepsen kinds lists them)")
 	command.Flags().StringSliceVar(&f.spec.Pairs, "pair", nil, "two kinds of faults that start together, as kind+kind")
 	return command

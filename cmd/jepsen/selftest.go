@@ -23,7 +23,7 @@ func selftestCommand() *cobra.Command {
 	var patience float64
 	command := &cobra.Command{
 		Use:   "selftest",
-		Short: "Prove that the harness can fail: every bug seeded into an instrumented server must be caught",
+		Short: "Check that the harness detects each bug that is seeded into an instrumented server",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if seeds < 1 {
@@ -52,7 +52,7 @@ func selftestCommand() *cobra.Command {
 	command.Flags().StringSliceVar(&names, "bug", nil, "bugs to try (default all that are fast)")
 	command.Flags().IntVar(&seeds, "seeds", 1, "how many seeds each bug must be caught in, counted up from --seed")
 	command.Flags().BoolVar(&slow, "slow", false, "also try the bugs that take minutes to catch")
-	command.Flags().Float64Var(&patience, "patience", 1, "factor for each bug's time limit, for a busy machine")
+	command.Flags().Float64Var(&patience, "patience", 1, "multiplier for each bug's time limit, for a busy machine")
 	return command
 }
 

@@ -11,8 +11,8 @@ import (
 func serveCommand() *cobra.Command {
 	var listen string
 	command := &cobra.Command{
-		Use:   "serve [STORE]",
-		Short: "Show all runs of a store in a browser",
+		Use:   "serve [RESULTS_DIR]",
+		Short: "Serve the reports of all runs over HTTP",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			store := "store"

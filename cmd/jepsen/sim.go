@@ -34,12 +34,12 @@ func simCommand() *cobra.Command {
 	)
 	command := &cobra.Command{
 		Use:   "sim",
-		Short: "Run the same code in simulated time, hundreds of times faster than real time",
+		Short: "Run a cluster in simulated time, hundreds of times faster than real time",
 		Long: "Run nodes, clients and faults in this process, on a simulated clock, and check what clients saw.\n" +
-			"Simulated time is divided into independent runs (bubbles) of an hour. A bubble that fails prints its seed:\n" +
+			"Simulated time is divided into independent runs of an hour (--bubble). A run that fails prints its seed:\n" +
 			"jepsen sim --seed N --hours 1 repeats its faults.\n\n" +
-			"With --seeds, run short trials of the core instead: a few seconds of frequent faults each, without HTTP, some on real files.\n" +
-			"A trial that fails prints its seed and keeps its trace: jepsen sim --seed N --seeds 1 repeats its plan.\n" +
+			"With --seeds, run short trials of Raft and the state machine instead: a few seconds of frequent faults each, without HTTP, some on real files.\n" +
+			"A trial that fails prints its seed and keeps its trace: jepsen sim --seed N --seeds 1 repeats its fault schedule.\n" +
 			"With --move too, each trial migrates Leases from a model of etcd to the cluster and rolls back.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -70,15 +70,15 @@ func simCommand() *cobra.Command {
 		},
 	}
 	flags := command.Flags()
-	flags.Uint64Var(&o.Seed, "seed", 1, "seed of the first bubble, from which the other seeds are derived")
+	flags.Uint64Var(&o.Seed, "seed", 1, "seed of the first run, from which the other seeds are derived")
 	flags.Float64Var(&o.Hours, "hours", 24, "simulated hours")
-	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "simulated time of one bubble")
-	flags.IntVar(&o.Nodes, "nodes", 0, "nodes of the cluster; 0 lets the seed decide between 3 and 5")
+	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "simulated duration of each run")
+	flags.IntVar(&o.Nodes, "nodes", 0, "size of the cluster; 0 lets the seed decide between 3 and 5")
 	flags.Float64Var(&o.Rate, "rate", sim.DefaultRate, "operations per simulated second")
 	flags.BoolVar(&o.KeepGoing, "keep-going", false, "do not stop at the first failure")
 	flags.StringVar(&out, "out", "store/sim", "directory for histories and logs of failures")
 	flags.StringVar(&ledgerPath, "ledger", "", "ledger.jsonl to which the simulation is added; LEDGER.md is generated in the same directory")
-	flags.BoolVar(&histories, "histories", false, "keep the history and logs of every bubble, not only of failed ones")
+	flags.BoolVar(&histories, "histories", false, "keep the history and logs of every run, not only of failed ones")
 	flags.IntVar(&o.Seeds, "seeds", 0, "run this many short trials, with seeds counted up from --seed, instead of --hours")
 	flags.BoolVar(&o.Move, "move", false, "with --seeds: run trials of the live migration between a model of etcd and the cluster")
 	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "processes that run trials at the same time")
