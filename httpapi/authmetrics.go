@@ -42,7 +42,7 @@ func newAttempts() *attempts {
 		"Authentications by result: success, which includes accepted anonymous requests; failure without credentials; error with invalid ones; "+
 			"revoked with a revoked certificate.")
 	whoTook := histogram("authentication_duration_seconds", "Time to authenticate a request.")
-	may := counter("authorization_attempts_total", "Authorizations by result: allowed, or no-opinion if no role grants the permission (403).")
+	may := counter("authorization_attempts_total", "Authorizations by result: allowed, or no-opinion if no role grants the permission (403) or a SubjectAccessReview failed (503).")
 	mayTook := histogram("authorization_duration_seconds", "Time to authorize a request.")
 	of := func(times *prometheus.CounterVec, took *prometheus.HistogramVec, result string) outcome {
 		return outcome{times.WithLabelValues(result), took.WithLabelValues(result)}

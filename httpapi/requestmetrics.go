@@ -64,7 +64,7 @@ func newRequestMetrics() *requestMetrics {
 		}, requestLabels),
 		size: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "apiserver_response_sizes",
-			Help:    "Size of responses in bytes.",
+			Help:    "Size of responses in bytes; watches are excluded.",
 			Buckets: prometheus.ExponentialBuckets(1000, 10, 7),
 		}, requestLabels),
 	}

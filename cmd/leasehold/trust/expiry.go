@@ -73,9 +73,9 @@ func (k *Keeper) warn(now time.Time) {
 
 var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
-		"Days until the first certificate in a file that is in use expires; negative after that.", []string{"certificate"}, nil)
+		"Days until the earliest expiry among the certificates loaded from a file; negative after that.", []string{"certificate"}, nil)
 	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
-		"Days left at which warnings about the first certificate in a file begin: 30, or a quarter of its lifetime if that is less.", []string{"certificate"}, nil)
+		"Days left at which expiry warnings for a file begin: 30, or a quarter of the lifetime of the certificate that expires first, if that is less.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",

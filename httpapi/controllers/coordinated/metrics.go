@@ -24,10 +24,10 @@ func NewMetrics() *Metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_coordinated_" + name, Help: help})
 	}
 	m := &Metrics{
-		elections: vector("elections_total", "Decisions of coordinated elections (elected, preferred, cleared, ended) by outcome: done, "+
-			"refused after a conflict, or failed. The decision trouble has the outcomes no_answer and strategies_disagree.", "decision", "outcome"),
-		pings: vector("pings_total", "Pings of candidates by outcome: sent, refused after a conflict, or failed. A sent ping later counts as answered or silent too.", "outcome"),
-		removed: vector("candidates_removed_total", "Deletions of expired candidates by outcome: done, refused after a renewal, or failed.",
+		elections: vector("elections_total", "Decisions of coordinated elections: elected, preferred (preferredHolder set), cleared (preferredHolder removed) or ended (Lease deleted). "+
+			"The outcome is done, refused (conflict) or failed. A blocked election counts as trouble, with the outcome no_answer or strategies_disagree.", "decision", "outcome"),
+		pings: vector("pings_total", "Pings of candidates by outcome: sent, refused (conflict) or failed. A sent ping is later also counted as answered or silent (no response).", "outcome"),
+		removed: vector("candidates_removed_total", "Deletions of expired candidates by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),
 		leases: gauge("leases", "Leases whose holders this node elects; 0 unless it is the leader."),
 		known:  gauge("candidates", "LeaseCandidates known to this node; 0 unless it is the leader."),

@@ -12,10 +12,10 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	return &Metrics{
 		removals: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "leasehold_expired_collected_total", Help: "Expired Leases that were collected, by outcome: removed, marked as deleted while finalizers hold them, overtaken by a change, or failed to be removed.",
+			Name: "leasehold_expired_collected_total", Help: "Attempts to delete expired Leases, by outcome: removed, marked (waiting for finalizers), overtaken (the Lease changed first) or failed.",
 		}, []string{"namespace", "outcome"}),
 		due: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "leasehold_expired_due", Help: "Leases found in the last scan that are to be removed, by namespace; on the leader.",
+			Name: "leasehold_expired_due", Help: "Expired Leases that were due for deletion in the last scan, by namespace. Only the leader reports it.",
 		}, []string{"namespace"}),
 	}
 }

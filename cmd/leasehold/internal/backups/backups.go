@@ -64,8 +64,8 @@ func New(store Store, identify Identify, config Config, logger hclog.Logger) *Sc
 		store: store, identify: identify, config: config, logger: logger,
 		judged: make(map[string]bool),
 		success: prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_backup_last_success_timestamp_seconds",
-			Help: "When this node last saved a backup, in seconds since 1970; 0 if it has saved none since it started."}),
-		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_backup_failures_total", Help: "Backups that could not be saved."}),
+			Help: "When this node last saved a scheduled backup, as a Unix timestamp; 0 if it has saved none since it started."}),
+		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_backup_failures_total", Help: "Scheduled backups that failed."}),
 	}
 }
 

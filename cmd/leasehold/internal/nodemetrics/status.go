@@ -29,16 +29,16 @@ func nodeGauges() []nodeGauge {
 		return 0
 	}
 	return []nodeGauge{
-		{"leasehold_ready", "Whether this node is ready: a read barrier succeeded recently.", func(s *cluster.Status) float64 { return truth(s.Ready) }},
+		{"leasehold_ready", "Whether this node is ready to serve clients: a linearizable read succeeded recently, its disk is healthy, and it is not suspended.", func(s *cluster.Status) float64 { return truth(s.Ready) }},
 		{"leasehold_has_leader", "Whether this node knows a leader.", func(s *cluster.Status) float64 { return truth(s.Leader != "") }},
 		{"leasehold_is_leader", "Whether this node is the leader.", func(s *cluster.Status) float64 { return truth(s.Role == "leader") }},
-		{"leasehold_is_voter", "Whether this node is a member with a vote.", func(s *cluster.Status) float64 { return truth(slices.Contains(voterIDs(s), s.ID)) }},
-		{"leasehold_members", "Members of the cluster as this node knows it, non-voters included.", func(s *cluster.Status) float64 { return float64(len(s.Members)) }},
-		{"leasehold_voters", "Members with a vote, as this node knows them.", func(s *cluster.Status) float64 { return float64(len(voterIDs(s))) }},
-		{"leasehold_log_conflicts", "Members whose committed log conflicts with this node's, as after a start from a disk image.", func(s *cluster.Status) float64 { return float64(len(s.Conflicts)) }},
+		{"leasehold_is_voter", "Whether this node is a voting member.", func(s *cluster.Status) float64 { return truth(slices.Contains(voterIDs(s), s.ID)) }},
+		{"leasehold_members", "Cluster members known to this node, including non-voters.", func(s *cluster.Status) float64 { return float64(len(s.Members)) }},
+		{"leasehold_voters", "Voting members known to this node.", func(s *cluster.Status) float64 { return float64(len(voterIDs(s))) }},
+		{"leasehold_log_conflicts", "Members whose committed log conflicts with this node's, for example after a rollback to a disk image.", func(s *cluster.Status) float64 { return float64(len(s.Conflicts)) }},
 		{"leasehold_revision", "Revision of the last change applied here.", func(s *cluster.Status) float64 { return float64(s.Revision) }},
 		{"leasehold_oldest_revision", "Oldest revision that a watch can start from; the history ranges from here to leasehold_revision.", func(s *cluster.Status) float64 { return float64(s.Oldest) }},
-		{"leasehold_objects", "Objects stored.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
+		{"leasehold_objects", "Leases stored. apiserver_storage_objects also counts the other resources.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
 		{"leasehold_raft_term", "Raft's current term.", func(s *cluster.Status) float64 { return float64(s.Term) }},
 		{"leasehold_raft_commit_index", "Last log index known to be committed.", func(s *cluster.Status) float64 { return float64(s.CommitIndex) }},
 		{"leasehold_raft_applied_index", "Last log index applied.", func(s *cluster.Status) float64 { return float64(s.AppliedIndex) }},

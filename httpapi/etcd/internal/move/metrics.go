@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "1 for the migration phase that this node is in: Own, Relay, Leaving or Away.", []string{"phase"}, nil)
+	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "1 for the migration phase that this node is in: Own (Leasehold stores the Leases), Relay (calls go to the main etcd), Leaving (rolling back) or Away (rolled back).", []string{"phase"}, nil)
 	alarmMetric = prometheus.NewDesc("leasehold_move_alarm",
 		"1 on the leader while a migration alarm is active, by cause: direct-write, gate or skipped-value.", []string{"cause"}, nil)
 	renewalMetric = prometheus.NewDesc("leasehold_kube_apiserver_lease_age_seconds",

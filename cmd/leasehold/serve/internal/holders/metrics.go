@@ -29,7 +29,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often a Lease went to another holder without a release in the last 30 minutes, up to 50. Only the 20 Leases with the most takeovers, and at least 3, have a series.",
+		"How often a Lease went to another holder without a release in the last 30 minutes, up to 50. Only the 20 Leases with the most takeovers, and at least 3, have a series. Identity Leases are excluded.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
