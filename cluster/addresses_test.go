@@ -132,6 +132,7 @@ func (v *village) awaitReady(ids ...string) {
 }
 
 func TestAddressesMayAllChangeAtOnce(t *testing.T) {
+	t.Parallel()
 	ids := []string{"a", "b", "c"}
 	v := newVillage(t, ids...)
 	for range 2 {
@@ -146,6 +147,7 @@ func TestAddressesMayAllChangeAtOnce(t *testing.T) {
 
 // Only the node that moves gets its new address in its configuration. The other nodes keep the old one.
 func TestANodeThatMovesIsFoundByTheOthers(t *testing.T) {
+	t.Parallel()
 	ids := []string{"a", "b", "c"}
 	v := newVillage(t, ids...)
 	listeners, addresses := v.ports(ids...)

@@ -35,6 +35,7 @@ func stored(node *cluster.Node, name string) string {
 }
 
 func TestAnyNodeTakesProposalsAndReadsThem(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	ctx := patient(t)
 	for i, node := range c.Nodes() {
@@ -57,6 +58,7 @@ func TestAnyNodeTakesProposalsAndReadsThem(t *testing.T) {
 }
 
 func TestRestartKeepsData(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	ctx := patient(t)
 	_, err := c.Node(2).Propose(ctx, create("kept", "value"))
@@ -74,6 +76,7 @@ func TestRestartKeepsData(t *testing.T) {
 }
 
 func TestOneNodeIsACluster(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 1, clustertest.Options{Memory: true})
 	ctx := patient(t)
 	_, err := c.Node(1).Propose(ctx, create("alone", "value"))

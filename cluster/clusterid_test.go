@@ -13,6 +13,7 @@ import (
 )
 
 func TestAllNodesKnowTheClusterByOneIDAndARestoredOneByAnother(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	require.Empty(t, cluster.ClusterIDOf(c.Node(1).State()).Name)

@@ -68,6 +68,7 @@ func TestAReplicaThatDiffersEndsItself(t *testing.T) {
 }
 
 func TestADirectoryWhoseReplicaDifferedIsNotOpenedAgain(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 1, clustertest.Options{Change: func(config *cluster.Config) { config.Exit = func(error) {} }, Logger: hclog.NewNullLogger()})
 	c.WaitReady()
 	c.Node(1).ExitDiffering(cluster.ErrDiffers)

@@ -154,6 +154,7 @@ func TestCrashesUnderLoadLoseAndDoubleNothing(t *testing.T) {
 
 // A node whose data directory was emptied has forgotten its votes. It must not take part under its old ID.
 func TestWipedNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	exits := make(chan error, 16)
 	c := clustertest.New(t, 3, clustertest.Options{Change: func(config *cluster.Config) {
 		config.Exit = func(err error) { exits <- err }
@@ -175,6 +176,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 
 // A node that started from another's data would have forgotten its own votes just the same.
 func TestDataOfAnotherNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	c.Stop(1)
@@ -190,9 +192,9 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 
 func TestFollowerBarrierSeesWhatWasAcknowledged(t *testing.T) {
 	c := clustertest.New(t, 3, clustertest.Options{})
-	ctx := patient(t)
 	leader, follower := c.Node(c.Leader()), c.Node(c.Follower())
 	for i := range 200 {
+		ctx := patient(t)
 		name := fmt.Sprintf("written-%d", i)
 		_, err := leader.Propose(ctx, create(name, "value"))
 		require.NoError(t, err)

@@ -18,6 +18,7 @@ import (
 )
 
 func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
+	t.Parallel()
 	authority := certtest.New(t)
 	members := make(map[string]string)
 	dirs := make(map[string]string)

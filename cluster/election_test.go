@@ -23,16 +23,29 @@ import (
 
 var electionRuns = flag.Int("elections", 9, "simulated runs of each failover scenario")
 
+// jitter is a seeded source of delays for several goroutines. Raft's own timers cannot be seeded.
+type jitter struct {
+	mu     sync.Mutex // guards random
+	random *rand.Rand
+}
+
+func (j *jitter) below(limit time.Duration) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return time.Duration(j.random.Int64N(int64(limit)))
+}
+
 // fsyncStore takes one fsync for an append and, like bolt, two for any other value. An fsync takes up to 5% longer than nominal.
 type fsyncStore struct {
 	raft.LogStore
 	raft.StableStore
-	fsync *atomic.Int64 // a time.Duration
+	fsync  *atomic.Int64 // a time.Duration
+	jitter *jitter
 }
 
 func (s fsyncStore) wait(fsyncs int64) {
 	nominal := time.Duration(fsyncs * s.fsync.Load())
-	time.Sleep(nominal + rand.N(nominal/20+1))
+	time.Sleep(nominal + s.jitter.below(nominal/20+1))
 }
 
 func (s fsyncStore) StoreLogs(entries []*raft.Log) error {
@@ -51,9 +64,14 @@ func (s fsyncStore) SetUint64(key []byte, value uint64) error {
 }
 
 // lanTransport delays each request by 0.1 to 0.6 ms.
-type lanTransport struct{ *raft.NetworkTransport }
+type lanTransport struct {
+	*raft.NetworkTransport
+	jitter *jitter
+}
 
-func (lanTransport) delay() { time.Sleep(100*time.Microsecond + rand.N(500*time.Microsecond)) }
+func (l lanTransport) delay() {
+	time.Sleep(100*time.Microsecond + l.jitter.below(500*time.Microsecond))
+}
 
 func (l lanTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	l.delay()
@@ -76,6 +94,8 @@ type failover struct {
 	t       *testing.T
 	fsyncs  []atomic.Int64 // by node number, from 1
 	writers sync.WaitGroup
+	seed    int
+	jitter  *jitter
 }
 
 func (f *failover) setFsync(fsync time.Duration) {
@@ -87,25 +107,25 @@ func (f *failover) setFsync(fsync time.Duration) {
 // load starts 20 to 40 writes, on average gap apart. The last ones are still in flight when it returns.
 func (f *failover) load(gap time.Duration) {
 	nodes := f.Nodes()
-	for i := range 20 + rand.N(20) {
+	for i := range 20 + f.seed*7%20 {
 		f.writers.Go(func() {
 			ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
 			defer cancel()
 			_, _ = nodes[i%len(nodes)].Propose(ctx, create(fmt.Sprint("load-", i), "value"))
 		})
-		time.Sleep(rand.N(2 * gap))
+		time.Sleep(f.jitter.below(2 * gap))
 	}
 }
 
 // failoverTimes returns the sorted simulated times from the end of fault to the election of a leader that then commits a write.
 func failoverTimes(t *testing.T, size int, fault func(*failover)) (times []time.Duration) {
-	for range *electionRuns {
+	for seed := range *electionRuns {
 		synctest.Test(t, func(t *testing.T) {
-			f := &failover{t: t, fsyncs: make([]atomic.Int64, size+1)}
+			f := &failover{t: t, fsyncs: make([]atomic.Int64, size+1), seed: seed, jitter: &jitter{random: rand.New(rand.NewPCG(uint64(seed), 0))}}
 			f.Cluster = clustertest.New(t, size, clustertest.Options{Memory: true, Logger: hclog.NewNullLogger(), Change: func(config *cluster.Config) {
-				store := fsyncStore{config.Logs, config.Stable, &f.fsyncs[config.ID[len("node-")]-'0']}
+				store := fsyncStore{config.Logs, config.Stable, &f.fsyncs[config.ID[len("node-")]-'0'], f.jitter}
 				config.Logs, config.Stable = store, store
-				config.Transport = lanTransport{config.Transport.(*raft.NetworkTransport)}
+				config.Transport = lanTransport{config.Transport.(*raft.NetworkTransport), f.jitter}
 			}})
 			defer func() {
 				f.setFsync(0)
@@ -114,7 +134,7 @@ func failoverTimes(t *testing.T, size int, fault func(*failover)) (times []time.
 				time.Sleep(5 * time.Second) // store calls in flight return
 			}()
 			f.WaitReady()
-			time.Sleep(time.Second + rand.N(time.Second))
+			time.Sleep(time.Second + f.jitter.below(time.Second))
 			term := f.Node(f.Leader()).Raft().CurrentTerm()
 			fault(f)
 			began, leader := time.Now(), -1

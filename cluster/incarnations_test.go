@@ -36,6 +36,7 @@ func (s *sighting) Write(line []byte) (int, error) {
 
 // Only a and the new c have the write. b and the old c look like a majority.
 func TestAReplacedDirectoryThatComesBackDoesNotVote(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
 	_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
@@ -68,6 +69,7 @@ func TestAReplacedDirectoryThatComesBackDoesNotVote(t *testing.T) {
 
 // After a restart only b's log knows of the replacement, not its machine, and no other node can win.
 func TestAReplacementVotesForAMemberThatHasNotAppliedItsRecord(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
 	v.close("c")
@@ -352,6 +354,7 @@ func TestALeaderThatIsCutOffTellsNoNodeThatItWasWiped(t *testing.T) {
 
 // The cluster has recorded the node, but Raft's configuration does not list it.
 func TestANodeWhoseJoinWasCutOffIsToldToJoinAgain(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	ports, own := v.ports("d")

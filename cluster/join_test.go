@@ -64,6 +64,7 @@ func (v *village) formed() (addresses map[string]string) {
 // A node joins through any member, becomes a voter once it has caught up, and comes back after a restart although its
 // configuration names no member. After its removal, another directory takes its ID, and the old one is refused.
 func TestNodesJoinLeaveAndReturn(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	for i := range 100 {
@@ -107,6 +108,7 @@ func TestNodesJoinLeaveAndReturn(t *testing.T) {
 }
 
 func TestANodeThatWouldFormAClusterThatThereIsIsToldToJoin(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	ports, own := v.ports("d")
@@ -119,6 +121,7 @@ func TestANodeThatWouldFormAClusterThatThereIsIsToldToJoin(t *testing.T) {
 
 // Nodes that once joined their cluster may still have addresses to join in their flags when it is restored from a backup.
 func TestARestoredClusterBeginsWhateverItsNodesAreToldToJoin(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	ports, addresses := v.ports("a", "b", "c")
 	require.NoError(t, cluster.Restore(v.dirs["a"], "a", addresses, fsm.New(fsm.Options{}).State(), 5000, backup.Manifest{}))
@@ -130,6 +133,7 @@ func TestARestoredClusterBeginsWhateverItsNodesAreToldToJoin(t *testing.T) {
 }
 
 func TestAMemberWithAnotherDirectoryIsToldSoWhileTheLeaderReachesIt(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
 	v.close("c")
@@ -141,6 +145,7 @@ func TestAMemberWithAnotherDirectoryIsToldSoWhileTheLeaderReachesIt(t *testing.T
 }
 
 func TestANonvoterWaitsForItsPromotion(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	ports, _ := v.ports("d")
@@ -158,6 +163,7 @@ func TestANonvoterWaitsForItsPromotion(t *testing.T) {
 }
 
 func TestAWipedMemberMustNotJoin(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
 	v.close("c")

@@ -12,6 +12,7 @@ import (
 )
 
 func TestALeaderKnowsThatItLeadsAndWhenThatIsOver(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	ctx := patient(t)
@@ -41,6 +42,7 @@ func TestALeaderKnowsThatItLeadsAndWhenThatIsOver(t *testing.T) {
 }
 
 func TestAClosedNodeIsNotWaitedForToLead(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	node := c.Node(c.Follower())

@@ -28,6 +28,7 @@ func roles(t *testing.T, n *cluster.Node) map[string]string {
 // A follower is asked to remove the leader: another node takes the lead, and clients of the remaining nodes notice
 // nothing.
 func TestALeaderThatIsRemovedHandsOver(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	leader, follower := c.Leader(), c.Follower()
@@ -55,6 +56,7 @@ func TestALeaderThatIsRemovedHandsOver(t *testing.T) {
 }
 
 func TestRemovalsThatWouldLoseTheMajorityAreRefused(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	leader, down := c.Leader(), c.Follower()
@@ -85,6 +87,7 @@ func TestRemovalsThatWouldLoseTheMajorityAreRefused(t *testing.T) {
 }
 
 func TestNodesAreAnnouncedAndForgotten(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	n := c.Node(c.Follower())
@@ -106,6 +109,7 @@ func TestNodesAreAnnouncedAndForgotten(t *testing.T) {
 
 // The members are not changed while one of them does not answer: it may still run a version without OpMember.
 func TestMembersAreNotChangedWhileOneIsAway(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	leader, down := c.Leader(), c.Follower()
@@ -129,6 +133,7 @@ func TestMembersAreNotChangedWhileOneIsAway(t *testing.T) {
 }
 
 func TestAFollowerHasTheLevelRaisedOnceAllMembersAnswer(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	down := c.Follower()

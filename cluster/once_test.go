@@ -112,6 +112,7 @@ func unheard(t *testing.T, change ...func(*cluster.Config)) (second answer, node
 }
 
 func TestProposalSentTwiceAcrossAChangeOfLeaderAppliesOnce(t *testing.T) {
+	t.Parallel()
 	second, node, revision := unheard(t)
 	require.NoError(t, second.err)
 	require.Equal(t, fsm.Result{Outcome: fsm.Accepted, Revision: revision}, second.result, "a second application would find that it exists")

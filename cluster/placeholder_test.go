@@ -184,6 +184,7 @@ func TestALeaderEndsBeforeItPassesAPlaceholderOn(t *testing.T) {
 }
 
 func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
+	t.Parallel()
 	for name, leader := range map[string]string{"it follows": "a", "it leads": "c"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -54,6 +54,7 @@ func (v *village) empty(id string, join ...string) (kept string) {
 }
 
 func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
 	_, err := v.nodes["c"].Propose(patient(t), create("before", "value"))
@@ -103,6 +104,7 @@ func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
 
 // If the cluster has not first removed the node, it would count the node's vote twice.
 func TestADirectoryThatWasEmptiedWithoutARemovalIsRefusedByTheCluster(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
 	v.close("c")
@@ -131,6 +133,7 @@ func TestADirectoryThatWasEmptiedWithoutARemovalIsRefusedByTheCluster(t *testing
 // Wherever a repair was interrupted, the next start refuses the directory or joins the cluster, and a second repair
 // loses nothing.
 func TestARepairThatWasInterruptedIsGoneOnWith(t *testing.T) {
+	t.Parallel()
 	files := []string{"raft.db", "snapshots", "incarnation", "differs"} // in the order in which they are laid aside
 	for moved := range len(files) {
 		v := newVillage(t, "a")
@@ -166,6 +169,7 @@ func TestARepairThatWasInterruptedIsGoneOnWith(t *testing.T) {
 }
 
 func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a")
 	listeners, addresses := v.ports("a")
 	v.open("a", listeners["a"], addresses)
@@ -195,6 +199,7 @@ func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
 }
 
 func TestARepairedNonvoterWaitsForItsPromotion(t *testing.T) {
+	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	r, err := cluster.BeginRepair(v.dirs["d"], "d", hclog.NewNullLogger())

@@ -20,6 +20,7 @@ import (
 )
 
 func TestLeadershipGoesToTheNodeNamedWhoeverIsAsked(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	ctx := patient(t)
@@ -44,6 +45,7 @@ func TestLeadershipGoesToTheNodeNamedWhoeverIsAsked(t *testing.T) {
 }
 
 func TestLeadershipGoesToAnotherIfNoneIsNamed(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	former := c.Leader()
@@ -53,6 +55,7 @@ func TestLeadershipGoesToAnotherIfNoneIsNamed(t *testing.T) {
 }
 
 func TestTheLeaderNeedNotBeToldToLead(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	leader := c.Node(c.Leader())
@@ -64,6 +67,7 @@ func TestTheLeaderNeedNotBeToldToLead(t *testing.T) {
 }
 
 func TestLeadershipStaysWhereNobodyCanTakeIt(t *testing.T) {
+	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	number := c.Leader()

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -508,7 +510,7 @@ func TestWatchesMissNothingAndRepeatNothing(t *testing.T) {
 
 func watchesMissNothing(t *testing.T) {
 	const changes, watches = 600, 24
-	seed := rand.Uint64()
+	seed, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64) // as for the property tests
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
 	store := newOneNode(t)

@@ -31,13 +31,13 @@ type goSource struct {
 	fset    *token.FileSet
 	files   map[string][]*ast.File    // by import path
 	checked map[string]*types.Package // by import path
-	outside map[string]types.Importer // by the directory of a go.mod
+	outside types.Importer
 }
 
 // readGoSource parses the packages of all modules at root, as they are built for Linux, except commands.
 func readGoSource(t *testing.T, root string) *goSource {
 	t.Helper()
-	s := &goSource{t, root, token.NewFileSet(), map[string][]*ast.File{}, map[string]*types.Package{}, map[string]types.Importer{}}
+	s := &goSource{t, root, token.NewFileSet(), map[string][]*ast.File{}, map[string]*types.Package{}, nil}
 	linux := build.Default
 	linux.GOOS = "linux"
 	for room := range rooms {
@@ -82,7 +82,7 @@ func isInternal(importPath string) bool { return strings.Contains(importPath+"/"
 
 // readDeclarations returns the packages of an archive that declare has made. They import each other, and today's dependencies.
 func (s *goSource) readDeclarations(archive *txtar.Archive) (packages []*types.Package) {
-	before := &goSource{s.t, s.root, s.fset, map[string][]*ast.File{}, map[string]*types.Package{}, s.outside}
+	before := &goSource{s.t, s.root, s.fset, map[string][]*ast.File{}, map[string]*types.Package{}, s.dependencies()}
 	for _, file := range archive.Files {
 		before.parse(file.Name, file.Name, file.Data)
 	}
@@ -101,7 +101,7 @@ func (s *goSource) load(path string) *types.Package {
 		if p := s.load(imported); p != nil {
 			return p, nil
 		}
-		return s.dependencies(s.moduleOf(path)).Import(imported)
+		return s.dependencies().Import(imported)
 	})}
 	p, err := config.Check(path, s.fset, s.files[path], nil)
 	if err != nil {
@@ -115,26 +115,14 @@ type importerFunc func(path string) (*types.Package, error)
 
 func (f importerFunc) Import(path string) (*types.Package, error) { return f(path) }
 
-// moduleOf returns the directory of the go.mod above a package.
-func (s *goSource) moduleOf(path string) string {
-	for dir := strings.TrimPrefix(path, module+"/"); dir != "."; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(s.root, dir, "go.mod")); err == nil {
-			return filepath.Join(s.root, dir)
-		}
-	}
-	return s.root
-}
-
-// dependencies returns the importer for the packages that the module in dir takes from other modules and from the standard library.
-func (s *goSource) dependencies(dir string) types.Importer {
-	if s.outside[dir] != nil {
-		return s.outside[dir]
+// dependencies returns the importer for other modules and the standard library. It uses the main module's versions for leaselock too,
+// which saves compiling a second client-go.
+func (s *goSource) dependencies() types.Importer {
+	if s.outside != nil {
+		return s.outside
 	}
 	imports := map[string]bool{}
-	for path, files := range s.files {
-		if s.moduleOf(path) != dir {
-			continue
-		}
+	for _, files := range s.files {
 		for _, file := range files {
 			for _, spec := range file.Imports {
 				if imported, _ := strconv.Unquote(spec.Path.Value); roomOf(imported) == "" {
@@ -145,7 +133,7 @@ func (s *goSource) dependencies(dir string) types.Importer {
 	}
 	list := exec.Command("go", slices.AppendSeq([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, maps.Keys(imports))...)
 	var messages strings.Builder
-	list.Dir, list.Env, list.Stderr = dir, append(os.Environ(), "GOOS=linux"), &messages
+	list.Dir, list.Env, list.Stderr = s.root, append(os.Environ(), "GOOS=linux"), &messages
 	out, err := list.Output()
 	require.NoError(s.t, err, messages.String())
 	exports := map[string]string{}
@@ -153,6 +141,6 @@ func (s *goSource) dependencies(dir string) types.Importer {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		exports[path] = file
 	}
-	s.outside[dir] = importer.ForCompiler(s.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
-	return s.outside[dir]
+	s.outside = importer.ForCompiler(s.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+	return s.outside
 }
