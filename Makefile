@@ -1,8 +1,8 @@
 # make build, run and test need only Linux, Go and make. docs/internals/testing.md says what the other targets need.
 
 GO      ?= go
-# As in a release. Without this tag the linker keeps every exported method.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -tags=grpcnotrace
+# As in a release: without the tag, the linker keeps every exported method. Debug information would add a fifth to the compile time.
+export GOFLAGS := -gcflags=all=-dwarf=false $(shell $(GO) env GOFLAGS) -tags=grpcnotrace
 # make lint runs vet. .ci/run replaces this by a command that also fails when a test skips.
 GOTEST  ?= $(GO) test -vet=off
 DIR     ?= .leasehold
@@ -46,17 +46,22 @@ FLEET    = --workload holders --hosts $(HOSTS) --nemesis leader-killed,leader-fr
 # A run of the workload lock, with more than 1,000 hand-overs.
 LOCKS   := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 # The tests that hold the recorded cases. They are run apart, since their totals are worth reading when they pass too.
-HELD    := '^Test(Gated)?(InProcess|ThreeNodes)$$'
+HELD    := (Gated)?(InProcess|ThreeNodes)
 # One processor: the timers of a synctest bubble share one context of the race detector, which crashes if two fire at once
 # (golang/go#78156). The detector compares the order of accesses, so it needs no second processor to find a race.
 RACE    := -race -cpu 1 -p 3 -parallel 2
 # These tests run none of the product in their own process, so the race detector would watch only the test.
 OUTSIDE := (Gated)?ThreeNodes|Lock|JobsRunAsUnderFlock|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)|GoAPIOfEveryReleaseCompiles
 OUTSIDE := $(OUTSIDE)|LinksInPagesLeadSomewhere|(Sources|Pages)Name(Pages|Files|Tests)ThatExist|Layout.*|MakeTestLeavesNothingOut
-# These tests of make test pass many or large inputs, one at a time. Only make nightly-race repeats them under the race detector.
+# These tests pass many or large inputs, one at a time. Only make nightly-race repeats them under the race detector.
 SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked
 SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
 SERIAL  := $(SERIAL)|AFollowerCatchesUpOverANarrowLink|SlowDisksElectALeader
+# make test leaves the most expensive tests, and the harness's own, to make test-extended.
+PRODUCT := ./cluster/... ./httpapi/... ./cmd/leasehold/... ./fsm/...
+HARNESS := ./jepsen/... ./cmd/jepsen/...
+LONG    := $(SERIAL)|Lock|JobsRunAsUnderFlock|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
+LONG_IN := ./cmd/leasehold/internal/lock ./cmd/leasehold ./cluster ./cluster/internal/raftstore ./httpapi
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
@@ -95,25 +100,46 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test packages conformance race e2e chart-test install-test procedures nightly-race nightly-e2e
+WITH_SERVER := test test-extended packages conformance long harness race e2e chart-test install-test procedures nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
-# Many tests wait for real time, so more of them run at once than a small machine has cores.
-test: ## Test the server, the commands, the harness and leaselock; needs no root and no installation
-	$(MAKE) -j 3 --no-print-directory packages conformance leaselock
+# Property tests run the same cases each time. make nightly runs more, with new seeds.
+packages long harness race: export RAPID_SEED ?= 1
+packages long harness race: export RAPID_CHECKS ?= 30
+# The compiler, the linker and the tests then spend less time on garbage collection.
+test test-extended: export GOGC = 400
 
-packages: ## Run the tests of the main module, except the conformance tests
-	$(GOTEST) -p 4 -timeout 20m -skip $(HELD) ./...
+# go list compiles the libraries first, because concurrent go commands would each compile them.
+test: ## Test the server, the commands and leaselock; needs no root and no installation
+	$(GO) list -export -deps -test $(PRODUCT) >/dev/null
+	$(MAKE) -j 3 --no-print-directory packages conformance leaselock-current
+
+test-extended: ## Run the tests that make test leaves out: make long, harness and leaselock-oldest; needs no root and no installation
+	$(MAKE) -j 2 --no-print-directory long harness leaselock-oldest
+
+# Many tests wait for real time, so more of them run at once than a small machine has cores.
+packages: ## Run the tests of the server and the commands, except those of make conformance and make long
+	$(GOTEST) -p 5 -parallel 8 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(PRODUCT)
+
+long: ## Test large inputs, slow disks and links, leasehold lock as processes, and the contents of the binary
+	$(GOTEST) -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
+
+harness: ## Test the chaos harness itself
+	$(GOTEST) -p 3 -timeout 20m $(HARNESS)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
-	$(GOTEST) -v -run $(HELD) ./httpapi/conformance ./cmd/leasehold/test/conformance
+	$(GOTEST) -v -run '^Test$(HELD)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance
 
-leaselock: ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)
+leaselock: leaselock-oldest leaselock-current ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)
+
+leaselock-oldest:
 	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
+
+leaselock-current:
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
-seeded: ## Test that each seeded bug violates its guarantee, and that a release contains none
+seeded: ## Test that each seeded bug violates its guarantee
 	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
@@ -277,6 +303,7 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	bin/jepsen sim --seed $(TODAY) --hours 2 $(LEDGER:%=--ledger %)
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
+	RAPID_SEED=$(TODAY) RAPID_CHECKS=1000 $(MAKE) packages long harness
 	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY)
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions

@@ -13,7 +13,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - test seeded
+          - test test-extended seeded
           - race
           - e2e chart-test
           - lint kube-storage install-test

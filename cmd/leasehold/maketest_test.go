@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,37 +16,49 @@ import (
 
 const repository = "../.."
 
-// make test runs go test twice in this module: once without some tests, and once with only those.
+// make test and make test-extended divide this module's tests by package and by name.
 func TestMakeTestLeavesNothingOut(t *testing.T) {
 	if _, err := exec.LookPath("make"); err != nil {
 		t.Skip("there is no make here")
 	}
-	all, apart := makeTest(t)
-	require.Contains(t, all.packages, "./...")
-	require.Equal(t, all.skip, apart.run)
-	assert.Empty(t, all.run, "what is not named is not run")
-	assert.Empty(t, apart.skip)
+	ci, err := os.ReadFile(filepath.Join(repository, ".ci/run"))
+	require.NoError(t, err)
+	assert.Contains(t, string(ci), "\nsteps=(test test-extended ")
 
-	packages := packagesOfTests(t, regexp.MustCompile(apart.run))
-	assert.ElementsMatch(t, packages, apart.packages, "what is left out of the first run has to be in the second")
+	runs, tests := makeTest(t), testsByPackage(t)
+	require.Contains(t, tests["./cmd/leasehold"], t.Name())
+	for dir, names := range tests {
+		for _, name := range names {
+			assert.True(t, slices.ContainsFunc(runs, func(run goTest) bool { return run.includes(dir, name) }), "nothing runs %s of %s", name, dir)
+		}
+	}
 }
 
 // goTest is a command line of go test.
 type goTest struct {
-	run, skip string
+	run, skip *regexp.Regexp // nil if not given
 	packages  []string
 }
 
-// makeTest returns the two runs of go test that make test has for this module.
-func makeTest(t *testing.T) (all, apart goTest) {
+func (g goTest) includes(dir, name string) bool {
+	if g.run != nil && !g.run.MatchString(name) || g.skip != nil && g.skip.MatchString(name) {
+		return false
+	}
+	return slices.ContainsFunc(g.packages, func(pattern string) bool {
+		prefix, below := strings.CutSuffix(pattern, "...")
+		return pattern == dir || below && strings.HasPrefix(dir+"/", prefix)
+	})
+}
+
+// makeTest returns the runs of go test that the two targets have for this module.
+func makeTest(t *testing.T) (runs []goTest) {
 	t.Helper()
-	command := exec.Command("make", "-n", "test")
+	command := exec.Command("make", "-n", "test", "test-extended")
 	command.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")} // not the settings of a make that runs this test
 	command.Dir = repository
 	out, err := command.Output()
 	require.NoError(t, err)
 	require.Contains(t, string(out), "cd cmd/leasehold/leaselock && go test -vet=off . ")
-	var runs []goTest
 	for line := range strings.Lines(string(out)) {
 		_, arguments, ok := strings.Cut(line, "go test ")
 		if !ok || strings.HasPrefix(line, "cd ") {
@@ -56,40 +69,38 @@ func makeTest(t *testing.T) (all, apart goTest) {
 		for i, word := range words {
 			switch {
 			case word == "-run":
-				run.run = strings.Trim(words[i+1], "'")
+				run.run = regexp.MustCompile(strings.Trim(words[i+1], "'"))
 			case word == "-skip":
-				run.skip = strings.Trim(words[i+1], "'")
+				run.skip = regexp.MustCompile(strings.Trim(words[i+1], "'"))
 			case strings.HasPrefix(word, "./"):
 				run.packages = append(run.packages, word)
 			}
 		}
 		runs = append(runs, run)
 	}
-	require.Len(t, runs, 2, "%s", out)
-	return runs[0], runs[1]
+	return runs
 }
 
-// packagesOfTests returns the packages of this module that have tests of such names.
-func packagesOfTests(t *testing.T, name *regexp.Regexp) []string {
+// testsByPackage returns the names of this module's tests, by directory, such as ./fsm.
+func testsByPackage(t *testing.T) map[string][]string {
 	t.Helper()
-	tests := regexp.MustCompile(`(?m)^func (Test\w*)\(`)
-	found := make(map[string]bool)
-	require.NoError(t, filepath.WalkDir(repository, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		for _, test := range tests.FindAllSubmatch(text, -1) {
-			if name.Match(test[1]) {
-				relative, _ := filepath.Rel(repository, filepath.Dir(path))
-				found["./"+filepath.ToSlash(relative)] = true
+	root, declaration := os.DirFS(repository), regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
+	tests := map[string][]string{}
+	for room := range rooms {
+		require.NoError(t, fs.WalkDir(root, room, func(path string, _ fs.DirEntry, err error) error {
+			if _, missing := fs.Stat(root, path+"/go.mod"); missing == nil {
+				return fs.SkipDir
 			}
-		}
-		return err
-	}))
-	var packages []string
-	for name := range found {
-		packages = append(packages, name)
+			if err != nil || !strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			text, err := fs.ReadFile(root, path)
+			dir := "./" + filepath.Dir(path)
+			for _, found := range declaration.FindAllSubmatch(text, -1) {
+				tests[dir] = append(tests[dir], string(found[1]))
+			}
+			return err
+		}))
 	}
-	return packages
+	return tests
 }
