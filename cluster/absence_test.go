@@ -30,6 +30,7 @@ func missedJoin(t *testing.T) (v *village, addresses map[string]string) {
 }
 
 func TestAMemberCatchesUpFromALeaderThatJoinedWhileItWasAway(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := missedJoin(t)
 	v.lead("d")
@@ -39,6 +40,7 @@ func TestAMemberCatchesUpFromALeaderThatJoinedWhileItWasAway(t *testing.T) {
 
 // c tells its new address only to the members that it knows.
 func TestALeaderFindsAMemberThatMovedWhileItJoined(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := missedJoin(t)
 	v.lead("d")
@@ -48,6 +50,7 @@ func TestALeaderFindsAMemberThatMovedWhileItJoined(t *testing.T) {
 
 // c and d are two of the three voters, and c has not heard of d.
 func TestAMemberVotesForANodeThatJoinedWhileItWasAway(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := missedJoin(t)
 	v.lead("a")
@@ -67,6 +70,7 @@ func TestAMemberVotesForANodeThatJoinedWhileItWasAway(t *testing.T) {
 
 // The cluster has grown from a alone. a's replacement is admitted, but no call reaches it, and it is restarted with a's first flags.
 func TestANodeThatHasJoinedFormsNoClusterOfItsOwn(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b")
 	ports, addresses := v.ports("a", "b")
@@ -95,6 +99,7 @@ func TestANodeThatHasJoinedFormsNoClusterOfItsOwn(t *testing.T) {
 
 // d is admitted under an address that nobody reaches. It restarts with the right one, and with the address of another cluster to join by.
 func TestANodeThatHasJoinedStaysWithItsFirstCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "first", "second", "d")
 	ports, addresses := v.ports("first", "second", "d")
@@ -111,6 +116,7 @@ func TestANodeThatHasJoinedStaysWithItsFirstCluster(t *testing.T) {
 }
 
 func TestANodeWhoseJoinHadNoAnswerEntersNoOtherCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "first", "second", "d")
 	ports, addresses := v.ports("first", "second", "d")
@@ -139,6 +145,7 @@ func TestANodeWhoseJoinHadNoAnswerEntersNoOtherCluster(t *testing.T) {
 }
 
 func TestANodeThatAskedWhereNoClusterWasMayFormOne(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b")
 	ports, addresses := v.ports("a", "b")
@@ -183,6 +190,7 @@ func relay(t *testing.T, to string, lose func() bool) string {
 }
 
 func TestANonvoterThatIsToldToStandDoesNot(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "d")
 	ports, addresses := v.ports("a", "d")

@@ -91,6 +91,7 @@ func (v *village) grow(initial map[string]string) map[string]string {
 }
 
 func TestTheFirstNodeWithoutItsVolumeDoesNotBootstrapAgain(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	initial := v.alone()
@@ -113,6 +114,7 @@ func TestTheFirstNodeWithoutItsVolumeDoesNotBootstrapAgain(t *testing.T) {
 }
 
 func TestANodeThatBootstrappedAgainStopsServingAndRemovesNobody(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	initial := v.alone()
@@ -142,6 +144,7 @@ func TestANodeThatBootstrappedAgainStopsServingAndRemovesNobody(t *testing.T) {
 }
 
 func TestANonvoterKeepsTheOnlyVoterFromServingWithoutItsVolume(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b")
 	initial := v.alone()
@@ -155,6 +158,7 @@ func TestANonvoterKeepsTheOnlyVoterFromServingWithoutItsVolume(t *testing.T) {
 }
 
 func TestAnotherClusterAtTheMembersAddressesRemovesNobody(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -171,6 +175,7 @@ func TestAnotherClusterAtTheMembersAddressesRemovesNobody(t *testing.T) {
 
 // After the restart, b's flags and snapshot have the former address and incarnation of c. Only b can win.
 func TestAMajorityWithAReplacementOnAnotherHostElectsALeader(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -207,6 +212,7 @@ func rolledBack(t *testing.T) (v, older *village, addresses map[string]string) {
 }
 
 func TestARolledBackMajorityLeavesTheNewerLogIntact(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for name, writes := range map[string][]string{"shorter log": {"other"}, "longer log": {"1", "2", "3", "4", "5", "6", "7", "8", "9", "other"}} {
 		t.Run(name, func(t *testing.T) {
@@ -235,6 +241,7 @@ func TestARolledBackMajorityLeavesTheNewerLogIntact(t *testing.T) {
 }
 
 func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, older, addresses := rolledBack(t)
 	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.ElectionTimeout = time.Hour })
@@ -249,6 +256,7 @@ func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
 }
 
 func TestRolledBackVotersThatReachOnlyANonvoterSaySo(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -264,6 +272,7 @@ func TestRolledBackVotersThatReachOnlyANonvoterSaySo(t *testing.T) {
 }
 
 func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, older, addresses := rolledBack(t)
 	warning := &sighting{text: "started from an older copy of its data directory, or its disk lost writes"}
@@ -280,6 +289,7 @@ func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
 }
 
 func TestANodeRolledBackToBeforeTheGrowthStopsServing(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	initial := v.alone()
@@ -323,6 +333,7 @@ func cloned(t *testing.T) (v, clones *village, addresses map[string]string) {
 }
 
 func TestClonesDoNotDialTheOriginal(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for _, third := range []string{"moved", "omitted", "inherited"} {
 		t.Run("the third address is "+third, func(t *testing.T) {
@@ -352,6 +363,7 @@ func TestClonesDoNotDialTheOriginal(t *testing.T) {
 }
 
 func TestASingleCloneStaysIsolatedWhenItsOriginalStops(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, clones, addresses := cloned(t)
 	ports, _ := clones.ports("c")
@@ -365,6 +377,7 @@ func TestASingleCloneStaysIsolatedWhenItsOriginalStops(t *testing.T) {
 }
 
 func TestACloneWithUnchangedFlagsIsRejected(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, clones, addresses := cloned(t)
 	ports, _ := clones.ports("c")
@@ -374,6 +387,7 @@ func TestACloneWithUnchangedFlagsIsRejected(t *testing.T) {
 }
 
 func TestANodeWhoseFlagsAreAheadOfARollingMoveSaysWhatHelps(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -388,6 +402,7 @@ func TestANodeWhoseFlagsAreAheadOfARollingMoveSaysWhatHelps(t *testing.T) {
 }
 
 func TestANodeRestartedWithoutAQuorumReportsItsClusterAndTheEndOfItsLog(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()

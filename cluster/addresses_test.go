@@ -132,6 +132,7 @@ func (v *village) awaitReady(ids ...string) {
 }
 
 func TestAddressesMayAllChangeAtOnce(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	ids := []string{"a", "b", "c"}
 	v := newVillage(t, ids...)
@@ -147,6 +148,7 @@ func TestAddressesMayAllChangeAtOnce(t *testing.T) {
 
 // Only the node that moves gets its new address in its configuration. The other nodes keep the old one.
 func TestANodeThatMovesIsFoundByTheOthers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	ids := []string{"a", "b", "c"}
 	v := newVillage(t, ids...)

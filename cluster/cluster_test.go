@@ -35,6 +35,7 @@ func stored(node *cluster.Node, name string) string {
 }
 
 func TestAnyNodeTakesProposalsAndReadsThem(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	ctx := patient(t)
@@ -58,6 +59,7 @@ func TestAnyNodeTakesProposalsAndReadsThem(t *testing.T) {
 }
 
 func TestRestartKeepsData(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	ctx := patient(t)
@@ -83,4 +85,11 @@ func TestOneNodeIsACluster(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, c.Node(1).Barrier(ctx))
 	c.WaitReady()
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow")
+	}
 }

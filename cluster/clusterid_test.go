@@ -13,6 +13,7 @@ import (
 )
 
 func TestAllNodesKnowTheClusterByOneIDAndARestoredOneByAnother(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()

@@ -59,6 +59,7 @@ func (w *counter) increment(ctx context.Context, node *cluster.Node) error {
 var errWrong = errors.New("wrong")
 
 func TestCrashesUnderLoadLoseAndDoubleNothing(t *testing.T) {
+	skipIfShort(t)
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	var (
@@ -154,6 +155,7 @@ func TestCrashesUnderLoadLoseAndDoubleNothing(t *testing.T) {
 
 // A node whose data directory was emptied has forgotten its votes. It must not take part under its old ID.
 func TestWipedNodeIsRefused(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	exits := make(chan error, 16)
 	c := clustertest.New(t, 3, clustertest.Options{Change: func(config *cluster.Config) {
@@ -176,6 +178,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 
 // A node that started from another's data would have forgotten its own votes just the same.
 func TestDataOfAnotherNodeIsRefused(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -191,6 +194,7 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 }
 
 func TestFollowerBarrierSeesWhatWasAcknowledged(t *testing.T) {
+	skipIfShort(t)
 	c := clustertest.New(t, 3, clustertest.Options{})
 	leader, follower := c.Node(c.Leader()), c.Node(c.Follower())
 	for i := range 200 {
@@ -204,6 +208,7 @@ func TestFollowerBarrierSeesWhatWasAcknowledged(t *testing.T) {
 }
 
 func TestCloseLeavesNoGoroutines(t *testing.T) {
+	skipIfShort(t)
 	before := goroutines()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	ctx := patient(t)

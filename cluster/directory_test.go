@@ -18,6 +18,7 @@ import (
 )
 
 func TestDirectoriesOverTLSFormAClusterAndComeBack(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	authority := certtest.New(t)
 	members := make(map[string]string)

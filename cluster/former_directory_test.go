@@ -16,6 +16,7 @@ import (
 // One node still has its old directory after a restore, and knows the other nodes by their old directories. They must
 // wait and say what to do, and must not conclude that they were wiped.
 func TestARestoredClusterWaitsUntilAnOldDirectoryHasGone(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var seed atomic.Pointer[fsm.State]
 	c := clustertest.New(t, 3, clustertest.Options{Change: func(config *cluster.Config) {

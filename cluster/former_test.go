@@ -40,6 +40,7 @@ func (v *village) former() *village {
 // Nodes that were given up for lost come back after the cluster was restored, with their data and certificates. They
 // find the first node of the restored cluster at the address of a node of their own. All start at once, as after a loss of power.
 func TestNodesOfAFormerClusterDoNotOverwriteARestoredOne(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	ids := []string{"a", "b", "c"}
 	v := newVillage(t, ids...)
@@ -88,6 +89,7 @@ func TestNodesOfAFormerClusterDoNotOverwriteARestoredOne(t *testing.T) {
 // A node of the former cluster runs while new nodes, which know no members yet, form the restored cluster. It has the
 // longer log, and a vote of any of them would make it leader.
 func TestANodeOfAFormerClusterGetsNoVoteFromOneThatForms(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	ids := []string{"a", "b", "c"}
 	v := newVillage(t, ids...)

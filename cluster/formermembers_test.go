@@ -14,6 +14,7 @@ import (
 )
 
 func TestTheFirstNodeWithoutItsVolumeDoesNotServeBesideARecoveredCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	initial := v.alone()
@@ -61,6 +62,7 @@ func TestTheFirstNodeWithoutItsVolumeDoesNotServeBesideARecoveredCluster(t *test
 }
 
 func TestARecoveredNodeYieldsToAClusterThatItCannotSuspend(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("a", "b", "c")
@@ -76,6 +78,7 @@ func TestARecoveredNodeYieldsToAClusterThatItCannotSuspend(t *testing.T) {
 
 // It may be a clone, or the working cluster after a move.
 func TestARestoredNodeAtANewAddressSuspendsNobodyButIsNotReplaced(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
@@ -116,6 +119,7 @@ func (v *village) openElsewhere(id string, others ...string) string {
 }
 
 func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
@@ -163,6 +167,7 @@ func TestAnOldHostYieldsToARecoveredClusterAtANewAddress(t *testing.T) {
 }
 
 func TestForceOverridesAClusterToWhichARecoveryHasYielded(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("a", "b", "c")
@@ -180,6 +185,7 @@ func TestForceOverridesAClusterToWhichARecoveryHasYielded(t *testing.T) {
 }
 
 func TestAForcedRecoveryOfAMovedDiskIsNotADrill(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.lead("a")
@@ -194,6 +200,7 @@ func TestAForcedRecoveryOfAMovedDiskIsNotADrill(t *testing.T) {
 }
 
 func TestARunningDrillDoesNotBlockARecovery(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	for range 2 { // production has three members, and then one
@@ -216,6 +223,7 @@ func TestARunningDrillDoesNotBlockARecovery(t *testing.T) {
 }
 
 func TestDrillsOfAClusterThatHasNotRegrownDoNotBlockARecovery(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
@@ -252,6 +260,7 @@ func TestDrillsOfAClusterThatHasNotRegrownDoNotBlockARecovery(t *testing.T) {
 }
 
 func TestARecoveryMakesAClonedMemberProduction(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("a", "b", "c")

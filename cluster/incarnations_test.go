@@ -36,6 +36,7 @@ func (s *sighting) Write(line []byte) (int, error) {
 
 // Only a and the new c have the write. b and the old c look like a majority.
 func TestAReplacedDirectoryThatComesBackDoesNotVote(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -69,6 +70,7 @@ func TestAReplacedDirectoryThatComesBackDoesNotVote(t *testing.T) {
 
 // After a restart only b's log knows of the replacement, not its machine, and no other node can win.
 func TestAReplacementVotesForAMemberThatHasNotAppliedItsRecord(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -94,6 +96,7 @@ func TestAReplacementVotesForAMemberThatHasNotAppliedItsRecord(t *testing.T) {
 
 // The replacement is cut off after one entry, which lists its ID as a voter.
 func TestAReplacementStandsForNoElectionUntilItHasItsAdmission(t *testing.T) {
+	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		joins := clustertest.NewNetwork(true)
 		var c *clustertest.Cluster
@@ -354,6 +357,7 @@ func TestALeaderThatIsCutOffTellsNoNodeThatItWasWiped(t *testing.T) {
 
 // The cluster has recorded the node, but Raft's configuration does not list it.
 func TestANodeWhoseJoinWasCutOffIsToldToJoinAgain(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()

@@ -64,6 +64,7 @@ func (v *village) formed() (addresses map[string]string) {
 // A node joins through any member, becomes a voter once it has caught up, and comes back after a restart although its
 // configuration names no member. After its removal, another directory takes its ID, and the old one is refused.
 func TestNodesJoinLeaveAndReturn(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
@@ -108,6 +109,7 @@ func TestNodesJoinLeaveAndReturn(t *testing.T) {
 }
 
 func TestANodeThatWouldFormAClusterThatThereIsIsToldToJoin(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
@@ -121,6 +123,7 @@ func TestANodeThatWouldFormAClusterThatThereIsIsToldToJoin(t *testing.T) {
 
 // Nodes that once joined their cluster may still have addresses to join in their flags when it is restored from a backup.
 func TestARestoredClusterBeginsWhateverItsNodesAreToldToJoin(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	ports, addresses := v.ports("a", "b", "c")
@@ -133,6 +136,7 @@ func TestARestoredClusterBeginsWhateverItsNodesAreToldToJoin(t *testing.T) {
 }
 
 func TestAMemberWithAnotherDirectoryIsToldSoWhileTheLeaderReachesIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -145,6 +149,7 @@ func TestAMemberWithAnotherDirectoryIsToldSoWhileTheLeaderReachesIt(t *testing.T
 }
 
 func TestANonvoterWaitsForItsPromotion(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
@@ -163,6 +168,7 @@ func TestANonvoterWaitsForItsPromotion(t *testing.T) {
 }
 
 func TestAWipedMemberMustNotJoin(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()

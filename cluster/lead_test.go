@@ -12,6 +12,7 @@ import (
 )
 
 func TestALeaderKnowsThatItLeadsAndWhenThatIsOver(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -42,6 +43,7 @@ func TestALeaderKnowsThatItLeadsAndWhenThatIsOver(t *testing.T) {
 }
 
 func TestAClosedNodeIsNotWaitedForToLead(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()

@@ -168,6 +168,7 @@ func TestHistoryIsForgottenAlikeByAge(t *testing.T) {
 }
 
 func TestSnapshotsAreTakenByBytesAndStartedFrom(t *testing.T) {
+	skipIfShort(t)
 	c := clustertest.New(t, 3, clustertest.Options{Change: func(config *cluster.Config) {
 		config.SnapshotBytes, config.TrailingBytes = 64<<10, 1
 	}})

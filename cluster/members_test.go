@@ -28,6 +28,7 @@ func roles(t *testing.T, n *cluster.Node) map[string]string {
 // A follower is asked to remove the leader: another node takes the lead, and clients of the remaining nodes notice
 // nothing.
 func TestALeaderThatIsRemovedHandsOver(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -56,6 +57,7 @@ func TestALeaderThatIsRemovedHandsOver(t *testing.T) {
 }
 
 func TestRemovalsThatWouldLoseTheMajorityAreRefused(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -87,6 +89,7 @@ func TestRemovalsThatWouldLoseTheMajorityAreRefused(t *testing.T) {
 }
 
 func TestNodesAreAnnouncedAndForgotten(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -109,6 +112,7 @@ func TestNodesAreAnnouncedAndForgotten(t *testing.T) {
 
 // The members are not changed while one of them does not answer: it may still run a version without OpMember.
 func TestMembersAreNotChangedWhileOneIsAway(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -133,6 +137,7 @@ func TestMembersAreNotChangedWhileOneIsAway(t *testing.T) {
 }
 
 func TestAFollowerHasTheLevelRaisedOnceAllMembersAnswer(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()

@@ -13,6 +13,7 @@ import (
 )
 
 func TestMetersAreToldWhatWorkComesTo(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var stored, commands atomic.Int64
 	c := clustertest.New(t, 1, clustertest.Options{Change: func(config *cluster.Config) {
@@ -35,6 +36,7 @@ func TestMetersAreToldWhatWorkComesTo(t *testing.T) {
 }
 
 func TestCommandsWhoseAnswerIsLostAreMeteredAsSentAgain(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var again atomic.Int64
 	second, _, _ := unheard(t, func(config *cluster.Config) { config.Meters.Again = func(n int) { again.Add(int64(n)) } })

@@ -16,6 +16,7 @@ import (
 // One member of a running cluster was restored from a backup, with which it begins a new cluster. While the old cluster briefly has no
 // majority, its members must not leave it. Once it has one again, the restored node ends.
 func TestALivingClusterOutlivesARestoreOfOneOfItsMembers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()

@@ -112,6 +112,7 @@ func unheard(t *testing.T, change ...func(*cluster.Config)) (second answer, node
 }
 
 func TestProposalSentTwiceAcrossAChangeOfLeaderAppliesOnce(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	second, node, revision := unheard(t)
 	require.NoError(t, second.err)

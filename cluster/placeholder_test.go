@@ -46,6 +46,7 @@ func (d *timedDisk) GetLog(index uint64, entry *raft.Log) error {
 }
 
 func TestACompactionDuringReplicationLosesNoWrite(t *testing.T) {
+	skipIfShort(t)
 	for attempt := 1; !compactDuringReplication(t); attempt++ {
 		require.Less(t, attempt, 5, "no compaction has overlapped the replication")
 	}
@@ -184,6 +185,7 @@ func TestALeaderEndsBeforeItPassesAPlaceholderOn(t *testing.T) {
 }
 
 func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for name, leader := range map[string]string{"it follows": "a", "it leads": "c"} {
 		t.Run(name, func(t *testing.T) {

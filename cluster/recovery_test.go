@@ -60,6 +60,7 @@ func withWrite(t *testing.T) (*village, map[string]string) {
 }
 
 func TestOldNodesStopForGoodWhenTheyReachTheirSuccessor(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("a", "b", "c")
@@ -99,6 +100,7 @@ func TestOldNodesStopForGoodWhenTheyReachTheirSuccessor(t *testing.T) {
 }
 
 func TestRecoveryRefusesToDropWritesThatHaveSurvived(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.lead("a")
@@ -126,6 +128,7 @@ func TestRecoveryRefusesToDropWritesThatHaveSurvived(t *testing.T) {
 }
 
 func TestRecoveryPassesOverARevertedLeaderWithTheLongestLog(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.lead("a")
@@ -151,6 +154,7 @@ func TestRecoveryPassesOverARevertedLeaderWithTheLongestLog(t *testing.T) {
 }
 
 func TestARestoreOnEveryHostStartsOneCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state := v.nodes["a"].State()
@@ -175,6 +179,7 @@ func TestARestoreOnEveryHostStartsOneCluster(t *testing.T) {
 }
 
 func TestARestoreOverCorruptDataReplacesARecoveredNodeThatWasDown(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
@@ -196,6 +201,7 @@ func TestARestoreOverCorruptDataReplacesARecoveredNodeThatWasDown(t *testing.T) 
 }
 
 func TestABackupWithoutAncestryReplacesTheClusterIfAnythingIdentifiesIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	original, addresses := withWrite(t)
 	id, err := original.nodes["a"].ClusterID(patient(t))
@@ -222,6 +228,7 @@ func TestABackupWithoutAncestryReplacesTheClusterIfAnythingIdentifiesIt(t *testi
 }
 
 func TestARecoveredNodeYieldsToTheRestoreOfABackupWithoutAncestry(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	original, addresses := withWrite(t)
 	state := original.nodes["a"].State()
@@ -247,6 +254,7 @@ func TestARecoveredNodeYieldsToTheRestoreOfABackupWithoutAncestry(t *testing.T) 
 }
 
 func TestARestoreOnAWipedHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
@@ -263,6 +271,7 @@ func TestARestoreOnAWipedHostYieldsToAWorkingClusterThatItDoesNotKnow(t *testing
 }
 
 func TestARecoveredNodeYieldsToWritesThatWereCommittedBeforeItsStart(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("a", "b", "c")
@@ -277,6 +286,7 @@ func TestARecoveredNodeYieldsToWritesThatWereCommittedBeforeItsStart(t *testing.
 }
 
 func TestOfTwoRecoveredNodesThatMissedEachOtherTheHigherRevisionRemains(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("a", "b", "c")
@@ -313,6 +323,7 @@ func TestARecoveryThatWasNeverStartedExpires(t *testing.T) {
 
 // The flags of a and b still list the address of the drill.
 func TestADrillAtAMembersFormerAddressDoesNotStopProduction(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("c")
@@ -335,6 +346,7 @@ func TestADrillAtAMembersFormerAddressDoesNotStopProduction(t *testing.T) {
 
 // A directory in the place of a file makes the command fail at that step.
 func TestAnInterruptedRecoveryIsCompletedByTheNext(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	original, addresses := withWrite(t)
 	original.close("a", "b", "c")
@@ -363,6 +375,7 @@ func TestAnInterruptedRecoveryIsCompletedByTheNext(t *testing.T) {
 
 // testdata/recovery.zip has the directory of c before and after its first start as a recovered node, and that of a after it found c.
 func TestStoredDirectoriesOfARecoveryOpen(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	archive, err := zip.OpenReader("testdata/recovery.zip")
 	require.NoError(t, err)

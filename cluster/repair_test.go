@@ -54,6 +54,7 @@ func (v *village) empty(id string, join ...string) (kept string) {
 }
 
 func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -104,6 +105,7 @@ func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
 
 // If the cluster has not first removed the node, it would count the node's vote twice.
 func TestADirectoryThatWasEmptiedWithoutARemovalIsRefusedByTheCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	addresses := v.formed()
@@ -133,6 +135,7 @@ func TestADirectoryThatWasEmptiedWithoutARemovalIsRefusedByTheCluster(t *testing
 // Wherever a repair was interrupted, the next start refuses the directory or joins the cluster, and a second repair
 // loses nothing.
 func TestARepairThatWasInterruptedIsGoneOnWith(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	files := []string{"raft.db", "snapshots", "incarnation", "differs"} // in the order in which they are laid aside
 	for moved := range len(files) {
@@ -169,6 +172,7 @@ func TestARepairThatWasInterruptedIsGoneOnWith(t *testing.T) {
 }
 
 func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a")
 	listeners, addresses := v.ports("a")
@@ -199,6 +203,7 @@ func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
 }
 
 func TestARepairedNonvoterWaitsForItsPromotion(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()

@@ -40,6 +40,7 @@ func (v *village) revoke(id string, on ...string) {
 }
 
 func TestARevokedLeaderIsCutOffLearnsOfItsRemovalAndNeedsANewCertificate(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, next := newVillage(t, "a", "b", "c"), certtest.New(t)
 	v.roots.AddCert(next.Certificate)
@@ -74,6 +75,7 @@ func TestARevokedLeaderIsCutOffLearnsOfItsRemovalAndNeedsANewCertificate(t *test
 }
 
 func TestALeaderThatRevokesAllOthersOnlyIsolatesItself(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, _ := withWrite(t)
 	v.lead("c")
@@ -87,6 +89,7 @@ func TestALeaderThatRevokesAllOthersOnlyIsolatesItself(t *testing.T) {
 }
 
 func TestRevokedHostsStopForTheirSuccessorAndCannotStopIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
 	v.close("c")
@@ -130,6 +133,7 @@ func TestRevokedHostsStopForTheirSuccessorAndCannotStopIt(t *testing.T) {
 }
 
 func TestARevokedNodeThatWasRolledBackStopsServing(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v := newVillage(t, "a", "b", "c")
 	initial := v.alone()

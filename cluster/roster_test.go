@@ -32,6 +32,7 @@ func (v *village) members(asked string) []cluster.MemberStatus {
 // Two clusters have the same IDs. A directory whose log cannot be read is recognized by its list of members, even after the cluster has
 // removed its node. A directory of v0.1.0, which has no list, is recognized by its own incarnation.
 func TestADirectoryKnowsItsClusterFromAnother(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, other := newVillage(t, "a", "b", "c"), newVillage(t, "a", "b", "c")
 	v.formed()
@@ -60,6 +61,7 @@ func TestADirectoryKnowsItsClusterFromAnother(t *testing.T) {
 // The new directory of a node that has lost its own belongs to no cluster, until a member refuses the node and names
 // its own incarnation.
 func TestAnEmptyDirectoryLearnsItsClusterFromWhoRefusesIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	v, other := newVillage(t, "a", "b", "c"), newVillage(t, "a", "b", "c")
 	addresses := v.formed()

@@ -62,6 +62,7 @@ func TestADirectoryWhoseRestoredStateIsDamagedIsNotOpened(t *testing.T) {
 
 // Salvage returns the state of a node of a lost cluster: its snapshot and the entries of its log after that.
 func TestWhatOneNodeHasIsSalvaged(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{Change: func(config *cluster.Config) { config.SnapshotBytes = 64 << 10 }})
 	c.WaitReady()

@@ -61,6 +61,7 @@ func (d *disks) write(node int, lasts time.Duration) {
 func (d *disks) term() uint64 { return d.Node(d.Leader()).Summary().Term }
 
 func TestALeaderWithASlowDiskYieldsOnceAndGetsClientsWhenItIsFastAgain(t *testing.T) {
+	skipIfShort(t)
 	for _, sync := range []time.Duration{300 * time.Millisecond, 600 * time.Millisecond, 800 * time.Millisecond, 950 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
 			withDisks(t, 3, func(t *testing.T, d *disks) {
@@ -93,6 +94,7 @@ func TestAFollowerWithASlowDiskIsNotReadyUntilTheDiskIsIdle(t *testing.T) {
 }
 
 func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
+	skipIfShort(t)
 	const sync = 350 * time.Millisecond
 	for name, others := range map[string]func(d *disks, a, b int){
 		"all disks are as slow":        func(d *disks, a, b int) { d.slow(sync, a, b) },
@@ -118,6 +120,7 @@ func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
 }
 
 func TestDisksThatAreSlowAlikeButUnevenKeepTheLeaderAndTheClients(t *testing.T) {
+	skipIfShort(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term, dice := d.Leader(), d.term(), rand.New(rand.NewPCG(1, 0))
 		for range 200 {
@@ -151,6 +154,7 @@ func TestTheLimitsOfADiskDoNotGrowWithTheElectionTimeout(t *testing.T) {
 }
 
 func TestALeaderYieldsSoonThoughAnotherDiskWasSlowLongAgo(t *testing.T) {
+	skipIfShort(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, other := d.Leader(), d.Follower()
 		d.slow(700*time.Millisecond, other)
@@ -177,6 +181,7 @@ func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
 }
 
 func TestTheLeaderStaysWhenAllSyncsOutlastTheElectionTimeout(t *testing.T) {
+	skipIfShort(t)
 	for _, sync := range []time.Duration{600 * time.Millisecond, time.Second} {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader, term := d.Leader(), d.term()
@@ -240,6 +245,7 @@ func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
 }
 
 func TestAWriteThatANewLeaderCannotCommitInTimeFailsDefinitely(t *testing.T) {
+	skipIfShort(t)
 	for deadline := 2 * time.Second; deadline < 5*time.Second; deadline += 700 * time.Millisecond {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader := d.electOnSlowDisks()

@@ -20,6 +20,7 @@ import (
 )
 
 func TestLeadershipGoesToTheNodeNamedWhoeverIsAsked(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -45,6 +46,7 @@ func TestLeadershipGoesToTheNodeNamedWhoeverIsAsked(t *testing.T) {
 }
 
 func TestLeadershipGoesToAnotherIfNoneIsNamed(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -55,6 +57,7 @@ func TestLeadershipGoesToAnotherIfNoneIsNamed(t *testing.T) {
 }
 
 func TestTheLeaderNeedNotBeToldToLead(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -67,6 +70,7 @@ func TestTheLeaderNeedNotBeToldToLead(t *testing.T) {
 }
 
 func TestLeadershipStaysWhereNobodyCanTakeIt(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
@@ -184,6 +188,7 @@ func TestATransferThatMayComeToPassIsNotSaidToHaveFailed(t *testing.T) {
 
 // A proposal during a transfer of leadership is neither refused nor applied twice.
 func TestProposalsOutliveATransfer(t *testing.T) {
+	skipIfShort(t)
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	ctx, stop := context.WithCancel(patient(t))

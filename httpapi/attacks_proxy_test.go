@@ -17,6 +17,7 @@ import (
 
 // TestSlowHeadersLeaveRoomForOthers opens many requests whose headers never end, over HTTP/1 and in HTTP/2 without END_HEADERS.
 func TestSlowHeadersLeaveRoomForOthers(t *testing.T) {
+	skipIfShort(t)
 	d := openDoor(t)
 	for range 100 {
 		_, err := io.WriteString(d.dial(t, "http/1.1"), "GET "+leasesPath+" HTTP/1.1\r\n"+honest+"X-Slow: ")

@@ -148,6 +148,7 @@ func TestTheEndOfTheLastFinalizerShowsTheObjectAsItWas(t *testing.T) {
 }
 
 func TestAWatchByItsOldPathIsValidatedAsAList(t *testing.T) {
+	skipIfShort(t)
 	d := openDoor(t)
 	d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	d.store.change(t, fsm.OpCreate, "ns", "b", nil)

@@ -34,6 +34,7 @@ const (
 const apiAddedFile = "testdata/api-added.txt"
 
 func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	source := readGoSource(t, repository)
 	today := source.importable()

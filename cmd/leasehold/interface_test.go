@@ -39,6 +39,7 @@ import (
 // goapi_test.go describes the files with the Go API.
 
 func TestFlagsOfEveryReleaseAreTaken(t *testing.T) {
+	skipIfShort(t)
 	for release, lines := range releasedLines(t, "flags.txt") {
 		for _, line := range lines {
 			command, rest, err := rootCommand().Find(strings.Fields(line)[1:])
@@ -93,6 +94,7 @@ func TestVariablesAndYAMLKeysOfEveryReleaseAreTaken(t *testing.T) {
 }
 
 func TestExitCodesOfEveryReleaseStay(t *testing.T) {
+	skipIfShort(t)
 	assert.Equal(t, 70, serve.ExitFatal)
 	for release, lines := range releasedLines(t, "exits.txt") {
 		for _, line := range lines {
@@ -111,6 +113,7 @@ func exitCode(t *testing.T, arguments string) string {
 }
 
 func TestRoutesAndMetricsOfEveryReleaseStay(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := startEverything(t)
 	for release, lines := range releasedLines(t, "routes.txt") {

@@ -59,6 +59,9 @@ func TestABackupHoldsWhatIsStoredAndItsRevision(t *testing.T) {
 }
 
 func TestABackupWithAFlippedOrMissingByteIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	var whole bytes.Buffer
 	_, err := backup.Write(&whole, stored(t, 3).State(), backup.Manifest{})
 	require.NoError(t, err)

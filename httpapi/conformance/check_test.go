@@ -12,6 +12,7 @@ import (
 )
 
 func TestEachRequestGoesToTheNextNode(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	behind := honest()
@@ -31,6 +32,7 @@ func exceptionFor(name string, answer Answer) Exception {
 }
 
 func TestAnExceptionExplainsItsOwnAnswerAlone(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	instead := corpus.answers["story/write"][1]
@@ -120,6 +122,7 @@ func TestEveryDifferenceIsALineAndTheTotalsComeLast(t *testing.T) {
 }
 
 func TestABusyServerIsAskedAgain(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	report := func(name string, code int, retryAfter string, times int64) *Report {
@@ -155,6 +158,7 @@ func TestABusyServerIsAskedAgain(t *testing.T) {
 }
 
 func TestACheckOfNothingIsNone(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	fine := Server{URLs: []string{"https://127.0.0.1:1"}, Token: "admin", UserToken: "user"}

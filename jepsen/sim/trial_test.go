@@ -19,6 +19,7 @@ import (
 )
 
 func TestSomeTrialsPass(t *testing.T) {
+	skipIfShort(t)
 	scratch := t.TempDir()
 	r, err := run(t.Context(), t, Options{Seed: 1, Seeds: 12, Scratch: scratch})
 	require.NoError(t, err)
@@ -72,6 +73,7 @@ func TestAPowerLossTakesWhatWasNotSynced(t *testing.T) {
 }
 
 func TestTheClusterSurvivesEachAccident(t *testing.T) {
+	skipIfShort(t)
 	o := Options{Nodes: 3, Scratch: t.TempDir()}
 	for _, kind := range slices.Compact(slices.Concat(accidents, finalAccidents)) {
 		trial := newPlainTrial(1, o)

@@ -58,6 +58,7 @@ func kinds(h *history.History) map[string]int {
 }
 
 func TestEachWorkloadDoesAllThatItIsFor(t *testing.T) {
+	skipIfShort(t)
 	for name, wanted := range map[string][]string{
 		"register": {"get ok", "get fail", "create ok", "create fail", "update ok", "update fail", "put ok", "put fail", "patch ok", "patch fail",
 			"delete ok", "delete fail"},
@@ -87,5 +88,12 @@ func TestEachWorkloadDoesAllThatItIsFor(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow")
 	}
 }

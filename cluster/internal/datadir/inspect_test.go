@@ -15,6 +15,9 @@ import (
 )
 
 func TestInspectFindsWhatAStartWouldRefuseAndChangesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for name, c := range map[string]struct {
 		spoil func(t *testing.T, dir string)
 		says  string

@@ -135,6 +135,7 @@ func pageNumbers(file []byte, pages []int) map[int]bool {
 // error with the name of the file, or the node reads what was written. It never panics, neither here nor in a goroutine
 // of bolt's, which would end this test.
 func TestADamagedLogIsRefusedByNameOrReadAsItWas(t *testing.T) {
+	skipIfShort(t)
 	t.Run("6 entries in segments", func(t *testing.T) { testDamagedLog(t, 6, 150, mustOpenWithSmallSegments) })
 	t.Run("5 entries", func(t *testing.T) { testDamagedLog(t, 5, 300, mustOpenUnmigrated) })
 	t.Run("300 entries", func(t *testing.T) { testDamagedLog(t, 300, 300, mustOpenUnmigrated) })
@@ -319,6 +320,7 @@ func TestADamagedSnapshotIsRefusedByNameOrReadAsItWas(t *testing.T) {
 
 // A file that bolt has written is never refused, whatever the operations on it were.
 func TestALogThatIsWholeIsNeverRefused(t *testing.T) {
+	skipIfShort(t)
 	rapid.Check(t, func(r *rapid.T) {
 		dir, err := os.MkdirTemp("", "whole")
 		require.NoError(t, err)

@@ -158,6 +158,7 @@ func TestInitRefusesBadInputAndWritesNothing(t *testing.T) {
 }
 
 func TestInitWarnsOfSizesThatWasteANode(t *testing.T) {
+	skipIfShort(t)
 	for hosts, warned := range map[string]bool{"a": true, "a b": true, "a b c": false, "a b c d": true, "a b c d e": false} {
 		t.Chdir(t.TempDir())
 		assert.Equal(t, warned, strings.Contains(program.Messages(t, strings.Fields("init "+hosts)...), "warning"), hosts)
@@ -197,6 +198,7 @@ func TestInitThatFailedHalfWayCanBeRunAgain(t *testing.T) {
 }
 
 func TestNoServiceIsStartedAtAPortThatItCannotOpen(t *testing.T) {
+	skipIfShort(t)
 	for name, started := range map[string]bool{"lb": true, "lb:1024": true, "lb:443": false, "lb:7443": false} {
 		t.Chdir(t.TempDir())
 		assert.Equal(t, started, strings.Contains(run(t, "init a b c --name "+name), "leasehold-proxy"), name)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
+	skipIfShort(t)
 	t.Chdir(t.TempDir())
 	steps := run(t, "init root@a me@corp@b:8443 root@[fd00::3]:8443")
 	for _, want := range []string{"scp a.tar root@a:\n", "ssh -t me@corp@b '", "scp fd00__3_8443.tar 'root@[fd00::3]:'\n", "ssh -t root@fd00::3 '"} {

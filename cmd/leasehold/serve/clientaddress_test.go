@@ -24,6 +24,7 @@ import (
 )
 
 func TestThePageLeadsFromAnAuditEventToTheClientBehindTheProxy(t *testing.T) {
+	skipIfShort(t)
 	page, err := os.ReadFile("../../../docs/operations/balancers.md")
 	require.NoError(t, err)
 	lookup := regexp.MustCompile(`(?s)"(leasehold/[a-z-]+)": "(.+?)".*?journalctl -u leasehold-proxy \| ([^\n]+)`).FindStringSubmatch(string(page))

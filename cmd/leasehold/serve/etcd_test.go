@@ -30,6 +30,7 @@ func (j *joined) awaitEtcd(client *tls.Config) {
 }
 
 func TestEtcdPortAdmitsOnlyListedNamesOfItsAuthority(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()
@@ -49,6 +50,7 @@ func TestEtcdPortAdmitsOnlyListedNamesOfItsAuthority(t *testing.T) {
 }
 
 func TestEtcdAuthorityChangesWithoutARestart(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()

@@ -16,6 +16,7 @@ import (
 )
 
 func TestFailedHandshakesAreLoggedAndCounted(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()
@@ -34,6 +35,7 @@ func TestFailedHandshakesAreLoggedAndCounted(t *testing.T) {
 }
 
 func TestClientsMayUseTLS12ByDefaultButPeersMayNot(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()
@@ -53,6 +55,7 @@ func TestClientsMayUseTLS12ByDefaultButPeersMayNot(t *testing.T) {
 }
 
 func TestRejectedTLS12ClientIsLoggedWithTheFlag(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.TLSMinVersion = "VersionTLS13"

@@ -10,6 +10,7 @@ import (
 )
 
 func TestAdoptionKeepsTheEditsOfAFormerInstallation(t *testing.T) {
+	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0")
 	s.refuses("config bundle", "config adopt first")
 	s.run("pki init --dir corp")
@@ -44,6 +45,7 @@ func TestAdoptionKeepsTheEditsOfAFormerInstallation(t *testing.T) {
 }
 
 func TestAdoptionSpreadsNoPermissionThatTheHostsDisagreeAbout(t *testing.T) {
+	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0")
 	s.edit("bc", "rights/former.yaml", binding("gone"))
 	s.refuses(s.adopt("ab"), "rights/former.yaml: version 1 in n2; missing in n1")
@@ -59,6 +61,7 @@ func TestAdoptionSpreadsNoPermissionThatTheHostsDisagreeAbout(t *testing.T) {
 }
 
 func TestLaterAdoptionMergesWithChangesInTheSource(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("pki/config/rights/one.yaml", binding("one"))
 	s.add("pki/config/rights/two.yaml", binding("two"))
@@ -94,6 +97,7 @@ func TestAdoptionWithoutThePackageKeepsEachNodesPaths(t *testing.T) {
 }
 
 func TestFormerInstallationIsRenewedWithTarAndAdoptedBeforeOtherChanges(t *testing.T) {
+	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0")
 	assert.Contains(t, s.run("pki renew"), "sudo tar -C /etc -xf a-renewed.tar")
 	assert.Equal(t, "leasehold/peer.crt\nleasehold/peer.key\nleasehold/server.crt\nleasehold/server.key\n", s.sh("tar -tf a-renewed.tar"))
@@ -107,6 +111,7 @@ func TestFormerInstallationIsRenewedWithTarAndAdoptedBeforeOtherChanges(t *testi
 }
 
 func TestAdoptionMovesNoOtherHostsDataDirectory(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.sh(`sed -i.bak 's,^data-dir.*,data-dir: /mnt/ssd,' [ab]/etc/leasehold/serve.yaml`)
 	s.deliver(s.adopt("abc"))
@@ -124,6 +129,7 @@ func TestEtcdProxyFollowsEtcdListen(t *testing.T) {
 }
 
 func TestLateHostDoesNotSilentlyGainPermissions(t *testing.T) {
+	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0")
 	s.edit("a", "rights/former.yaml", binding("gone"))
 	s.run(s.adopt("a"))
@@ -134,6 +140,7 @@ func TestLateHostDoesNotSilentlyGainPermissions(t *testing.T) {
 }
 
 func TestRestoredBackupAdoptsAfterARotationHasStarted(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.sh("cp -a pki backup")
 	s.add("pki/config/rights/app.yaml", binding("app"))
@@ -148,6 +155,7 @@ func TestRestoredBackupAdoptsAfterARotationHasStarted(t *testing.T) {
 }
 
 func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.run("pki init --dir corp")
 	old, corp := s.sh("cat pki/ca.crt"), s.sh("cat corp/ca.crt")
@@ -162,6 +170,7 @@ func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
 }
 
 func TestOnlyAHostThatMissedARotationIsToldToForce(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.sh("cp -a pki backup")
 	for _, phase := range []string{"start", "switch", "finish"} {
@@ -175,6 +184,7 @@ func TestOnlyAHostThatMissedARotationIsToldToForce(t *testing.T) {
 }
 
 func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
+	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0")
 	s.sh(`sed -i.bak 's/ca.crt/&.corp/' ?/etc/*/proxy.env`)
 	s.deliver(s.adopt("abc"))
@@ -182,6 +192,7 @@ func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
 }
 
 func TestOutdatedCopyIsDetectedAfterAChangeWasUndone(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("pki/config/rights/gone.yaml", binding("gone"))
 	s.deliver("config bundle")
@@ -205,6 +216,7 @@ func TestRestoredBackupAdoptsLaterRevocations(t *testing.T) {
 }
 
 func TestOutdatedCopyOfTheDirectoryBringsNoPermissionBack(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("pki/config/rights/gone.yaml", binding("gone"))
 	s.deliver("config bundle")

@@ -13,6 +13,7 @@ import (
 )
 
 func TestEveryBundleHasTheSettingsOfTheSource(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	assert.Contains(t, s.read("a", "serve.yaml"), "backup-dir: /var/lib/leasehold-backups\n")
 	s.add("pki/config/rights/team.yaml", binding("app"))
@@ -50,6 +51,7 @@ func TestEveryBundleHasTheSettingsOfTheSource(t *testing.T) {
 }
 
 func TestDeletedFileDoesNotStayInTheNewRBACDirectory(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("pki/config/rights/all.yaml", binding("gone"))
 	s.add("pki/config/n1/serve.yaml", "rbac-path: rights/all.yaml")
@@ -62,6 +64,7 @@ func TestDeletedFileDoesNotStayInTheNewRBACDirectory(t *testing.T) {
 }
 
 func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.add("pki/config/tokens.csv", token)
@@ -73,6 +76,7 @@ func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 }
 
 func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.run("init --remove n3")
 	s.run("init --join d")
@@ -88,6 +92,7 @@ func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *t
 }
 
 func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	_, undo, _ := strings.Cut(program.Messages(t, "init", "--remove", "n3"), "before the cluster has changed: ")
 	undo, _, _ = strings.Cut(undo, "\n")
@@ -110,6 +115,7 @@ func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
 }
 
 func TestInvalidSourceGivesNoBundle(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	for _, c := range [][3]string{
 		{"serve.yaml", "backupretain: 3", "did you mean backup-retain"},
@@ -141,6 +147,7 @@ func TestInvalidSourceGivesNoBundle(t *testing.T) {
 }
 
 func TestEditOnAHostIsNeverDiscardedSilently(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.deliver("config bundle")
@@ -164,6 +171,7 @@ func TestEditOnAHostIsNeverDiscardedSilently(t *testing.T) {
 }
 
 func TestWrongBundleIsRejected(t *testing.T) {
+	skipIfShort(t)
 	s := newSite(t)
 	s.add("a/var/lib/leasehold/raft.db", "data")
 	s.sh("cp -a pki outdated; head -c 6144 a.tar >cut.tar")

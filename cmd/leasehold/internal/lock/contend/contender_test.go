@@ -304,6 +304,9 @@ type turn struct {
 
 // Each contender's work runs as long as the guard's last resort allows, unless it ends before that.
 func TestTurnsNeverOverlapOnLinksThatDelayAndLose(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	total := 0
 	for seed := range uint64(150) {
 		simulate(t, func(t *testing.T, s *store) {
