@@ -57,11 +57,13 @@ OUTSIDE := $(OUTSIDE)|LinksInPagesLeadSomewhere|(Sources|Pages)Name(Pages|Files|
 SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked
 SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
 SERIAL  := $(SERIAL)|AFollowerCatchesUpOverANarrowLink|SlowDisksElectALeader
-# make test leaves the most expensive tests, and the harness's own, to make test-extended.
-PRODUCT := ./cluster/... ./httpapi/... ./cmd/leasehold/... ./fsm/...
-HARNESS := ./jepsen/... ./cmd/jepsen/...
-LONG    := $(SERIAL)|Lock|JobsRunAsUnderFlock|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
-LONG_IN := ./cmd/leasehold/internal/lock ./cmd/leasehold ./cluster ./cluster/internal/raftstore ./httpapi
+# make test leaves these packages to make test-extended. Most of them compile all of client-go, or start many processes.
+HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig internal/skipcheck internal/typecheck leaseholdtest) ./jepsen ./cmd/jepsen
+LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
+# It also leaves out these tests of the packages LONG_IN, including all scenarios of disaster recovery.
+LONG    := $(SERIAL)|GoAPIOfEveryReleaseCompiles|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
+LONG    := $(LONG)$(shell awk -F '[ ()]' '/^func Test/ { printf "|%s", substr($$2, 5) }' $(patsubst %,cluster/%_test.go,accidents formermembers recovery))
+LONG_IN := ./cluster ./cmd/leasehold ./cluster/internal/raftstore ./httpapi
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
@@ -100,43 +102,42 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-extended packages conformance long harness race e2e chart-test install-test procedures nightly-race nightly-e2e
+WITH_SERVER := test test-extended light heavy long conformance race e2e chart-test install-test procedures nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
 # Property tests run the same cases each time. make nightly runs more, with new seeds.
-packages long harness race: export RAPID_SEED ?= 1
-packages long harness race: export RAPID_CHECKS ?= 30
+light heavy long race: export RAPID_SEED ?= 1
+light heavy long race: export RAPID_CHECKS ?= 30
 # The compiler, the linker and the tests then spend less time on garbage collection.
 test test-extended: export GOGC = 400
 
 # go list compiles the libraries first, because concurrent go commands would each compile them.
-test: ## Test the server, the commands and leaselock; needs no root and no installation
-	$(GO) list -export -deps -test $(PRODUCT) >/dev/null
-	$(MAKE) -j 3 --no-print-directory packages conformance leaselock-current
+test: ## Test the server and the commands; needs no root and no installation
+	@echo "compiling the tests"; $(GO) list -export -deps -test $(LIGHT) >/dev/null
+	$(MAKE) -j 2 --no-print-directory light conformance
 
-test-extended: ## Run the tests that make test leaves out: make long, harness and leaselock-oldest; needs no root and no installation
-	$(MAKE) -j 2 --no-print-directory long harness leaselock-oldest
+test-extended: ## Run the expensive tests that make test leaves out; needs no root and no installation
+	@echo "compiling the tests"; $(GO) list -export -deps -test $(HEAVY:=/...) >/dev/null
+	$(MAKE) -j 2 --no-print-directory heavy long leaselock
+
+packages: light heavy long ## Run the tests of the main module, except the conformance tests
 
 # Many tests wait for real time, so more of them run at once than a small machine has cores.
-packages: ## Run the tests of the server and the commands, except those of make conformance and make long
-	$(GOTEST) -p 5 -parallel 8 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(PRODUCT)
+light:
+	@$(GOTEST) -p 5 -parallel 8 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(LIGHT)
 
-long: ## Test large inputs, slow disks and links, leasehold lock as processes, and the contents of the binary
-	$(GOTEST) -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
+heavy:
+	$(GOTEST) -timeout 20m $(HEAVY:=/...)
 
-harness: ## Test the chaos harness itself
-	$(GOTEST) -p 3 -timeout 20m $(HARNESS)
+long:
+	@$(GOTEST) -parallel 6 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test$(HELD)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance
 
-leaselock: leaselock-oldest leaselock-current ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)
-
-leaselock-oldest:
+leaselock: ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)
 	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
-
-leaselock-current:
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
 seeded: ## Test that each seeded bug violates its guarantee
@@ -303,7 +304,7 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	bin/jepsen sim --seed $(TODAY) --hours 2 $(LEDGER:%=--ledger %)
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
-	RAPID_SEED=$(TODAY) RAPID_CHECKS=1000 $(MAKE) packages long harness
+	RAPID_SEED=$(TODAY) RAPID_CHECKS=1000 $(MAKE) packages
 	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY)
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions

@@ -48,4 +48,4 @@ jobs:
             go.sum
             cmd/leasehold/leaselock/go.sum
             cmd/leasehold/test/e2e/go.sum
-      - run: make test
+      - run: make test test-extended
