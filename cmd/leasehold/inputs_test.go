@@ -176,6 +176,14 @@ func TestRootGivesTheNodesFilesToTheNodesUser(t *testing.T) {
 	isUsers("recover --config", "data")
 }
 
+func TestRepairNamesTheFlagForAMissingDataDirectory(t *testing.T) {
+	s := newStartable(t)
+	s.settle()
+	_, err := program.Run(t, "repair", "--config", s.path("serve.yaml"))
+	assert.ErrorContains(t, err, "add --data-is-lost")
+	assert.NoDirExists(t, s.path("data"))
+}
+
 func TestRecoveryCommandsNameTheMistakeAndChangeNothing(t *testing.T) {
 	s := newStartable(t)
 	s.settle()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -98,6 +99,9 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return err
 	}
 	r.dir, r.id, node.Join = node.Dir, node.ID, append(node.Join, r.join...)
+	if _, err := os.Stat(r.dir); errors.Is(err, os.ErrNotExist) && !r.dataLost {
+		return fmt.Errorf("the data directory %s does not exist: check that its volume is mounted, and add --data-is-lost if the data is lost", r.dir)
+	}
 	defer giveBack(process.Borrow(r.dir), cmd)
 	kept, err := cluster.Recovery{Node: node}.Rejoin(cmd.Context(), r.dataLost)
 	if errors.Is(err, cluster.ErrRefused) {
