@@ -88,10 +88,11 @@ func (c *comparison) withKubeAPIServer(t *testing.T) {
 		start func(*testing.T) *setup
 	}{
 		{"Leasehold alone", startAlone},
-		{"kube-apiserver with etcd", func(t *testing.T) *setup { return startBehindAPIServer(t, toEtcd) }},
-		{"kube-apiserver with Leasehold", func(t *testing.T) *setup { return startBehindAPIServer(t, toLeasehold) }},
+		{"kube-apiserver with etcd", func(t *testing.T) *setup { return startBehindAPIServer(t, toEtcd, true) }},
+		{"kube-apiserver with Leasehold", func(t *testing.T) *setup { return startBehindAPIServer(t, toLeasehold, true) }},
+		{"kube-apiserver with etcd without TLS", func(t *testing.T) *setup { return startBehindAPIServer(t, toEtcd, false) }},
 	}
-	var found [3][][]reading // by setup and round
+	var found [4][][]reading // by setup and round
 	for round := range c.rounds {
 		for turn := range setups {
 			i := (round + turn) % len(setups)
@@ -99,16 +100,17 @@ func (c *comparison) withKubeAPIServer(t *testing.T) {
 			require.Len(t, found[i], round+1, "%s was not measured", setups[i].name)
 		}
 	}
-	fmt.Fprintf(&c.page, "\n| | A: %s | B: %s | C: %s | A / B | C / B |\n|---|---:|---:|---:|---:|---:|\n",
-		setups[0].name, setups[1].name, setups[2].name)
+	fmt.Fprintf(&c.page, "\n| | A: %s | B: %s | C: %s | D: %s | A / B | C / B | A / D |\n|---|---:|---:|---:|---:|---:|---:|---:|\n",
+		setups[0].name, setups[1].name, setups[2].name, setups[3].name)
 	for row, r := range found[0][0] {
-		var of [3]series
+		var of [4]series
 		for i := range of {
 			for _, readings := range found[i] {
 				of[i] = append(of[i], readings[row].value)
 			}
 		}
-		c.row(r.name, of[0].spread(r.format), of[1].spread(r.format), of[2].spread(r.format), of[0].ratio(of[1]), of[2].ratio(of[1]))
+		c.row(r.name, of[0].spread(r.format), of[1].spread(r.format), of[2].spread(r.format), of[3].spread(r.format),
+			of[0].ratio(of[1]), of[2].ratio(of[1]), of[0].ratio(of[3]))
 	}
 }
 
@@ -189,9 +191,8 @@ func startAlone(t *testing.T) *setup {
 	return s
 }
 
-// startBehindAPIServer counts the main etcd on both routes, since kube-apiserver needs it for all other objects. etcd runs without TLS,
-// which is its fastest setup.
-func startBehindAPIServer(t *testing.T, r route) *setup {
+// startBehindAPIServer counts the main etcd on both routes, since kube-apiserver needs it for all other objects.
+func startBehindAPIServer(t *testing.T, r route, etcdTLS bool) *setup {
 	l, s, leasesInEtcd := newLeasehold(t), &setup{}, 0
 	p := &controlPlane{leasehold: l, etcd: newEtcdMembers(t, l)}
 	l.start(t)
@@ -201,8 +202,11 @@ func startBehindAPIServer(t *testing.T, r route) *setup {
 	} else {
 		s.pids = []int{l.pid(t, nodeID(1)), l.pid(t, nodeID(2)), l.pid(t, nodeID(3)), l.pid(t, "etcd-balancer")}
 	}
-	p.etcd.plain = true
-	p.etcd.start(t)
+	if p.etcd.plain = !etcdTLS; etcdTLS {
+		p.etcd.start(t, "--peer-auto-tls")
+	} else {
+		p.etcd.start(t)
+	}
 	t.Cleanup(func() { p.etcd.signal(t, syscall.SIGKILL) }) // after SIGTERM, a leader waits for a successor
 	kube := newAPIServer(t, l.path("kube-apiserver.kubeconfig"), p.etcd.endpoints())
 	kube.start(t, append(p.flags(t, r), "--etcd-compaction-interval=5m")) // its default
