@@ -123,15 +123,16 @@ test-extended: ## Run the expensive tests that make test leaves out; needs no ro
 
 packages: light heavy long ## Run the tests of the main module, except the conformance tests
 
-# Many tests wait for real time, so more of them run at once than a small machine has cores.
+# Many tests wait for real time, so more of them run at once than a small machine has cores. With still more, the clusters in one
+# process starve each other on a busy machine.
 light:
-	@$(GOTEST) -p 5 -parallel 8 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(LIGHT)
+	@$(GOTEST) -p 4 -parallel 4 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(LIGHT)
 
 heavy:
 	$(GOTEST) -timeout 20m $(HEAVY:=/...)
 
 long:
-	@$(GOTEST) -parallel 6 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
+	@$(GOTEST) -parallel 4 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test$(HELD)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance

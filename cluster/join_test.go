@@ -65,7 +65,6 @@ func (v *village) formed() (addresses map[string]string) {
 // configuration names no member. After its removal, another directory takes its ID, and the old one is refused.
 func TestNodesJoinLeaveAndReturn(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	v := newVillage(t, "a", "b", "c", "d")
 	addresses := v.formed()
 	for i := range 100 {
