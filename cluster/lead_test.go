@@ -13,7 +13,6 @@ import (
 
 func TestALeaderKnowsThatItLeadsAndWhenThatIsOver(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	ctx := patient(t)
@@ -44,7 +43,6 @@ func TestALeaderKnowsThatItLeadsAndWhenThatIsOver(t *testing.T) {
 
 func TestAClosedNodeIsNotWaitedForToLead(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	node := c.Node(c.Follower())

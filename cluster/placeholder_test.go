@@ -186,7 +186,6 @@ func TestALeaderEndsBeforeItPassesAPlaceholderOn(t *testing.T) {
 
 func TestANodeThatTookAPlaceholderEndsAndIsRepaired(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	for name, leader := range map[string]string{"it follows": "a", "it leads": "c"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -15,7 +15,6 @@ import (
 
 func TestMembersAnswerQuestionsAboutThemselves(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{Change: func(config *cluster.Config) {
 		id := config.ID
 		switch id {

@@ -21,7 +21,6 @@ import (
 
 func TestLeadershipGoesToTheNodeNamedWhoeverIsAsked(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	ctx := patient(t)
@@ -47,7 +46,6 @@ func TestLeadershipGoesToTheNodeNamedWhoeverIsAsked(t *testing.T) {
 
 func TestLeadershipGoesToAnotherIfNoneIsNamed(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	former := c.Leader()
@@ -58,7 +56,6 @@ func TestLeadershipGoesToAnotherIfNoneIsNamed(t *testing.T) {
 
 func TestTheLeaderNeedNotBeToldToLead(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	leader := c.Node(c.Leader())
@@ -71,7 +68,6 @@ func TestTheLeaderNeedNotBeToldToLead(t *testing.T) {
 
 func TestLeadershipStaysWhereNobodyCanTakeIt(t *testing.T) {
 	skipIfShort(t)
-	t.Parallel()
 	c := clustertest.New(t, 3, clustertest.Options{})
 	c.WaitReady()
 	number := c.Leader()
