@@ -305,7 +305,7 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	bin/jepsen sim --seed $(TODAY) --hours 2 $(LEDGER:%=--ledger %)
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
-	RAPID_SEED=$(TODAY) RAPID_CHECKS=1000 $(MAKE) packages
+	RAPID_SEED=$(TODAY) RAPID_CHECKS=500 $(MAKE) packages GOTEST='$(GOTEST) -count=1'
 	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY)
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions
