@@ -118,7 +118,7 @@ func (n *Node) round() (uint64, error) {
 		return 0, err
 	}
 	r := n.core()
-	start := time.Now()
+	start := n.transport.Now()
 	index := r.CommitIndex()
 	voters := raftnet.Voters(r)
 

@@ -54,7 +54,6 @@ func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *c
 	}
 	time.Sleep(time.Second)
 	require.NoError(t, leader.Barrier(patient(t))) // the responses from just before the snapshot must not count afterwards
-	time.Sleep(time.Nanosecond)                    // a request of the same simulated instant would count as sent after the read began
 	synctest.Wait()
 	id, term, last := leader.Status().ID, leader.Raft().CurrentTerm(), leader.Raft().LastIndex()
 	req := &raft.AppendEntriesRequest{

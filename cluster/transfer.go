@@ -129,7 +129,7 @@ func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error
 // transferTarget returns the voter to which the leadership goes: `to`, or any voter if `to` is empty. That voter has answered
 // since the call, and holds every entry that was committed by then. Writes continue during this wait.
 func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raft.ServerID, error) {
-	term, start, committed := r.CurrentTerm(), time.Now(), r.CommitIndex()
+	term, start, committed := r.CurrentTerm(), n.transport.Now(), r.CommitIndex()
 	patience := time.NewTimer(n.config.ElectionTimeout)
 	defer patience.Stop()
 	n.committer.Probe()

@@ -14,11 +14,25 @@ type acks struct {
 	mu     sync.Mutex // guards all below; never held across a wait
 	newest map[raft.ServerID]ack
 	change chan struct{} // closed at the next note; nil while no caller waits
+	last   time.Time     // the last result of Now
 }
 
 type ack struct {
 	term uint64
 	sent time.Time
+}
+
+// Now returns the current time, or a nanosecond after its previous result if the clock has not passed that. Its results thus order
+// requests and reads even within one tick of a coarse clock.
+func (t *Transport) Now() time.Time {
+	t.acks.mu.Lock()
+	defer t.acks.mu.Unlock()
+	now := time.Now()
+	if !now.After(t.acks.last) {
+		now = t.acks.last.Add(time.Nanosecond)
+	}
+	t.acks.last = now
+	return now
 }
 
 // note records resp, the answer to req. sent is the time right before req was sent.
@@ -43,7 +57,7 @@ func (a *acks) note(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft
 }
 
 // QuorumSince reports whether a majority of voters has followed the leader of term at some moment at or after since.
-// Self counts if it is a voter.
+// since must be a result of Now. Self counts if it is a voter.
 func (t *Transport) QuorumSince(term uint64, since time.Time, voters []raft.ServerID, self raft.ServerID) bool {
 	t.acks.mu.Lock()
 	defer t.acks.mu.Unlock()

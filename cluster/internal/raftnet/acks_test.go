@@ -96,12 +96,11 @@ func TestAnAnswerCountsByWhenItsRequestWasSent(t *testing.T) {
 				transport := New(wire, "a", hclog.NewNullLogger())
 				defer transport.Close()
 
-				sent := time.Now()
+				sent := transport.Now()
 				done := make(chan struct{})
 				send(t, transport, done)
 				rpc := <-peer.Consumer()
-				time.Sleep(10 * time.Millisecond)
-				reads := time.Now()
+				reads := transport.Now() // the simulated clock has not advanced
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
 				<-done
 				assert.False(t, transport.QuorumSince(7, reads, voters, "a"), "sent before the read")
