@@ -23,13 +23,24 @@ ARCH    ?= $(shell $(GO) env GOARCH)
 CHECKS  := -checks inherit,-SA1019
 NODES   ?= 3000
 MOVES   ?= 25
+LOSSES  ?= 3
 OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
+# $(call tests-in,a b) is a regular expression for the tests in a_test.go and b_test.go, without their prefix.
+tests-in = $(shell awk -F '[ ()]' '/^func Test/ { printf "%s%s", bar, substr($$2, 5); bar = "|" }' $(1:=_test.go))
 # The oldest Kubernetes that is tested. A rule below installs it.
 OLDEST  := bin/kubernetes-1.29.4/bin
 # The lowest supported release of etcd 3.5. A rule below builds it.
 OLDETCD := bin/etcd-3.5.7/etcd
 # The kubectl of the Kubernetes version in go.mod, which conda-forge may not have yet. A rule below builds it.
 CURRENT := bin/kubectl-source/bin/kubectl
+# The newest Kubernetes that is tested, the toolchain that it needs, and the tests of make e2e that use its libraries as clients.
+NEW_GO      := GOTOOLCHAIN=go1.27.5
+NEW_CLIENT  := 0.38.0
+NEW_SERVER  := 1.38.0-rc.0
+NEW_DIR     := $(CURDIR)/bin/newest-$(NEW_SERVER)
+NEW_MODULE   = cd $(E2E) && $(NEW_GO) GOFLAGS='$(GOFLAGS) -mod=mod -modfile=$(NEW_DIR)/client.mod'
+NEW_FILES   := clientverbs contention controller coordinated election events informer kubelet leasecandidate loadconfig_linux manager
+NEW_TESTS    = $(call tests-in,$(NEW_FILES:%=$(E2E)/%))
 E2E     := cmd/leasehold/test/e2e
 KUBE    := cmd/leasehold/test/kubernetes
 RELEASE := cmd/leasehold/release
@@ -62,14 +73,14 @@ HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig intern
 LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
 # It also leaves out these tests of the packages LONG_IN, including all scenarios of disaster recovery.
 LONG    := $(SERIAL)|GoAPIOfEveryReleaseCompiles|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
-LONG    := $(LONG)$(shell awk -F '[ ()]' '/^func Test/ { printf "|%s", substr($$2, 5) }' $(patsubst %,cluster/%_test.go,accidents formermembers recovery))
+LONG    := $(LONG)|$(call tests-in,cluster/accidents cluster/formermembers cluster/recovery)
 LONG_IN := ./cluster ./cmd/leasehold ./cluster/internal/raftstore ./httpapi
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes kubeadm fleet host-loss procedures
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss procedures
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -102,7 +113,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-extended light heavy long conformance race e2e chart-test install-test procedures nightly-race nightly-e2e
+WITH_SERVER := test test-extended light heavy long conformance race e2e chart-test install-test procedures newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
@@ -207,6 +218,21 @@ kubernetes: $(OTHER:%=%/kube-apiserver) $(OLDETCD) ## Run all storage tests, the
 	cd $(KUBE) && LEASEHOLD_KUBETEST_OTHER=$(abspath $(OTHER)) LEASEHOLD_KUBETEST_OLD_ETCD=$(abspath $(OLDETCD)) \
 		$(GOTEST) -count=1 -v -timeout 90m $(KUBEFLAGS) .
 
+$(NEW_DIR)/kube-apiserver:
+	$(NEW_GO) $(KUBE)/build-apiserver.sh $(NEW_SERVER) $@
+
+newest-programs: $(NEW_DIR)/kube-apiserver
+	cd $(KUBE) && $(GO) build -o $(NEW_DIR)/etcd go.etcd.io/etcd/server/v3
+	cd $(KUBE) && $(GO) build -o $(NEW_DIR)/ go.etcd.io/etcd/etcdctl/v3 go.etcd.io/etcd/etcdutl/v3
+	cp $(E2E)/go.mod $(NEW_DIR)/client.mod && cp $(E2E)/go.sum $(NEW_DIR)/client.sum
+	$(NEW_MODULE) $(GO) get $(patsubst %,k8s.io/%@v$(NEW_CLIENT),client-go component-helpers apiextensions-apiserver)
+	$(NEW_MODULE) $(GO) list -export -deps -test . >/dev/null
+
+newest: newest-programs ## Test the newest client-go, leaselock with it, and the newest kube-apiserver; downloads the Go toolchain that they need
+	$(NEW_MODULE) $(GOTEST) -count=1 -v -parallel 4 -run '^Test($(NEW_TESTS))$$' .
+	$(NEW_MODULE) $(GOTEST) -count=1 github.com/leasehold/leasehold/$(LOCK) -moves $(MOVES)
+	cd $(KUBE) && LEASEHOLD_KUBETEST_BIN=$(NEW_DIR) $(GOTEST) -count=1 -v -timeout 30m -run '^TestJoined$$|^TestALiveMove/^Built$$' .
+
 kubeadm: ## Run the guides in docs/migrate and the Helm chart on kubeadm clusters in namespaces, as root (SETUPS: NewCluster|Migration|Package|Chart; PARTS; KEEP=DIR; KUBE_BIN=DIR)
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
@@ -250,8 +276,8 @@ fleet-kubernetes: build peers ## Run the test of make fleet against three kube-a
 	bin/jepsen run $(FLEET) --kube-apiserver bin/kube-apiserver --etcd bin/etcd --lease-store etcd --haproxy haproxy
 
 host-loss: export TEST_LEASEHOLD_BINARY := $(SERVER)
-host-loss: test-server ## Power off each host under electors in every recommended setup, three times (as root; needs keepalived and nft)
-	cd $(E2E) && LEASEHOLD_E2E_HOST_LOSS=3 $(GOTEST) -count=1 -v -parallel 2 -timeout 60m -run '^TestHostLoss$$' .
+host-loss: test-server ## Power off each host under electors in every recommended setup, LOSSES times (as root; needs keepalived and nft)
+	cd $(E2E) && LEASEHOLD_E2E_HOST_LOSS=$(LOSSES) $(GOTEST) -count=1 -v -parallel 2 -timeout 60m -run '^TestHostLoss$$' .
 
 locks: build ## Check that commands under leasehold lock never overlap, during five minutes of faults (SEED)
 	bin/jepsen run $(LOCKS) --seed $(SEED)
@@ -280,7 +306,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Run each nightly-... target, kubeadm, fleet, host-loss and procedures; continues after a failure
+nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss and procedures; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.

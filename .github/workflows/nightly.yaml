@@ -18,6 +18,7 @@ jobs:
           - nightly-sim
           - nightly-fuzz
           - nightly-kubernetes
+          - newest
           - host-loss
           - procedures
           - vulncheck
