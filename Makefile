@@ -68,6 +68,8 @@ OUTSIDE := $(OUTSIDE)|LinksInPagesLeadSomewhere|(Sources|Pages)Name(Pages|Files|
 SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked
 SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
 SERIAL  := $(SERIAL)|AFollowerCatchesUpOverANarrowLink|SlowDisksElectALeader
+# The same goes for the scenarios of recovery, which start several clusters each, and for bundles, whose code starts no goroutine.
+COSTLY   = $(call tests-in,cluster/formermembers cluster/recovery cmd/leasehold/internal/hostconfig/*)
 # make test leaves these packages to make test-extended. Most of them compile all of client-go, or start many processes.
 HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig internal/skipcheck internal/typecheck leaseholdtest) ./jepsen ./cmd/jepsen
 LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
@@ -119,9 +121,10 @@ $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
 # Property tests run the same cases each time. make nightly runs more, with new seeds.
 light heavy long race: export RAPID_SEED ?= 1
-light heavy long race: export RAPID_CHECKS ?= 30
+light heavy long: export RAPID_CHECKS ?= 30
+race: export RAPID_CHECKS = 30
 # The compiler, the linker and the tests then spend less time on garbage collection.
-test test-extended: export GOGC = 400
+test test-extended race seeded: export GOGC = 400
 
 # go list compiles the libraries first, because concurrent go commands would each compile them.
 test: ## Test the server and the commands; needs no root and no installation
@@ -155,8 +158,10 @@ leaselock: ## Test the module leaselock with the oldest and the current client-g
 seeded: ## Test that each seeded bug violates its guarantee
 	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
 
+# By default, each process sleeps for a second before it exits.
+race: export GORACE = atexit_sleep_ms=0
 race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
-	$(GOTEST) $(RACE) -timeout 30m -skip '^Test($(OUTSIDE)|$(SERIAL))$$' ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
+	@$(GOTEST) $(RACE) -timeout 30m -skip '^Test($(OUTSIDE)|$(SERIAL)|$(COSTLY))$$' ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
 
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
