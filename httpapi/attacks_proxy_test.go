@@ -32,6 +32,7 @@ func TestSlowHeadersLeaveRoomForOthers(t *testing.T) {
 
 // TestHeadersInPiecesWithoutEndAreCutOff sends header fields in CONTINUATION frames without end.
 func TestHeadersInPiecesWithoutEndAreCutOff(t *testing.T) {
+	skipIfShort(t)
 	d := openDoor(t)
 	f := d.speak(t)
 	require.NoError(t, f.encoder.WriteField(hpack.HeaderField{Name: "x-filler", Value: strings.Repeat("x", 8<<10)}))

@@ -18,6 +18,7 @@ const repository = "../.."
 
 // make test and make test-extended divide this module's tests by package and by name.
 func TestMakeTestLeavesNothingOut(t *testing.T) {
+	skipIfShort(t)
 	if _, err := exec.LookPath("make"); err != nil {
 		t.Skip("there is no make here")
 	}
