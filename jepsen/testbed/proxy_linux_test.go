@@ -122,6 +122,17 @@ func TestProxyPortThatIsShutRefusesAndStaysReserved(t *testing.T) {
 	}
 }
 
+func TestProxyPortShutsAndReopensWhileItsSocketHasAnotherDescriptor(t *testing.T) {
+	p := layWire(t).proxyPort
+	inherited, err := p.listener.(*net.TCPListener).File() // as in a child process between fork and exec
+	require.NoError(t, err)
+	defer inherited.Close()
+	p.shut()
+	_, err = net.Dial("tcp4", p.address)
+	assert.ErrorContains(t, err, "refused")
+	assert.NoError(t, p.open())
+}
+
 func TestResetBreaksWhatThereIsAndWhatComes(t *testing.T) {
 	w := layWire(t)
 	say(t, w.near, "a")

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -52,6 +53,10 @@ func (p *proxyPort) shut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.listener != nil {
+		// A child process shares the socket between fork and exec, so Close alone can leave it listening.
+		if raw, err := p.listener.(*net.TCPListener).SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) })
+		}
 		p.listener.Close()
 		p.listener = nil
 	}

@@ -146,6 +146,10 @@ func (w *world) serve(number int) {
 	}}, n.Node)
 	require.NoError(w.t, err)
 	listener, err := net.Listen("tcp", w.ports[number-1])
+	for deadline := time.Now().Add(10 * time.Second); err != nil && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond) // another test's child process holds the previous listener until its exec
+		listener, err = net.Listen("tcp", w.ports[number-1])
+	}
 	require.NoError(w.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
