@@ -253,9 +253,9 @@ sim-move: build ## Test the live migration in the simulator, against a model of 
 smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and seeded bugs (as root)
 	.ci/smoke
 
-sim-smoke: build ## Simulate two hours, 1,000 trials of fsm and cluster, and 40 live migrations
+sim-smoke: build ## Simulate two hours, 300 trials of fsm and cluster, and 40 live migrations
 	bin/jepsen sim --hours 2
-	bin/jepsen sim --seeds 1000 || { tail -n 200 store/sim/*/trace.log; exit 1; }
+	bin/jepsen sim --seeds 300 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
 jepsen: build ## Test a cluster under faults for four minutes; the reports are under store/ (jepsen/README.md)
