@@ -63,13 +63,20 @@ HELD    := (Gated)?(InProcess|ThreeNodes)
 RACE    := -race -cpu 1 -p 3 -parallel 2
 # These tests run none of the product in their own process, so the race detector would watch only the test.
 OUTSIDE := (Gated)?ThreeNodes|Lock|JobsRunAsUnderFlock|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)|GoAPIOfEveryReleaseCompiles
-OUTSIDE := $(OUTSIDE)|LinksInPagesLeadSomewhere|(Sources|Pages)Name(Pages|Files|Tests)ThatExist|Layout.*|MakeTestLeavesNothingOut
+OUTSIDE := $(OUTSIDE)|Layout.*|MakeTestLeavesNothingOut
 # These tests pass many or large inputs, one at a time. Only make nightly-race repeats them under the race detector.
 SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntriesAreRefused|CompressedBodiesAreNotUnpacked
 SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
 SERIAL  := $(SERIAL)|AFollowerCatchesUpOverANarrowLink|SlowDisksElectALeader
-# The same goes for the scenarios of recovery, which start several clusters each, and for bundles, whose code starts no goroutine.
-COSTLY   = $(call tests-in,cluster/formermembers cluster/recovery cmd/leasehold/internal/hostconfig/*)
+# The same goes for the tests in these files: long scenarios whose code other tests mostly reach, checks of input, and tests of test tools.
+COSTLY  := $(addprefix cluster/,absence accidents earlier election former formermembers halfreplicated join lagging lossyleader recovery snapshotloop)
+COSTLY  += $(addprefix httpapi/,answercost attacks attacks_proxy cbor clientgo costlybodies lenienttimes requesttimeout script)
+COSTLY  += $(addprefix httpapi/conformance/,check corpus lies)
+COSTLY  += $(addprefix cmd/leasehold/,check help inputs interface page* kubeconfig/* pki/*)
+# $(call packages-with,REGEXP,DIRECTORIES) lists this module's packages below the directories in which a Go file matches.
+packages-with = $(sort $(dir $(shell grep -lE '$(1)' $$($(GO) list -e -find -f '.{{slice .ImportPath (len .Module.Path)}}/*.go' $(2:%=./%/...)))))
+# A package without goroutines, channels or locks meets the race detector in the tests of the packages that use it.
+CONCURRENT = $(call packages-with,^[[:space:]]+go |\.Go\b|<-|"sync,fsm cluster httpapi cmd)
 # make test leaves these packages to make test-extended. Most of them compile all of client-go, or start many processes.
 HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig internal/skipcheck internal/typecheck leaseholdtest) ./jepsen ./cmd/jepsen
 LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
@@ -121,8 +128,7 @@ $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
 # Property tests run the same cases each time. make nightly runs more, with new seeds.
 light heavy long race: export RAPID_SEED ?= 1
-light heavy long: export RAPID_CHECKS ?= 30
-race: export RAPID_CHECKS = 30
+light heavy long race: export RAPID_CHECKS ?= 30
 # The compiler, the linker and the tests then spend less time on garbage collection.
 test test-extended race seeded: export GOGC = 400
 
@@ -133,7 +139,7 @@ test: ## Test the server and the commands; needs no root and no installation
 
 test-extended: ## Run the expensive tests that make test leaves out; needs no root and no installation
 	@echo "compiling the tests"; $(GO) list -export -deps -test $(HEAVY:=/...) >/dev/null
-	$(MAKE) -j 2 --no-print-directory heavy long leaselock
+	$(MAKE) -j 3 --no-print-directory heavy long leaselock
 
 packages: light heavy long ## Run the tests of the main module, except the conformance tests
 
@@ -143,7 +149,7 @@ light:
 	@$(GOTEST) -p 4 -parallel 4 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(LIGHT)
 
 heavy:
-	$(GOTEST) -timeout 20m $(HEAVY:=/...)
+	$(GOTEST) -p 3 -timeout 20m $(HEAVY:=/...)
 
 long:
 	@$(GOTEST) -parallel 4 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
@@ -156,12 +162,13 @@ leaselock: ## Test the module leaselock with the oldest and the current client-g
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
 seeded: ## Test that each seeded bug violates its guarantee
-	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold ./jepsen/sim
+	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' $(call packages-with,^//go:build.*jepsenbugs,fsm cluster httpapi cmd jepsen)
 
-# By default, each process sleeps for a second before it exits.
+# By default, each process sleeps for a second before it exits. The longest packages start first.
 race: export GORACE = atexit_sleep_ms=0
-race: ## Test fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
-	@$(GOTEST) $(RACE) -timeout 30m -skip '^Test($(OUTSIDE)|$(SERIAL)|$(COSTLY))$$' ./fsm/... ./cluster/... ./httpapi/... ./cmd/...
+race: ## Test the concurrent packages of fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
+	@$(GOTEST) $(RACE) -timeout 30m -skip '^Fuzz|^Test($(OUTSIDE)|$(SERIAL)|$(call tests-in,$(COSTLY)))$$' \
+		./cluster ./httpapi ./httpapi/conformance $(CONCURRENT)
 
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows

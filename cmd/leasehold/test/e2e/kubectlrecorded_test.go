@@ -34,18 +34,17 @@ type printed struct {
 	Out, Err string
 }
 
-// TestKubectlPrintsWhatKubeAPIServerMakesItPrint runs the recorded command lines one after the other, with each
-// kubectl that is installed.
+// TestKubectlPrintsWhatKubeAPIServerMakesItPrint runs the recorded command lines one after the other, with several versions of kubectl.
 func TestKubectlPrintsWhatKubeAPIServerMakesItPrint(t *testing.T) {
 	t.Parallel()
-	all := kubectls(t)
+	some := thorough(kubectls(t))
 	data, err := os.ReadFile(filepath.Join("testdata", "kubectl", "recorded", "commands.json"))
 	require.NoError(t, err)
 	var commands []recorded
 	require.NoError(t, json.Unmarshal(data, &commands))
 	require.NotEmpty(t, commands)
 	c := startCluster(t, unpublished)
-	for _, turn := range c.turns(all) {
+	for _, turn := range c.turns(some) {
 		t.Run(turn.String(), func(t *testing.T) {
 			t.Parallel()
 			r := newReplay(t, c, turn)

@@ -72,7 +72,7 @@ func askKubectl(t *testing.T, path string) kubectl {
 	return kubectl{path, minor}
 }
 
-// thorough returns the kubectls that a test runs all of its commands with: all of them if LEASEHOLD_E2E_KUBECTLS is set
+// thorough returns the kubectls to test with: all of them if LEASEHOLD_E2E_KUBECTLS is set
 // to all, or else the oldest, the newest and the one whose outputs were recorded.
 func thorough(all []kubectl) []kubectl {
 	if os.Getenv("LEASEHOLD_E2E_KUBECTLS") == "all" {

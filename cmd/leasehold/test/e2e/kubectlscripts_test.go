@@ -8,11 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/stretchr/testify/require"
 )
 
 // TestKubectlScripts runs the terminal sessions in testdata/kubectl/scripts: commands and their expected results. Each script has a
@@ -31,10 +33,11 @@ func TestKubectlScripts(t *testing.T) {
 	t.Parallel()
 	some := thorough(kubectls(t))
 	c := startCluster(t, noElections, unpublished)
-	for _, turn := range c.turns(some) {
+	turns := c.turns(some)
+	for i, turn := range turns {
 		t.Run(turn.String(), func(t *testing.T) {
 			testscript.Run(t, testscript.Params{
-				Dir:                filepath.Join("testdata", "kubectl", "scripts"),
+				Files:              scriptsOfTurn(t, i, len(turns)),
 				RequireUniqueNames: true,
 				Setup:              func(env *testscript.Env) error { return c.setUpScript(env, turn) },
 				Condition: func(condition string) (bool, error) {
@@ -53,6 +56,25 @@ func TestKubectlScripts(t *testing.T) {
 			})
 		})
 	}
+}
+
+var versionCondition = regexp.MustCompile(`\[!?1\.\d+\]`)
+
+// scriptsOfTurn divides the scripts among the turns. A script runs in every turn if it depends on the version of kubectl, or if
+// LEASEHOLD_E2E_KUBECTLS is set to all.
+func scriptsOfTurn(t *testing.T, turn, turns int) (scripts []string) {
+	t.Helper()
+	all, err := filepath.Glob(filepath.Join("testdata", "kubectl", "scripts", "*"))
+	require.NoError(t, err)
+	for i, script := range all {
+		text, err := os.ReadFile(script)
+		require.NoError(t, err)
+		if i%turns == turn || versionCondition.Match(text) || os.Getenv("LEASEHOLD_E2E_KUBECTLS") == "all" {
+			scripts = append(scripts, script)
+		}
+	}
+	require.NotEmpty(t, scripts)
+	return scripts
 }
 
 // kubectlKey is the key of the path of a script's kubectl in its values.

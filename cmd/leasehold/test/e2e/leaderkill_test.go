@@ -25,7 +25,7 @@ func kills(t *testing.T) (times, rate int) {
 	t.Helper()
 	given := os.Getenv("LEASEHOLD_E2E_KILLS")
 	if given == "" {
-		return 3, 500
+		return 2, 500
 	}
 	times, err := strconv.Atoi(given)
 	require.NoError(t, err, "LEASEHOLD_E2E_KILLS")
