@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"runtime"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -37,6 +38,40 @@ func (c crashOnly) check(operation string, err error) error {
 	// Where fatal returns (a test that records it), this goroutine still must not go on.
 	runtime.Goexit()
 	return err
+}
+
+// closingLog keeps late reads away from closed files, where they would be fatal. Raft's Shutdown does not wait for the goroutine that
+// reads a leader's oldest entry every 10 s (log.go, emitLogStoreMetrics).
+type closingLog struct {
+	raft.LogStore
+
+	mu     sync.RWMutex // held during each read
+	closed bool
+}
+
+// stopReads waits for the calls of FirstIndex and GetLog that are under way. Later ones return raft.ErrLogNotFound.
+func (l *closingLog) stopReads() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+}
+
+func (l *closingLog) FirstIndex() (uint64, error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.closed {
+		return 0, raft.ErrLogNotFound
+	}
+	return l.LogStore.FirstIndex()
+}
+
+func (l *closingLog) GetLog(index uint64, log *raft.Log) error {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.closed {
+		return raft.ErrLogNotFound
+	}
+	return l.LogStore.GetLog(index, log)
 }
 
 type crashLog struct {

@@ -237,3 +237,28 @@ func TestADirectoryOpensAfterARepeatedSnapshotAndACrash(t *testing.T) {
 	require.NoError(t, err, "serve --check")
 	require.NoError(t, mustOpenStores(t, dir).Close())
 }
+
+// The reads are those of raft's oldestLog, whose goroutine outlives Shutdown.
+func TestReadingTheLogWhileItClosesIsNotFatal(t *testing.T) {
+	dir := t.TempDir()
+	s := mustOpenStores(t, dir)
+	fillStores(t, s, 1, 3)
+	require.NoError(t, s.Close())
+	s = mustOpenStores(t, dir) // with an empty cache
+
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		var err error
+		for err == nil {
+			if _, err = s.Log.FirstIndex(); err == nil {
+				err = s.Log.GetLog(1, new(raft.Log))
+			}
+		}
+		_, err = s.Log.FirstIndex()
+		assert.ErrorIs(t, err, raft.ErrLogNotFound)
+		assert.ErrorIs(t, s.Log.GetLog(2, new(raft.Log)), raft.ErrLogNotFound)
+	}()
+	assert.NoError(t, s.Close())
+	<-done
+}
