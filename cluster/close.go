@@ -53,11 +53,15 @@ func (n *Node) shut() error {
 	n.links.Close()             // fails this node's calls, for which goroutines wait
 	n.server.close()            // ends the calls of other nodes, which may wait for Raft
 	failed(n.transport.Close()) // Raft waits for its calls, and for a snapshot that it receives, which may take minutes
-	failed(n.stopRaft())
-	n.tasks.Wait()           // those goroutines may have waited for Raft
-	n.committer.Close()      // Raft answers no entry any more
-	n.proposer.Stop()        // proposals that are left get no answer any more
-	failed(n.stores.Close()) // nothing uses the stores any more
+	closeStores := n.stores.Close
+	if err := n.stopRaft(); err != nil {
+		failed(err)
+		closeStores = n.stores.CloseInUse
+	}
+	n.tasks.Wait()      // those goroutines may have waited for Raft
+	n.committer.Close() // Raft answers no entry any more
+	n.proposer.Stop()   // proposals that are left get no answer any more
+	failed(closeStores())
 	if n.config.Release != nil {
 		failed(n.config.Release()) // the last step: another process may use the data directory now
 	}

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -58,6 +61,68 @@ func TestANodeStopsAmidASnapshot(t *testing.T) {
 		})
 	}
 }
+
+func TestALateReadForRaftsMetricIsNotFatal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		closed, exits := closeDuringARead(t, 1, "raft.oldestLog")
+		require.NoError(t, closed)
+		require.Empty(t, exits)
+	})
+}
+
+func TestAReadThatOutlastsTheShutdownTimeoutCallsExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		closed, exits := closeDuringARead(t, 3, "raft.(*Raft).processLogs")
+		require.ErrorContains(t, closed, "raft has not stopped")
+		require.Len(t, exits, 1)
+		require.ErrorContains(t, <-exits, "read log entry")
+	})
+}
+
+// closeDuringARead restarts a follower or the only node, and closes it while a function waits to read the log.
+func closeDuringARead(t *testing.T, size int, function string) (closed error, exits chan error) {
+	dir, restarted := t.TempDir(), false
+	delayed, resume := make(chan struct{}), make(chan struct{})
+	exits = make(chan error, 10)
+	c := clustertest.New(withoutCleanup{t}, size, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+		config.Dir, config.Logs, config.Stable, config.Snapshots = filepath.Join(dir, config.ID), nil, nil, nil
+		require.NoError(t, os.MkdirAll(config.Dir, 0o700))
+		config.Exit = func(err error) { exits <- err }
+		if !restarted {
+			return
+		}
+		config.Simulation.StoreCall = func(operation string) func() {
+			if strings.HasPrefix(operation, "read") && strings.Contains(string(debug.Stack()), function) {
+				select {
+				case delayed <- struct{}{}:
+					<-resume
+				case <-resume:
+				}
+			}
+			return func() {}
+		}
+	}})
+	c.WaitReady()
+	node := c.Leader()%size + 1
+	c.Stop(node)
+	restarted = true
+	c.Start(node)
+	<-delayed
+	closed = c.Node(node).Close(patient(t))
+	close(resume)
+	for other := 1; other <= size; other++ {
+		if other != node {
+			c.Crash(other)
+		}
+	}
+	synctest.Wait()
+	return closed, exits
+}
+
+// withoutCleanup keeps clustertest from requiring that Close succeeds.
+type withoutCleanup struct{ testing.TB }
+
+func (withoutCleanup) Cleanup(func()) {}
 
 // slowSnapshots are read slowly, as if they were sent over a slow link: 4 MiB take more than 20 seconds.
 type slowSnapshots struct {
