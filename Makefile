@@ -77,6 +77,8 @@ COSTLY  += $(addprefix cmd/leasehold/,check help inputs interface page* kubeconf
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $$($(GO) list -e -find -f '.{{slice .ImportPath (len .Module.Path)}}/*.go' $(2:%=./%/...)))))
 # A package without goroutines, channels or locks meets the race detector in the tests of the packages that use it.
 CONCURRENT = $(call packages-with,^[[:space:]]+go |\.Go\b|<-|"sync,fsm cluster httpapi cmd)
+# The packages that have other files in an instrumented build.
+TAGGED   = $(call packages-with,^//go:build.*jepsenbugs,fsm cluster httpapi cmd jepsen)
 # make test leaves these packages to make test-extended. Most of them compile all of client-go, or start many processes.
 HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig internal/skipcheck internal/typecheck leaseholdtest) ./jepsen ./cmd/jepsen
 LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
@@ -162,7 +164,7 @@ leaselock: ## Test the module leaselock with the oldest and the current client-g
 	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
 
 seeded: ## Test that each seeded bug violates its guarantee
-	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' $(call packages-with,^//go:build.*jepsenbugs,fsm cluster httpapi cmd jepsen)
+	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' $(TAGGED)
 
 # By default, each process sleeps for a second before it exits. The longest packages start first.
 race: export GORACE = atexit_sleep_ms=0
@@ -170,14 +172,18 @@ race: ## Test the concurrent packages of fsm, cluster, httpapi and cmd under the
 	@$(GOTEST) $(RACE) -timeout 30m -skip '^Fuzz|^Test($(OUTSIDE)|$(SERIAL)|$(call tests-in,$(COSTLY)))$$' \
 		./cluster ./httpapi ./httpapi/conformance $(CONCURRENT)
 
+# For .ci/run, which compiles them while other tests wait.
+race-packages:
+	@echo ./httpapi/conformance $(CONCURRENT)
+
 lint: export GOGC = 300
 lint: ## Check format, vet and staticcheck in every module, the direction of imports, and the workflows
 	@unformatted=$$(gofmt -l .); test -z "$$unformatted" || { echo "gofmt wants to change:"; echo "$$unformatted"; exit 1; }
 	set -e; staticcheck=$$($(GO) tool -n staticcheck); for module in $(MODULES); do \
 		(cd $$module && echo "lint $$module" && $(GO) vet ./... && $$staticcheck $(CHECKS) ./...); \
 	done
-	$(GO) vet -tags $(SEEDED) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
-	$(GO) tool staticcheck -tags $(SEEDED) $(CHECKS) ./fsm/... ./cluster/... ./httpapi/... ./cmd/leasehold/... ./jepsen/sim
+	$(GO) vet -tags $(SEEDED) $(TAGGED)
+	$(GO) tool staticcheck -tags $(SEEDED) $(CHECKS) $(TAGGED)
 	$(GOTEST) -count=1 -run '^TestLayout' ./cmd/leasehold
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yaml
 
@@ -260,8 +266,8 @@ sim-move: build ## Test the live migration in the simulator, against a model of 
 smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and seeded bugs (as root)
 	.ci/smoke
 
-sim-smoke: build ## Simulate two hours, 300 trials of fsm and cluster, and 40 live migrations
-	bin/jepsen sim --hours 2
+sim-smoke: build ## Simulate half an hour, 300 trials of fsm and cluster, and 40 live migrations
+	bin/jepsen sim --hours 0.5
 	bin/jepsen sim --seeds 300 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
@@ -344,7 +350,8 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
 	RAPID_SEED=$(TODAY) RAPID_CHECKS=500 $(MAKE) packages GOTEST='$(GOTEST) -count=1'
-	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY)
+	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY) -damage-flips 1000
+	$(GOTEST) -count=1 ./cmd/leasehold/internal/lock/contend -seeds 1000
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions
 	$(MAKE) fuzz FUZZTIME=200000x

@@ -96,7 +96,7 @@ func TestVariablesAndYAMLKeysOfEveryReleaseAreTaken(t *testing.T) {
 func TestExitCodesOfEveryReleaseStay(t *testing.T) {
 	skipIfShort(t)
 	assert.Equal(t, 70, serve.ExitFatal)
-	for release, lines := range releasedLines(t, "exits.txt") {
+	for release, lines := range distinct(releasedLines(t, "exits.txt")) {
 		for _, line := range lines {
 			code, arguments, _ := strings.Cut(line, " ")
 			assert.Equal(t, code, exitCode(t, arguments), "%s: %s", release, arguments)
@@ -116,7 +116,7 @@ func TestRoutesAndMetricsOfEveryReleaseStay(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	c := startEverything(t)
-	for release, lines := range releasedLines(t, "routes.txt") {
+	for release, lines := range distinct(releasedLines(t, "routes.txt")) {
 		for _, line := range lines {
 			_, route, _ := strings.Cut(line, " ")
 			assert.Equal(t, line, c.routeLine(route), release)
@@ -205,6 +205,19 @@ func releasedLines(t *testing.T, name string) map[string][]string {
 	}
 	require.NotEmpty(t, all)
 	return all
+}
+
+// distinct keeps each line only for the first release that has it.
+func distinct(released map[string][]string) map[string][]string {
+	first, seen := map[string][]string{}, map[string]bool{}
+	for _, release := range slices.Sorted(maps.Keys(released)) {
+		for _, line := range released[release] {
+			if !seen[line] {
+				first[release], seen[line] = append(first[release], line), true
+			}
+		}
+	}
+	return first
 }
 
 // unsteady matches metrics of libraries that depend on the version of Go or on an event, such as a lost election.

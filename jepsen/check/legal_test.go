@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/jepsen/history"
 )
 
-// histories returns how many random histories the tests try: JEPSEN_CHECK_HISTORIES, or a hundred.
+// histories returns how many random histories the tests try: JEPSEN_CHECK_HISTORIES, or 40.
 func histories(t *testing.T) int {
-	n := 100
+	n := 40
 	if value := os.Getenv("JEPSEN_CHECK_HISTORIES"); value != "" {
 		var err error
 		n, err = strconv.Atoi(value)

@@ -20,7 +20,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-var damageSeed = flag.Uint64("damage-seed", 1, "seed of the damage that tests do to files")
+var (
+	damageSeed  = flag.Uint64("damage-seed", 1, "seed of the damage that tests do to files")
+	damageFlips = flag.Int("damage-flips", 100, "bits to flip in each log, one at a time")
+)
 
 // seededRandom returns the source of a test's damage, and logs how to repeat it.
 func seededRandom(t *testing.T) *rand.Rand {
@@ -136,13 +139,13 @@ func pageNumbers(file []byte, pages []int) map[int]bool {
 // of bolt's, which would end this test.
 func TestADamagedLogIsRefusedByNameOrReadAsItWas(t *testing.T) {
 	skipIfShort(t)
-	t.Run("6 entries in segments", func(t *testing.T) { testDamagedLog(t, 6, 150, mustOpenWithSmallSegments) })
-	t.Run("5 entries", func(t *testing.T) { testDamagedLog(t, 5, 300, mustOpenUnmigrated) })
-	t.Run("300 entries", func(t *testing.T) { testDamagedLog(t, 300, 300, mustOpenUnmigrated) })
-	t.Run("6000 entries", func(t *testing.T) { testDamagedLog(t, 6000, 100, mustOpenUnmigrated) })
+	t.Run("6 entries in segments", func(t *testing.T) { testDamagedLog(t, 6, mustOpenWithSmallSegments) })
+	t.Run("5 entries", func(t *testing.T) { testDamagedLog(t, 5, mustOpenUnmigrated) })
+	t.Run("300 entries", func(t *testing.T) { testDamagedLog(t, 300, mustOpenUnmigrated) })
+	t.Run("6000 entries", func(t *testing.T) { testDamagedLog(t, 6000, mustOpenUnmigrated) })
 }
 
-func testDamagedLog(t *testing.T, entries uint64, flips int, open func(testing.TB, string) *Stores) {
+func testDamagedLog(t *testing.T, entries uint64, open func(testing.TB, string) *Stores) {
 	random := seededRandom(t)
 	dir, content := filledDir(t, entries, open)
 	path := filepath.Join(dir, BoltFile)
@@ -174,7 +177,7 @@ func testDamagedLog(t *testing.T, entries uint64, flips int, open func(testing.T
 	require.False(t, try("whole", whole))
 
 	refused, numbers := 0, pageNumbers(whole, used)
-	for range flips {
+	for range *damageFlips {
 		at := used[random.IntN(len(used))]
 		switch random.IntN(3) {
 		case 0:

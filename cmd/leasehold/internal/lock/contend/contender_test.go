@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -302,13 +303,15 @@ type turn struct {
 	key      string
 }
 
+var seeds = flag.Uint64("seeds", 40, "simulated runs of contenders on faulty links")
+
 // Each contender's work runs as long as the guard's last resort allows, unless it ends before that.
 func TestTurnsNeverOverlapOnLinksThatDelayAndLose(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
 	total := 0
-	for seed := range uint64(150) {
+	for seed := range *seeds {
 		simulate(t, func(t *testing.T, s *store) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 			defer cancel()
@@ -335,7 +338,7 @@ func TestTurnsNeverOverlapOnLinksThatDelayAndLose(t *testing.T) {
 			total += len(sorted)
 		})
 	}
-	assert.Greater(t, total, 3000, "too few turns to show anything")
+	assert.Greater(t, total, 20*int(*seeds), "too few turns to show anything")
 }
 
 func disturb(ctx context.Context, l *link, random *rand.Rand) {
