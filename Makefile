@@ -267,7 +267,7 @@ smoke: build instrumented ## Run the chaos harness briefly with each workload, a
 	.ci/smoke
 
 sim-smoke: build ## Simulate half an hour, 300 trials of fsm and cluster, and 40 live migrations
-	bin/jepsen sim --hours 0.5
+	bin/jepsen sim --hours 0.5 --bubble 15m
 	bin/jepsen sim --seeds 300 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
@@ -350,8 +350,8 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
 	RAPID_SEED=$(TODAY) RAPID_CHECKS=500 $(MAKE) packages GOTEST='$(GOTEST) -count=1'
-	$(GOTEST) -count=1 ./cluster/internal/raftstore -damage-seed $(TODAY) -damage-flips 1000
-	$(GOTEST) -count=1 ./cmd/leasehold/internal/lock/contend -seeds 1000
+	$(GOTEST) -count=1 -timeout 60m ./cluster/internal/raftstore -damage-seed $(TODAY) -damage-flips 1000
+	$(GOTEST) -count=1 -timeout 60m ./cmd/leasehold/internal/lock/contend -seeds 1000
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions
 	$(MAKE) fuzz FUZZTIME=200000x

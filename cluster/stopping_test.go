@@ -107,7 +107,11 @@ func closeDuringARead(t *testing.T, size int, function string) (closed error, ex
 	c.Stop(node)
 	restarted = true
 	c.Start(node)
-	<-delayed
+	select {
+	case <-delayed:
+	case <-time.After(time.Minute):
+		t.Errorf("%s has not read the log", function)
+	}
 	closed = c.Node(node).Close(patient(t))
 	close(resume)
 	for other := 1; other <= size; other++ {
