@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -60,14 +61,18 @@ func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
 
 func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
 	d := openDoor(t, briefWait)
-	q := &request{admission: admission{limits: d.limits()}, arrived: time.Now()}
-	q.http = httptest.NewRequestWithContext(t.Context(), "GET", leasesPath, nil)
-	defer q.leave()
-	_, err := q.affordList(freeWalk+1, func() []*fsm.Object {
-		assert.Never(t, func() bool { return !q.large.seat.Held() }, 10*d.limits().wait, time.Millisecond)
-		return nil
+	// In real time, the seat could lapse before the search begins.
+	synctest.Test(t, func(t *testing.T) {
+		q := &request{admission: admission{limits: d.limits()}, arrived: time.Now()}
+		q.http = httptest.NewRequestWithContext(t.Context(), "GET", leasesPath, nil)
+		defer q.leave()
+		_, err := q.affordList(freeWalk+1, func() []*fsm.Object {
+			time.Sleep(10 * d.limits().wait)
+			assert.True(t, q.large.seat.Held())
+			return nil
+		})
+		require.NoError(t, err)
 	})
-	require.NoError(t, err)
 }
 
 func TestASelectorWithManyRequirementsSelectsAsOneWithFew(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -240,12 +241,14 @@ func TestALongShardSelectorIsParsedOnlyWithASeat(t *testing.T) {
 func TestADeletionKeepsItsSeatAfterALongShardSelector(t *testing.T) {
 	d := openDoor(t, sharded)
 	for _, writes := range []bool{false, true} {
-		q := &request{http: httptest.NewRequest("DELETE", leasesPath, nil), arrived: time.Now()}
-		q.limits, q.writes = d.limits(), writes
-		_, err := (&server{config: Config{ShardedListAndWatch: true}}).parseShard(q, strings.Repeat(wholeShard+"||", 10)+wholeShard)
-		require.NoError(t, err)
-		assert.Equal(t, writes, q.large.seat.Held())
-		q.rise()
+		synctest.Test(t, func(t *testing.T) { // so that the seat cannot lapse
+			q := &request{http: httptest.NewRequest("DELETE", leasesPath, nil), arrived: time.Now()}
+			q.limits, q.writes = d.limits(), writes
+			_, err := (&server{config: Config{ShardedListAndWatch: true}}).parseShard(q, strings.Repeat(wholeShard+"||", 10)+wholeShard)
+			require.NoError(t, err)
+			assert.Equal(t, writes, q.large.seat.Held())
+			q.rise()
+		})
 	}
 }
 
