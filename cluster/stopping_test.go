@@ -64,7 +64,7 @@ func TestANodeStopsAmidASnapshot(t *testing.T) {
 
 func TestALateReadForRaftsMetricIsNotFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		closed, exits := closeDuringARead(t, 1, "raft.oldestLog")
+		exits, closed := closeDuringARead(t, 1, "raft.oldestLog")
 		require.NoError(t, closed)
 		require.Empty(t, exits)
 	})
@@ -72,7 +72,7 @@ func TestALateReadForRaftsMetricIsNotFatal(t *testing.T) {
 
 func TestAReadThatOutlastsTheShutdownTimeoutCallsExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		closed, exits := closeDuringARead(t, 3, "raft.(*Raft).processLogs")
+		exits, closed := closeDuringARead(t, 3, "raft.(*Raft).processLogs")
 		require.ErrorContains(t, closed, "raft has not stopped")
 		require.Len(t, exits, 1)
 		require.ErrorContains(t, <-exits, "read log entry")
@@ -80,7 +80,7 @@ func TestAReadThatOutlastsTheShutdownTimeoutCallsExit(t *testing.T) {
 }
 
 // closeDuringARead restarts a follower or the only node, and closes it while a function waits to read the log.
-func closeDuringARead(t *testing.T, size int, function string) (closed error, exits chan error) {
+func closeDuringARead(t *testing.T, size int, function string) (exits chan error, closed error) {
 	dir, restarted := t.TempDir(), false
 	delayed, resume := make(chan struct{}), make(chan struct{})
 	exits = make(chan error, 10)
@@ -120,7 +120,7 @@ func closeDuringARead(t *testing.T, size int, function string) (closed error, ex
 		}
 	}
 	synctest.Wait()
-	return closed, exits
+	return exits, closed
 }
 
 // withoutCleanup keeps clustertest from requiring that Close succeeds.
