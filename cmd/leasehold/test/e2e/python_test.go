@@ -2,12 +2,22 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 func TestPythonClient(t *testing.T) {
@@ -16,6 +26,98 @@ func TestPythonClient(t *testing.T) {
 	c := startCluster(t, "--history-bytes", "1048576")
 	s.check(t, c, 66, "verbs", "patches", "pages", "times", "drops", "locks", "watches")
 }
+
+// TestDocumentedPythonElectorReleasesItsLease runs the program and the command of docs/develop/clients.md. The Lease passes from one replica
+// to another, then to leasehold lock, and then to a third replica.
+func TestDocumentedPythonElectorReleasesItsLease(t *testing.T) {
+	t.Parallel()
+	s := pythonScript(t, "main.py")
+	page, err := os.ReadFile(filepath.Join(repository(t), "docs", "develop", "clients.md"))
+	require.NoError(t, err)
+	program := submatch(t, string(page), "(?s)### Leader election in Python\n.*?```python\n(.*?)```")
+	lockArguments := strings.Fields(submatch(t, string(page), "```sh\nleasehold (lock .*)\n```"))
+
+	c, dir := startCluster(t), t.TempDir()
+	out, err := exec.Command(leasehold, "kubeconfig", "--user", "my-controller", "--lock", "my-controller", "-n", "kube-system",
+		"--dir", c.dir, "--server", c.url(1),
+		"--out", filepath.Join(dir, "my-controller.kubeconfig")).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "controller.py"), []byte(lockedProgram), 0o644))
+	journal, err := os.Create(filepath.Join(dir, "journal")) // the standard output of all replicas, in order
+	require.NoError(t, err)
+	defer journal.Close()
+	lines := func() []string {
+		text, err := os.ReadFile(journal.Name())
+		require.NoError(t, err)
+		return slices.Compact(slices.Collect(strings.Lines(string(text))))
+	}
+	start := func(name string, arguments ...string) *devtest.Process {
+		command := exec.Command(name, arguments...)
+		command.Dir, command.Env, command.Stdout = dir, append(os.Environ(), s.env...), journal
+		return devtest.Start(t, command)
+	}
+	standby := func() *devtest.Process {
+		p := start(s.command[0], "-c", program)
+		awaitSubmatch(t, p, "(yet to finish) lease_duration")
+		return p
+	}
+	awaitTerm := func(p *devtest.Process, term int) {
+		p.Await(t, func() error {
+			if len(lines()) < 2*term-1 {
+				return errors.New("the work has not started")
+			}
+			return nil
+		})
+	}
+	holder := func() string {
+		lease, err := c.leases(t, 1, "kube-system").Get(t.Context(), "my-controller", metav1.GetOptions{})
+		require.NoError(t, err)
+		return ptr.Deref(lease.Spec.HolderIdentity, "")
+	}
+	stopLeader := func(p *devtest.Process, signal syscall.Signal) {
+		leader := holder()
+		require.NoError(t, p.Command.Process.Signal(signal))
+		require.NoError(t, p.Wait(t))
+		require.NotEqual(t, leader, holder(), "the Lease was not released")
+	}
+
+	first := start(s.command[0], "-c", program)
+	awaitTerm(first, 1)
+	second := standby()
+	stopLeader(first, syscall.SIGTERM)
+	awaitTerm(second, 2)
+
+	locked := start(leasehold, lockArguments...)
+	awaitSubmatch(t, locked, "(waiting), the holder is")
+	stopLeader(second, syscall.SIGINT)
+	awaitTerm(locked, 3)
+
+	third := standby()
+	stopLeader(locked, syscall.SIGTERM)
+	awaitTerm(third, 4)
+	stopLeader(third, syscall.SIGTERM)
+
+	require.Len(t, lines(), 8)
+	var previous uint64
+	for term := range slices.Chunk(lines(), 2) {
+		token, err := strconv.ParseUint(submatch(t, term[0], `^working with fencing token (\d+)\n`), 10, 64)
+		require.NoError(t, err)
+		assert.Greater(t, token, previous)
+		assert.Equal(t, "stopped\n", term[1], "two replicas worked at once")
+		previous = token
+	}
+
+	s.check(t, c, 11, "leads")
+}
+
+// lockedProgram prints what the documented program prints, but leaves the election to leasehold lock.
+const lockedProgram = `
+import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+print("working with fencing token " + os.environ["LEASE_TOKEN"], flush=True)
+signal.sigwait([signal.SIGTERM])
+print("stopped", flush=True)
+`
 
 // TestPythonLockOfAKilledHolderGoesToTheOther kills the holder of a lock. Two candidates compete for it, each at another node.
 func TestPythonLockOfAKilledHolderGoesToTheOther(t *testing.T) {
