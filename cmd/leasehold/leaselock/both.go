@@ -20,7 +20,7 @@ import (
 //   - One elector may use the result, without coordinated leader election. Nothing else may use from and to.
 func Both(from, to resourcelock.Interface) resourcelock.Interface {
 	if err := validate(from, to); err != nil {
-		return newInvalid(err)
+		return newInvalid("Both", err)
 	}
 	// The new lock comes first, so that a replica without rights to it never takes the old one.
 	return &both{parts: [2]*part{{Interface: to, name: "new lock"}, {Interface: from, name: "old lock"}}}

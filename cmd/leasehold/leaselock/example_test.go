@@ -3,6 +3,7 @@ package leaselock_test
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log"
 	"time"
@@ -36,6 +37,56 @@ func ExampleLead() {
 		log.Println("working with fencing token", term.Token)
 		<-ctx.Done()
 		return nil
+	})
+	log.Fatal(err)
+}
+
+func ExampleElection_onNewLeader() {
+	config, err := leaselock.LoadConfig("/etc/leasehold/kubeconfig")
+	if err != nil {
+		log.Fatal(err)
+	}
+	election := leaselock.Election{
+		Namespace: "kube-system", Name: "my-controller",
+		IdentityPrefix: "10.0.0.7:8443",
+		OnNewLeader: func(leader leaselock.Leader) {
+			log.Printf("the leader is at %q", leader.IdentityPrefix) // "" while there is none
+		},
+	}
+	log.Fatal(leaselock.Lead(context.Background(), config, election, func(ctx context.Context, _ leaselock.Term) error {
+		<-ctx.Done()
+		return nil
+	}))
+}
+
+func ExampleElection_wait() {
+	ctx, backup := context.Background(), func(context.Context, leaselock.Term) error { return nil }
+	config, err := leaselock.LoadConfig("/etc/leasehold/kubeconfig")
+	if err != nil {
+		log.Fatal(err)
+	}
+	election := leaselock.Election{Namespace: "default", Name: "backup", Wait: time.Second}
+	err = leaselock.Lead(ctx, config, election, backup)
+	if errors.Is(err, leaselock.ErrBusy) {
+		log.Println("skipped:", err)
+	} else if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleTerm_held() {
+	ctx, saveState := context.Background(), func(context.Context) error { return nil }
+	config, err := leaselock.LoadConfig("/etc/leasehold/kubeconfig")
+	if err != nil {
+		log.Fatal(err)
+	}
+	election := leaselock.Election{Namespace: "kube-system", Name: "my-controller"}
+	err = leaselock.Lead(ctx, config, election, func(ctx context.Context, term leaselock.Term) error {
+		<-ctx.Done()
+		if term.Held.Err() != nil {
+			return nil // the Lease is lost
+		}
+		return saveState(term.Held)
 	})
 	log.Fatal(err)
 }

@@ -14,8 +14,8 @@ import (
 // at the first replica. Older ones log its error at each try.
 type invalid struct{ err error }
 
-func newInvalid(cause error) invalid {
-	err := fmt.Errorf("leaselock.Both: %w", cause)
+func newInvalid(function string, cause error) invalid {
+	err := fmt.Errorf("leaselock.%s: %w", function, cause)
 	runtime.HandleError(err)
 	return invalid{err}
 }

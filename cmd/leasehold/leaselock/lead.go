@@ -2,37 +2,12 @@ package leaselock
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
-	"sync/atomic"
 	"time"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
-	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/leaderelection"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
-	"k8s.io/client-go/util/retry"
-	"k8s.io/klog/v2"
-)
-
-// The timings of docs/develop/timings.md.
-const (
-	leaseDuration  = 25 * time.Second
-	renewDeadline  = 10 * time.Second
-	retryPeriod    = 2 * time.Second
-	requestTimeout = 5 * time.Second
-
-	// cancelAfter counts from the renewTime of the last acknowledged write. client-go alone can take 22 s, which leaves no time to stop.
-	cancelAfter = 15 * time.Second
-	// stopTimeout leaves 5 s of the Lease for the process to exit, and for standbys that compare whole seconds.
-	stopTimeout = 5 * time.Second
 )
 
 // ErrLost means that [Lead] lost the Lease, and that its function is not running. Test for it with errors.Is.
@@ -42,226 +17,153 @@ var ErrLost = errors.New("lost the Lease")
 // not match [ErrLost].
 var ErrStillRunning = errors.New("the work is still running, so the process must exit")
 
-// Election describes the election that [Lead] joins.
-type Election struct {
-	// Namespace and Name identify the Lease, and are required. Lead creates the Lease if necessary.
-	Namespace, Name string
-
-	_ [0]func() // fields of any type may be added
-}
+// ErrBusy means that Election.Wait has passed, and that the Lease has a live holder. Test for it with errors.Is.
+var ErrBusy = errors.New("the Lease is still held")
 
 // Term describes one period of leadership.
 type Term struct {
 	// Token is the fencing token. It is higher than that of every earlier leader.
 	Token uint64
-	// Identity is the Lease's holderIdentity. It begins with the host name, and is unique to the call of Lead.
+	// Identity is the Lease's holderIdentity. It begins with Election.IdentityPrefix or the host name, and is unique to the call of Lead.
 	Identity string
+	// Held is canceled when the Lease is lost and when the work has returned, but not by a shutdown. Use it for the last steps of the work,
+	// such as saving its state. At a loss, it is canceled before the context of the work.
+	Held context.Context
 
 	_ [0]func() // fields of any type may be added
 }
 
 // Lead waits until it holds a Lease, and then calls work once, in another goroutine. It renews the Lease until work returns, even after
-// ctx is canceled. Then it releases the Lease and returns work's error. If ctx is canceled before work starts, it returns ctx.Err().
-// It logs failed requests with klog and retries them, even after 401 or 403. It ignores the Timeout and RateLimiter of config.
+// ctx is canceled. Then it releases the Lease and returns work's error. If ctx ends before work starts, it returns ctx.Err(), wrapped
+// if the deadline passed beside a holder that had stopped renewing. It logs failed requests with klog and retries them, even after 401 or
+// 403. It ignores the Timeout and the rate limit of config.
 //
-// The context of work is canceled with ctx, and when the Lease is lost. After a loss, work has 5 s to return, during which the Lease does
-// not expire. Lead then returns [ErrLost], with only the text of work's error, and may be called again. If work takes longer, Lead
-// returns [ErrStillRunning] without waiting for it. Lead can also return ErrLost before work starts.
+// The context of work is canceled with ctx, and when the Lease is lost. From Go 1.20 on, the context.Cause of a loss matches [ErrLost].
+// After a loss, work has a fifth of the lease duration to return, by default 5 s, during which the Lease does not expire. Lead then returns
+// ErrLost, with only the text of work's error, and may be called again. If work takes longer, Lead returns [ErrStillRunning] without
+// waiting for it. Lead can also return ErrLost before work starts.
 //
-// The lease duration is 25 s. Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only
-// Term.Token protects against that.
+// The release records in the Lease whether work failed. For 5 s after a failure, a new call leaves the Lease to the standbys.
+//
+// Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only Term.Token protects against that.
 func Lead(ctx context.Context, config *rest.Config, election Election, work func(context.Context, Term) error) error {
 	if config == nil || work == nil {
 		return errors.New("leaselock.Lead: config and work must not be nil")
 	}
-	c, err := newCandidate(config, election)
+	c, err := newCandidate(ctx, config, election)
 	if err != nil {
 		return fmt.Errorf("leaselock.Lead: %w", err)
 	}
-	elected, stopped := make(chan struct{}), make(chan struct{})
-	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Lock: c.lock, Name: election.Name, LeaseDuration: leaseDuration, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod,
-		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) { close(elected) }, OnStoppedLeading: func() { close(stopped) }},
-	})
-	if err != nil {
-		return err
-	}
+	defer c.stop()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	logger := klog.FromContext(ctx)
-	c.electing, c.stop = context.WithCancel(klog.NewContext(context.Background(), logger))
-	defer c.stop()
-	go func() {
-		defer c.stop()
-		elector.Run(c.electing)
-	}()
-
-	select {
-	case <-elected:
-	case <-ctx.Done():
+	c.leaders = newNotifier(election.OnNewLeader)
+	end := outcome{releaseBy: time.Now().Add(forever)}
+	if end.err = c.acquire(ctx, election.Wait); end.err == nil {
+		c.leaders.notify(c.identity)
+		c.supervise(ctx, work, &end)
 	}
-	if err = ctx.Err(); err == nil {
-		var lost bool
-		if lost, err = c.supervise(ctx, work); lost {
-			return err
-		}
+	if end.running {
+		c.leaders.close()
+		return end.err
 	}
+	c.release(end.result, end.releaseBy)
 	c.stop()
-	<-stopped
-	if err := c.release(); err != nil {
-		logger.Error(err, "Did not release the Lease, so it will expire", "lock", c.lock.Describe())
-	}
-	return err
+	<-c.leaders.close()
+	return end.err
 }
 
-// candidate is the Lease client of one elector. It observes the elector's requests.
-type candidate struct {
-	coordination.LeaseInterface
-	lock     *resourcelock.LeaseLock
-	electing context.Context
-	stop     context.CancelFunc // cancels electing
-
-	wrote atomic.Bool             // a write was attempted
-	last  atomic.Pointer[renewal] // nil until a write is acknowledged
+// outcome is how a call of Lead ends.
+type outcome struct {
+	err       error
+	result    *run // to record; may be nil
+	releaseBy time.Time
+	running   bool // the work has not returned
 }
 
-type renewal struct {
-	version  string
-	deadline time.Time
-}
-
-func newCandidate(config *rest.Config, election Election) (*candidate, error) {
-	if causes := validation.IsDNS1123Label(election.Namespace); len(causes) > 0 {
-		return nil, fmt.Errorf("invalid namespace %q: %s", election.Namespace, causes[0])
-	}
-	if causes := validation.IsDNS1123Subdomain(election.Name); len(causes) > 0 {
-		return nil, fmt.Errorf("invalid name %q: %s", election.Name, causes[0])
-	}
-	limited := *config
-	limited.Timeout, limited.RateLimiter = requestTimeout, nil
-	client, err := coordination.NewForConfig(&limited)
+// supervise runs work after the election was won. The renewals have their own goroutine, so that not even a blocked log delays a loss.
+func (c *candidate) supervise(ctx context.Context, work func(context.Context, Term) error, end *outcome) {
+	token, err := strconv.ParseUint(c.lease.ResourceVersion, 10, 64)
 	if err != nil {
-		return nil, err
+		end.err = fmt.Errorf("the resourceVersion is not a fencing token: %w", err)
+		c.leaders.notify("")
+		return
 	}
-	var random [8]byte
-	if _, err := rand.Read(random[:]); err != nil {
-		return nil, err
-	}
-	host, _ := os.Hostname() // only for display
-	c := &candidate{LeaseInterface: client.Leases(election.Namespace)}
-	c.lock = &resourcelock.LeaseLock{LeaseMeta: metav1.ObjectMeta{Namespace: election.Namespace, Name: election.Name}, Client: c,
-		LockConfig: resourcelock.ResourceLockConfig{Identity: fmt.Sprintf("%s_%x", host, random)}}
-	return c, nil
-}
-
-// supervise runs work after the election was won. Unless the Lease is lost, work has returned or never started.
-func (c *candidate) supervise(ctx context.Context, work func(context.Context, Term) error) (lost bool, err error) {
-	token, err := strconv.ParseUint(c.last.Load().version, 10, 64)
-	if err != nil {
-		return false, fmt.Errorf("the resourceVersion is not a fencing token: %w", err)
-	}
-	loss := fmt.Errorf("%w %s", ErrLost, c.lock.Describe())
-	if !c.leads() { // the process was paused
-		return true, loss
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	returned := make(chan error, 1)
+	held, endTerm := withCancelCause(c.background)
+	defer endTerm(nil)
+	working, stopWork := withCancelCause(ctx)
+	defer stopWork(nil)
+	returned, kept := make(chan error, 1), make(chan struct{})
 	go func() {
-		err := errors.New("the work called runtime.Goexit") // as t.Fatal does
-		defer func() {
-			if cause := recover(); cause != nil { // its other goroutines may still be working, so the Lease is not released
-				panic(cause)
-			}
-			returned <- err
-		}()
-		err = work(ctx, Term{Token: token, Identity: c.lock.Identity()})
+		defer close(kept)
+		c.keep(held)
 	}()
+
+	started := c.leads() // or the process was paused
+	if started {
+		go call(func() error { return work(working, Term{Token: token, Identity: c.identity, Held: held}) }, returned)
+	} else {
+		returned <- nil
+	}
+	lost := !started || !c.awaitReturn(returned, kept)
+	if !lost {
+		endTerm(nil)
+		c.leaders.notify("")
+		end.err = <-returned
+		end.result = c.resultOf(ctx, end.err)
+		<-kept
+		return
+	}
+
+	end.err, end.releaseBy = fmt.Errorf("%w %s", ErrLost, c.key), c.deadline().Add(c.stopTimeout)
+	endTerm(end.err)
+	stopWork(end.err)
+	c.leaders.notify("")
+	select {
+	case err := <-returned:
+		if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, ErrLost) {
+			end.err = fmt.Errorf("%w; the work returned: %v", end.err, err)
+		}
+		if started {
+			end.result = c.newRun(statusLost)
+		}
+		<-kept
+	case <-time.After(c.stopTimeout):
+		end.err, end.running = fmt.Errorf("%v, and after %v %w", end.err, c.stopTimeout, ErrStillRunning), true
+	}
+}
+
+// awaitReturn reports whether the work has returned before the Lease was lost. It leaves the work's error in returned.
+func (c *candidate) awaitReturn(returned chan error, taken <-chan struct{}) bool {
 	for c.leads() {
 		select {
 		case err := <-returned:
-			if c.leads() {
-				return false, err
-			}
 			returned <- err
-		case <-c.electing.Done():
-		case <-time.After(time.Until(c.last.Load().deadline)):
+			return c.leads()
+		case <-taken:
+			return false
+		case <-time.After(time.Until(c.deadline())):
 		}
 	}
-	cancel()
-	c.stop()
-	select {
-	case err := <-returned:
-		if err != nil && !errors.Is(err, context.Canceled) {
-			return true, fmt.Errorf("%w; the work returned: %v", loss, err)
+	return false
+}
+
+// call sends the error of work, unless it panics: its other goroutines may still be working then, so the Lease must not be released.
+func call(work func() error, returned chan<- error) {
+	err := errors.New("the work called runtime.Goexit") // as t.Fatal does
+	defer func() {
+		if cause := recover(); cause != nil {
+			panic(cause)
 		}
-		return true, loss
-	case <-time.After(stopTimeout):
-		return true, fmt.Errorf("%v, and after %v %w", loss, stopTimeout, ErrStillRunning)
-	}
+		returned <- err
+	}()
+	err = work()
 }
 
-// leads never returns true after it has returned false.
-func (c *candidate) leads() bool {
-	if !time.Now().Before(c.last.Load().deadline) {
-		c.stop()
-	}
-	return c.electing.Err() == nil
-}
+// detached has the values of a context, but is never canceled. Go 1.21 calls this context.WithoutCancel.
+type detached struct{ context.Context }
 
-// release never clears another holder. It reads before each write, so it may retry after any error.
-func (c *candidate) release() error {
-	if !c.wrote.Load() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	defer cancel()
-	return retry.OnError(retry.DefaultRetry, func(error) bool { return ctx.Err() == nil }, func() error {
-		lease, err := c.LeaseInterface.Get(ctx, c.lock.LeaseMeta.Name, metav1.GetOptions{})
-		if err == nil && c.holds(lease) {
-			lease.Spec.HolderIdentity = nil
-			_, err = c.LeaseInterface.Update(ctx, lease, metav1.UpdateOptions{})
-		}
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		return err
-	})
-}
-
-func (c *candidate) Leases(string) coordination.LeaseInterface { return c }
-
-// Get stops a leader whose Lease was taken away. client-go would continue until its renew deadline, or acquire the Lease again
-// although the token is outdated.
-func (c *candidate) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
-	lease, err := c.LeaseInterface.Get(ctx, name, options)
-	deleted := apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err) // not the 404 of a gateway
-	if c.last.Load() != nil && (deleted || err == nil && !c.holds(lease)) {
-		c.stop()
-		return nil, errors.New("the Lease was deleted, or its holder was changed")
-	}
-	return lease, err
-}
-
-func (c *candidate) Create(ctx context.Context, lease *coordinationv1.Lease, options metav1.CreateOptions) (*coordinationv1.Lease, error) {
-	return c.write(lease, func() (*coordinationv1.Lease, error) { return c.LeaseInterface.Create(ctx, lease, options) })
-}
-
-func (c *candidate) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
-	return c.write(lease, func() (*coordinationv1.Lease, error) { return c.LeaseInterface.Update(ctx, lease, options) })
-}
-
-// write counts from renewTime, which still has its monotonic reading, because client-go may have sent the same time before.
-func (c *candidate) write(lease *coordinationv1.Lease, send func() (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
-	c.wrote.Store(true)
-	stored, err := send()
-	if err == nil {
-		c.last.Store(&renewal{stored.ResourceVersion, lease.Spec.RenewTime.Add(cancelAfter)})
-	}
-	return stored, err
-}
-
-func (c *candidate) holds(lease *coordinationv1.Lease) bool {
-	return lease.Spec.HolderIdentity != nil && *lease.Spec.HolderIdentity == c.lock.Identity()
-}
+func (detached) Deadline() (deadline time.Time, ok bool) { return }
+func (detached) Done() <-chan struct{}                   { return nil }
+func (detached) Err() error                              { return nil }

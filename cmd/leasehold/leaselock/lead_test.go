@@ -6,18 +6,23 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr/funcr"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
 )
@@ -26,6 +31,9 @@ var election = leaselock.Election{Namespace: "ns", Name: "lock"}
 
 // RoundTrip serves the link over HTTP.
 func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Query().Has("watch") {
+		return l.serveWatch(r.Context()), nil
+	}
 	lease := &coordinationv1.Lease{}
 	var body any
 	var err error
@@ -54,15 +62,42 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
+func (l *link) serveWatch(ctx context.Context) *http.Response {
+	events := make(chan watch.Event, 100)
+	l.r.w.locked(func() {
+		if l.server.watches[events] = l; l.server.lease != nil {
+			events <- watch.Event{Type: watch.Added, Object: l.server.lease.DeepCopy()}
+		}
+	})
+	body, stream := io.Pipe()
+	go func() {
+		defer stream.Close()
+		defer l.r.w.locked(func() { delete(l.server.watches, events) })
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case event := <-events:
+				event.Object.GetObjectKind().SetGroupVersionKind(coordinationv1.SchemeGroupVersion.WithKind("Lease"))
+				_ = json.NewEncoder(stream).Encode(map[string]any{"type": event.Type, "object": event.Object}) // fails if the client has left
+			}
+		}
+	}()
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: body}
+}
+
 // runner is a replica that calls Lead.
 type runner struct {
 	*replica
-	term leaselock.Term
-	err  error
+	term    leaselock.Term
+	working context.Context
+	err     error
 }
 
 // lead starts work that takes the time stopping to return after its cancellation.
-func (r *replica) lead(stopping time.Duration) *runner {
+func (r *replica) lead(stopping time.Duration) *runner { return r.join(election, stopping) }
+
+func (r *replica) join(election leaselock.Election, stopping time.Duration) *runner {
 	run := &runner{replica: r}
 	var ctx context.Context
 	ctx, r.stop = context.WithCancel(r.w.t.Context())
@@ -72,7 +107,7 @@ func (r *replica) lead(stopping time.Duration) *runner {
 		defer exit()
 		run.err = leaselock.Lead(ctx, r.config(), election, func(ctx context.Context, term leaselock.Term) error {
 			defer exit()
-			r.w.locked(func() { run.term = term })
+			r.w.locked(func() { run.term, run.working = term, ctx })
 			r.work(process)
 			<-ctx.Done()
 			travel(process, stopping)
@@ -105,7 +140,7 @@ func TestLeadRenewsUntilTheWorkReturnsAndThenReleases(t *testing.T) {
 		a.stop()
 		assert.Equal(t, []string{"a"}, w.after(59*time.Second))
 		assert.NoError(t, a.result())
-		assert.Equal(t, []string{"b"}, w.after(5*time.Second))
+		assert.Equal(t, []string{"b"}, w.after(5*time.Millisecond))
 		assert.Greater(t, b.term.Token, a.term.Token)
 		assert.NotEqual(t, a.term.Identity, b.term.Identity)
 		assert.Equal(t, b.term.Identity, w.holders()[1])
@@ -143,6 +178,7 @@ func TestLeadStopsWhenItsLeaseIsTakenAway(t *testing.T) {
 				a := w.replica("a", defaults).lead(0)
 				w.after(time.Second)
 				w.locked(func() {
+					clear(w.to.watches) // so that only a request finds out
 					w.to.lease.Spec.HolderIdentity = &holder
 					if a.to.store(w.to.lease); holder == "deleted" {
 						w.to.lease = nil
@@ -182,10 +218,181 @@ func TestLeadReturnsTheErrorOfTheWorkOrOfItsArguments(t *testing.T) {
 		assert.ErrorContains(t, leaselock.Lead(ctx, config, election, nil), "must not be nil")
 		assert.ErrorContains(t, leaselock.Lead(ctx, config, leaselock.Election{Name: "a"}, work), `invalid namespace ""`)
 		assert.ErrorContains(t, leaselock.Lead(ctx, config, leaselock.Election{Namespace: "a", Name: "A"}, work), `invalid name "A"`)
+		for cause, invalid := range map[string]leaselock.Election{
+			"invalid Duration 25ns": {Duration: 25}, "invalid Duration 9s": {Duration: 9 * time.Second}, "invalid Duration -1m": {Duration: -time.Minute},
+			"invalid Duration 10.5s": {Duration: 10500 * time.Millisecond}, "invalid Duration 25h": {Duration: 25 * time.Hour}, "invalid Wait": {Wait: -1},
+			"must be UTF-8": {IdentityPrefix: "\xff"}, "at most 256 bytes": {IdentityPrefix: strings.Repeat("a", 257)},
+		} {
+			invalid.Namespace, invalid.Name = "a", "a"
+			assert.ErrorContains(t, leaselock.Lead(ctx, config, invalid, work), cause)
+		}
 		assert.Nil(t, w.to.lease)
 		assert.Equal(t, assert.AnError, leaselock.Lead(ctx, config, election, work))
 		assert.Empty(t, w.holders()[1])
 		work = func(context.Context, leaselock.Term) error { runtime.Goexit(); return nil }
 		assert.ErrorContains(t, leaselock.Lead(ctx, config, election, work), "Goexit")
+	})
+}
+
+func TestEachDurationStopsTheWorkBeforeAnyStandbyStarts(t *testing.T) {
+	for _, duration := range []time.Duration{10 * time.Second, 11 * time.Second, 25 * time.Second, time.Minute} {
+		for phase := time.Duration(0); phase < 2*time.Second; phase += 450 * time.Millisecond {
+			simulate(t, func(w *world) {
+				chosen, standby := election, defaults
+				chosen.Duration, standby.lease, standby.renew = duration, duration, duration/2
+				a := w.replica("a", defaults).join(chosen, time.Hour)
+				w.after(time.Second)
+				w.replica("b", eager(standby)).run(newAlone)
+				require.Equal(w.t, []string{"a"}, w.after(duration+phase))
+				a.set(silent)
+				<-a.working.Done()
+				assert.Equal(t, duration*3/5, time.Since(w.renewed()), "in simulated time")
+				assert.ErrorIs(t, a.result(), leaselock.ErrStillRunning)
+				assert.Equal(t, duration*4/5, time.Since(w.renewed()), "in simulated time")
+				assert.Equal(t, []string{"b"}, w.after(duration))
+				assert.Empty(t, w.overlaps)
+			})
+		}
+	}
+}
+
+func (w *world) renewed() (at time.Time) {
+	w.locked(func() { at = w.to.lease.Spec.RenewTime.Time })
+	return at
+}
+
+func TestTheWorkCanTellALossFromAShutdown(t *testing.T) {
+	simulate(t, func(w *world) {
+		a, b := w.leaderAndStandby(time.Minute)
+		a.stop()
+		w.after(time.Second)
+		assert.Equal(t, context.Canceled, context.Cause(a.working))
+		assert.NoError(t, a.term.Held.Err())
+		a.set(silent)
+		assert.Error(t, a.result())
+		assert.ErrorIs(t, context.Cause(a.term.Held), leaselock.ErrLost, "a loss during the shutdown")
+
+		require.Equal(w.t, []string{"b"}, w.after(time.Minute))
+		b.set(silent)
+		<-b.working.Done()
+		assert.Error(t, b.term.Held.Err())
+		assert.ErrorIs(t, context.Cause(b.working), leaselock.ErrLost)
+	})
+}
+
+func TestWorkThatIsStillRunningKeepsALaterCallOfItsProcessWaiting(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults).lead(time.Hour)
+		w.after(time.Second)
+		a.set(silent)
+		require.ErrorIs(w.t, a.result(), leaselock.ErrStillRunning)
+		w.replica("again", defaults).lead(0)
+		assert.Empty(t, w.after(24*time.Second))
+	})
+}
+
+func TestStandbysAreToldWhoLeads(t *testing.T) {
+	simulate(t, func(w *world) {
+		told := map[string][]string{}
+		join := func(id string, callback time.Duration) *runner {
+			chosen := election
+			chosen.IdentityPrefix = "https://" + id + "_1:443"
+			chosen.OnNewLeader = func(leader leaselock.Leader) {
+				time.Sleep(callback)
+				assert.True(t, strings.HasPrefix(leader.Identity, leader.IdentityPrefix))
+				w.locked(func() { told[id] = append(told[id], leader.IdentityPrefix) })
+			}
+			defer w.after(time.Second)
+			return w.replica(id, defaults).join(chosen, 0)
+		}
+		const first, second = "https://a_1:443", "https://b_1:443"
+		a, b := join("a", 0), join("b", time.Minute)
+		a.stop()
+		assert.NoError(t, a.result())
+		assert.Equal(t, []string{"b"}, w.after(time.Second), "a slow callback delays no takeover")
+		c := join("c", 0)
+		w.after(3 * time.Minute)
+		b.set(silent)
+		assert.ErrorIs(t, b.result(), leaselock.ErrLost)
+		c.stop()
+		assert.NoError(t, c.result())
+		assert.Equal(t, map[string][]string{"a": {first, ""}, "b": {first, second, ""}, "c": {second, "", "https://c_1:443", ""}}, told)
+	})
+}
+
+func TestADeadlineBesideADeadHolderSaysWhyItIsTooShort(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults).lead(time.Hour)
+		w.after(time.Second)
+		try := func() error {
+			ctx, cancel := context.WithTimeout(w.t.Context(), 15*time.Second)
+			defer cancel()
+			return leaselock.Lead(ctx, w.replica("b", defaults).config(), election, func(context.Context, leaselock.Term) error { return nil })
+		}
+		assert.Equal(t, context.DeadlineExceeded, try(), "beside a live holder")
+		a.set(silent)
+		err := try()
+		assert.ErrorIs(t, err, context.DeadlineExceeded)
+		assert.ErrorContains(t, err, "has not renewed for 15s, but a takeover needs a wait of 25s; use Election.Wait")
+	})
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// client-go runs a credential plugin inside RoundTrip, and ignores the request's context meanwhile.
+func TestAHangingCredentialPluginDoesNotHoldUpLead(t *testing.T) {
+	simulate(t, func(w *world) {
+		config := w.replica("a", defaults).config()
+		config.Transport = roundTripper(func(*http.Request) (*http.Response, error) {
+			<-w.t.Context().Done()
+			return nil, assert.AnError
+		})
+		ctx, cancel := context.WithCancel(w.t.Context())
+		time.AfterFunc(time.Second, cancel)
+		assert.Equal(t, context.Canceled, leaselock.Lead(ctx, config, election, func(context.Context, leaselock.Term) error { return nil }))
+	})
+}
+
+func TestABlockedLogDoesNotDelayALoss(t *testing.T) {
+	simulate(t, func(w *world) {
+		a, blocked := w.replica("a", defaults), make(chan struct{})
+		logger := funcr.New(func(_, line string) {
+			if strings.Contains(line, "refused") {
+				<-blocked
+			}
+		}, funcr.Options{})
+		err := leaselock.Lead(klog.NewContext(w.t.Context(), logger), a.config(), election, func(ctx context.Context, _ leaselock.Term) error {
+			defer close(blocked)
+			a.set(refused)
+			<-ctx.Done()
+			return nil
+		})
+		assert.ErrorIs(t, err, leaselock.ErrLost)
+	})
+}
+
+func TestAFullStoreDoesNotStopTheElection(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults)
+		take(w.t, w.replica("former", defaults).to)
+		config := a.config()
+		config.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPut {
+				body, _ := r.GetBody() // from memory
+				if text, _ := io.ReadAll(body); strings.Contains(string(text), "leasehold/") {
+					return nil, apierrors.NewForbidden(leases, "lock", errors.New("exceeded quota"))
+				}
+			}
+			return a.to.RoundTrip(r)
+		})
+		chosen := election
+		chosen.Wait = time.Minute
+		assert.Equal(t, assert.AnError, leaselock.Lead(w.t.Context(), config, chosen, func(context.Context, leaselock.Term) error {
+			time.Sleep(time.Minute)
+			return assert.AnError
+		}))
+		assert.Empty(t, w.holders()[1])
 	})
 }

@@ -188,12 +188,16 @@ func TestLeadAndTheExampleUseTheAdvisedTimings(t *testing.T) {
 	want := advised(t)[0]
 	_, program, _ := strings.Cut(page(t, "leader-election.md"), "```go\nleaderelection.RunOrDie")
 	program, _, _ = strings.Cut(program, "```")
-	lead, err := os.ReadFile("lead.go")
-	require.NoError(t, err)
-	program += string(lead)
+	simulate(t, func(w *world) {
+		w.replica("a", defaults).lead(0)
+		w.after(want.retry + time.Second)
+		w.locked(func() {
+			assert.EqualValues(t, want.lease/time.Second, *w.to.lease.Spec.LeaseDurationSeconds)
+			assert.Equal(t, want.retry, w.to.lease.Spec.RenewTime.Sub(w.to.lease.Spec.AcquireTime.Time))
+		})
+	})
 	for field, d := range map[string]time.Duration{
 		"LeaseDuration:": want.lease, "RenewDeadline:": want.renew, "RetryPeriod:": want.retry,
-		"leaseDuration +=": want.lease, "renewDeadline +=": want.renew, "retryPeriod +=": want.retry, "requestTimeout =": want.timeout,
 	} {
 		assert.Regexp(t, fmt.Sprintf(`%s +%d \* time.Second`, field, d/time.Second), program)
 	}

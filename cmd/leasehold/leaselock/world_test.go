@@ -20,6 +20,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
@@ -62,7 +63,7 @@ type world struct {
 // simulate returns the world after all its electors have ended.
 func simulate(t *testing.T, scenario func(*world)) (w *world) {
 	synctest.Test(t, func(t *testing.T) {
-		w = &world{t: t, from: &server{}, to: &server{}, leading: map[string]context.Context{}}
+		w = &world{t: t, from: &server{}, to: &server{watches: map[chan watch.Event]*link{}}, leading: map[string]context.Context{}}
 		t.Cleanup(w.running.Wait)
 		scenario(w)
 	})
@@ -161,6 +162,16 @@ func (w *world) locked(f func()) {
 type server struct {
 	lease   *coordinationv1.Lease
 	version int
+	watches map[chan watch.Event]*link
+}
+
+// publish sends an event to the watches whose links are healthy.
+func (s *server) publish(kind watch.EventType, lease *coordinationv1.Lease) {
+	for events, l := range s.watches {
+		if l.fault == healthy {
+			events <- watch.Event{Type: kind, Object: lease.DeepCopy()}
+		}
+	}
 }
 
 func (s *server) holder() string {
@@ -240,6 +251,7 @@ func (l *link) store(lease *coordinationv1.Lease) {
 	l.server.version++
 	l.server.lease = lease.DeepCopy()
 	l.server.lease.ResourceVersion = strconv.Itoa(l.server.version)
+	l.server.publish(watch.Modified, l.server.lease)
 }
 
 // call returns an empty Lease with an error, as client-go's clients do.

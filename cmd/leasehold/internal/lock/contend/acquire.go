@@ -40,7 +40,7 @@ func (c *Contender) Acquire(ctx context.Context, wait time.Duration) (Hold, erro
 	return Hold{Token: c.lease.ResourceVersion, Sent: c.sent}, nil
 }
 
-// waiter is the state of Acquire.
+// waiter is the state of Acquire. leaselock.Lead has the same rules. The package test/e2e/elections runs the same scenarios with both.
 type waiter struct {
 	*Contender
 	began, wait time.Duration
@@ -71,7 +71,7 @@ func (w *waiter) run(ctx context.Context) error {
 			return context.Cause(ctx)
 		case held, errors.Is(err, ErrDone), errors.Is(err, ErrLaterKey), errors.Is(err, ErrBusy):
 			return err
-		case errors.Is(err, errChanged):
+		case errors.Is(err, ErrChanged):
 			poll.Reset(retryPause)
 		case err != nil:
 			if w.givesUp(err, tried) {
@@ -129,9 +129,9 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	}
 	// A cancelled write could take effect after the release that follows it.
 	err = w.write(context.WithoutCancel(ctx), next)
-	w.wrote = w.wrote || !errors.Is(err, errChanged) && !refused(err)
+	w.wrote = w.wrote || !errors.Is(err, ErrChanged) && !refused(err)
 	if err == nil && w.Now()-w.sent > requestTimeout { // this process was stopped, so the hold may be over
-		return false, errChanged
+		return false, ErrChanged
 	}
 	return err == nil, err
 }
@@ -145,7 +145,10 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	w.last, w.seen = current, w.Now()
 	mark := current.Annotations[markKey]
 	switch by := holder(current); {
-	case current.ResourceVersion == "": // deleted: the holder before it still gets its time
+	case current.ResourceVersion == "": // deleted: the holder before it still gets its time, even if it was never seen
+		if last != nil && w.grace == 0 {
+			w.grace = w.Duration
+		}
 	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that

@@ -198,7 +198,7 @@ func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coord
 	}
 	lease, err := c.send(ctx, at, request.Body(next))
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || exists && isMissing(err) {
-		return nil, errChanged
+		return nil, ErrChanged
 	}
 	for _, key := range []string{lastrun.UnkillableAnnotation, lastrun.Annotation} {
 		if _, recorded := next.Annotations[key]; recorded && isFull(err) {

@@ -70,12 +70,12 @@ func TestClusterReportsChangesAndNeverRevivesADeletedLease(t *testing.T) {
 	require.NoError(t, err)
 	awaitVersion(created.ResourceVersion)
 	_, err = c.Write(t.Context(), missing)
-	assert.ErrorIs(t, err, errChanged)
+	assert.ErrorIs(t, err, ErrChanged)
 
 	require.NoError(t, leases.Delete(t.Context(), "x", metav1.DeleteOptions{}))
 	awaitVersion("")
 	_, err = c.Write(t.Context(), created)
-	assert.ErrorIs(t, err, errChanged)
+	assert.ErrorIs(t, err, ErrChanged)
 }
 
 func TestClusterLeavesAnAddressThatGivesNoAnswerOfTheAPI(t *testing.T) {

@@ -39,14 +39,14 @@ var (
 	ErrLaterKey = errors.New("a later --once key is stored")
 	ErrTaken    = errors.New("the Lease was taken or deleted")
 
-	// errChanged means that a write named a version that is not the current one.
-	errChanged = errors.New("the Lease has changed")
+	// ErrChanged means that a write named a version that is not the current one.
+	ErrChanged = errors.New("the Lease has changed")
 )
 
 // Server stores the Lease. A Lease without a resourceVersion stands for one that does not exist.
 type Server interface {
 	Read(ctx context.Context) (*coordinationv1.Lease, error)
-	// Write creates or updates. After any error but errChanged the write may still take effect.
+	// Write creates or updates. After any error but ErrChanged the write may still take effect.
 	Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error)
 	// Changes delivers the newest version that a watch has seen, which may be older than the last one read.
 	Changes() <-chan *coordinationv1.Lease
@@ -172,7 +172,7 @@ func (c *Contender) change(ctx context.Context, edit func(next *coordinationv1.L
 		if !edit(next) {
 			return ErrTaken
 		}
-		if err := c.write(ctx, next); !errors.Is(err, errChanged) || !again {
+		if err := c.write(ctx, next); !errors.Is(err, ErrChanged) || !again {
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ func (s *store) put(next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if next.ResourceVersion != s.lease.ResourceVersion {
-		return nil, errChanged
+		return nil, ErrChanged
 	}
 	s.revision++
 	next = next.DeepCopy()

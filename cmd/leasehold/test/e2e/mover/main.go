@@ -36,7 +36,7 @@ func main() {
 	}
 }
 
-func run(cluster, leasehold, lock, name string) error {
+func run(cluster, leasehold, locks, name string) error {
 	log.SetLogger(logr.Discard())
 	clusterConfig, err := clientcmd.BuildConfigFromFlags("", cluster)
 	if err != nil {
@@ -46,30 +46,31 @@ func run(cluster, leasehold, lock, name string) error {
 	if err != nil {
 		return err
 	}
+	identity := string(uuid.NewUUID())
+	lock := leaselock.Releasing(newLock(leaseConfig, identity))
 	options := manager.Options{
-		LeaderElection:          true,
-		LeaderElectionID:        "my-controller",
-		LeaderElectionNamespace: "kube-system",
-		LeaderElectionConfig:    leaseConfig,
-		LeaseDuration:           ptr.To(25 * time.Second),
+		LeaderElection:                      true,
+		LeaderElectionResourceLockInterface: lock,
+		LeaseDuration:                       ptr.To(25 * time.Second),
+		GracefulShutdownTimeout:             ptr.To(20 * time.Second), // not 0, which does not wait for the work
 	}
-	switch lock {
-	case "old":
-		options.LeaderElectionConfig = nil
+	switch locks {
+	case "old": // the controller before its migration
+		options.LeaderElectionResourceLockInterface, options.LeaderElectionNamespace, options.LeaderElectionID = nil, "kube-system", "my-controller"
 	case "both":
-		identity := string(uuid.NewUUID())
-		options.LeaderElectionResourceLockInterface = leaselock.Both(newLock(clusterConfig, identity), newLock(leaseConfig, identity))
+		lock = leaselock.Releasing(leaselock.Both(newLock(clusterConfig, identity), newLock(leaseConfig, identity)))
+		options.LeaderElectionResourceLockInterface = lock
 	}
 	options.Metrics.BindAddress = "0"
-	m, err := manager.New(clusterConfig, options)
+	mgr, err := manager.New(clusterConfig, options)
 	if err != nil {
 		return err
 	}
-	if err := m.Add(work(name)); err != nil {
+	if err := mgr.Add(work(name)); err != nil {
 		return err
 	}
 	fmt.Fprintln(os.Stderr, "starting")
-	return m.Start(signals.SetupSignalHandler())
+	return lock.Run(signals.SetupSignalHandler(), mgr.Start)
 }
 
 func newLock(config *rest.Config, identity string) resourcelock.Interface {

@@ -1,0 +1,199 @@
+package leaselock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+)
+
+const (
+	// A standby without a watch reads the Lease as often as client-go does.
+	pollPeriod  = 2 * time.Second
+	pollJitter  = 1.2
+	longestPoll = 4400 * time.Millisecond
+
+	// pollersFirst is how long a replica that starts after failed work leaves the Lease to standbys that poll. After later failures of
+	// other replicas, it waits for watchersFirst. Otherwise two failing replicas could take turns beside a healthy one.
+	pollersFirst  = 5 * time.Second
+	watchersFirst = 500 * time.Millisecond
+
+	// outagePatience is the least time for which a limited wait tries a failing server. It covers a change of the Raft leader.
+	outagePatience = 5 * time.Second
+	// unstatedDuration is client-go's default, for a Lease that states no duration.
+	unstatedDuration = 15 * time.Second
+	forever          = 100 * 365 * 24 * time.Hour
+)
+
+// waiter is the state of acquire. Its rules are those of leasehold lock. The package test/e2e/elections runs the same scenarios with both.
+type waiter struct {
+	*candidate
+	giveUpAt time.Time
+
+	last      *coordinationv1.Lease
+	seen      time.Time     // when last was first seen
+	grace     time.Duration // how long after that the holder's work may go on
+	yield     time.Duration // how long after that other standbys come first
+	restarted bool          // the wait began just after failed work, which may have been this replica's
+	renewed   bool          // another holder has shown that it is alive
+}
+
+// acquire waits until the candidate holds the Lease. limit is Election.Wait.
+func (c *candidate) acquire(ctx context.Context, limit time.Duration) error {
+	if limit == 0 || limit > forever {
+		limit = forever
+	}
+	w := &waiter{candidate: c, giveUpAt: time.Now().Add(limit)}
+	c.logger.Info("Attempting to acquire leader lease...")
+	var event *coordinationv1.Lease
+	for ctx.Err() == nil {
+		tried := time.Now()
+		held, err := w.try(ctx, event)
+		if !held && w.last != nil {
+			c.leaders.notify(w.rival())
+		}
+		var pause time.Duration
+		switch {
+		case ctx.Err() != nil:
+		case held, errors.Is(err, ErrBusy):
+			c.failures = 0
+			return err
+		case errors.Is(err, errChanged):
+			pause = retryPause
+		case err != nil:
+			pause = c.failed(err, tried)
+			if time.Since(c.failingSince) >= outagePatience && !time.Now().Before(w.giveUpAt) {
+				return fmt.Errorf("acquire the Lease %s: %w", c.key, err)
+			}
+		default:
+			c.failures, pause = 0, w.pause(event != nil)
+		}
+		event = c.next(ctx, time.Now().Add(pause))
+	}
+	return w.interrupted(ctx.Err())
+}
+
+// try takes the Lease if it may. It starts from an event of the watch, or reads. An old event does no harm, because the write names it.
+func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held bool, err error) {
+	if current == nil {
+		if current, err = w.read(ctx); err != nil {
+			return false, err
+		}
+	}
+	defer w.startWatch()
+	w.observe(current)
+	if now := time.Now(); now.Before(w.freeAt()) {
+		if w.renewed && !now.Before(w.giveUpAt) && w.rival() != "" {
+			return false, fmt.Errorf("%s: %w by %q", w.key, ErrBusy, w.rival())
+		}
+		return false, nil
+	}
+
+	next := current.DeepCopy()
+	w.stamp(next)
+	if holder(current) != w.identity { // or an earlier write took effect, and its response was lost
+		var transitions int32
+		if former := next.Spec.LeaseTransitions; former != nil && *former+1 > 0 {
+			transitions = *former + 1
+		}
+		next.Spec.AcquireTime, next.Spec.LeaseTransitions = next.Spec.RenewTime, &transitions
+	}
+	w.acquired = next.Spec.AcquireTime
+	err = w.write(w.background, next) // a canceled write could take effect after the release that follows it
+	w.wrote = w.wrote || !errors.Is(err, errChanged)
+	return err == nil, err
+}
+
+// observe starts the count again if current is a new version.
+func (w *waiter) observe(current *coordinationv1.Lease) {
+	last := w.last
+	if last != nil && last.ResourceVersion == current.ResourceVersion {
+		return
+	}
+	w.last, w.seen, w.yield = current, time.Now(), 0
+	by, mark := holder(current), current.Annotations[markKey]
+	switch {
+	case current.ResourceVersion == "": // deleted: the holder before that still gets its time, even if it was never seen
+		if last != nil && w.grace == 0 {
+			w.grace = w.duration
+		}
+	case w.isOwn(by), by == "" && (mark == "" || w.isOwn(mark)):
+		w.grace = 0
+	case by == "": // cleared, but not by its holder: client-go's late release does that
+		w.grace = longer(w.grace, longer(w.duration, storedDuration(current)))
+	default:
+		w.grace = storedDuration(current)
+		if mark != by { // with ReleaseOnCancel, client-go works on for up to 22 s of its 15
+			w.grace += w.grace / 2
+		}
+		w.renewed = w.renewed || last != nil && (holder(last) != by || !last.Spec.RenewTime.Equal(current.Spec.RenewTime))
+	}
+
+	// The wall clock of another host can only make this less fair.
+	age, latest := sinceFailure(current)
+	w.restarted = w.restarted || last == nil && age < pollersFirst
+	switch {
+	case by != "" || !latest || !w.restarted || age >= pollersFirst:
+	case last == nil:
+		w.yield = pollersFirst - longer(age, 0)
+	default:
+		w.yield = watchersFirst
+	}
+}
+
+// freeAt returns when the waiter may take the Lease, unless it changes.
+func (w *waiter) freeAt() time.Time { return w.seen.Add(longer(w.grace, w.yield)) }
+
+// rival returns the holder that was last seen, unless it is this process's own and does not work.
+func (w *waiter) rival() string {
+	if w.isOwn(holder(w.last)) {
+		return ""
+	}
+	return holder(w.last)
+}
+
+// pause returns the time until the next read. While a watch delivers the renewals, there is none.
+func (w *waiter) pause(watching bool) time.Duration {
+	pause := longestPoll
+	if !watching {
+		pause = wait.Jitter(pollPeriod, pollJitter)
+	}
+	if left := time.Until(w.giveUpAt); left > 0 {
+		pause = shorter(pause, left)
+	}
+	return shorter(pause, time.Until(w.freeAt()))
+}
+
+// interrupted explains a deadline that is too short to outlast a dead holder. Every later call would fail in the same way.
+func (w *waiter) interrupted(err error) error {
+	silence := time.Since(w.seen)
+	if !errors.Is(err, context.DeadlineExceeded) || w.last == nil || w.rival() == "" || w.failures > 0 || silence < longestPoll {
+		return err
+	}
+	return fmt.Errorf("%w: the holder %q of the Lease %s has not renewed for %v, but a takeover needs a wait of %v; use Election.Wait to limit only the wait for a live holder",
+		err, w.rival(), w.key, silence.Round(time.Second), w.grace)
+}
+
+func storedDuration(lease *coordinationv1.Lease) time.Duration {
+	if seconds := lease.Spec.LeaseDurationSeconds; seconds != nil && *seconds > 0 {
+		return time.Duration(*seconds) * time.Second
+	}
+	return unstatedDuration
+}
+
+func shorter(a, b time.Duration) time.Duration {
+	if a < b {
+		return a
+	}
+	return b
+}
+
+func longer(a, b time.Duration) time.Duration {
+	if a > b {
+		return a
+	}
+	return b
+}

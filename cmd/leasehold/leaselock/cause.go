@@ -1,0 +1,9 @@
+//go:build go1.20
+
+package leaselock
+
+import "context"
+
+func withCancelCause(ctx context.Context) (context.Context, func(error)) {
+	return context.WithCancelCause(ctx)
+}

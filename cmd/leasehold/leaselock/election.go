@@ -1,0 +1,141 @@
+package leaselock
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+const (
+	defaultDuration = 25 * time.Second
+	// shortestDuration leaves 2 s between the end of the work and the expiry. client-go compares whole seconds, which takes one of them.
+	shortestDuration = 10 * time.Second
+	longestDuration  = 24 * time.Hour
+	longestPrefix    = 256 // bytes
+)
+
+// Election describes the election that [Lead] joins.
+type Election struct {
+	// Namespace and Name identify the Lease, and are required. Lead creates the Lease if necessary.
+	Namespace, Name string
+
+	// Duration is the lease duration: how long the standbys wait after the leader's last renewal. It must be whole seconds from 10 s to
+	// 24 h. Zero means 25 s. A leader that cannot renew cancels its work after three fifths of it.
+	Duration time.Duration
+
+	// Wait limits the wait for the Lease, but not the work. Zero means no limit. After Wait, Lead returns [ErrBusy] as soon as it has seen
+	// the holder renew. If the holder has died, Lead takes over when the Lease expires, even if that is later. If requests have been
+	// failing for 5 s, Lead returns their error.
+	Wait time.Duration
+
+	// IdentityPrefix replaces the host name in the holder's identity, for example with the address at which this replica serves. Lead
+	// appends an underscore and a random suffix, so replicas may share it. It must be UTF-8 of at most 256 bytes.
+	IdentityPrefix string
+
+	// OnNewLeader, if not nil, is told each holder that Lead sees, including this replica. It gets the zero Leader when the Lease has no
+	// holder, and when this replica's term ends. A holder may have died, so this is no basis for mutual exclusion.
+	//
+	// The calls come in order from one goroutine. A slow call does not delay the election, but may miss all changes except the latest.
+	// Lead waits for the last call before it returns, unless it returns [ErrStillRunning].
+	OnNewLeader func(Leader)
+
+	_ [0]func() // fields of any type may be added
+}
+
+// Leader describes the holder of a Lease.
+type Leader struct {
+	// Identity is the Lease's holderIdentity, or "" if it has none.
+	Identity string
+	// IdentityPrefix is the holder's Election.IdentityPrefix or host name: Identity up to its last underscore, or "" without one.
+	IdentityPrefix string
+
+	_ [0]func() // fields of any type may be added
+}
+
+func (e Election) validate() error {
+	if causes := validation.IsDNS1123Label(e.Namespace); len(causes) > 0 {
+		return fmt.Errorf("invalid namespace %q: %s", e.Namespace, causes[0])
+	}
+	if causes := validation.IsDNS1123Subdomain(e.Name); len(causes) > 0 {
+		return fmt.Errorf("invalid name %q: %s", e.Name, causes[0])
+	}
+	switch {
+	case e.Duration != 0 && (e.Duration < shortestDuration || e.Duration > longestDuration || e.Duration%time.Second != 0):
+		return fmt.Errorf("invalid Duration %v: must be whole seconds from 10s to 24h", e.Duration)
+	case e.Wait < 0:
+		return fmt.Errorf("invalid Wait %v: must not be negative", e.Wait)
+	case len(e.IdentityPrefix) > longestPrefix || !utf8.ValidString(e.IdentityPrefix):
+		return fmt.Errorf("invalid IdentityPrefix: must be UTF-8 of at most %d bytes", longestPrefix)
+	}
+	return nil
+}
+
+// timings are those of docs/develop/timings.md.
+type timings struct {
+	duration, renewPeriod, requestTimeout time.Duration
+	// cancelAfter counts from the sending of the last acknowledged write. After it and stopTimeout, a fifth of the duration is left for
+	// the process to exit.
+	cancelAfter, stopTimeout time.Duration
+}
+
+func timingsFor(duration time.Duration) timings {
+	if duration == 0 {
+		duration = defaultDuration
+	}
+	return timings{
+		duration:       duration,
+		renewPeriod:    shorter(duration/10, 2*time.Second),
+		requestTimeout: shorter(duration*3/10, 5*time.Second), // above the 2.5 s after which Leasehold responds with 504
+		cancelAfter:    duration * 3 / 5,
+		stopTimeout:    duration / 5,
+	}
+}
+
+// notifier calls Election.OnNewLeader. Only the goroutine of Lead calls its methods.
+type notifier struct {
+	last    *string
+	pending chan string
+	done    chan struct{}
+}
+
+func newNotifier(callback func(Leader)) *notifier {
+	n := &notifier{pending: make(chan string, 1), done: make(chan struct{})}
+	go func() {
+		defer close(n.done)
+		for identity := range n.pending {
+			leader := Leader{Identity: identity}
+			if i := strings.LastIndexByte(identity, '_'); i >= 0 {
+				leader.IdentityPrefix = identity[:i]
+			}
+			if callback != nil {
+				callback(leader)
+			}
+		}
+	}()
+	return n
+}
+
+func (n *notifier) notify(identity string) {
+	if n.last == nil || *n.last != identity {
+		n.last = &identity
+		replace(n.pending, identity)
+	}
+}
+
+// close returns a channel that is closed after the last call.
+func (n *notifier) close() <-chan struct{} {
+	close(n.pending)
+	return n.done
+}
+
+// replace makes value the only one in a channel that has the capacity 1 and one sender.
+func replace[T any](channel chan T, value T) {
+	select {
+	case <-channel:
+	default:
+	}
+	channel <- value
+}

@@ -1,0 +1,66 @@
+package leaselock
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// lastRunKey is the annotation that holds a run as JSON.
+const lastRunKey = "leasehold/last-run"
+
+// The exit statuses of leasehold lock.
+const (
+	statusFailed = 1
+	statusLost   = 124
+)
+
+// run is the result of a term, in the format of the main module's package lastrun.
+type run struct {
+	Host       string           `json:"host"`
+	Started    metav1.MicroTime `json:"started"` // the Lease's acquireTime
+	Finished   metav1.MicroTime `json:"finished"`
+	ExitStatus int              `json:"exitStatus"`
+	LeaseLost  bool             `json:"leaseLost,omitempty"`
+}
+
+// resultOf returns the result of work that has returned err. It is nil after a shutdown, which is neither a success nor a failure.
+func (c *candidate) resultOf(ctx context.Context, err error) *run {
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled) && (err == nil || errors.Is(err, context.Canceled)):
+		return nil
+	case err != nil:
+		return c.newRun(statusFailed)
+	}
+	return c.newRun(0)
+}
+
+func (c *candidate) newRun(status int) *run {
+	r := &run{Host: c.host, Finished: metav1.NowMicro(), ExitStatus: status, LeaseLost: status == statusLost}
+	if c.acquired != nil {
+		r.Started = *c.acquired
+	}
+	return r
+}
+
+// record stores r in the Lease, unless r is nil.
+func (r *run) record(lease *coordinationv1.Lease) {
+	if r != nil {
+		data, _ := json.Marshal(r) // no field can fail
+		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, lastRunKey, string(data))
+	}
+}
+
+// sinceFailure returns the age of the recorded failure, or forever, and whether nobody has acquired the Lease since. A lost Lease does not
+// count, because it says nothing against the work.
+func sinceFailure(lease *coordinationv1.Lease) (age time.Duration, latest bool) {
+	var r run
+	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost {
+		return forever, false
+	}
+	return time.Since(r.Finished.Time), r.Started.Equal(lease.Spec.AcquireTime)
+}

@@ -1,0 +1,124 @@
+package leaselock
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+	"k8s.io/klog/v2"
+)
+
+// ReleasingLock is a lock for controller-runtime that is released after the manager has stopped all its work, so that a standby need not
+// wait for it to expire. Set it as LeaderElectionResourceLockInterface, and start the manager with [ReleasingLock.Run].
+type ReleasingLock struct {
+	lock resourcelock.Interface
+
+	mu     sync.Mutex // guards the fields below
+	wrote  bool       // a write was attempted
+	led    bool       // a write has succeeded
+	failed bool       // since the last successful write, a call has failed for another reason than the elector's cancellation
+}
+
+// Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock.
+func Releasing(lock resourcelock.Interface) *ReleasingLock {
+	if isNil(lock) {
+		lock = newInvalid("Releasing", errors.New("the lock is nil"))
+	}
+	return &ReleasingLock{lock: lock}
+}
+
+// Run calls start, which is the manager's method Start, and returns its error. If that is nil, Run releases the lock first. It never
+// clears another holder, tries for 5 s, and only logs a failure.
+//
+// The lock is left to expire if start fails, as when the shutdown times out, and if the last renewal failed. The manager's
+// GracefulShutdownTimeout must not be set to 0, with which Start does not wait for the work.
+func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) error) error {
+	if err := start(ctx); err != nil {
+		return err
+	}
+	if err := l.release(detached{ctx}); err != nil {
+		klog.FromContext(ctx).Error(err, "Did not release the Lease, so it will expire", "lock", l.Describe())
+	}
+	return nil
+}
+
+func (l *ReleasingLock) release(ctx context.Context) error {
+	l.mu.Lock()
+	wrote, lost := l.wrote, l.led && l.failed
+	l.mu.Unlock()
+	switch {
+	case !wrote:
+		return nil
+	case lost: // a manager that has lost the election stops waiting for its work, and can still return nil
+		return errors.New("the last renewal failed")
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	release := func(lock resourcelock.Interface) func() error {
+		return func() error { return persist(ctx, func() error { return clearOwn(ctx, lock) }) }
+	}
+	if b, ok := l.lock.(*both); ok { // each on its own, so that one server's failure does not keep the other's lock held
+		return utilerrors.AggregateGoroutines(release(b.parts[0].Interface), release(b.parts[1].Interface))
+	}
+	return release(l.lock)()
+}
+
+func clearOwn(ctx context.Context, lock resourcelock.Interface) error {
+	record, _, err := lock.Get(ctx)
+	if isMissing(err) || err == nil && record.HolderIdentity != lock.Identity() {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	record.HolderIdentity, record.LeaseDurationSeconds, record.RenewTime = "", 1, metav1.Now() // as client-go does
+	return lock.Update(ctx, *record)
+}
+
+// Get implements resourcelock.Interface.
+func (l *ReleasingLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	record, raw, err := l.lock.Get(ctx)
+	l.note(ctx, false, err)
+	return record, raw, err
+}
+
+// Create implements resourcelock.Interface.
+func (l *ReleasingLock) Create(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	err := l.lock.Create(ctx, record)
+	l.note(ctx, true, err)
+	return err
+}
+
+// Update implements resourcelock.Interface. It ignores the release of LeaderElectionReleaseOnCancel, which also follows a shutdown that
+// timed out.
+func (l *ReleasingLock) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	if record.HolderIdentity == "" {
+		return nil
+	}
+	err := l.lock.Update(ctx, record)
+	l.note(ctx, true, err)
+	return err
+}
+
+// RecordEvent implements resourcelock.Interface.
+func (l *ReleasingLock) RecordEvent(event string) { l.lock.RecordEvent(event) }
+
+// Identity implements resourcelock.Interface.
+func (l *ReleasingLock) Identity() string { return l.lock.Identity() }
+
+// Describe implements resourcelock.Interface.
+func (l *ReleasingLock) Describe() string { return l.lock.Describe() }
+
+func (l *ReleasingLock) note(ctx context.Context, write bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.wrote = l.wrote || write
+	if write && err == nil {
+		l.led, l.failed = true, false
+	} else if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		l.failed = true
+	}
+}

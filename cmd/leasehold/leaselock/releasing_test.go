@@ -1,0 +1,93 @@
+//go:build go1.25
+
+package leaselock_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
+)
+
+// managed starts an elector as a manager does. The function that it returns stops the elector, and ends the manager's Start with an error.
+func (r *replica) managed(inner kind) (stop func(error) error) {
+	var lock *leaselock.ReleasingLock
+	r.run(func(from, to resourcelock.Interface) resourcelock.Interface {
+		lock = leaselock.Releasing(inner(from, to))
+		return lock
+	})
+	r.w.after(time.Second)
+	return func(err error) error {
+		ctx, cancel := context.WithCancel(r.w.t.Context())
+		return lock.Run(ctx, func(context.Context) error {
+			cancel()
+			r.stop()
+			<-r.ended
+			return err
+		})
+	}
+}
+
+func TestAManagerReleasesOnlyAfterACleanShutdown(t *testing.T) {
+	for name, c := range map[string]struct {
+		timings timings
+		before  func(*world, *replica)
+		err     error
+		holder  string
+	}{
+		"a clean shutdown":                    {timings: defaults},
+		"a shutdown that timed out":           {timings: defaults, err: context.DeadlineExceeded, holder: "a"},
+		"the same with ReleaseOnCancel":       {timings: defaults.releasing(), err: context.DeadlineExceeded, holder: "a"},
+		"a clean one with ReleaseOnCancel":    {timings: defaults.releasing()},
+		"a renewal in flight":                 {timings: defaults, before: func(w *world, a *replica) { a.set(fault{answer: time.Second}); w.after(1500 * time.Millisecond) }},
+		"a brief outage during the release":   {timings: defaults, before: func(_ *world, a *replica) { a.set(refused); time.AfterFunc(time.Second, func() { a.set(healthy) }) }},
+		"an outage that is over":              {timings: defaults, before: func(w *world, a *replica) { outage(w, a, 4*time.Second); w.after(3 * time.Second) }},
+		"an election lost while it shut down": {timings: defaults, before: func(w *world, a *replica) { outage(w, a, 13*time.Second) }, holder: "a"},
+		"a successor": {timings: defaults, holder: "b", before: func(w *world, _ *replica) {
+			b := w.replica("b", defaults)
+			take(w.t, b.from)
+			if w.holders()[1] != "" {
+				take(w.t, b.to)
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for i, inner := range []kind{oldAlone, both} {
+				simulate(t, func(w *world) {
+					a := w.replica("a", c.timings)
+					stop := a.managed(inner)
+					require.Equal(w.t, []string{"a"}, w.leaders())
+					if c.before != nil {
+						c.before(w, a)
+					}
+					assert.Equal(t, c.err, stop(c.err))
+					assert.Equal(t, [][2]string{{c.holder, ""}, {c.holder, c.holder}}[i], w.holders())
+				})
+			}
+		})
+	}
+}
+
+func outage(w *world, r *replica, lasting time.Duration) {
+	r.set(refused)
+	w.after(lasting)
+	r.set(healthy)
+}
+
+func TestAStandbyManagerReleasesNothing(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.replica("a", defaults).managed(both)
+		assert.NoError(t, w.replica("b", defaults).managed(both)(nil))
+		assert.Equal(t, [2]string{"a", "a"}, w.holders())
+	})
+}
+
+func TestReleasingNoLockNeverLeads(t *testing.T) {
+	_, _, err := leaselock.Releasing(nil).Get(t.Context())
+	assert.ErrorContains(t, err, "leaselock.Releasing: the lock is nil")
+}

@@ -1,0 +1,314 @@
+package elections
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
+)
+
+// All times in this file are simulated.
+
+const (
+	// instant is the time of a few requests.
+	instant = 10 * time.Millisecond
+	// poll is the longest time between two reads of a standby without a watch.
+	poll = 4400*time.Millisecond + instant
+	// stopping is how long the work of Lead and lock takes to stop.
+	stopping = duration / 5
+)
+
+var errFailed = errors.New("the work has failed")
+
+// pair starts a leader and a standby, and lets them run for a while.
+func (w *world) pair(first, other elector, way way, options ...func(*replica)) (leader, standby *replica) {
+	leader = w.start("leader", first, healthy, options...)
+	w.after(second)
+	standby = w.start("standby", other, way, options...)
+	require.Same(w.t, leader, w.after(time.Minute+second/2))
+	return leader, standby
+}
+
+// takesOver checks that r begins to work between from and to.
+func (w *world) takesOver(r *replica, from, to time.Duration) {
+	w.t.Helper()
+	if from > 0 {
+		assert.NotSame(w.t, r, w.after(from), "%s leads within %v", r.name, from)
+	}
+	assert.Same(w.t, r, w.after(to-from), "%s does not lead after %v", r.name, to)
+}
+
+func (w *world) lastRun() *lastrun.Run {
+	lease := w.get()
+	run := lastrun.Decode(lease.Annotations[lastrun.Annotation])
+	require.NotNil(w.t, run)
+	assert.True(w.t, run.Started.Time.Equal(lease.Spec.AcquireTime.Time), "leasehold leases would take it for an earlier run")
+	return run
+}
+
+func waits(limit time.Duration) func(*replica) { return func(r *replica) { r.wait = limit } }
+
+func lasts(d time.Duration) func(*replica) { return func(r *replica) { r.duration = d } }
+
+func holderBecomes(identity string, seconds int32) func(*coordinationv1.LeaseSpec) {
+	return func(spec *coordinationv1.LeaseSpec) {
+		spec.HolderIdentity, spec.LeaseDurationSeconds = &identity, &seconds
+	}
+}
+
+// scenarios hold for Lead and for lock, as the first holder a and as its successor b.
+var scenarios = map[string]func(w *world, a, b elector){
+	"a standby takes over at once after a release": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.stop()
+		w.takesOver(standby, stopping-instant, stopping+instant)
+		assert.EqualValues(w.t, 1, *w.get().Spec.LeaseTransitions)
+	},
+	"a standby that may not watch polls": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, blind)
+		leader.finish <- nil
+		w.takesOver(standby, 0, poll)
+	},
+	"a standby whose watch has stalled polls": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		standby.set(blind)
+		leader.finish <- nil
+		w.takesOver(standby, 0, poll)
+	},
+	"a crash costs the chosen duration": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy, lasts(15*second))
+		leader.crash()
+		w.takesOver(standby, 13*second, 15*second+instant)
+	},
+	"the holder's duration counts, not the standby's": func(w *world, a, b elector) {
+		leader := w.start("leader", a, healthy, lasts(time.Minute))
+		standby := w.start("standby", b, way{there: second, lag: time.Millisecond}, lasts(15*second))
+		w.after(time.Minute + second)
+		standby.set(healthy)
+		leader.set(silent)
+		w.takesOver(standby, 58*second, time.Minute+instant)
+	},
+	"a leader that is cut off stops in time": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.set(silent)
+		w.takesOver(standby, duration-2*second, duration+instant)
+		assert.ErrorIs(w.t, leader.result(), leaselock.ErrLost)
+	},
+	"a leader outlasts an edit and an outage of 8 s": func(w *world, a, b elector) {
+		leader, _ := w.pair(a, b, healthy)
+		for _, outage := range []way{silent, closed, {there: time.Millisecond, back: time.Hour}} {
+			leader.set(outage)
+			w.edit(func(spec *coordinationv1.LeaseSpec) { spec.LeaseTransitions = new(int32(7)) })
+			w.after(8 * second)
+			leader.set(healthy)
+			assert.Same(w.t, leader, w.after(time.Minute))
+			assert.EqualValues(w.t, 7, *w.get().Spec.LeaseTransitions)
+		}
+	},
+	"a deletion stops the leader at once, and a standby waits for a duration": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		w.delete()
+		assert.Nil(w.t, w.after(stopping+instant))
+		assert.ErrorIs(w.t, leader.result(), leaselock.ErrLost)
+		w.takesOver(standby, duration-stopping-second, duration-stopping+instant)
+	},
+	"a leader that is cut off keeps its time after a deletion": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.set(silent)
+		w.delete()
+		w.takesOver(standby, duration-instant, duration+instant)
+	},
+	"so does a leader that the standby has never seen": func(w *world, a, b elector) {
+		w.edit(holderBecomes("", 1))
+		standby := w.start("standby", b, way{there: 900 * time.Millisecond, blind: true})
+		w.after(second) // it has found the Lease free
+		leader := w.start("leader", a, healthy)
+		require.Same(w.t, leader, w.after(instant))
+		leader.set(silent)
+		standby.set(blind)
+		w.delete()
+		w.takesOver(standby, duration, duration+2*second)
+	},
+	"a leader that is cut off keeps its time after someone has cleared it": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.set(silent)
+		w.edit(holderBecomes("", 1))
+		newcomer := w.start("newcomer", b, way{there: second, lag: time.Millisecond})
+		w.takesOver(standby, duration-instant, duration+instant)
+		assert.NotSame(w.t, newcomer, w.after(time.Minute))
+	},
+	"a leader that someone has cleared confirms that it has stopped": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		w.edit(holderBecomes("", 1))
+		w.takesOver(standby, stopping-instant, stopping+2*instant)
+		assert.ErrorIs(w.t, leader.result(), leaselock.ErrLost)
+	},
+	"a holder of another kind gets half a duration more, and is not cleared": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		w.edit(holderBecomes("evicted", 40))
+		assert.Nil(w.t, w.after(10*second))
+		assert.ErrorIs(w.t, leader.result(), leaselock.ErrLost)
+		assert.Equal(w.t, "evicted", w.holder())
+		w.takesOver(standby, 50*second-instant, 50*second+instant)
+	},
+	"a limited wait ends beside a live holder": func(w *world, a, b elector) {
+		w.pair(a, a, healthy)
+		for limit, took := range map[time.Duration]time.Duration{time.Nanosecond: 2 * second, 7 * second: 7 * second} {
+			began := time.Now()
+			assert.ErrorIs(w.t, w.start("job", b, healthy, waits(limit)).result(), leaselock.ErrBusy)
+			assert.GreaterOrEqual(w.t, time.Since(began), limit)
+			assert.LessOrEqual(w.t, time.Since(began), took+instant)
+		}
+	},
+	"a limited wait outlasts a dead holder, and does not limit the work": func(w *world, a, b elector) {
+		leader := w.start("leader", a, healthy)
+		w.after(second)
+		leader.crash()
+		job := w.start("job", b, healthy, waits(second))
+		w.takesOver(job, duration-instant, duration+instant)
+		assert.Same(w.t, job, w.after(time.Hour/6))
+	},
+	"a limited wait ends with the error of a server that keeps failing": func(w *world, _, b elector) {
+		began := time.Now()
+		assert.ErrorContains(w.t, w.start("job", b, closed, waits(second)).result(), "connection refused")
+		assert.InDelta(w.t, 5.5, time.Since(began).Seconds(), 0.6)
+	},
+	"an acquisition whose response is lost is repeated": func(w *world, a, _ elector) {
+		leader := w.start("leader", a, blind)
+		leader.set(way{there: time.Millisecond, back: time.Hour, blind: true}) // after its read was sent
+		require.Nil(w.t, w.after(second))
+		require.NotEmpty(w.t, w.holder())
+		leader.set(blind)
+		w.takesOver(leader, 0, 5*second)
+		assert.Zero(w.t, *w.get().Spec.LeaseTransitions)
+	},
+	"a standby gets the term after failed work": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.finish <- errFailed
+		assert.Equal(w.t, errFailed, leader.result())
+		w.start("restarted", a, healthy)
+		w.takesOver(standby, 0, instant)
+	},
+	"the release records the result": func(w *world, a, _ elector) {
+		for _, c := range []struct {
+			end  func(*replica)
+			want lastrun.Run
+		}{
+			{func(r *replica) { r.finish <- nil }, lastrun.Run{}},
+			{func(r *replica) { r.finish <- errFailed }, lastrun.Run{ExitStatus: 1}},
+			{func(*replica) { w.edit(holderBecomes("", 25)) }, lastrun.Run{ExitStatus: 124, LeaseLost: true}},
+		} {
+			leader := w.start("leader", a, healthy)
+			require.Same(w.t, leader, w.after(time.Minute))
+			c.end(leader)
+			<-leader.done
+			run := w.lastRun()
+			assert.Equal(w.t, c.want, lastrun.Run{ExitStatus: run.ExitStatus, LeaseLost: run.LeaseLost})
+			assert.WithinDuration(w.t, time.Now(), run.Finished.Time, instant)
+			assert.Len(w.t, w.get().Annotations, 1)
+		}
+	},
+}
+
+func TestLeadAndLockFollowTheSameRules(t *testing.T) {
+	electors := map[string]elector{"Lead": lead, "lock": lock}
+	for name, scenario := range scenarios {
+		for first, a := range electors {
+			for other, b := range electors {
+				t.Run(fmt.Sprintf("%s/%s,%s", name, first, other), func(t *testing.T) {
+					assert.Empty(t, simulate(t, func(w *world) { scenario(w, a, b) }).violations)
+				})
+			}
+		}
+	}
+}
+
+// The tests below are about Lead alone. lock also runs jobs and typed commands, which a pause after a failure would delay, and each lock is
+// a new process.
+
+func TestAStandbyThatPollsGetsTheTermAfterFailedWork(t *testing.T) {
+	for name, standbyKind := range map[string]elector{"client-go": clientGo, "released Lead": releasedLead, "Lead": lead, "lock": lock} {
+		for restart := time.Duration(0); restart < 6*second; restart += 700 * time.Millisecond {
+			t.Run(fmt.Sprint(name, "/", restart), func(t *testing.T) {
+				simulate(t, func(w *world) {
+					leader, standby := w.pair(lead, standbyKind, blind)
+					leader.finish <- errFailed
+					<-leader.done
+					w.after(restart)
+					w.start("restarted", lead, healthy)
+					w.takesOver(standby, 0, poll)
+				})
+			})
+		}
+	}
+}
+
+func TestTwoFailingReplicasLeaveTheTermToASlowerStandby(t *testing.T) {
+	simulate(t, func(w *world) {
+		first, other := w.pair(lead, lead, healthy)
+		far := w.start("far", lead, way{there: 100 * time.Millisecond, back: 100 * time.Millisecond, lag: 100 * time.Millisecond})
+		w.after(time.Minute)
+		first.finish <- errFailed
+		<-first.done
+		w.start("restarted", lead, healthy)
+		require.Same(t, other, w.after(3*second))
+		other.finish <- errFailed
+		w.takesOver(far, 0, second)
+	})
+}
+
+func TestAFailedReplicaWithoutAStandbyLeadsAgain(t *testing.T) {
+	for restart, wait := range map[time.Duration]time.Duration{0: 5 * second, 2 * second: 3 * second, 6 * second: 0} {
+		simulate(t, func(w *world) {
+			leader := w.start("leader", lead, healthy)
+			leader.finish <- errFailed
+			<-leader.done
+			w.after(restart)
+			w.takesOver(w.start("restarted", lead, healthy, waits(time.Nanosecond)), max(0, wait-instant), wait+instant)
+		})
+	}
+}
+
+func TestLeadDoesNotWaitForItsOwnLeaseAfterAnOutage(t *testing.T) {
+	for _, outage := range []way{silent, closed} {
+		for lasting := 15 * second; lasting < 45*second; lasting += 1700 * time.Millisecond {
+			w := simulate(t, func(w *world) {
+				leader := w.start("leader", lead, healthy)
+				w.after(second)
+				leader.set(outage)
+				ends := time.Now().Add(lasting)
+				time.AfterFunc(lasting, func() { leader.set(healthy) })
+				require.ErrorIs(t, leader.result(), leaselock.ErrLost)
+				again := w.start("again", lead, outage, func(r *replica) { r.link = leader.link })
+				w.after(time.Until(ends))
+				timeout := map[way]time.Duration{silent: 5 * second}[outage] // a request that is lost for good
+				w.takesOver(again, 0, timeout+second+instant)
+			})
+			assert.Empty(t, w.violations)
+		}
+	}
+}
+
+func TestAShutdownOfLeadRecordsNoResult(t *testing.T) {
+	simulate(t, func(w *world) {
+		leader := w.start("leader", lead, healthy)
+		w.after(second)
+		leader.stop()
+		assert.NoError(t, leader.result())
+		assert.Empty(t, w.get().Annotations)
+	})
+}
+
+func TestAStandbyOfLeadThatWatchesDoesNotPoll(t *testing.T) {
+	simulate(t, func(w *world) {
+		_, standby := w.pair(lead, lead, healthy)
+		assert.Equal(t, 1, standby.reads)
+	})
+}
