@@ -24,6 +24,7 @@ CHECKS  := -checks inherit,-SA1019
 NODES   ?= 3000
 MOVES   ?= 25
 LOSSES  ?= 3
+TERMS   ?= 1000
 OTHER   ?= $(LEASEHOLD_KUBETEST_OTHER)
 # $(call tests-in,a b) is a regular expression for the tests in a_test.go and b_test.go, without their prefix.
 tests-in = $(shell awk -F '[ ()]' '/^func Test/ { printf "%s%s", bar, substr($$2, 5); bar = "|" }' $(1:=_test.go))
@@ -91,7 +92,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss procedures
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -218,8 +219,8 @@ gain: ## Measure etcd's load and the effect of an etcd stall, before and after m
 compare: ## Benchmark Leasehold against kube-apiserver and etcd (ROUNDS, SECONDS)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_ROUNDS=$(ROUNDS) LEASEHOLD_KUBETEST_SECONDS=$(SECONDS) $(GOTEST) -count=1 -v -timeout 2h -run '^TestCompare$$' .
 
-lock-table: ## Compare leasehold lock with etcdctl lock, in a normal handover and under faults
-	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GOTEST) -count=1 -v -timeout 30m -run '^TestLockTable$$' .
+lock-table: ## Measure the time without a working leader with Lead, lock, controller-runtime, client-go and etcd (PARTS: Elections|Commands)
+	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GOTEST) -count=1 -v -timeout 60m -run '^TestLockTable$$/^($(PARTS))$$' .
 
 kube-storage: ## Run kube-apiserver's storage tests on the etcd port, test the live migration with etcd, and check the OpenAPI descriptions
 	cd $(KUBE) && $(GOTEST) -short -parallel 8 ./storage
@@ -297,6 +298,11 @@ host-loss: export TEST_LEASEHOLD_BINARY := $(SERVER)
 host-loss: test-server ## Power off each host under electors in every recommended setup, LOSSES times (as root; needs keepalived and nft)
 	cd $(E2E) && LEASEHOLD_E2E_HOST_LOSS=$(LOSSES) $(GOTEST) -count=1 -v -parallel 2 -timeout 60m -run '^TestHostLoss$$' .
 
+handovers: export TEST_LEASEHOLD_BINARY := $(SERVER)
+handovers: test-server ## Check that Lead, lock, controller-runtime and client-go share Leases safely under faults, and that a seeded bug is found (TERMS)
+	cd $(E2E) && $(GOTEST) -count=1 -timeout 60m ./elections -handovers $$((10 * $(TERMS)))
+	cd $(E2E) && LEASEHOLD_E2E_HANDOVERS=$(TERMS) $(GOTEST) -count=1 -v -timeout 2h -run '^TestHandovers$$' .
+
 locks: build ## Check that commands under leasehold lock never overlap, during five minutes of faults (SEED)
 	bin/jepsen run $(LOCKS) --seed $(SEED)
 
@@ -324,7 +330,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss and procedures; continues after a failure
+nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers and procedures; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.

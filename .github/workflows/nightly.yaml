@@ -20,6 +20,7 @@ jobs:
           - nightly-kubernetes
           - newest
           - host-loss
+          - handovers
           - procedures
           - vulncheck
     uses: ./.github/workflows/steps.yaml

@@ -140,6 +140,7 @@ func (h *hostLoss) startClients() {
 	h.watch("proxy on the client's machine", "client1", "app", "holder --kubeconfig app.kubeconfig app")
 	h.hold(5, "proxy on the client's machine", "client1", "--local-proxy", plainElector)
 	h.hold(6, "LoadConfig", "client2", "", "holder --failover --kubeconfig NAME.kubeconfig NAME")
+	h.hold(6, "Lead with 10 s", "client2", "", "holder --failover --lead 10s --kubeconfig NAME.kubeconfig NAME")
 	for _, flag := range []string{"", "--context node-2", "--context node-3"} {
 		h.hold(1, "leasehold lock", "client2", "", `leasehold lock NAME --kubeconfig NAME.kubeconfig `+flag+` -- sh -c "while echo held 0; do sleep 2; done"`)
 	}

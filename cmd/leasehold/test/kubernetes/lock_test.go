@@ -26,6 +26,7 @@ func TestLockWorksWithAKubeAPIServer(t *testing.T) {
 	server.start(t, p.flags(t, toEtcd))
 
 	t.Run("InAPodWithThePagesRole", func(t *testing.T) { lockInAPod(t, server, p.leasehold.path("ca.crt")) })
+	t.Run("Lead", func(t *testing.T) { leadHandsOver(t, server) })
 
 	config, err := clientcmd.LoadFromFile(p.leasehold.path("kube-apiserver.kubeconfig"))
 	require.NoError(t, err)
@@ -41,12 +42,25 @@ func TestLockTable(t *testing.T) {
 	}
 	p := startControlPlane(t, "kube-apiserver", 0, "--peer-auto-tls")
 	p.leasehold.stop()
-	testLock(t, "TestTable", "LEASEHOLD_LOCK_ETCD="+strings.ReplaceAll(p.etcd.endpoints(), "https://", ""),
-		"LEASEHOLD_LOCK_ETCDCTL="+programs["etcdctl"]+" "+strings.Join(p.etcd.clientFlags("--")[2:], " "))
+	t.Run("Commands", func(t *testing.T) {
+		testLock(t, "TestTable", "LEASEHOLD_LOCK_ETCD="+strings.ReplaceAll(p.etcd.endpoints(), "https://", ""),
+			"LEASEHOLD_LOCK_ETCDCTL="+programs["etcdctl"]+" "+strings.Join(p.etcd.clientFlags("--")[2:], " "))
+	})
+	t.Run("Elections", func(t *testing.T) {
+		pids := "LEASEHOLD_E2E_ETCD_PIDS="
+		for _, member := range p.etcd.members {
+			pids += fmt.Sprint(member.cmd.Process.Pid, " ")
+		}
+		testIn(t, "../e2e", "TestElectionTable", pids, "LEASEHOLD_E2E_ETCD_FLAGS="+strings.Join(p.etcd.clientFlags("--"), " "))
+	})
 }
 
 func testLock(t *testing.T, name string, env ...string) {
-	test := exec.Command("go", "test", "-C", "../../internal/lock", "-count=1", "-v", "-run", "^"+name+"$", ".")
+	testIn(t, "../../internal/lock", name, env...)
+}
+
+func testIn(t *testing.T, dir, name string, env ...string) {
+	test := exec.Command("go", "test", "-C", dir, "-vet=off", "-count=1", "-v", "-timeout=30m", "-run", "^"+name+"$", ".")
 	test.Env, test.Stdout, test.Stderr = append(os.Environ(), env...), t.Output(), t.Output()
 	require.NoError(t, test.Run())
 }

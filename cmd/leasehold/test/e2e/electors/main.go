@@ -33,7 +33,7 @@ func main() {
 		log.Fatal("usage: jepsen run --workload holders --direct-electors ", os.Args[0])
 	}
 	for i, kubeconfig := range os.Args[1:] {
-		go hold(kubeconfig)
+		go hold(kubeconfig, i%4 == 0)
 		if i < 3 {
 			go contend(kubeconfig, "resigning", false)
 			go contend(kubeconfig, "partitioned", true)
@@ -43,8 +43,8 @@ func main() {
 	select {}
 }
 
-// hold runs client-go's elector with its default timings.
-func hold(kubeconfig string) {
+// hold runs client-go's elector with its default timings, or Lead with its own.
+func hold(kubeconfig string, lead bool) {
 	name := filepath.Base(kubeconfig)
 	config := load(kubeconfig, func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		response, err := next.RoundTrip(r)
@@ -55,6 +55,14 @@ func hold(kubeconfig string) {
 	})
 	if !strings.Contains(name, "bare") {
 		config.Timeout = 5 * time.Second
+	}
+	for lead {
+		log.Print(leaselock.Lead(context.Background(), config, leaselock.Election{Namespace: metav1.NamespaceSystem, Name: name}, func(ctx context.Context, _ leaselock.Term) error {
+			fmt.Println("began", name, name, 0)
+			<-ctx.Done()
+			fmt.Println("lost", name, name, 0)
+			return nil
+		}))
 	}
 	for {
 		leaderelection.RunOrDie(context.Background(), leaderelection.LeaderElectionConfig{

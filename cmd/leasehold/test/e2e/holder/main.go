@@ -1,5 +1,6 @@
 // Command holder holds one Lease with client-go's elector at its default timings, and with the request timeout of controller-runtime.
-// After each renewal it prints "held" and the seconds since the previous one. It exits when it loses the Lease.
+// With --lead, it uses leaselock.Lead instead. After each renewal it prints "held" and the seconds since the previous one. It exits when it
+// loses the Lease.
 package main
 
 import (
@@ -7,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"net/http"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,6 +23,7 @@ import (
 func main() {
 	kubeconfig := flag.String("kubeconfig", "", "path of the kubeconfig")
 	failover := flag.Bool("failover", false, "read it with leaselock.LoadConfig")
+	duration := flag.Duration("lead", 0, "the lease duration of leaselock.Lead")
 	flag.Parse()
 	lease := flag.Arg(0)
 
@@ -32,27 +35,38 @@ func main() {
 		log.Fatal(err)
 	}
 	config.Timeout = 5 * time.Second
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &reporting{next, time.Now()} })
+	if *duration != 0 {
+		election := leaselock.Election{Namespace: "default", Name: lease, Duration: *duration}
+		log.Fatal(leaselock.Lead(context.Background(), config, election, func(ctx context.Context, _ leaselock.Term) error {
+			<-ctx.Done()
+			log.Fatal(context.Cause(ctx)) // or the release would count as a renewal
+			return nil
+		}))
+	}
 	leaderelection.RunOrDie(context.Background(), leaderelection.LeaderElectionConfig{
-		Lock: &reporting{last: time.Now(), Interface: &resourcelock.LeaseLock{
+		Lock: &resourcelock.LeaseLock{
 			LeaseMeta:  metav1.ObjectMeta{Namespace: "default", Name: lease},
 			Client:     coordination.NewForConfigOrDie(config),
 			LockConfig: resourcelock.ResourceLockConfig{Identity: lease},
-		}},
+		},
 		LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {}},
 	})
 }
 
 type reporting struct {
-	resourcelock.Interface
+	next http.RoundTripper
 	last time.Time
 }
 
-func (r *reporting) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
-	err := r.Interface.Update(ctx, record)
-	if err == nil {
+func (r *reporting) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := r.next.RoundTrip(request)
+	if err == nil && request.Method == http.MethodPut && response.StatusCode == http.StatusOK {
 		fmt.Printf("held %.1f\n", time.Since(r.last).Seconds())
 		r.last = time.Now()
 	}
-	return err
+	return response, err
 }
+
+func (r *reporting) CancelRequest(*http.Request) {}
