@@ -198,7 +198,7 @@ func (c *candidate) failed(err error, tried time.Time) time.Duration {
 		c.loggedAt = time.Now()
 		c.logger.Error(err, message)
 	}
-	if refused(err) {
+	if isRefusal(err) {
 		return pollPeriod
 	}
 	return shorter(time.Duration(c.failures)*retryPause, longestRetryPause)

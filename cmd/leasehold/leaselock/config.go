@@ -10,6 +10,7 @@ import (
 	"net/http/httptrace"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,10 @@ const (
 	// overloadPatience is the least age of a connection that is left after a 403 or 429, for the same reason.
 	overloadPatience = 3 * time.Second
 )
+
+// refused matches the errors of HTTP/2 for a request that the server did not process (RFC 9113, section 8.7). They have no type.
+var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
+	`(http2: Transport received Server's graceful shutdown GOAWAY\]|stream error: stream ID \d+; REFUSED_STREAM)`)
 
 // LoadConfig reads the kubeconfig at a path, and returns a client configuration that fails over between the nodes of its cluster. These
 // are the contexts named node-* with the user and CAs of the current context. The current context's own server is tried last, unless that
@@ -102,7 +107,7 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		response, repeatable, err := send(c, request, body)
-		if !repeatable || !c.ready() || attempt == maxAttempts || request.Context().Err() != nil {
+		if !repeatable || response != nil && !c.ready() || attempt == maxAttempts || request.Context().Err() != nil {
 			return response, err
 		}
 		if response != nil {
@@ -116,8 +121,9 @@ func (f *failover) CancelRequest(*http.Request) {}
 
 // send makes one attempt, and retires c if its server has failed. repeatable means that the attempt failed and had no effect.
 func send(c *connection, original *http.Request, body []byte) (response *http.Response, repeatable bool, err error) {
-	var connected atomic.Bool
-	ctx := httptrace.WithClientTrace(original.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	// The transport reports each header before it sends it. Once it has failed, it sends no more, unless the request was canceled.
+	var began atomic.Bool
+	ctx := httptrace.WithClientTrace(original.Context(), &httptrace.ClientTrace{WroteHeaderField: func(string, []string) { began.Store(true) }})
 	request := original.Clone(ctx)
 	request.URL.Host, request.Host = c.server.url.Host, ""
 	read := request.Method == http.MethodGet || request.Method == http.MethodHead
@@ -132,7 +138,7 @@ func send(c *connection, original *http.Request, body []byte) (response *http.Re
 		return nil, false, err
 	case err != nil:
 		c.retire()
-		return nil, read || !connected.Load(), fmt.Errorf("%s: %w", c.server.url.Host, err)
+		return nil, read || !began.Load() || refused.MatchString(err.Error()), fmt.Errorf("%s: %w", c.server.url.Host, err)
 	case response.StatusCode == http.StatusServiceUnavailable:
 		c.retire()
 		return response, read || response.Header.Get("Retry-After") != "", nil // see docs/concepts/consistency.md
@@ -142,11 +148,31 @@ func send(c *connection, original *http.Request, body []byte) (response *http.Re
 			response.Header.Del("Retry-After") // client-go resends after any 5xx that has it
 		}
 	case response.StatusCode == http.StatusTooManyRequests, response.StatusCode == http.StatusForbidden: // each node has its own RBAC files
-		if time.Since(c.opened) > overloadPatience {
+		if time.Since(c.opened) > overloadPatience && ctx.Value(optionalKey{}) == nil {
 			c.retire()
 		}
+	case read && response.ProtoMajor == 2:
+		response.Body = resumableBody{response.Body}
 	}
 	return response, false, nil
+}
+
+type optionalKey struct{}
+
+// optional marks requests that the caller can do without. A 403 or 429 in response does not make the client leave its node.
+func optional(ctx context.Context) context.Context {
+	return context.WithValue(ctx, optionalKey{}, true)
+}
+
+// resumableBody reports an unanswered ping as a timeout, after which an informer resumes its watch. Otherwise it would list again.
+type resumableBody struct{ io.ReadCloser }
+
+func (b resumableBody) Read(data []byte) (int, error) {
+	n, err := b.ReadCloser.Read(data)
+	if err != nil && err.Error() == "http2: client connection lost" {
+		err = fmt.Errorf("%v: %w", err, os.ErrDeadlineExceeded)
+	}
+	return n, err
 }
 
 // connection returns the connection in use, or waits for a new one.
@@ -185,9 +211,9 @@ func (f *failover) find(s *search, start time.Time, reloading <-chan struct{}) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if c, failed := f.cluster, f.current; !failed.usable() {
+	if c, last := f.cluster, f.current; !last.usable() {
 		f.mu.Unlock()
-		s.found, s.err = connect(f.dialer, c.order(failed))
+		s.found, s.err = connect(f.dialer, c.order(last))
 		f.mu.Lock()
 	}
 	if f.current.usable() { // from a reload

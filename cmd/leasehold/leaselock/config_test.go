@@ -6,16 +6,25 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+	v1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/client-go/tools/cache"
 )
 
 func status(code int, retryAfter string) http.HandlerFunc {
@@ -99,26 +108,45 @@ func TestWriteWithAnUnknownOutcomeIsNotResent(t *testing.T) {
 	}
 }
 
-func TestWriteIsNotResentAfterAProtocolError(t *testing.T) {
-	s := newScene(t)
-	var writes atomic.Int32
+// rawNode serves HTTP/2 frame by frame as the scene's only server, and counts the requests other than /readyz. It passes the first to fail,
+// and responds to all others with 200. It closes a connection once fail returns an error.
+type rawNode struct {
+	requests atomic.Int32
+	frames   atomic.Pointer[http2.Framer] // of the latest connection
+	pong     chan struct{}
+}
+
+func (s *scene) startRawNode(readyz byte, fail func(frames *http2.Framer, stream uint32) error) *rawNode {
+	n := &rawNode{pong: make(chan struct{}, 1)}
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", s.a.TLS)
-	require.NoError(t, err)
-	defer listener.Close()
-	serve := func(conn net.Conn) { // the first request of all is /readyz
+	require.NoError(s.t, err)
+	s.t.Cleanup(func() { listener.Close() })
+	serve := func(conn net.Conn) {
 		defer conn.Close()
 		_, _ = io.CopyN(io.Discard, conn, int64(len(http2.ClientPreface)))
 		frames := http2.NewFramer(conn, conn)
+		frames.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+		respond := func(stream uint32, status byte) error {
+			defer n.frames.Store(frames)
+			return frames.WriteHeaders(http2.HeadersFrameParam{StreamID: stream, BlockFragment: []byte{status}, EndHeaders: true, EndStream: true})
+		}
 		for err := frames.WriteSettings(); err == nil; {
 			var frame http2.Frame
-			switch frame, err = frames.ReadFrame(); {
-			case err != nil || frame.Header().Type != http2.FrameHeaders:
-			case frame.Header().StreamID == 1 && writes.Load() == 0:
-				const status200 = 0x88 // RFC 7541, appendix A
-				err = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: []byte{status200}, EndHeaders: true, EndStream: true})
-			default:
-				writes.Add(1)
-				err = frames.WriteRSTStream(frame.Header().StreamID, http2.ErrCodeProtocol)
+			frame, err = frames.ReadFrame()
+			switch frame := frame.(type) {
+			case *http2.PingFrame:
+				if frame.IsAck() {
+					n.pong <- struct{}{}
+				}
+			case *http2.MetaHeadersFrame:
+				switch {
+				case frame.PseudoValue("path") == "/readyz":
+					err = respond(frame.StreamID, readyz)
+				case n.requests.Add(1) == 1 && fail != nil:
+					err = fail(frames, frame.StreamID)
+				default:
+					err = respond(frame.StreamID, status200)
+				}
 			}
 		}
 	}
@@ -128,11 +156,68 @@ func TestWriteIsNotResentAfterAProtocolError(t *testing.T) {
 		}
 	}()
 	s.files["kubeconfig"] = kubeconfigOf("cluster", "https://"+listener.Addr().String())
-	for _, method := range []string{"PUT", "DELETE"} {
-		_, err = s.load().do(method)
-		assert.ErrorContains(t, err, "PROTOCOL_ERROR")
-		assert.EqualValues(t, 1, writes.Swap(0), method)
+	return n
+}
+
+const status200, status500 = 0x88, 0x8e // RFC 7541, appendix A
+
+func goAwayBefore(frames *http2.Framer, stream uint32) error {
+	return frames.WriteGoAway(stream-2, http2.ErrCodeNo, nil)
+}
+
+func reset(code http2.ErrCode) func(*http2.Framer, uint32) error {
+	return func(frames *http2.Framer, stream uint32) error { return frames.WriteRSTStream(stream, code) }
+}
+
+func TestWriteIsResentOnlyIfHTTP2RefusedIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		readyz byte
+		fail   func(*http2.Framer, uint32) error
+		err    string // "" if the write is resent
+	}{
+		"GOAWAY":                              {status200, goAwayBefore, ""},
+		"GOAWAY of a node that was not ready": {status500, goAwayBefore, ""},
+		"REFUSED_STREAM":                      {status200, reset(http2.ErrCodeRefusedStream), ""},
+		"PROTOCOL_ERROR":                      {status200, reset(http2.ErrCodeProtocol), "PROTOCOL_ERROR"},
+		"CANCEL":                              {status200, reset(http2.ErrCodeCancel), "CANCEL"},
+		"GOAWAY that includes the write": {status200, func(frames *http2.Framer, stream uint32) error {
+			_ = frames.WriteGoAway(stream, http2.ErrCodeNo, []byte("graceful shutdown GOAWAY; REFUSED_STREAM"))
+			return io.EOF
+		}, "127.0.0.1"},
+	} {
+		for _, method := range []string{"PUT", "DELETE"} { // with and without a body
+			t.Run(name+"/"+method, func(t *testing.T) {
+				s := newScene(t)
+				n := s.startRawNode(c.readyz, c.fail)
+				if _, err := s.load().do(method); c.err == "" {
+					assert.NoError(t, err)
+					assert.EqualValues(t, 2, n.requests.Load())
+				} else {
+					assert.ErrorContains(t, err, c.err)
+					assert.EqualValues(t, 1, n.requests.Load())
+				}
+			})
+		}
 	}
+}
+
+func TestWriteIsResentIfItsConnectionEndsBeforeItIsSent(t *testing.T) {
+	s := newScene(t)
+	n := s.startRawNode(status200, nil)
+	var once sync.Once
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		once.Do(func() {
+			require.Eventually(t, func() bool { return n.frames.Load() != nil }, patience, time.Millisecond)
+			require.NoError(t, n.frames.Load().WriteGoAway(1, http2.ErrCodeNo, nil))
+			require.NoError(t, n.frames.Load().WritePing(false, [8]byte{}))
+			select {
+			case <-n.pong: // the client has read the GOAWAY
+			case <-time.After(patience):
+			}
+		})
+	}})
+	require.NoError(t, s.load().client.Put().Body([]byte("payload")).Do(ctx).Error())
+	assert.EqualValues(t, 1, n.requests.Load())
 }
 
 func TestSilenceEndsAWatchAndMovesARead(t *testing.T) {
@@ -148,6 +233,77 @@ func TestSilenceEndsAWatchAndMovesARead(t *testing.T) {
 	assert.Equal(t, "alice@b", s.must("GET"))
 	_, err = io.ReadAll(watch)
 	assert.ErrorContains(t, err, "connection lost")
+}
+
+func TestInformerResumesAfterSilenceWithoutListing(t *testing.T) {
+	s := newScene(t).connect()
+	const lease = `{"type": "%s", "object": {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "x", "resourceVersion": "7"%s}}}`
+	s.a.serve(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if !r.URL.Query().Has("watch") {
+			fmt.Fprint(w, `{"apiVersion": "coordination.k8s.io/v1", "kind": "LeaseList", "metadata": {"resourceVersion": "6"}}`)
+			return
+		}
+		fmt.Fprintf(w, lease, "ADDED", "")
+		if r.URL.Query().Has("sendInitialEvents") {
+			fmt.Fprintf(w, lease, "BOOKMARK", `, "annotations": {"k8s.io/initial-events-end": "true"}`)
+		}
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	})
+	next := make(chan url.Values, 1)
+	s.b.serve(func(_ http.ResponseWriter, r *http.Request) {
+		next <- r.URL.Query()
+		<-r.Context().Done()
+	})
+	informer := cache.NewSharedInformer(cache.NewListWatchFromClient(s.client, "leases", "default", fields.Everything()), &v1.Lease{}, 0)
+	go informer.Run(t.Context().Done())
+	require.Eventually(t, func() bool { return informer.LastSyncResourceVersion() == "7" }, patience, time.Millisecond)
+	s.a.silent.Store(true)
+	select {
+	case query := <-next:
+		assert.Equal(t, "true", query.Get("watch"))
+		assert.Equal(t, "7", query.Get("resourceVersion"))
+		assert.NotContains(t, query, "sendInitialEvents")
+	case <-time.After(patience):
+		t.Fatal("the informer did not reach the other node")
+	}
+}
+
+// current returns the connection that the last request used.
+func (s *scene) current() *connection {
+	f := s.config.Transport.(*failover)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.current
+}
+
+func TestThePreferredNodeIsLeftAfterSilenceButNotAfterIdleness(t *testing.T) {
+	for want, end := range map[string]func(*scene){
+		"node-0": func(s *scene) { s.current().base.CloseIdleConnections() }, // as after idleTimeout
+		"node-1": func(s *scene) { s.a.silent.Store(true) },
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := newScene(t).connect()
+			require.Eventually(t, func() bool { end(s); return !s.current().usable() }, patience, time.Millisecond)
+			assert.Equal(t, want, s.config.Transport.(*failover).cluster.order(s.current())[0].context)
+		})
+	}
+}
+
+func TestARefusedOptionalRequestKeepsTheConnection(t *testing.T) {
+	for _, code := range []int{http.StatusForbidden, http.StatusTooManyRequests} {
+		t.Run(http.StatusText(code), func(t *testing.T) {
+			s := newScene(t).connect()
+			s.a.serve(status(code, ""))
+			c := s.current()
+			c.opened = c.opened.Add(-2 * overloadPatience)
+			require.Error(t, s.client.Get().Do(optional(t.Context())).Error())
+			assert.True(t, c.usable())
+			require.Error(t, s.client.Get().Do(t.Context()).Error())
+			assert.False(t, c.usable())
+		})
+	}
 }
 
 func TestChangedHostIsAnError(t *testing.T) {

@@ -32,11 +32,13 @@ type connection struct {
 	authenticated http.RoundTripper
 	status        int // of /readyz, when the connection was opened
 	opened        time.Time
-	retired       atomic.Bool
+	retired       atomic.Bool // set by retire
+	closed        atomic.Bool // a TCP connection was closed, perhaps only because it was idle
 }
 
-// order returns the servers in the order in which to try them. That of the nodes is random, to spread the clients. failed may be nil.
-func (c *cluster) order(failed *connection) (servers []*server) {
+// order returns the servers in the order in which to try them. That of the nodes is random, to spread the clients. The server of
+// last, which may be nil, comes last if that connection was retired.
+func (c *cluster) order(last *connection) (servers []*server) {
 	for _, i := range rand.Perm(len(c.servers)) {
 		if s := c.servers[i]; !c.localProxy(s) {
 			servers = append(servers, s)
@@ -44,7 +46,7 @@ func (c *cluster) order(failed *connection) (servers []*server) {
 	}
 	rank := func(s *server) int {
 		switch {
-		case failed != nil && s == failed.server:
+		case last != nil && last.retired.Load() && s == last.server:
 			return 3
 		case !s.node:
 			return 2
@@ -119,7 +121,7 @@ func newConnection(d *dialer, s *server) (*connection, error) {
 		if err != nil {
 			return nil, err
 		}
-		return retiringConn{conn, c}, nil
+		return reportingConn{conn, c}, nil
 	}
 	config.UserAgent = rest.DefaultKubernetesUserAgent() // for /readyz; other requests have their client's
 	settings, err := config.TransportConfig()
@@ -139,13 +141,18 @@ func newConnection(d *dialer, s *server) (*connection, error) {
 		return nil, err
 	}
 	h2.ReadIdleTimeout, h2.PingTimeout, h2.WriteByteTimeout = silence, silence, 2*silence
+	h2.CountError = func(kind string) {
+		if kind == "conn_close_lost_ping" {
+			c.retire()
+		}
+	}
 	c.authenticated, err = transport.HTTPWrappersForConfig(settings, c.base)
 	return c, err
 }
 
 func (c *connection) ready() bool { return c.status == http.StatusOK }
 
-func (c *connection) usable() bool { return c != nil && !c.retired.Load() }
+func (c *connection) usable() bool { return c != nil && !c.retired.Load() && !c.closed.Load() }
 
 // retire keeps new requests off c, which may be nil. Requests in progress continue, because their outcome would become unknown.
 func (c *connection) retire() {
@@ -155,13 +162,14 @@ func (c *connection) retire() {
 	}
 }
 
-// retiringConn reports a failure between two requests. Otherwise the next one would wait for a new connection to the same server.
-type retiringConn struct {
+// reportingConn tells its owner when it is closed. Otherwise the next request would wait for a new connection to the same server, which
+// may have failed.
+type reportingConn struct {
 	net.Conn
 	owner *connection
 }
 
-func (r retiringConn) Close() error {
-	r.owner.retired.Store(true)
+func (r reportingConn) Close() error {
+	r.owner.closed.Store(true)
 	return r.Conn.Close()
 }

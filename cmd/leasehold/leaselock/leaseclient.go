@@ -157,7 +157,7 @@ func (l *leaseClient) startWatch() {
 		for pause := time.Duration(0); ; {
 			began := time.Now()
 			switch err := l.watch(); {
-			case refused(err) || apierrors.IsTooManyRequests(err):
+			case isRefusal(err) || apierrors.IsTooManyRequests(err):
 				if pause < refusedPause {
 					l.logger.Info("Cannot watch the Lease, so a takeover can take some seconds longer", "err", err)
 				}
@@ -180,7 +180,7 @@ func (l *leaseClient) startWatch() {
 func (l *leaseClient) watch() error {
 	ctx, cancel := context.WithTimeout(l.background, watchLifetime)
 	defer cancel()
-	events, err := l.leases.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + l.name})
+	events, err := l.leases.Watch(optional(ctx), metav1.ListOptions{FieldSelector: "metadata.name=" + l.name})
 	if err != nil {
 		return err
 	}
@@ -213,8 +213,8 @@ func isFull(err error) bool {
 	return errors.As(err, &status) && (strings.Contains(status.Error(), "exceeded quota") || strings.Contains(status.Error(), "database space exceeded"))
 }
 
-// refused reports whether the same request would get the same response.
-func refused(err error) bool {
+// isRefusal reports whether the same request would get the same response.
+func isRefusal(err error) bool {
 	var status *apierrors.StatusError
 	if !errors.As(err, &status) {
 		return false
