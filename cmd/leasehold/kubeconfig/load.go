@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ignored"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 )
 
@@ -24,11 +25,15 @@ const DefaultHelp = "(default the files in KUBECONFIG, else " + DevFile + ", els
 
 // Config is the merged content of one or more kubeconfig files.
 type Config struct {
+	inspectable
 	merged api.Config
 	source string // the files, for errors
 	files  []string
 	rules  *clientcmd.ClientConfigLoadingRules
 }
+
+// inspectable lets ignored.Warning read a Config, and exports nothing.
+type inspectable = ignored.Source
 
 // ErrNone means that there is no kubeconfig to read.
 var ErrNone = errors.New("no kubeconfig found")
@@ -57,12 +62,12 @@ func Load(path string) (*Config, error) {
 			return nil, fmt.Errorf("%s: %w", DevFile, err)
 		}
 	}
-	return &Config{merged: *merged, source: strings.Join(files, ", "), files: files, rules: rules}, nil
+	return &Config{inspectable: ignored.SourceOf(merged), merged: *merged, source: strings.Join(files, ", "), files: files, rules: rules}, nil
 }
 
 // New returns a Config that was not read from a kubeconfig file. source must be the LocationOfOrigin of its contexts.
 func New(config api.Config, source string) *Config {
-	return &Config{merged: config, source: source, rules: &clientcmd.ClientConfigLoadingRules{}}
+	return &Config{inspectable: ignored.SourceOf(&config), merged: config, source: source, rules: &clientcmd.ClientConfigLoadingRules{}}
 }
 
 // Trusts reports whether the current context verifies its server with a CA in that file. It runs no credential plugin.

@@ -36,7 +36,8 @@ var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
 
 // LoadConfig reads the kubeconfig at a path, and returns a client configuration that fails over between the nodes of its cluster. These
 // are the contexts named node-* with the user and CAs of the current context. The current context's own server is tried last, unless that
-// context is named node-* too. A local proxy in front of remote nodes is skipped. No server has to be reachable yet.
+// context is named node-* too. A local proxy in front of remote nodes is skipped. No server has to be reachable yet. LoadConfig
+// logs these servers with klog, and warns about other contexts that probably belong to the cluster.
 //
 //   - Clients leave a node that is unavailable or overloaded, and an HTTP/2 connection that is silent for about 2 s. Its watches end, and
 //     can be resumed. The round-trip time to the nodes must be below 1 s.
@@ -62,6 +63,7 @@ func loadConfig(kubeconfig string, d *dialer) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load kubeconfig %q: %w", kubeconfig, err)
 	}
+	c.log("Loaded the kubeconfig", path)
 	d.prefetch(c)
 	url := c.servers[0].url
 	return &rest.Config{Host: url.String(), Transport: &failover{path: path, host: url.Host, dialer: d, cluster: c}}, nil
@@ -248,7 +250,7 @@ func (f *failover) reload(current *cluster) {
 	if warn {
 		klog.ErrorS(err, "Did not reload the kubeconfig", "path", f.path)
 	} else if next != nil {
-		klog.InfoS("Reloaded the kubeconfig", "path", f.path)
+		next.log("Reloaded the kubeconfig", f.path)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 // cluster is an immutable snapshot of a kubeconfig and the files that it names.
 type cluster struct {
 	servers []*server // the first is that of the selected context
+	file    *api.Config
 	digest  string
 }
 
@@ -88,7 +89,7 @@ func readCluster(path, context string) (*cluster, error) {
 	for _, s := range servers {
 		hash.Write(bytes.Join([][]byte{nil, s.config.CAData, s.config.CertData, s.config.KeyData, []byte(s.config.BearerToken)}, []byte{0}))
 	}
-	return &cluster{servers, string(hash.Sum(nil))}, nil
+	return &cluster{servers, file, string(hash.Sum(nil))}, nil
 }
 
 func readServer(file *api.Config, context string) (*server, error) {
@@ -123,16 +124,24 @@ func readServer(file *api.Config, context string) (*server, error) {
 		return nil, err
 	}
 	if len(config.CAData) > 0 {
-		cas, err := cert.ParseCertsPEM(config.CAData)
-		if err != nil {
+		if s.cas, err = publicKeys(config.CAData); err != nil {
 			return nil, err
 		}
-		for _, ca := range cas {
-			s.cas = append(s.cas, string(ca.RawSubjectPublicKeyInfo))
-		}
-		sort.Strings(s.cas)
 	}
 	return s, nil
+}
+
+// publicKeys returns those of the certificates in a PEM file, sorted.
+func publicKeys(data []byte) (keys []string, err error) {
+	cas, err := cert.ParseCertsPEM(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, ca := range cas {
+		keys = append(keys, string(ca.RawSubjectPublicKeyInfo))
+	}
+	sort.Strings(keys)
+	return keys, nil
 }
 
 // withNodes returns first and the other nodes of its cluster, by the rules of kubeconfig.SameCluster in the main module: a node has the same

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ignored"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
@@ -33,13 +34,19 @@ const (
 	podCA = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
 )
 
+// selection is the contexts that a kubeconfig or a service account provides.
+type selection struct {
+	contexts []kubeconfig.Context
+	files    []string // nil if one of them is a pipe, which can be read only once
+	ignored  string   // a warning about other contexts, or ""
+}
+
 // credentials are the contexts in use, and the way to read them again.
 type credentials struct {
-	contexts []kubeconfig.Context
-	read     func() (contexts []kubeconfig.Context, files []string, err error)
-	files    []string // nil if one of them is a pipe, which can be read only once
-	digest   string   // of files, taken before they were read
-	next     *reading // of changed files; may be nil
+	selection
+	read   func() (selection, error)
+	digest string   // of files, taken before they were read
+	next   *reading // of changed files; may be nil
 }
 
 // reading is a call of credentials.read. It has a goroutine of its own, because a credential plugin may hang.
@@ -48,9 +55,8 @@ type reading struct {
 	began  time.Time
 	done   chan struct{} // closed after the fields below are set
 
-	contexts []kubeconfig.Context
-	files    []string
-	err      error
+	selection
+	err error
 }
 
 // loadCredentials falls back on a pod's service account, as kubectl does, but not if the user named a kubeconfig: that is another
@@ -71,36 +77,48 @@ func loadCredentials(flags *kubeflags.Flags) (*credentials, error) {
 		c.files, c.read = config.Files(flags.Context), kubeconfigReader(path, flags.Context)
 	}
 	if c.digest, err = digestOf(c.files); errors.Is(err, errPipe) && config != nil {
+		c.selection, err = selectContexts(config, flags.Context)
 		c.files = nil
-		c.contexts, err = config.SameCluster(flags.Context)
 		return c, err
 	}
-	c.contexts, c.files, err = c.read()
+	c.selection, err = c.read()
 	return c, err
 }
 
-func readServiceAccount() ([]kubeconfig.Context, []string, error) {
+func readServiceAccount() (selection, error) {
 	pod, err := kubeconfig.InCluster()
 	if err != nil {
-		return nil, nil, fmt.Errorf("no kubeconfig found, and the pod's service account cannot be used: %w", err)
+		return selection{}, fmt.Errorf("no kubeconfig found, and the pod's service account cannot be used: %w", err)
 	}
-	return []kubeconfig.Context{pod}, []string{podCA}, nil
+	return selection{contexts: []kubeconfig.Context{pod}, files: []string{podCA}}, nil
 }
 
 // kubeconfigReader keeps to the context that it read first, also after kubectl config use-context.
-func kubeconfigReader(path, name string) func() ([]kubeconfig.Context, []string, error) {
-	return func() ([]kubeconfig.Context, []string, error) {
+func kubeconfigReader(path, name string) func() (selection, error) {
+	return func() (selection, error) {
 		config, err := kubeconfig.Load(path)
 		if err != nil {
-			return nil, nil, err
+			return selection{}, err
 		}
-		files := config.Files(name)
-		contexts, err := config.SameCluster(name)
+		s, err := selectContexts(config, name)
 		if err == nil && name == "" { // only in the first call
-			name = contexts[0].Name
+			name = s.contexts[0].Name
 		}
-		return contexts, files, err
+		return s, err
 	}
+}
+
+func selectContexts(config *kubeconfig.Config, name string) (selection, error) {
+	files := config.Files(name)
+	contexts, err := config.SameCluster(name)
+	if err != nil {
+		return selection{}, err
+	}
+	var used []string
+	for _, c := range contexts {
+		used = append(used, c.Name)
+	}
+	return selection{contexts, files, ignored.Warning(config, used)}, nil
 }
 
 var errPipe = errors.New("not a regular file")
@@ -139,7 +157,7 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	if err := use(contexts); err != nil {
 		return false, err
 	}
-	c.contexts, c.files, c.digest, c.next = contexts, next.files, digest, nil
+	c.selection, c.digest, c.next = next.selection, digest, nil
 	return true, nil
 }
 
@@ -151,7 +169,7 @@ func (c *credentials) awaitReading(digest string) (*reading, error) {
 		c.next = r
 		go func() {
 			defer close(r.done)
-			r.contexts, r.files, r.err = c.read()
+			r.selection, r.err = c.read()
 		}()
 	}
 	select {
@@ -224,11 +242,18 @@ func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
 		}
 		if changed {
 			w.tell("reloaded the kubeconfig")
+			w.warnOfIgnored(c)
 		}
 		if changed || time.Since(checked) >= warnEvery {
 			checked = time.Now()
 			w.warnOfExpiry(c)
 		}
+	}
+}
+
+func (w *wrapper) warnOfIgnored(c *credentials) {
+	if c.ignored != "" {
+		w.warn("warning: %s", c.ignored)
 	}
 }
 

@@ -31,6 +31,7 @@ var renewals = map[string]func(*scene){
 	"AKubeconfigInAPipeIsReadOnce":          (*scene).pipedKubeconfig,
 	"AnExpiringCertificateIsReported":       (*scene).expiry,
 	"ADevKubeconfigThatHidesOursIsReported": (*scene).twoKubeconfigs,
+	"LostFailoverIsReported":                (*scene).lostFailover,
 }
 
 // gate returns the flag for a server that accepts only the token that was last passed to accept.
@@ -114,6 +115,20 @@ func (s *scene) badRenewal() {
 	a.awaitOutput("may be another cluster")
 	s.signal(syscall.SIGUSR1, s.last("A").pid)
 	assert.Zero(s.t, a.status())
+}
+
+func (s *scene) lostFailover() {
+	flag := s.via(s.address())
+	a := s.holder("work A", flag, "-q")
+	s.edit(flag, func(config *api.Config) {
+		config.Contexts["node-2"] = &api.Context{Cluster: "missing", AuthInfo: "user"}
+	})
+	const warning = `warning: no failover from context "node-1" to "node-2"`
+	a.awaitOutput(warning)
+	s.signal(syscall.SIGUSR1, s.last("A").pid)
+	assert.Zero(s.t, a.status())
+	s.expect(`$L -q `+flag+` -- true`, 0, warning)
+	s.expect(`$L -q --kubeconfig <(cat `+strings.TrimPrefix(flag, "--kubeconfig=")+`) -- true`, 0, warning)
 }
 
 func (s *scene) pipedKubeconfig() {

@@ -91,6 +91,7 @@ func (o options) run(credentials *credentials, messages io.Writer) (err error) {
 		Tell: func(format string, args ...any) { w.waited = true; w.tell(format, args...) },
 		Warn: func(format string, args ...any) { w.waited = true; w.warn(format, args...) },
 	}
+	w.warnOfIgnored(credentials)
 	w.warnOfExpiry(credentials)
 	guard.Notify(w.signals)
 	if w.guard, err = guard.Start(o.command); err != nil { // before the wait, so that it does not delay the hand-over
