@@ -16,10 +16,10 @@ const (
 	pollJitter  = 1.2
 	longestPoll = 4400 * time.Millisecond
 
-	// pollersFirst is how long a replica that starts after failed work leaves the Lease to standbys that poll. After later failures of
-	// other replicas, it waits for watchersFirst. Otherwise two failing replicas could take turns beside a healthy one.
-	pollersFirst  = 5 * time.Second
-	watchersFirst = 500 * time.Millisecond
+	// pollersFirst is how long a replica that starts after failed work leaves the Lease to the standbys, which may poll. When others fail
+	// later, it still waits for healthyFirst. Otherwise two failing replicas could take turns beside a healthy one.
+	pollersFirst = 5 * time.Second
+	healthyFirst = longestPoll + 100*time.Millisecond
 
 	// outagePatience is the least time for which a limited wait tries a failing server. It covers a change of the Raft leader.
 	outagePatience = 5 * time.Second
@@ -33,12 +33,16 @@ type waiter struct {
 	*candidate
 	giveUpAt time.Time
 
-	last      *coordinationv1.Lease
-	seen      time.Time     // when last was first seen
-	grace     time.Duration // how long after that the holder's work may go on
-	yield     time.Duration // how long after that other standbys come first
-	restarted bool          // the wait began just after failed work, which may have been this replica's
-	renewed   bool          // another holder has shown that it is alive
+	last    *coordinationv1.Lease
+	seen    time.Time     // when last was first seen
+	grace   time.Duration // how long after that the holder's work may go on
+	yield   time.Duration // how long after that other standbys come first
+	suspect bool          // the wait began after failed work that may have been this replica's
+	renewed bool          // another holder has shown that it is alive
+
+	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped.
+	staleMark string
+	staleAt   time.Time
 }
 
 // acquire waits until the candidate holds the Lease. limit is Election.Wait.
@@ -64,7 +68,11 @@ func (c *candidate) acquire(ctx context.Context, limit time.Duration) error {
 		case errors.Is(err, errChanged):
 			pause = retryPause
 		case err != nil:
-			pause = c.failed(err, tried)
+			longest := pollPeriod / 3
+			if isRefusal(err) || w.last != nil && w.rival() != "" { // an earlier attempt would not lead sooner
+				longest = pollPeriod
+			}
+			pause = c.failed(err, tried, longest)
 			if time.Since(c.failingSince) >= outagePatience && !time.Now().Before(w.giveUpAt) {
 				return fmt.Errorf("acquire the Lease %s: %w", c.key, err)
 			}
@@ -113,14 +121,14 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	if last != nil && last.ResourceVersion == current.ResourceVersion {
 		return
 	}
-	w.last, w.seen, w.yield = current, time.Now(), 0
-	by, mark := holder(current), current.Annotations[markKey]
+	w.last, w.seen = current, time.Now()
+	by, mark, former := holder(current), current.Annotations[markKey], w.grace
 	switch {
 	case current.ResourceVersion == "": // deleted: the holder before that still gets its time, even if it was never seen
 		if last != nil && w.grace == 0 {
 			w.grace = w.duration
 		}
-	case w.isOwn(by), by == "" && (mark == "" || w.isOwn(mark)):
+	case w.isOwn(by), by == "" && (mark == "" || w.isOwn(mark) || mark == w.staleMark && !w.seen.Before(w.staleAt)):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that
 		w.grace = longer(w.grace, longer(w.duration, storedDuration(current)))
@@ -129,19 +137,31 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		if mark != by { // with ReleaseOnCancel, client-go works on for up to 22 s of its 15
 			w.grace += w.grace / 2
 		}
+		if mark == by {
+			w.staleMark = ""
+		} else if mark != w.staleMark {
+			w.staleMark, w.staleAt = mark, w.seen.Add(longer(former, w.grace))
+		}
 		w.renewed = w.renewed || last != nil && (holder(last) != by || !last.Spec.RenewTime.Equal(current.Spec.RenewTime))
 	}
+	w.yield = w.yieldAfterFailure(current, last == nil)
+}
 
-	// The wall clock of another host can only make this less fair.
-	age, latest := sinceFailure(current)
-	w.restarted = w.restarted || last == nil && age < pollersFirst
-	switch {
-	case by != "" || !latest || !w.restarted || age >= pollersFirst:
-	case last == nil:
-		w.yield = pollersFirst - longer(age, 0)
-	default:
-		w.yield = watchersFirst
+// yieldAfterFailure returns how long other standbys come first. The wall clock of another host can only make that less fair.
+func (w *waiter) yieldAfterFailure(current *coordinationv1.Lease, first bool) time.Duration {
+	failure := lastFailure(current)
+	if failure == nil {
+		return 0
 	}
+	age := longer(time.Since(failure.Finished.Time), 0)
+	w.suspect = w.suspect || first && (age < pollersFirst || failure.Host == w.host)
+	switch {
+	case !w.suspect || holder(current) != "" || !failure.Started.Equal(current.Spec.AcquireTime):
+		return 0
+	case first:
+		return pollersFirst - age
+	}
+	return healthyFirst
 }
 
 // freeAt returns when the waiter may take the Lease, unless it changes.

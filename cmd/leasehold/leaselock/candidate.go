@@ -11,6 +11,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/lru"
@@ -21,10 +22,9 @@ const (
 	// reads and writes it too.
 	markKey = "leasehold/stops-in-time"
 
-	// The pause after a failure grows by retryPause up to longestRetryPause.
-	retryPause        = 100 * time.Millisecond
-	longestRetryPause = time.Second
-	releaseTimeout    = 5 * time.Second
+	// retryPause is what the pause grows by with each failure.
+	retryPause     = 100 * time.Millisecond
+	releaseTimeout = 5 * time.Second
 )
 
 // finished holds the identities of this process's calls of Lead that do no work any more, but may still be named in a Lease. It is
@@ -92,7 +92,7 @@ func (c *candidate) keep(ctx context.Context) {
 		case ctx.Err() != nil, errors.Is(err, errTaken):
 			return
 		case err != nil:
-			due = time.Now().Add(shorter(c.failed(err, tried), c.renewPeriod/4))
+			due = time.Now().Add(c.failed(err, tried, c.renewPeriod/4))
 		default:
 			c.failures, due = 0, c.sent.Add(c.renewPeriod)
 		}
@@ -185,8 +185,8 @@ func (c *candidate) isOwn(identity string) bool {
 	return done || identity == c.identity
 }
 
-// failed counts and logs the failure of an attempt that began at tried, and returns the pause before the next.
-func (c *candidate) failed(err error, tried time.Time) time.Duration {
+// failed counts and logs the failure of an attempt that began at tried, and returns the pause before the next: up to longest, plus jitter.
+func (c *candidate) failed(err error, tried time.Time, longest time.Duration) time.Duration {
 	if c.failures++; c.failures == 1 {
 		c.failingSince = tried
 	}
@@ -198,10 +198,11 @@ func (c *candidate) failed(err error, tried time.Time) time.Duration {
 		c.loggedAt = time.Now()
 		c.logger.Error(err, message)
 	}
+	pause := time.Duration(c.failures) * retryPause
 	if isRefusal(err) {
-		return pollPeriod
+		pause = longest
 	}
-	return shorter(time.Duration(c.failures)*retryPause, longestRetryPause)
+	return wait.Jitter(shorter(pause, longest), 0.5)
 }
 
 // persist calls try until it succeeds or ctx ends, and returns its last error.

@@ -42,8 +42,8 @@ var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
 //   - Clients leave a node that is unavailable or overloaded, and an HTTP/2 connection that is silent for about 2 s. Its watches end, and
 //     can be resumed. The round-trip time to the nodes must be below 1 s.
 //   - A write is sent again only if it had no effect. If its outcome is unknown, the caller gets the error.
-//   - While clients send requests, changes to the kubeconfig and the files that it names take effect within seconds. A change that does not
-//     work, or that keeps no former CA or no former node, is logged with klog and ignored.
+//   - While clients send requests or get events, changes to the kubeconfig and the files that it names take effect within seconds. A change
+//     that does not work, or that keeps no former CA or no former node, is logged with klog and ignored.
 //
 // All clients of the result share one connection. You may set fields such as Timeout, QPS and WrapTransport. The servers and credentials
 // are inside Transport, so leave it, Host, Dial, Proxy, and the TLS and authentication fields unchanged.
@@ -110,6 +110,9 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 		response, repeatable, err := send(c, request, body)
 		if !repeatable || response != nil && !c.ready() || attempt == maxAttempts || request.Context().Err() != nil {
+			if response != nil && response.StatusCode == http.StatusOK && request.Method == http.MethodGet {
+				response.Body = watchBody{response.Body, f}
+			}
 			return response, err
 		}
 		if response != nil {
@@ -144,32 +147,36 @@ func send(c *connection, original *http.Request, body []byte) (response *http.Re
 	case response.StatusCode == http.StatusServiceUnavailable:
 		c.retire()
 		return response, read || response.Header.Get("Retry-After") != "", nil // see docs/concepts/consistency.md
+	case ctx.Value(optionalKey{}) != nil:
 	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusUnauthorized:
 		c.retire()
 		if !read {
 			response.Header.Del("Retry-After") // client-go resends after any 5xx that has it
 		}
 	case response.StatusCode == http.StatusTooManyRequests, response.StatusCode == http.StatusForbidden: // each node has its own RBAC files
-		if time.Since(c.opened) > overloadPatience && ctx.Value(optionalKey{}) == nil {
+		if time.Since(c.opened) > overloadPatience {
 			c.retire()
 		}
-	case read && response.ProtoMajor == 2:
-		response.Body = resumableBody{response.Body}
 	}
 	return response, false, nil
 }
 
 type optionalKey struct{}
 
-// optional marks requests that the caller can do without. A 403 or 429 in response does not make the client leave its node.
+// optional marks reads that the caller can do without. No response but 503 makes the client leave its node.
 func optional(ctx context.Context) context.Context {
 	return context.WithValue(ctx, optionalKey{}, true)
 }
 
-// resumableBody reports an unanswered ping as a timeout, after which an informer resumes its watch. Otherwise it would list again.
-type resumableBody struct{ io.ReadCloser }
+// watchBody is the body of a read, which may be a watch. Its client may send no other request, so its events start reloads too. It reports
+// an unanswered ping as a timeout, after which an informer resumes its watch. Otherwise it would list again.
+type watchBody struct {
+	io.ReadCloser
+	owner *failover
+}
 
-func (b resumableBody) Read(data []byte) (int, error) {
+func (b watchBody) Read(data []byte) (int, error) {
+	b.owner.reloadIfDue()
 	n, err := b.ReadCloser.Read(data)
 	if err != nil && err.Error() == "http2: client connection lost" {
 		err = fmt.Errorf("%v: %w", err, os.ErrDeadlineExceeded)
@@ -177,13 +184,19 @@ func (b resumableBody) Read(data []byte) (int, error) {
 	return n, err
 }
 
-// connection returns the connection in use, or waits for a new one.
-func (f *failover) connection(ctx context.Context) (*connection, error) {
+func (f *failover) reloadIfDue() {
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	if f.reloading == nil && time.Now().After(f.reloadAt) {
 		f.reloading = make(chan struct{})
 		go f.reload(f.cluster)
 	}
+}
+
+// connection returns the connection in use, or waits for a new one.
+func (f *failover) connection(ctx context.Context) (*connection, error) {
+	f.reloadIfDue()
+	f.mu.Lock()
 	if c := f.current; c.usable() {
 		f.mu.Unlock()
 		return c, nil

@@ -292,7 +292,7 @@ func TestThePreferredNodeIsLeftAfterSilenceButNotAfterIdleness(t *testing.T) {
 }
 
 func TestARefusedOptionalRequestKeepsTheConnection(t *testing.T) {
-	for _, code := range []int{http.StatusForbidden, http.StatusTooManyRequests} {
+	for _, code := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusBadGateway} {
 		t.Run(http.StatusText(code), func(t *testing.T) {
 			s := newScene(t).connect()
 			s.a.serve(status(code, ""))

@@ -24,22 +24,24 @@ type Election struct {
 
 	// Duration is the lease duration: how long the standbys wait after the leader's last renewal. It must be whole seconds from 10 s to
 	// 24 h. Zero means 25 s. A leader that cannot renew cancels its work after three fifths of it.
+	//
+	// Standbys that run client-go 0.26, also inside v0.5.0's Lead, wait for their own duration. Upgrade them before you raise this one.
 	Duration time.Duration
 
-	// Wait limits the wait for the Lease, but not the work. Zero means no limit. After Wait, Lead returns [ErrBusy] as soon as it has seen
-	// the holder renew. If the holder has died, Lead takes over when the Lease expires, even if that is later. If requests have been
-	// failing for 5 s, Lead returns their error.
+	// Wait limits the wait for the Lease, but not the work. Zero means no limit; to try only once, use time.Nanosecond. After Wait, Lead
+	// returns [ErrBusy] as soon as it has seen the holder renew. If it sees no renewal, it takes over when the Lease expires, even if that
+	// is later. If requests have been failing for 5 s, it returns their error.
 	Wait time.Duration
 
 	// IdentityPrefix replaces the host name in the holder's identity, for example with the address at which this replica serves. Lead
 	// appends an underscore and a random suffix, so replicas may share it. It must be UTF-8 of at most 256 bytes.
 	IdentityPrefix string
 
-	// OnNewLeader, if not nil, is told each holder that Lead sees, including this replica. It gets the zero Leader when the Lease has no
-	// holder, and when this replica's term ends. A holder may have died, so this is no basis for mutual exclusion.
+	// OnNewLeader, if not nil, is told each holder that Lead sees, including this replica. The Identity is empty when the Lease has
+	// no holder, and when this replica's term ends. A holder may have died, so this is no basis for mutual exclusion.
 	//
 	// The calls come in order from one goroutine. A slow call does not delay the election, but may miss all changes except the latest.
-	// Lead waits for the last call before it returns, unless it returns [ErrStillRunning].
+	// Before it returns, Lead waits up to 1 s for the last call, unless it returns [ErrStillRunning].
 	OnNewLeader func(Leader)
 
 	_ [0]func() // fields of any type may be added
@@ -51,6 +53,8 @@ type Leader struct {
 	Identity string
 	// IdentityPrefix is the holder's Election.IdentityPrefix or host name: Identity up to its last underscore, or "" without one.
 	IdentityPrefix string
+	// Self is true if the holder is this call of Lead.
+	Self bool
 
 	_ [0]func() // fields of any type may be added
 }
@@ -101,12 +105,12 @@ type notifier struct {
 	done    chan struct{}
 }
 
-func newNotifier(callback func(Leader)) *notifier {
+func newNotifier(self string, callback func(Leader)) *notifier {
 	n := &notifier{pending: make(chan string, 1), done: make(chan struct{})}
 	go func() {
 		defer close(n.done)
 		for identity := range n.pending {
-			leader := Leader{Identity: identity}
+			leader := Leader{Identity: identity, Self: identity == self}
 			if i := strings.LastIndexByte(identity, '_'); i >= 0 {
 				leader.IdentityPrefix = identity[:i]
 			}
@@ -125,10 +129,13 @@ func (n *notifier) notify(identity string) {
 	}
 }
 
-// close returns a channel that is closed after the last call.
-func (n *notifier) close() <-chan struct{} {
+// close waits for the last call, but only for a while: it may be waiting for work that has returned.
+func (n *notifier) close(limit time.Duration) {
 	close(n.pending)
-	return n.done
+	select {
+	case <-n.done:
+	case <-time.After(limit):
+	}
 }
 
 // replace makes value the only one in a channel that has the capacity 1 and one sender.

@@ -104,6 +104,30 @@ func TestRequestsPickUpRenewedFilesAndWatchesContinue(t *testing.T) {
 	assert.Equal(t, "event", string(got))
 }
 
+func TestAClientThatOnlyWatchesPicksUpRenewedFiles(t *testing.T) {
+	s := newScene(t).connect()
+	s.a.serve(func(w http.ResponseWriter, r *http.Request) {
+		for ; r.Context().Err() == nil; time.Sleep(stagger) {
+			_, _ = io.WriteString(w, "event")
+			w.(http.Flusher).Flush()
+		}
+	})
+	watch, err := s.client.Get().Stream(t.Context())
+	require.NoError(t, err)
+	defer watch.Close()
+	go func() { _, _ = io.Copy(io.Discard, watch) }()
+	s.reload() // so that no reload of the request is still to come
+
+	s.files["ca.crt"] += newKeyPair(t, "next").cert
+	s.project()
+	f := s.config.Transport.(*failover)
+	require.Eventually(t, func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return len(f.cluster.servers[0].cas) == 2
+	}, patience, 20*time.Millisecond)
+}
+
 func TestEachKindOfCredentialIsReloaded(t *testing.T) {
 	s := newScene(t).connect()
 	pair, encode := newKeyPair(t, "embedded"), base64.StdEncoding.EncodeToString

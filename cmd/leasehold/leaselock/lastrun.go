@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -55,12 +54,11 @@ func (r *run) record(lease *coordinationv1.Lease) {
 	}
 }
 
-// sinceFailure returns the age of the recorded failure, or forever, and whether nobody has acquired the Lease since. A lost Lease does not
-// count, because it says nothing against the work.
-func sinceFailure(lease *coordinationv1.Lease) (age time.Duration, latest bool) {
+// lastFailure returns the recorded run if it failed, or nil. A lost Lease does not count, because it says nothing against the work.
+func lastFailure(lease *coordinationv1.Lease) *run {
 	var r run
 	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost {
-		return forever, false
+		return nil
 	}
-	return time.Since(r.Finished.Time), r.Started.Equal(lease.Spec.AcquireTime)
+	return &r
 }

@@ -17,7 +17,7 @@ var ErrLost = errors.New("lost the Lease")
 // not match [ErrLost].
 var ErrStillRunning = errors.New("the work is still running, so the process must exit")
 
-// ErrBusy means that Election.Wait has passed, and that the Lease has a live holder. Test for it with errors.Is.
+// ErrBusy means that Election.Wait has passed, and that another holder has renewed the Lease meanwhile. Test for it with errors.Is.
 var ErrBusy = errors.New("the Lease is still held")
 
 // Term describes one period of leadership.
@@ -58,19 +58,18 @@ func Lead(ctx context.Context, config *rest.Config, election Election, work func
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	c.leaders = newNotifier(election.OnNewLeader)
+	c.leaders = newNotifier(c.identity, election.OnNewLeader)
 	end := outcome{releaseBy: time.Now().Add(forever)}
 	if end.err = c.acquire(ctx, election.Wait); end.err == nil {
 		c.leaders.notify(c.identity)
 		c.supervise(ctx, work, &end)
 	}
 	if end.running {
-		c.leaders.close()
+		c.leaders.close(0)
 		return end.err
 	}
 	c.release(end.result, end.releaseBy)
-	c.stop()
-	<-c.leaders.close()
+	c.leaders.close(time.Second)
 	return end.err
 }
 

@@ -300,6 +300,7 @@ func TestStandbysAreToldWhoLeads(t *testing.T) {
 			chosen.OnNewLeader = func(leader leaselock.Leader) {
 				time.Sleep(callback)
 				assert.True(t, strings.HasPrefix(leader.Identity, leader.IdentityPrefix))
+				assert.Equal(t, leader.IdentityPrefix == chosen.IdentityPrefix, leader.Self)
 				w.locked(func() { told[id] = append(told[id], leader.IdentityPrefix) })
 			}
 			defer w.after(time.Second)
@@ -314,6 +315,8 @@ func TestStandbysAreToldWhoLeads(t *testing.T) {
 		w.after(3 * time.Minute)
 		b.set(silent)
 		assert.ErrorIs(t, b.result(), leaselock.ErrLost)
+		w.locked(func() { assert.Len(t, told["b"], 2, "Lead does not wait for a callback that blocks") })
+		w.after(time.Minute)
 		c.stop()
 		assert.NoError(t, c.result())
 		assert.Equal(t, map[string][]string{"a": {first, ""}, "b": {first, second, ""}, "c": {second, "", "https://c_1:443", ""}}, told)

@@ -33,8 +33,8 @@ func Releasing(lock resourcelock.Interface) *ReleasingLock {
 // Run calls start, which is the manager's method Start, and returns its error. If that is nil, Run releases the lock first. It never
 // clears another holder, tries for 5 s, and only logs a failure.
 //
-// The lock is left to expire if start fails, as when the shutdown times out, and if the last renewal failed. The manager's
-// GracefulShutdownTimeout must not be set to 0, with which Start does not wait for the work.
+// start must return nil only after the elector and all work have stopped. A manager's Start does, unless its GracefulShutdownTimeout is set
+// to 0. The lock is left to expire if start fails, as when the shutdown times out, and if the last renewal failed.
 func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err

@@ -34,19 +34,28 @@ func TestElectionTable(t *testing.T) {
 	watchers, pollers := []string{"lead", "lock", "etcd"}, []string{"releasing-manager", "manager", "client-go"}
 	all := slices.Concat(watchers, pollers)
 
-	// Milliseconds are measured on an idle machine, in alternating rounds. Seconds are measured side by side.
-	for round := range 101 {
+	// Milliseconds are measured one at a time, in alternating rounds. Each pair has run for some seconds by its turn.
+	var queue []func()
+	for round := range 101 + tableSamples {
 		for _, library := range watchers {
-			m.handOver(library, "stop", syscall.SIGTERM, 500*time.Millisecond)
-			if round < tableSamples {
-				m.handOver(library, "failure", syscall.SIGUSR1, 500*time.Millisecond)
+			if round < 101 {
+				queue = append(queue, m.startPair(library, "stop", syscall.SIGTERM))
+			} else {
+				queue = append(queue, m.startPair(library, "failure", syscall.SIGUSR1))
+			}
+			if time.Sleep(300 * time.Millisecond); len(queue) > 2*len(watchers) {
+				queue[0]()
+				queue = queue[1:]
 			}
 		}
 	}
-	anyPhase := func() time.Duration { return 5*time.Second + rand.N(10*time.Second) }
-	sideBySide(pollers, func(library string) { m.handOver(library, "stop", syscall.SIGTERM, anyPhase()) })
-	sideBySide(pollers, func(library string) { m.handOver(library, "failure", syscall.SIGUSR1, anyPhase()) })
-	sideBySide(all, func(library string) { m.handOver(library, "crash", syscall.SIGKILL, anyPhase()) })
+	for _, measure := range queue {
+		time.Sleep(500 * time.Millisecond)
+		measure()
+	}
+	m.sideBySide(pollers, "stop", syscall.SIGTERM)
+	m.sideBySide(pollers, "failure", syscall.SIGUSR1)
+	m.sideBySide(all, "crash", syscall.SIGKILL)
 	for range 3 {
 		m.outage(all, servers)
 	}
@@ -74,32 +83,37 @@ type sample struct {
 	counted bool // the standby has taken over, or after an outage, the token is new
 }
 
-func sideBySide(libraries []string, measure func(library string)) {
+// sideBySide measures times of some seconds, at random phases of the renewals and polls.
+func (m *electionTable) sideBySide(libraries []string, event string, signal syscall.Signal) {
 	var all sync.WaitGroup
 	for range tableSamples {
 		for _, library := range libraries {
-			all.Go(func() { measure(library) })
-			time.Sleep(100 * time.Millisecond)
+			measure := m.startPair(library, event, signal)
+			all.Go(func() {
+				time.Sleep(5*time.Second + rand.N(10*time.Second))
+				measure()
+			})
 		}
 	}
 	all.Wait()
 }
 
-// handOver signals a leader once its standby has waited for a while, and restarts it if its work has failed.
-func (m *electionTable) handOver(library, event string, signal syscall.Signal, wait time.Duration) {
+// startPair starts a leader and a standby. measure signals the leader, and restarts it if its work has failed.
+func (m *electionTable) startPair(library, event string, signal syscall.Signal) (measure func()) {
 	c := newContest(m.t, m.program, m.flags...)
 	leader := c.start(library, m.kubeconfig)
 	c.awaitEntry(func(entry) bool { return true })
 	standby := c.start(library, m.kubeconfig)
-	defer standby.send(syscall.SIGKILL)
-	time.Sleep(wait)
-	leader.send(signal)
-	if <-leader.Ended; event == "failure" {
-		time.Sleep(restartDelay)
-		defer c.start(library, m.kubeconfig).send(syscall.SIGKILL)
+	return func() {
+		defer standby.send(syscall.SIGKILL)
+		leader.send(signal)
+		if <-leader.Ended; event == "failure" {
+			time.Sleep(restartDelay)
+			defer c.start(library, m.kubeconfig).send(syscall.SIGKILL)
+		}
+		last, next := c.awaitEntry(func(e entry) bool { return e.name != leader.name })
+		m.add(library, event, sample{next.at.Sub(last.at), next.name == standby.name})
 	}
-	last, next := c.awaitEntry(func(e entry) bool { return e.name != leader.name })
-	m.add(library, event, sample{next.at.Sub(last.at), next.name == standby.name})
 }
 
 // restartDelay is the default RestartSec of systemd.

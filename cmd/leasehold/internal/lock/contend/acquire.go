@@ -51,6 +51,10 @@ type waiter struct {
 	renewed bool          // another holder has shown that it lives
 	wrote   bool          // a write may have taken effect
 
+	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped.
+	staleMark string
+	staleAt   time.Duration
+
 	standby bool   // an attempt has found the Lease held
 	silent  string // the holder whose silence has been reported
 
@@ -143,13 +147,13 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		return
 	}
 	w.last, w.seen = current, w.Now()
-	mark := current.Annotations[markKey]
+	mark, former := current.Annotations[markKey], w.grace
 	switch by := holder(current); {
 	case current.ResourceVersion == "": // deleted: the holder before it still gets its time, even if it was never seen
 		if last != nil && w.grace == 0 {
 			w.grace = w.Duration
 		}
-	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity):
+	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity || mark == w.staleMark && w.seen >= w.staleAt):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that
 		w.grace = max(w.grace, w.Duration, storedDuration(current))
@@ -157,6 +161,11 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		w.grace = storedDuration(current)
 		if mark != by { // with ReleaseOnCancel, client-go works on for up to 22 s of its 15
 			w.grace += w.grace / 2
+		}
+		if mark == by {
+			w.staleMark = ""
+		} else if mark != w.staleMark {
+			w.staleMark, w.staleAt = mark, w.seen+max(former, w.grace)
 		}
 		if last == nil || holder(last) != by {
 			w.Tell("waiting, the holder is %q", by)

@@ -158,6 +158,23 @@ var scenarios = map[string]func(w *world, a, b elector){
 		assert.Equal(w.t, "evicted", w.holder())
 		w.takesOver(standby, 50*second-instant, 50*second+instant)
 	},
+	"a placeholder that is cleared does not end the leader's time": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.set(silent)
+		w.edit(holderBecomes("evicted", 1))
+		w.after(second)
+		w.edit(holderBecomes("", 1))
+		w.takesOver(standby, duration-instant, duration+instant)
+	},
+	"the mark of a crashed leader does not delay the release of another kind of holder": func(w *world, a, b elector) {
+		leader, other := w.pair(a, clientGo, healthy)
+		leader.crash()
+		require.Same(w.t, other, w.after(time.Minute))
+		standby := w.start("standby", b, healthy)
+		w.after(time.Minute)
+		other.finish <- nil
+		w.takesOver(standby, 0, instant)
+	},
 	"a limited wait ends beside a live holder": func(w *world, a, b elector) {
 		w.pair(a, a, healthy)
 		for limit, took := range map[time.Duration]time.Duration{time.Nanosecond: 2 * second, 7 * second: 7 * second} {
@@ -250,18 +267,22 @@ func TestAStandbyThatPollsGetsTheTermAfterFailedWork(t *testing.T) {
 	}
 }
 
-func TestTwoFailingReplicasLeaveTheTermToASlowerStandby(t *testing.T) {
-	simulate(t, func(w *world) {
-		first, other := w.pair(lead, lead, healthy)
-		far := w.start("far", lead, way{there: 100 * time.Millisecond, back: 100 * time.Millisecond, lag: 100 * time.Millisecond})
-		w.after(time.Minute)
-		first.finish <- errFailed
-		<-first.done
-		w.start("restarted", lead, healthy)
-		require.Same(t, other, w.after(3*second))
-		other.finish <- errFailed
-		w.takesOver(far, 0, second)
-	})
+func TestTwoFailingReplicasLeaveTheTermToAStandbyThatPolls(t *testing.T) {
+	for _, restart := range []time.Duration{0, 10 * second, 5 * time.Minute} {
+		simulate(t, func(w *world) {
+			first, other := w.pair(lead, lead, healthy)
+			standby := w.start("standby", clientGo, healthy)
+			w.after(time.Minute)
+			standby.set(closed) // so that it cannot be first by chance
+			first.finish <- errFailed
+			w.after(restart + instant)
+			w.start("restarted", lead, healthy)
+			require.Same(t, other, w.after(3*second))
+			standby.set(healthy)
+			other.finish <- errFailed
+			w.takesOver(standby, 0, poll)
+		})
+	}
 }
 
 func TestAFailedReplicaWithoutAStandbyLeadsAgain(t *testing.T) {
