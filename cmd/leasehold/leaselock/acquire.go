@@ -144,7 +144,9 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		}
 		w.renewed = w.renewed || last != nil && (holder(last) != by || !last.Spec.RenewTime.Equal(current.Spec.RenewTime))
 	}
-	w.yield = w.yieldAfterFailure(current, last == nil)
+	if w.yield = w.yieldAfterFailure(current, last == nil); w.yield > 0 {
+		w.logger.Info("The last term has failed, so other standbys come first", "wait", w.yield.Round(retryPause))
+	}
 }
 
 // yieldAfterFailure returns how long other standbys come first. The wall clock of another host can only make that less fair.

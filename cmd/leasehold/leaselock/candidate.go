@@ -31,7 +31,7 @@ const (
 // global because calls share nothing else. Without an entry, a later call only waits longer.
 var finished = lru.New(10000)
 
-var errTaken = errors.New("the Lease was deleted, or its holder was changed")
+var errTaken = errors.New("it was deleted, or its holder was changed")
 
 // candidate holds a Lease at most once. Its methods run one after the other: acquire, keep and release.
 type candidate struct {
@@ -124,16 +124,21 @@ func (c *candidate) release(result *run, deadline time.Time) {
 	}
 	ctx, cancel := context.WithTimeout(c.background, shorter(releaseTimeout, time.Until(deadline)))
 	defer cancel()
+	taken := false
 	err := persist(ctx, func() error {
-		if err := c.change(ctx, free); !errors.Is(err, errTaken) {
-			return err
+		err := c.change(ctx, free)
+		if taken = errors.Is(err, errTaken); taken {
+			return nil
 		}
-		finished.Add(c.identity, nil) // an acquisition that timed out can still take effect
-		return nil
+		return err
 	})
+	if err == nil && !taken {
+		c.logger.Info("Released the Lease")
+		return
+	}
+	finished.Add(c.identity, nil) // even if the Lease is another's, an acquisition that timed out can still take effect
 	if err != nil {
-		finished.Add(c.identity, nil)
-		c.logger.Error(err, "Did not release the Lease, so it will expire")
+		c.logger.Error(err, "Did not release the Lease, so standbys wait until it has expired")
 	}
 }
 
@@ -207,7 +212,7 @@ func (c *candidate) failed(err error, tried time.Time, longest time.Duration) ti
 
 // persist calls try until it succeeds or ctx ends, and returns its last error.
 func persist(ctx context.Context, try func() error) error {
-	for {
+	for pause := retryPause; ; pause = shorter(2*pause, time.Second) {
 		err := try()
 		if err == nil {
 			return nil
@@ -215,7 +220,7 @@ func persist(ctx context.Context, try func() error) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(2 * retryPause):
+		case <-time.After(pause):
 		}
 	}
 }

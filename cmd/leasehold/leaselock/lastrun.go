@@ -30,7 +30,7 @@ type run struct {
 // resultOf returns the result of work that has returned err. It is nil after a shutdown, which is neither a success nor a failure.
 func (c *candidate) resultOf(ctx context.Context, err error) *run {
 	switch {
-	case errors.Is(ctx.Err(), context.Canceled) && (err == nil || errors.Is(err, context.Canceled)):
+	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
 		return nil
 	case err != nil:
 		return c.newRun(statusFailed)

@@ -13,8 +13,8 @@ import (
 // ErrLost means that [Lead] lost the Lease, and that its function is not running. Test for it with errors.Is.
 var ErrLost = errors.New("lost the Lease")
 
-// ErrStillRunning means that [Lead] lost the Lease, and that its function did not return in time. The process must exit. Such an error does
-// not match [ErrLost].
+// ErrStillRunning means that [Lead] or [ReleasingLock.Run] lost the Lease, and that its function did not return in time. The process must
+// exit. Such an error does not match [ErrLost].
 var ErrStillRunning = errors.New("the work is still running, so the process must exit")
 
 // ErrBusy means that Election.Wait has passed, and that another holder has renewed the Lease meanwhile. Test for it with errors.Is.
@@ -115,7 +115,11 @@ func (c *candidate) supervise(ctx context.Context, work func(context.Context, Te
 		return
 	}
 
-	end.err, end.releaseBy = fmt.Errorf("%w %s", ErrLost, c.key), c.deadline().Add(c.stopTimeout)
+	reason := errTaken
+	if !c.leads() {
+		reason = fmt.Errorf("no renewal succeeded for %v", c.cancelAfter)
+	}
+	end.err, end.releaseBy = fmt.Errorf("%w %s: %v", ErrLost, c.key, reason), c.deadline().Add(c.stopTimeout)
 	endTerm(end.err)
 	stopWork(end.err)
 	c.leaders.notify("")

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -190,6 +191,7 @@ func TestLeadStopsWhenItsLeaseIsTakenAway(t *testing.T) {
 				}
 				require.Empty(w.t, w.after(2*time.Second))
 				assert.Equal(t, !stopping, errors.Is(a.result(), leaselock.ErrLost))
+				assert.Equal(t, !stopping, strings.Contains(fmt.Sprint(a.result()), "deleted, or its holder was changed"))
 				assert.Equal(t, before, w.holders())
 			})
 		}
@@ -277,6 +279,7 @@ func TestTheWorkCanTellALossFromAShutdown(t *testing.T) {
 		<-b.working.Done()
 		assert.Error(t, b.term.Held.Err())
 		assert.ErrorIs(t, context.Cause(b.working), leaselock.ErrLost)
+		assert.EqualError(t, b.result(), "lost the Lease ns/lock: no renewal succeeded for 15s")
 	})
 }
 

@@ -3,7 +3,9 @@ package leaselock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
@@ -14,7 +16,8 @@ import (
 // ReleasingLock is a lock for controller-runtime that is released after the manager has stopped all its work, so that a standby need not
 // wait for it to expire. Set it as LeaderElectionResourceLockInterface, and start the manager with [ReleasingLock.Run].
 type ReleasingLock struct {
-	lock resourcelock.Interface
+	lock      resourcelock.Interface
+	deadlines chan time.Time // by when the work must have stopped, after the latest successful write
 
 	mu     sync.Mutex // guards the fields below
 	wrote  bool       // a write was attempted
@@ -27,7 +30,7 @@ func Releasing(lock resourcelock.Interface) *ReleasingLock {
 	if isNil(lock) {
 		lock = newInvalid("Releasing", errors.New("the lock is nil"))
 	}
-	return &ReleasingLock{lock: lock}
+	return &ReleasingLock{lock: lock, deadlines: make(chan time.Time, 1)}
 }
 
 // Run calls start, which is the manager's method Start, and returns its error. If that is nil, Run releases the lock first. It never
@@ -35,14 +38,37 @@ func Releasing(lock resourcelock.Interface) *ReleasingLock {
 //
 // start must return nil only after the elector and all work have stopped. A manager's Start does, unless its GracefulShutdownTimeout is set
 // to 0. The lock is left to expire if start fails, as when the shutdown times out, and if the last renewal failed.
+//
+// A manager that loses its Lease during a shutdown keeps waiting for its work. So when no renewal has succeeded for four fifths of the lease
+// duration, Run returns [ErrStillRunning] without waiting for start. Exit the process when Run returns.
 func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) error) error {
-	if err := start(ctx); err != nil {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	returned := make(chan error, 1)
+	go call(func() error { return start(ctx) }, returned)
+	if err := l.await(returned); err != nil {
 		return err
 	}
 	if err := l.release(detached{ctx}); err != nil {
-		klog.FromContext(ctx).Error(err, "Did not release the Lease, so it will expire", "lock", l.Describe())
+		klog.FromContext(ctx).Error(err, "Did not release the Lease, so standbys wait until it has expired", "lock", l.Describe())
 	}
 	return nil
+}
+
+// await returns the error of start, unless a deadline passes first.
+func (l *ReleasingLock) await(returned <-chan error) error {
+	for deadline := time.Now().Add(forever); ; {
+		timer := time.NewTimer(time.Until(deadline))
+		select {
+		case err := <-returned:
+			timer.Stop()
+			return err
+		case deadline = <-l.deadlines:
+			timer.Stop()
+		case <-timer.C:
+			return fmt.Errorf("%v %s, and %w", ErrLost, l.Describe(), ErrStillRunning)
+		}
+	}
 }
 
 func (l *ReleasingLock) release(ctx context.Context) error {
@@ -81,14 +107,14 @@ func clearOwn(ctx context.Context, lock resourcelock.Interface) error {
 // Get implements resourcelock.Interface.
 func (l *ReleasingLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	record, raw, err := l.lock.Get(ctx)
-	l.note(ctx, false, err)
+	l.note(ctx, nil, err)
 	return record, raw, err
 }
 
 // Create implements resourcelock.Interface.
 func (l *ReleasingLock) Create(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
 	err := l.lock.Create(ctx, record)
-	l.note(ctx, true, err)
+	l.note(ctx, &record, err)
 	return err
 }
 
@@ -99,7 +125,7 @@ func (l *ReleasingLock) Update(ctx context.Context, record resourcelock.LeaderEl
 		return nil
 	}
 	err := l.lock.Update(ctx, record)
-	l.note(ctx, true, err)
+	l.note(ctx, &record, err)
 	return err
 }
 
@@ -112,12 +138,14 @@ func (l *ReleasingLock) Identity() string { return l.lock.Identity() }
 // Describe implements resourcelock.Interface.
 func (l *ReleasingLock) Describe() string { return l.lock.Describe() }
 
-func (l *ReleasingLock) note(ctx context.Context, write bool, err error) {
+// note records the result of a call. written is nil for a read. Its renewTime was taken before the call, and has a monotonic reading.
+func (l *ReleasingLock) note(ctx context.Context, written *resourcelock.LeaderElectionRecord, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wrote = l.wrote || write
-	if write && err == nil {
+	l.wrote = l.wrote || written != nil
+	if written != nil && err == nil {
 		l.led, l.failed = true, false
+		replace(l.deadlines, written.RenewTime.Add(time.Duration(written.LeaseDurationSeconds)*time.Second/5*4))
 	} else if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		l.failed = true
 	}

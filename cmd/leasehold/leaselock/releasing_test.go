@@ -47,7 +47,7 @@ func TestAManagerReleasesOnlyAfterACleanShutdown(t *testing.T) {
 		"a renewal in flight":                 {timings: defaults, before: func(w *world, a *replica) { a.set(fault{answer: time.Second}); w.after(1500 * time.Millisecond) }},
 		"a brief outage during the release":   {timings: defaults, before: func(_ *world, a *replica) { a.set(refused); time.AfterFunc(time.Second, func() { a.set(healthy) }) }},
 		"an outage that is over":              {timings: defaults, before: func(w *world, a *replica) { outage(w, a, 4*time.Second); w.after(3 * time.Second) }},
-		"an election lost while it shut down": {timings: defaults, before: func(w *world, a *replica) { outage(w, a, 13*time.Second) }, holder: "a"},
+		"an election lost while it shut down": {timings: advised(t)[0], before: func(w *world, a *replica) { outage(w, a, 13*time.Second) }, holder: "a"},
 		"a successor": {timings: defaults, holder: "b", before: func(w *world, _ *replica) {
 			b := w.replica("b", defaults)
 			take(w.t, b.from)
@@ -70,6 +70,34 @@ func TestAManagerReleasesOnlyAfterACleanShutdown(t *testing.T) {
 				})
 			}
 		})
+	}
+}
+
+// A manager's elector gives up during the shutdown, but its Start keeps waiting for the work.
+func TestAManagerThatLosesItsLeaseDuringTheShutdownExitsInTime(t *testing.T) {
+	for _, inner := range []kind{oldAlone, both} {
+		for _, lease := range []time.Duration{15 * time.Second, 25 * time.Second} {
+			simulate(t, func(w *world) {
+				chosen := defaults
+				chosen.lease = lease
+				var lock *leaselock.ReleasingLock
+				a := w.replica("a", chosen).run(func(from, to resourcelock.Interface) resourcelock.Interface {
+					lock = leaselock.Releasing(inner(from, to))
+					return lock
+				})
+				time.AfterFunc(time.Second, func() { w.replica("b", eager(chosen)).run(oldAlone) })
+				cut := time.Now().Add(time.Minute)
+				time.AfterFunc(time.Minute, func() { a.set(silent) })
+				err := lock.Run(w.t.Context(), func(context.Context) error {
+					<-w.t.Context().Done()
+					return nil
+				})
+				assert.ErrorIs(t, err, leaselock.ErrStillRunning)
+				assert.True(t, time.Now().After(cut))
+				assert.NotContains(t, w.after(time.Second), "b", "the process needs time to exit")
+				assert.Equal(t, "a", w.holders()[0])
+			})
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package elections
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -324,6 +325,11 @@ func TestAShutdownOfLeadRecordsNoResult(t *testing.T) {
 		leader.stop()
 		assert.NoError(t, leader.result())
 		assert.Empty(t, w.get().Annotations)
+
+		ctx, cancel := context.WithTimeout(w.t.Context(), second)
+		defer cancel()
+		assert.NoError(t, lead(ctx, leader, func(ctx context.Context, _ uint64, _ time.Duration) error { <-ctx.Done(); return nil }))
+		assert.Empty(t, w.get().Annotations, "work that a deadline has cut short has not succeeded")
 	})
 }
 
