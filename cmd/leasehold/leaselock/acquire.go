@@ -40,7 +40,8 @@ type waiter struct {
 	suspect bool          // the wait began after failed work that may have been this replica's
 	renewed bool          // another holder has shown that it is alive
 
-	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped.
+	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped, unless it has acquired
+	// the Lease again.
 	staleMark string
 	staleAt   time.Time
 }
@@ -103,11 +104,11 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	next := current.DeepCopy()
 	w.stamp(next)
 	if holder(current) != w.identity { // or an earlier write took effect, and its response was lost
-		var transitions int32
-		if former := next.Spec.LeaseTransitions; former != nil && *former+1 > 0 {
-			transitions = *former + 1
+		count := transitions(current) + 1
+		if count < 0 {
+			count = 0
 		}
-		next.Spec.AcquireTime, next.Spec.LeaseTransitions = next.Spec.RenewTime, &transitions
+		next.Spec.AcquireTime, next.Spec.LeaseTransitions = next.Spec.RenewTime, &count
 	}
 	w.acquired = next.Spec.AcquireTime
 	err = w.write(w.background, next) // a canceled write could take effect after the release that follows it
@@ -123,12 +124,13 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	w.last, w.seen = current, time.Now()
 	by, mark, former := holder(current), current.Annotations[markKey], w.grace
+	stale := mark == w.staleMark && !w.seen.Before(w.staleAt) && last != nil && transitions(last) == transitions(current)
 	switch {
 	case current.ResourceVersion == "": // deleted: the holder before that still gets its time, even if it was never seen
 		if last != nil && w.grace == 0 {
 			w.grace = w.duration
 		}
-	case w.isOwn(by), by == "" && (mark == "" || w.isOwn(mark) || mark == w.staleMark && !w.seen.Before(w.staleAt)):
+	case w.isOwn(by), by == "" && (mark == "" || w.isOwn(mark) || stale):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that
 		w.grace = longer(w.grace, longer(w.duration, storedDuration(current)))
@@ -163,7 +165,7 @@ func (w *waiter) yieldAfterFailure(current *coordinationv1.Lease, first bool) ti
 	case first:
 		return pollersFirst - age
 	}
-	return healthyFirst
+	return healthyFirst - age
 }
 
 // freeAt returns when the waiter may take the Lease, unless it changes.
@@ -197,6 +199,14 @@ func (w *waiter) interrupted(err error) error {
 	}
 	return fmt.Errorf("%w: the holder %q of the Lease %s has not renewed for %v, but a takeover needs a wait of %v; use Election.Wait to limit only the wait for a live holder",
 		err, w.rival(), w.key, silence.Round(time.Second), w.grace)
+}
+
+// transitions returns -1 for a Lease that nobody has acquired.
+func transitions(lease *coordinationv1.Lease) int32 {
+	if lease.Spec.LeaseTransitions == nil {
+		return -1
+	}
+	return *lease.Spec.LeaseTransitions
 }
 
 func storedDuration(lease *coordinationv1.Lease) time.Duration {

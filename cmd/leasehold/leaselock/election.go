@@ -41,7 +41,7 @@ type Election struct {
 	// no holder, and when this replica's term ends. A holder may have died, so this is no basis for mutual exclusion.
 	//
 	// The calls come in order from one goroutine. A slow call does not delay the election, but may miss all changes except the latest.
-	// Before it returns, Lead waits up to 1 s for the last call, unless it returns [ErrStillRunning].
+	// Before it returns, Lead waits up to 1 s for the calls, unless it returns [ErrStillRunning]. After that, it starts no other.
 	OnNewLeader func(Leader)
 
 	_ [0]func() // fields of any type may be added
@@ -135,6 +135,7 @@ func (n *notifier) close(limit time.Duration) {
 	select {
 	case <-n.done:
 	case <-time.After(limit):
+		<-n.pending // or it could come after those of a later call of Lead
 	}
 }
 

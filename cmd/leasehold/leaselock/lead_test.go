@@ -326,6 +326,22 @@ func TestStandbysAreToldWhoLeads(t *testing.T) {
 	})
 }
 
+func TestABlockedCallbackIsNotCalledAgainAfterLeadHasReturned(t *testing.T) {
+	simulate(t, func(w *world) {
+		chosen, calls := election, 0
+		chosen.OnNewLeader = func(leaselock.Leader) {
+			w.locked(func() { calls++ })
+			time.Sleep(time.Minute)
+		}
+		a := w.replica("a", defaults).join(chosen, 0)
+		w.after(time.Second)
+		a.stop()
+		assert.NoError(t, a.result())
+		w.after(time.Hour)
+		assert.Equal(t, 1, calls)
+	})
+}
+
 func TestADeadlineBesideADeadHolderSaysWhyItIsTooShort(t *testing.T) {
 	simulate(t, func(w *world) {
 		a := w.replica("a", defaults).lead(time.Hour)

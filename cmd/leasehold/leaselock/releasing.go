@@ -23,6 +23,10 @@ type ReleasingLock struct {
 	wrote  bool       // a write was attempted
 	led    bool       // a write has succeeded
 	failed bool       // since the last successful write, a call has failed for another reason than the elector's cancellation
+	// second is the renewTime of the last write, and sent is when it was first sent. A standby compares whole seconds, so it may not
+	// see a later write with the same one.
+	second int64
+	sent   time.Time
 }
 
 // Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock.
@@ -107,15 +111,13 @@ func clearOwn(ctx context.Context, lock resourcelock.Interface) error {
 // Get implements resourcelock.Interface.
 func (l *ReleasingLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	record, raw, err := l.lock.Get(ctx)
-	l.note(ctx, nil, err)
+	l.noteFailure(ctx, err)
 	return record, raw, err
 }
 
 // Create implements resourcelock.Interface.
 func (l *ReleasingLock) Create(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
-	err := l.lock.Create(ctx, record)
-	l.note(ctx, &record, err)
-	return err
+	return l.write(ctx, record, l.lock.Create)
 }
 
 // Update implements resourcelock.Interface. It ignores the release of LeaderElectionReleaseOnCancel, which also follows a shutdown that
@@ -124,9 +126,7 @@ func (l *ReleasingLock) Update(ctx context.Context, record resourcelock.LeaderEl
 	if record.HolderIdentity == "" {
 		return nil
 	}
-	err := l.lock.Update(ctx, record)
-	l.note(ctx, &record, err)
-	return err
+	return l.write(ctx, record, l.lock.Update)
 }
 
 // RecordEvent implements resourcelock.Interface.
@@ -138,15 +138,26 @@ func (l *ReleasingLock) Identity() string { return l.lock.Identity() }
 // Describe implements resourcelock.Interface.
 func (l *ReleasingLock) Describe() string { return l.lock.Describe() }
 
-// note records the result of a call. written is nil for a read. Its renewTime was taken before the call, and has a monotonic reading.
-func (l *ReleasingLock) note(ctx context.Context, written *resourcelock.LeaderElectionRecord, err error) {
+func (l *ReleasingLock) write(ctx context.Context, record resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
+	l.mu.Lock()
+	if l.wrote = true; record.RenewTime.Unix() != l.second {
+		l.second, l.sent = record.RenewTime.Unix(), time.Now()
+	}
+	l.mu.Unlock()
+	if err := send(ctx, record); err != nil {
+		l.noteFailure(ctx, err)
+		return err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wrote = l.wrote || written != nil
-	if written != nil && err == nil {
-		l.led, l.failed = true, false
-		replace(l.deadlines, written.RenewTime.Add(time.Duration(written.LeaseDurationSeconds)*time.Second/5*4))
-	} else if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		l.failed = true
-	}
+	l.led, l.failed = true, false
+	replace(l.deadlines, l.sent.Add(time.Duration(record.LeaseDurationSeconds)*time.Second/5*4))
+	return nil
+}
+
+// noteFailure ignores a nil error.
+func (l *ReleasingLock) noteFailure(ctx context.Context, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failed = l.failed || err != nil && !errors.Is(ctx.Err(), context.Canceled)
 }

@@ -101,6 +101,25 @@ func TestAManagerThatLosesItsLeaseDuringTheShutdownExitsInTime(t *testing.T) {
 	}
 }
 
+func TestAManagerThatIsElectedAfterASlowReadKeepsRunning(t *testing.T) {
+	simulate(t, func(w *world) {
+		patient := defaults
+		patient.timeout = time.Hour
+		a := w.replica("a", patient)
+		a.set(fault{request: time.Minute})
+		lock := leaselock.Releasing(a.from.lock())
+		assert.NoError(t, lock.Run(w.t.Context(), func(context.Context) error {
+			a.run(func(_, _ resourcelock.Interface) resourcelock.Interface { return lock })
+			w.after(time.Second)
+			a.set(healthy)
+			assert.Equal(t, []string{"a"}, w.after(2*time.Minute))
+			a.stop()
+			<-a.ended
+			return nil
+		}))
+	})
+}
+
 func outage(w *world, r *replica, lasting time.Duration) {
 	r.set(refused)
 	w.after(lasting)

@@ -51,7 +51,8 @@ type waiter struct {
 	renewed bool          // another holder has shown that it lives
 	wrote   bool          // a write may have taken effect
 
-	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped.
+	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped, unless it has acquired
+	// the Lease again.
 	staleMark string
 	staleAt   time.Duration
 
@@ -148,12 +149,13 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	w.last, w.seen = current, w.Now()
 	mark, former := current.Annotations[markKey], w.grace
+	stale := mark == w.staleMark && w.seen >= w.staleAt && last != nil && ptr.Equal(last.Spec.LeaseTransitions, current.Spec.LeaseTransitions)
 	switch by := holder(current); {
 	case current.ResourceVersion == "": // deleted: the holder before it still gets its time, even if it was never seen
 		if last != nil && w.grace == 0 {
 			w.grace = w.Duration
 		}
-	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity || mark == w.staleMark && w.seen >= w.staleAt):
+	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity || stale):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that
 		w.grace = max(w.grace, w.Duration, storedDuration(current))

@@ -176,6 +176,16 @@ var scenarios = map[string]func(w *world, a, b elector){
 		other.finish <- nil
 		w.takesOver(standby, 0, instant)
 	},
+	"that mark counts again if its holder may have returned unseen": func(w *world, a, b elector) {
+		leader, other := w.pair(a, clientGo, healthy)
+		leader.crash()
+		require.Same(w.t, other, w.after(time.Minute))
+		standby := w.start("standby", b, healthy)
+		w.after(time.Minute)
+		other.crash()
+		w.edit(func(spec *coordinationv1.LeaseSpec) { spec.HolderIdentity, *spec.LeaseTransitions = nil, 9 })
+		w.takesOver(standby, duration, 2*duration)
+	},
 	"a limited wait ends beside a live holder": func(w *world, a, b elector) {
 		w.pair(a, a, healthy)
 		for limit, took := range map[time.Duration]time.Duration{time.Nanosecond: 2 * second, 7 * second: 7 * second} {
@@ -282,6 +292,24 @@ func TestTwoFailingReplicasLeaveTheTermToAStandbyThatPolls(t *testing.T) {
 			standby.set(healthy)
 			other.finish <- errFailed
 			w.takesOver(standby, 0, poll)
+		})
+	}
+}
+
+func TestAStandbyThatPollsAndStartsBetweenTwoFailuresGetsTheNextTerm(t *testing.T) {
+	for range 20 { // the phases of its polls are random
+		simulate(t, func(w *world) {
+			first := w.start("first", lead, healthy)
+			first.finish <- errFailed
+			<-first.done
+			again := w.start("again", lead, healthy)
+			require.Same(t, again, w.after(6*second))
+			standby := w.start("standby", lead, blind)
+			w.after(time.Minute)
+			again.finish <- errFailed
+			<-again.done
+			w.start("restarted", lead, healthy)
+			w.takesOver(standby, 0, 4600*time.Millisecond)
 		})
 	}
 }
