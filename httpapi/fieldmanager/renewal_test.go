@@ -111,6 +111,7 @@ func drawSpec(t *rapid.T) coordinationv1.LeaseSpec {
 
 func drawMetadata(t *rapid.T) metav1.ObjectMeta {
 	meta := metav1.ObjectMeta{Namespace: "ns", Name: "a", UID: "u", ResourceVersion: "7", CreationTimestamp: metav1.Unix(100, 0)}
+	meta.Annotations = drawAnnotations(t)
 	owner := metav1.OwnerReference{APIVersion: "v1", Kind: "Node", Name: "n", UID: "u1"}
 	meta.Labels = rapid.SampledFrom([]map[string]string{nil, {}, {"k": "v"}, {"k": "w"}}).Draw(t, "labels")
 	meta.Finalizers = rapid.SampledFrom([][]string{nil, {}, {"a/b"}, {"a/b", "a/b"}, {"a/b", "c/d"}}).Draw(t, "finalizers")
@@ -118,11 +119,15 @@ func drawMetadata(t *rapid.T) metav1.ObjectMeta {
 	return meta
 }
 
+func drawAnnotations(t *rapid.T) map[string]string {
+	return rapid.SampledFrom([]map[string]string{nil, {}, {"k": "v"}, {"k": ""}, {"k": "v", "a/<b>": "c"}, {"a/<b>": "d"}, {"bad\xff": ""}}).Draw(t, "annotations")
+}
+
 // alter changes a few things of a copy of current, as writers do.
 func alter(t *rapid.T, current *coordinationv1.Lease) *coordinationv1.Lease {
 	next := current.DeepCopy()
 	for range rapid.IntRange(0, 3).Draw(t, "changes") {
-		switch rapid.IntRange(0, 9).Draw(t, "change") {
+		switch rapid.IntRange(0, 14).Draw(t, "change") {
 		case 0, 1, 2, 3:
 			if next.Spec.RenewTime != nil {
 				next.Spec.RenewTime = drawTime(t)
@@ -141,7 +146,10 @@ func alter(t *rapid.T, current *coordinationv1.Lease) *coordinationv1.Lease {
 		case 8:
 			next.DeletionTimestamp = &metav1.Time{Time: testNow}
 		case 9:
-			next.Annotations = map[string]string{"a": "b"}
+			next.Annotations = drawAnnotations(t)
+		default: // a handover
+			next.Spec.HolderIdentity, next.Annotations = drawSpec(t).HolderIdentity, drawAnnotations(t)
+			next.Spec.RenewTime = drawTime(t)
 		}
 	}
 	switch rapid.IntRange(0, 9).Draw(t, "sent entries") {
@@ -221,6 +229,25 @@ func TestARenewalIsAnswered(t *testing.T) {
 	require.True(t, m.renewals.answer(current, next, "me", testNow.Add(2*time.Second)))
 	require.Equal(t, testNow.Add(2*time.Second).Unix(), next.ManagedFields[0].Time.Unix())
 	require.False(t, m.renewals.answer(current, next, "thief", testNow), "a field changes hands")
+}
+
+func TestAHandoverWithinOneProgramIsAnswered(t *testing.T) {
+	m, err := New(lease.Kind)
+	require.NoError(t, err)
+	current, _ := renewed(t, m)
+	for i, holder := range []*string{nil, new("a"), nil, new("b")} {
+		now, next := testNow.Add(time.Duration(i+1)*time.Second), current.DeepCopy()
+		next.Spec.HolderIdentity, next.Spec.RenewTime, next.Annotations = holder, &metav1.MicroTime{Time: now}, nil
+		if holder != nil {
+			next.Annotations = map[string]string{"leasehold/stops-in-time": *holder}
+		}
+		quick := next.DeepCopy()
+		require.False(t, m.renewals.answer(current, quick, "another program", now))
+		require.True(t, m.renewals.answer(current, quick, "me", now))
+		m.update(current, next, "me", now)
+		require.Equal(t, next, quick)
+		current = next
+	}
 }
 
 func TestMoreThanTenUpdatersAreLeftToTheLibrary(t *testing.T) {
