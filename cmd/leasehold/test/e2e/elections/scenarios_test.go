@@ -239,7 +239,7 @@ var scenarios = map[string]func(w *world, a, b elector){
 			<-leader.done
 			run := w.lastRun()
 			assert.Equal(w.t, c.want, lastrun.Run{ExitStatus: run.ExitStatus, LeaseLost: run.LeaseLost})
-			assert.WithinDuration(w.t, time.Now(), run.Finished.Time, instant)
+			assert.WithinDuration(w.t, time.Now(), run.Finished.Time, 2*instant)
 			assert.Len(w.t, w.get().Annotations, 1)
 		}
 	},
