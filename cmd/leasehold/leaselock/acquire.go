@@ -124,7 +124,10 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	w.last, w.seen = current, time.Now()
 	by, mark, former := holder(current), current.Annotations[markKey], w.grace
-	stale := mark == w.staleMark && !w.seen.Before(w.staleAt) && last != nil && transitions(last) == transitions(current)
+	if last != nil && transitions(last) != transitions(current) {
+		w.staleMark = ""
+	}
+	stale := mark == w.staleMark && !w.seen.Before(w.staleAt)
 	switch {
 	case current.ResourceVersion == "": // deleted: the holder before that still gets its time, even if it was never seen
 		if last != nil && w.grace == 0 {

@@ -29,7 +29,8 @@ type ReleasingLock struct {
 	sent   time.Time
 }
 
-// Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock.
+// Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock. The lease
+// duration must be at least 3 s, because standbys compare renewal times in whole seconds.
 func Releasing(lock resourcelock.Interface) *ReleasingLock {
 	if isNil(lock) {
 		lock = newInvalid("Releasing", errors.New("the lock is nil"))

@@ -149,7 +149,10 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	w.last, w.seen = current, w.Now()
 	mark, former := current.Annotations[markKey], w.grace
-	stale := mark == w.staleMark && w.seen >= w.staleAt && last != nil && ptr.Equal(last.Spec.LeaseTransitions, current.Spec.LeaseTransitions)
+	if last != nil && !ptr.Equal(last.Spec.LeaseTransitions, current.Spec.LeaseTransitions) {
+		w.staleMark = ""
+	}
+	stale := mark == w.staleMark && w.seen >= w.staleAt
 	switch by := holder(current); {
 	case current.ResourceVersion == "": // deleted: the holder before it still gets its time, even if it was never seen
 		if last != nil && w.grace == 0 {

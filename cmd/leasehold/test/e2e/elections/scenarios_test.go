@@ -184,6 +184,8 @@ var scenarios = map[string]func(w *world, a, b elector){
 		w.after(time.Minute)
 		other.crash()
 		w.edit(func(spec *coordinationv1.LeaseSpec) { spec.HolderIdentity, *spec.LeaseTransitions = nil, 9 })
+		w.after(second)
+		w.edit(func(spec *coordinationv1.LeaseSpec) { spec.RenewTime = nil })
 		w.takesOver(standby, duration, 2*duration)
 	},
 	"a limited wait ends beside a live holder": func(w *world, a, b elector) {
