@@ -130,8 +130,10 @@ var jobs = map[string]job{
 
 	"TerminalShell":              {line: `PS1=inner$((1+1)) $L bash --norc`, keys: []string{"inner2", "ls\n", "inner2", "exit 5\n"}, want: result{status: 5}},
 	"TerminalReturnsToTheScript": {script: asks, line: `sh -c '$L job; job'`, keys: []string{"question", "a\n", "question", "b\n"}, want: result{output: "a b"}},
-	"TerminalAfterFg":            {script: asks, line: `$L job & read; fg`, keys: []string{"question", "\n", "$L job", "a\n"}, want: result{output: "a"}},
 	"TerminalWithoutSIGTTIN":     {script: `trap '' TTIN TTOU; ` + asks, keys: []string{"question", "a\n"}, want: result{output: "a"}},
+	// bash's fg sends SIGCONT only to a job that it has seen stop. flock stops with its command; lock does not.
+	"TerminalAfterFg": {script: asks, line: `$L job & read; [[ $L != flock* ]] || wait $!; fg`, keys: []string{"question", "\n", "$L job", "a\n"},
+		want: result{output: "a"}},
 	"TerminalForeground": {script: `set -- $(cat /proc/$$/stat); [ $5 = $8 ]; echo $? >&7`, line: `$L job; $L job | cat`, keys: []string{},
 		want:       result{output: "0 0"},
 		difference: "Standard input or output is redirected on a terminal", lock: result{output: "0 1"}},
