@@ -29,8 +29,11 @@ type ReleasingLock struct {
 	sent   time.Time
 }
 
-// Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock. The lease
-// duration must be at least 3 s, because standbys compare renewal times in whole seconds.
+// minReleasingSeconds leaves time for a renewal before the deadline, although standbys compare renewal times in whole seconds.
+const minReleasingSeconds = 3
+
+// Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock. With a lease
+// duration below 3 s, every attempt to acquire it fails.
 func Releasing(lock resourcelock.Interface) *ReleasingLock {
 	if isNil(lock) {
 		lock = newInvalid("Releasing", errors.New("the lock is nil"))
@@ -140,6 +143,9 @@ func (l *ReleasingLock) Identity() string { return l.lock.Identity() }
 func (l *ReleasingLock) Describe() string { return l.lock.Describe() }
 
 func (l *ReleasingLock) write(ctx context.Context, record resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
+	if record.LeaseDurationSeconds < minReleasingSeconds {
+		return fmt.Errorf("leaselock.Releasing: the lease duration is %d s, and must be at least %d s", record.LeaseDurationSeconds, minReleasingSeconds)
+	}
 	l.mu.Lock()
 	if l.wrote = true; record.RenewTime.Unix() != l.second {
 		l.second, l.sent = record.RenewTime.Unix(), time.Now()

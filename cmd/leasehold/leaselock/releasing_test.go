@@ -138,3 +138,15 @@ func TestReleasingNoLockNeverLeads(t *testing.T) {
 	_, _, err := leaselock.Releasing(nil).Get(t.Context())
 	assert.ErrorContains(t, err, "leaselock.Releasing: the lock is nil")
 }
+
+func TestReleasingRejectsADurationBelowThreeSeconds(t *testing.T) {
+	simulate(t, func(w *world) {
+		lock := leaselock.Releasing(w.replica("a", defaults).from.lock())
+		record := resourcelock.LeaderElectionRecord{HolderIdentity: "a", LeaseDurationSeconds: 2}
+		assert.EqualError(t, lock.Create(w.t.Context(), record), "leaselock.Releasing: the lease duration is 2 s, and must be at least 3 s")
+		assert.Empty(t, w.holders()[0])
+		record.LeaseDurationSeconds = 3
+		assert.NoError(t, lock.Create(w.t.Context(), record))
+		assert.Equal(t, "a", w.holders()[0])
+	})
+}
