@@ -260,6 +260,20 @@ func TestLeadAndLockFollowTheSameRules(t *testing.T) {
 	}
 }
 
+// docs/reference/lock.md gives this delay.
+func TestAStandbyThatPollsGetsTheTermIfLockIsRestartedAfterFiveSeconds(t *testing.T) {
+	for range 20 { // the phases of its polls are random
+		simulate(t, func(w *world) {
+			leader, standby := w.pair(lock, clientGo, healthy)
+			leader.finish <- errFailed
+			<-leader.done
+			w.after(5 * second)
+			w.start("restarted", lock, healthy)
+			assert.Same(t, standby, w.after(time.Minute))
+		})
+	}
+}
+
 // The tests below are about Lead alone. lock also runs jobs and typed commands, which a pause after a failure would delay, and each lock is
 // a new process.
 
