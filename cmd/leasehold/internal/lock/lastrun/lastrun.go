@@ -22,7 +22,11 @@ type Run struct {
 	ExitStatus int              `json:"exitStatus"`           // of leasehold lock
 	LeaseLost  bool             `json:"leaseLost,omitempty"`  // so ExitStatus is not the command's
 	Terminated bool             `json:"terminated,omitempty"` // the command left processes behind that had to be terminated
+	Stopped    bool             `json:"stopped,omitempty"`    // it ended because a stop was requested
 }
+
+// Failed reports whether the run failed. A requested stop is neither a failure nor a success, whatever its exit status.
+func (r Run) Failed() bool { return r.LeaseLost || r.ExitStatus != 0 && !r.Stopped }
 
 // Encode returns the value of Annotation.
 func (r Run) Encode() string {
