@@ -9,11 +9,17 @@ import (
 
 	"github.com/google/uuid"
 	authenticationv1 "k8s.io/api/authentication/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/audit"
 	"github.com/leasehold/leasehold/httpapi/auth"
+	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/lease"
+	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // Annotations of a 401 for a request with a client certificate. Anybody can make a certificate with any subject.
@@ -35,7 +41,7 @@ func (q *request) auditID() string {
 
 // audit records a stage of a request. Health checks are left out: they are frequent, and need no rights.
 func (s *server) audit(q *request, stage string, code int) {
-	if s.config.Audit == nil || q.health {
+	if s.config.Audit == nil || q.health || q.trail.renewal && code == http.StatusOK && !q.trail.panicked {
 		return
 	}
 	if q.trail.panicked {
@@ -67,6 +73,21 @@ func (s *server) audit(q *request, stage string, code int) {
 		e.Annotations[rejectedSubject], e.Annotations[rejectedFingerprint] = describeCertificate(leaf)
 	}
 	s.config.Audit.Record(e)
+}
+
+// isRenewal reports whether next differs from a Lease that has a holder only in its renewTime and managedFields.
+func isRenewal(kind *decide.Kind, present *fsm.Object, next object.Object) bool {
+	written, isLease := next.(*coordinationv1.Lease)
+	if !isLease || ptr.Deref(written.Spec.HolderIdentity, "") == "" {
+		return false
+	}
+	opened, _ := kind.Open(present) // the write has decoded it before
+	current, isLease := opened.(*coordinationv1.Lease)
+	if !isLease || !current.Spec.RenewTime.Before(written.Spec.RenewTime) {
+		return false
+	}
+	current.Spec.RenewTime, current.ManagedFields = written.Spec.RenewTime, written.ManagedFields
+	return lease.Equal(written, current)
 }
 
 // told returns the outcome of a request for its event; code is 0 if nothing was answered.

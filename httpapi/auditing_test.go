@@ -76,6 +76,44 @@ func openAudited(t *testing.T, change ...func(*Config)) (d *door, read func() []
 	}
 }
 
+func TestOnlySuccessfulRenewalsCanBeLeftOutOfTheAuditLog(t *testing.T) {
+	for _, omit := range []bool{true, false} {
+		d, read := openAudited(t, func(c *Config) { c.AuditOmitsRenewals = omit })
+		current := d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"a"},"spec":{"holderIdentity":"a","renewTime":"2000-01-01T00:00:00.000000Z"}}`)
+		want, sent := []string{current.Header.Get("Audit-Id")}, 0
+		send := func(id string, code int, method, query, body string, header ...string) {
+			sent++
+			body = strings.ReplaceAll(body, "RENEW", fmt.Sprintf(`"renewTime":"2000-01-01T00:00:%02d.000000Z"`, sent))
+			require.Equal(t, code, d.do(t, method, leasesPath+"/a"+query, body, append(header, "Audit-ID", id)...).StatusCode, id)
+			if !omit || !strings.HasPrefix(id, "renewal") {
+				want = append(want, id)
+			}
+		}
+		merge := func(id string, code int, query, body string, header ...string) {
+			send(id, code, http.MethodPatch, query, body, append(header, "Content-Type", "application/merge-patch+json")...)
+		}
+		const update = `{"metadata":{"name":"a","resourceVersion":"1001"},"spec":{"holderIdentity":"a",RENEW}}`
+		send("renewal-by-update", http.StatusOK, http.MethodPut, "", update)
+		send("conflict", http.StatusConflict, http.MethodPut, "", update)
+		send("renewal-by-apply", http.StatusOK, http.MethodPatch, "?fieldManager=other&force=true",
+			`{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"a"},"spec":{RENEW}}`, "Content-Type", "application/apply-patch+yaml")
+		merge("renewal-by-patch", http.StatusOK, "", `{"spec":{RENEW}}`)
+		merge("denied", http.StatusForbidden, "", `{"spec":{RENEW}}`, "Authorization", "Bearer "+userToken)
+		merge("dry-run", http.StatusOK, "?dryRun=All", `{"spec":{RENEW}}`)
+		merge("label", http.StatusOK, "", `{"metadata":{"labels":{"a":"b"}},"spec":{RENEW}}`)
+		merge("duration", http.StatusOK, "", `{"spec":{"leaseDurationSeconds":9999,RENEW}}`)
+		merge("backdated", http.StatusOK, "", `{"spec":{"renewTime":"1999-01-01T00:00:00.000000Z"}}`)
+		merge("takeover", http.StatusOK, "", `{"spec":{"holderIdentity":"b",RENEW}}`)
+		merge("release", http.StatusOK, "", `{"spec":{"holderIdentity":"",RENEW}}`)
+		merge("without-holder", http.StatusOK, "", `{"spec":{RENEW}}`)
+		var got []string
+		for _, e := range read() {
+			got = append(got, string(e.AuditID))
+		}
+		assert.Equal(t, want, got)
+	}
+}
+
 func TestEachRequestLeavesAnEvent(t *testing.T) {
 	d, read := openAudited(t)
 	d.do(t, http.MethodGet, "/livez", "")

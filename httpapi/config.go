@@ -31,6 +31,9 @@ type Config struct {
 	// Audit records an event for each request except health checks, and one more when a watch begins. Nil records none.
 	Audit Auditor
 
+	// AuditOmitsRenewals leaves out the successful writes that change nothing but the renewTime of a Lease that has a holder.
+	AuditOmitsRenewals bool
+
 	// Rights decides which requests a user may make. Nil means the roles that every cluster begins with: system:masters may do
 	// everything; all others may only use discovery and ask about themselves.
 	Rights auth.Rights

@@ -91,6 +91,7 @@ type trail struct {
 	id       string         // of the request, also in the answer's header; "" until auditID is called
 	refusal  *metav1.Status // the Status that a refused client got
 	answered string         // name of the object in the answer
+	renewal  bool           // a write has only renewed a Lease; set only with Config.AuditOmitsRenewals
 	panicked bool           // the answer was cut off, or reports a fault of this program
 
 	name, uid, version string // from the metadata of a sent object

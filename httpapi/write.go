@@ -30,6 +30,7 @@ func (s *server) write(q *request, dryRun bool, decision func(present *fsm.Objec
 	var (
 		proposed bool  // an earlier round made a command, which the log rejected
 		heldBack error // once refused, the request does not wait again
+		replaced *fsm.Object
 	)
 	next, version, err := s.commit(s.commandContext(q), q.key, dryRun, func(present *fsm.Object) (decide.Next, error) {
 		if heldBack == nil {
@@ -38,6 +39,7 @@ func (s *server) write(q *request, dryRun bool, decision func(present *fsm.Objec
 		if heldBack != nil {
 			return decide.Next{}, heldBack
 		}
+		replaced = present
 		next, err := decision(present)
 		q.rise()
 		proposed = err == nil && next.Op != 0 && !dryRun
@@ -56,6 +58,7 @@ func (s *server) write(q *request, dryRun bool, decision func(present *fsm.Objec
 	if err != nil {
 		return nil, err
 	}
+	q.trail.renewal = s.config.AuditOmitsRenewals && !dryRun && next.Op == fsm.OpUpdate && isRenewal(q.kind, replaced, next.Written)
 	return answerTo(q.kind, &next, version, dryRun), nil
 }
 

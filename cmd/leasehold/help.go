@@ -41,7 +41,7 @@ var flagGroups = help.Groups{"leasehold serve": {
 	{Title: "API", Names: `collect-expired collect-expired-dry-run coordinated-leader-election publish-identity identity feature-gates
 		lenient-microtime prefer-http2`},
 	{Title: "Logging and Tracing", Names: "log-level log-format tracing-endpoint tracing-sampling-rate-per-million debug-listen"},
-	{Title: "Audit", Names: "audit-log-path audit-log-maxage audit-log-maxbackup audit-log-maxsize"},
+	{Title: "Audit", Names: "audit-log-path audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-omit-renewals"},
 	{Title: "Kubernetes Storage (etcd Port)", Names: "etcd-listen etcd-cert-file etcd-key-file etcd-client-ca-file etcd-client-names etcd-prefix"},
 	{Title: "Helm Chart", Names: "pod-uid pod-kubeconfig"},
 	{Title: "Migration", Names: "move-etcd-endpoints move-etcd-cacert move-etcd-cert move-etcd-key"},

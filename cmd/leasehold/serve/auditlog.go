@@ -26,6 +26,8 @@ type AuditConfig struct {
 	MaxSize int
 	// MaxBackup is how many rotated files are kept, and MaxAge for how many days. 0 means no bound.
 	MaxBackup, MaxAge int
+	// OmitRenewals is httpapi.Config.AuditOmitsRenewals.
+	OmitRenewals bool
 }
 
 func (c *AuditConfig) register(flags *pflag.FlagSet) {
@@ -33,6 +35,7 @@ func (c *AuditConfig) register(flags *pflag.FlagSet) {
 	flags.IntVar(&c.MaxSize, "audit-log-maxsize", 100, "size in MiB at which the audit log is rotated")
 	flags.IntVar(&c.MaxBackup, "audit-log-maxbackup", 10, "number of rotated audit log files to keep, or 0 to keep all")
 	flags.IntVar(&c.MaxAge, "audit-log-maxage", 0, "number of days to keep rotated audit log files (default no limit)")
+	flags.BoolVar(&c.OmitRenewals, "audit-log-omit-renewals", false, "leave successful renewals of Leases out of the audit log")
 }
 
 func (c *AuditConfig) validate(fault func(flag, format string, args ...any)) {

@@ -323,7 +323,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 	}
 	room.apply(&settings, store)
 	if events != nil {
-		settings.Audit = events
+		settings.Audit, settings.AuditOmitsRenewals = events, config.Audit.OmitRenewals
 		if err := registry.Register(events); err != nil {
 			return nil, err
 		}
