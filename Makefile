@@ -343,8 +343,8 @@ $(CURRENT): $(KUBE)/go.mod
 		$(GO) build -o $(CURDIR)/$@ -ldflags "-s -w -X $$at.gitVersion=$$version -X $$at.gitMajor=1 -X $$at.gitMinor=$$(echo $$version | cut -d . -f 2)" \
 		k8s.io/kubernetes/cmd/kubectl
 
-nightly-e2e: $(CURRENT) ## Run the long forms of make e2e: 20 kills, every kubectl, all web UI tests, long floods
-	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
+nightly-e2e: $(CURRENT) ## Run the long forms of make e2e: 20 kills, every kubectl, all web UI tests, long floods, alerts in real time
+	cd $(E2E) && LEASEHOLD_E2E_KILLS=20 LEASEHOLD_E2E_KUBECTLS=all LEASEHOLD_E2E_PAGE=full LEASEHOLD_E2E_MEMORY=30s LEASEHOLD_E2E_ALERTS=real $(GOTEST) -count=1 -parallel 4 -timeout 120m ./...
 
 nightly-release: ## Build the release for all platforms twice, and test its archives, packages and image (needs podman)
 	cd $(RELEASE) && $(GOTEST) -count=1 -timeout 90m -skip '^TestProcedures' .

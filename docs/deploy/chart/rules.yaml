@@ -114,13 +114,62 @@ groups:
 
   - name: leasehold-leases
     rules:
+      # Only nodes that were ready within a minute count: one that is cut off sees no writes, and an election must not reset the alert.
+      - alert: LeaseholdLeaseHasNoHolder
+        expr: |
+          max by (cluster, namespace, lease) (
+            leasehold_lease_has_holder{job="leasehold", monitor="true"}
+            and on (cluster, namespace, instance) max_over_time(leasehold_ready{job="leasehold"}[1m]) == 1
+          ) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A monitored Lease has no holder.
+          description: 'Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} has expired, or was released or deleted. Nobody does its work.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdleasehasnoholder
+
+      - alert: LeaseholdJobFailed
+        expr: |
+          group by (cluster, namespace, lease) (
+            leasehold_lease_last_run_timestamp_seconds{job="leasehold", monitor="job", result=~"failed|expired"}
+            and on (cluster, namespace, instance) max_over_time(leasehold_ready{job="leasehold"}[1m]) == 1
+          )
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The last run of a monitored job failed.
+          description: 'The last run under Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} failed, or stopped renewing.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdjobfailed
+
+      - alert: LeaseholdLeaseLabelLost
+        expr: |
+          group by (cluster, namespace, lease) (
+            leasehold_lease_label_lost{job="leasehold"}
+            and on (cluster, namespace, instance) max_over_time(leasehold_ready{job="leasehold"}[1m]) == 1
+          )
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A monitored Lease was deleted, or its label was overwritten.
+          description: 'Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} lost the label leasehold/monitor. Its monitoring ends after 7 days.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdleaselabellost
+
+      - alert: LeaseholdTooManyMonitoredLeases
+        expr: max by (cluster, namespace) (leasehold_monitored_leases_omitted{job="leasehold"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Some monitored Leases have no metrics.
+          description: '{{ $value }} monitored Leases of cluster {{ $labels.cluster }} have no metrics, because the limit is 1,000.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdtoomanymonitoredleases
+
       - alert: LeaseholdLeaseFlapping
         expr: max by (cluster, namespace, lease) (leasehold_lease_recent_takeovers{job="leasehold"}) >= 5
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The holders of a Lease keep losing it.
-          description: 'Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} was taken over at least {{ $value }} times in 30 minutes.'
+          summary: The holders of a Lease keep failing or losing it.
+          description: 'Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} had at least {{ $value }} takeovers or failed runs in 30 minutes.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdleaseflapping
 
       # Only ready nodes count: one that is cut off sees no renewals.

@@ -435,6 +435,80 @@ tests:
         eval_time: 19m
         exp_samples: [{labels: '{cluster="a", instance="a2"}', value: 1}]
 
+  - name: LeaseholdLeaseHasNoHolder lasts through an election, and ignores handovers, jobs and a node that is cut off
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x6 0 1x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a2"}', values: '1 0x20'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a1", lease="ns/dead", monitor="true"}', values: '1x2 0x6 1x5'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a1", lease="ns/handover", monitor="true"}', values: '1x2 0 0 1x10'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a1", lease="ns/backup", monitor="job"}', values: '0x20'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a1", lease="ns/held", monitor="true"}', values: '1x20'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a2", lease="ns/held", monitor="true"}', values: '0x20'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a2", lease="ns/retired", monitor="true"}', values: '0x20'}
+    promql_expr_test:
+      - expr: &LeaseHasNoHolder sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdLeaseHasNoHolder"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: *LeaseHasNoHolder
+        eval_time: 5m
+        exp_samples: [{labels: '{cluster="a", lease="ns/dead"}', value: 1}]
+      - expr: *LeaseHasNoHolder
+        eval_time: 8m
+        exp_samples: [{labels: '{cluster="a", lease="ns/dead"}', value: 1}]
+      - expr: *LeaseHasNoHolder
+        eval_time: 10m
+        exp_samples: []
+
+  - name: LeaseholdJobFailed fires for a failure or a crash, but not for a stop
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x6 0 1x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a2"}', values: '1 0x20'}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a1", lease="ns/failed", monitor="job", result="failed"}', values: '1x20'}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a1", lease="ns/crashed", monitor="job", result="expired"}', values: '1x20'}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a1", lease="ns/stopped", monitor="job", result="stopped"}', values: '1x20'}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a1", lease="ns/good", monitor="job", result="succeeded"}', values: '1x20'}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a2", lease="ns/good", monitor="job", result="expired"}', values: '1x20'}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a1", lease="ns/service", monitor="true", result="failed"}', values: '1x20'}
+    promql_expr_test:
+      - expr: &JobFailed sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdJobFailed"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: *JobFailed
+        eval_time: 4m
+        exp_samples: [{labels: '{cluster="a", lease="ns/failed"}', value: 1}, {labels: '{cluster="a", lease="ns/crashed"}', value: 1}]
+
+  - name: LeaseholdLeaseLabelLost fires until the Lease is labeled again
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x6 0 1x10'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a2"}', values: '1 0x20'}
+      - {series: 'leasehold_lease_label_lost{job="leasehold", cluster="a", instance="a1", lease="ns/x", monitor="true"}', values: '1x4 stale'}
+      - {series: 'leasehold_lease_label_lost{job="leasehold", cluster="a", instance="a2", lease="ns/x", monitor="true"}', values: '1x20'}
+    promql_expr_test:
+      - expr: &LeaseLabelLost sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdLeaseLabelLost"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: *LeaseLabelLost
+        eval_time: 2m
+        exp_samples: [{labels: '{cluster="a", lease="ns/x"}', value: 1}]
+      - expr: *LeaseLabelLost
+        eval_time: 5m
+        exp_samples: []
+
+  - name: LeaseholdTooManyMonitoredLeases fires beyond the limit
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_monitored_leases_omitted{job="leasehold", cluster="a", instance="a1"}', values: '0x4 1x10'}
+    promql_expr_test:
+      - expr: &TooManyMonitoredLeases sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdTooManyMonitoredLeases"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: *TooManyMonitoredLeases
+        eval_time: 10m
+        exp_samples: [{labels: '{cluster="a"}', value: 1}]
+
   - name: LeaseholdLeaseFlapping fires once for each Lease
     interval: 1m
     input_series:

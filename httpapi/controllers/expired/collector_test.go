@@ -158,6 +158,20 @@ func TestARuleMayBeForLeasesWithALabelOnly(t *testing.T) {
 	})
 }
 
+func TestAMonitoredLeaseIsNotRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		for _, value := range []string{"true", "job", "false"} {
+			s.labels = map[string]string{"leasehold/monitor": value}
+			s.put(fsm.OpCreate, "system", value, nil)
+		}
+		stop := s.collect(Rule{Namespace: "system", Age: time.Minute})
+		time.Sleep(Watched + 2*scanEvery)
+		assert.Equal(t, []string{"job", "true"}, s.names("system"))
+		stop()
+	})
+}
+
 func TestTenThousandRenewalsWinAgainstTheirRemoval(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")

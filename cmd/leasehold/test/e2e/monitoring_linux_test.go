@@ -50,6 +50,8 @@ func TestAlertsFireOnFaultsAndPanelsHaveData(t *testing.T) {
 			c.setHolder(1, name, "", 61*time.Minute)
 		}
 	}
+	c.label("leader", "true")
+	c.label("cron", "job")
 	p.awaitValue(`min(leasehold_lease_holder_changes_total{reason="released"}) >= 40`)
 	for _, query := range panelQueries(t) {
 		p.awaitValue(query)

@@ -34,16 +34,28 @@ const (
 var speedAlerts = []string{"DiskSlow", "WritesSlow", "WatchesLate", "FrequentElections", "RequestsFailing", "EtcdRequestsFailing"}
 
 // prometheus is a running Prometheus that scrapes a cluster.
-type prometheus struct{ *cluster }
+type prometheus struct {
+	*cluster
+	patience time.Duration
+	groups   []string // of the rules that awaitAlerts looks at; nil for all
+}
 
 // startPrometheus runs the example configuration and the rules, with all their times cut to seconds. It reads the targets from files, so
 // that they can vanish.
 func (c *cluster) startPrometheus() prometheus {
 	c.t.Helper()
-	p := prometheus{c}
-	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(monitoringFile(c.t, "rules.yaml"), "for: 1s")
-	p.put("rules.yaml", regexp.MustCompile(`\[\d+[mhd]\]`).ReplaceAllString(rules, "[5s]"))
-	config := strings.ReplaceAll(monitoringFile(c.t, "prometheus.yaml"), "15s", "1s")
+	return c.startPrometheusWith(shortened(monitoringFile(c.t, "rules.yaml"), "1s"), "1s")
+}
+
+func shortened(rules, pending string) string {
+	return regexp.MustCompile(`\[\d+[mhd]\]`).ReplaceAllString(regexp.MustCompile(`for: \w+`).ReplaceAllString(rules, "for: "+pending), "[5s]")
+}
+
+func (c *cluster) startPrometheusWith(rules, interval string) prometheus {
+	c.t.Helper()
+	p := prometheus{cluster: c, patience: patience}
+	p.put("rules.yaml", rules)
+	config := strings.ReplaceAll(monitoringFile(c.t, "prometheus.yaml"), "15s", interval)
 	config = regexp.MustCompile(`(?s)(job_name: (\S+).*?)static_configs:.*?\}`).
 		ReplaceAllString(config, "${1}file_sd_configs: [{files: [targets/$2.json], refresh_interval: 1s}]")
 	require.NotContains(c.t, config, "targets:", "the hosts of the example must not be scraped")
@@ -75,7 +87,7 @@ func (p prometheus) awaitValue(query string) {
 		var data struct{ Result []sample }
 		p.call(t, "query?query="+url.QueryEscape(query), &data)
 		assert.True(t, slices.ContainsFunc(data.Result, func(s sample) bool { return s.Value[1] != "NaN" }), "no data: %s", query)
-	}, patience, 200*time.Millisecond)
+	}, p.patience, 200*time.Millisecond)
 }
 
 // awaitAlerts waits until all rules have been evaluated again, exactly these alerts fire, and no other is pending. An alert is given by
@@ -92,11 +104,19 @@ func (p prometheus) awaitAlerts(want ...string) {
 		}
 	}
 	require.EventuallyWithT(p.t, func(t *assert.CollectT) {
-		var data struct{ Groups []struct{ Rules []rule } }
+		var data struct {
+			Groups []struct {
+				Name  string
+				Rules []rule
+			}
+		}
 		p.call(t, "rules", &data)
 		require.NotEmpty(t, data.Groups)
 		var got []string
 		for _, group := range data.Groups {
+			if p.groups != nil && !slices.Contains(p.groups, group.Name) {
+				continue
+			}
 			for _, rule := range group.Rules {
 				require.Empty(t, rule.LastError, rule.Name)
 				require.True(t, rule.LastEvaluation.After(began), "%s has not been evaluated", rule.Name)
@@ -106,13 +126,15 @@ func (p prometheus) awaitAlerts(want ...string) {
 				}
 				for _, alert := range rule.Alerts {
 					assert.Equal(t, "firing", alert.State, name)
-					assert.Contains(t, alert.Annotations["description"], "cluster main")
+					if name != rule.Name { // it is one of rules.yaml
+						assert.Contains(t, alert.Annotations["description"], "cluster main")
+					}
 					got = append(got, strings.TrimSpace(name+" "+alert.Labels["instance"]+alert.Labels["lease"]+" "+alert.Labels["directory"]+alert.Labels["certificate"]))
 				}
 			}
 		}
 		assert.ElementsMatch(t, want, got)
-	}, patience, 200*time.Millisecond)
+	}, p.patience, 200*time.Millisecond)
 	p.t.Logf("after %s: %q", time.Since(began).Round(time.Second), want)
 }
 

@@ -3,7 +3,9 @@ package kubernetes
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -32,6 +34,26 @@ func (c *cluster) bothAPIsShowTheSameLease(t *testing.T) {
 		require.Equal(t, written, unchanged, "an update without a change makes no version")
 		writer, reader = reader, writer
 	}
+}
+
+func (c *cluster) aLabelSelectsALeaseForMonitoring(t *testing.T) {
+	leases, _ := c.leases(t)
+	name := create(t, leases, "a").Namespace + "/a"
+	await := func(series string) {
+		require.EventuallyWithT(t, func(collect *assert.CollectT) {
+			metrics, err := c.leasehold.client(t, 2).RESTClient().Get().AbsPath("/metrics").DoRaw(t.Context())
+			require.NoError(collect, err)
+			assert.True(collect, strings.Contains(string(metrics), fmt.Sprintf(series, name)), series)
+		}, time.Minute, 200*time.Millisecond)
+	}
+	_, err := leases.Patch(t.Context(), "a", types.MergePatchType, []byte(`{"metadata":{"labels":{"leasehold/monitor":"true"}}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	await(`leasehold_lease_has_holder{lease=%q,monitor="true"} 1`)
+	_, err = setHolder(t.Context(), leases, "a", "")
+	require.NoError(t, err)
+	await(`leasehold_lease_has_holder{lease=%q,monitor="true"} 0`)
+	require.NoError(t, leases.Delete(t.Context(), "a", metav1.DeleteOptions{}))
+	await(`leasehold_lease_label_lost{lease=%q,monitor="true"} 1`)
 }
 
 func (c *cluster) bothAPIsShowTheSameCandidate(t *testing.T) {

@@ -13,6 +13,7 @@ func TestJoined(t *testing.T) {
 		t.Run("WritesReachAWatch", c.writesReachAWatch)
 		t.Run("ListsSelectAndPage", c.listsSelectAndPage)
 		t.Run("BothAPIsShowTheSameLease", c.bothAPIsShowTheSameLease)
+		t.Run("ALabelSelectsALeaseForMonitoring", c.aLabelSelectsALeaseForMonitoring)
 		t.Run("BothAPIsShowTheSameCandidate", c.bothAPIsShowTheSameCandidate)
 		t.Run("BothAPIsShareFieldManagers", c.bothAPIsShareFieldManagers)
 		t.Run("ElectorsOfBothAPIsTakeTurns", c.electorsOfBothAPIsTakeTurns)

@@ -5,14 +5,14 @@ import (
 	"sort"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-	coordinationv1 "k8s.io/api/coordination/v1"
-
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/lease"
 )
 
 const resource = "leases"
+
+// clockTolerance is how far a holder's clock may differ from the node's without being noticed, as in leasehold leases.
+const clockTolerance = 2 * time.Second
 
 // reason says what happened to the previous holder.
 type reason string
@@ -23,18 +23,31 @@ const (
 	deleted  reason = "deleted"
 	expired  reason = "expired"
 	replaced reason = "replaced" // while its Lease was valid
+	resumed  reason = "resumed"  // it renewed its own expired Lease
 	unknown  reason = "unknown"  // expired or replaced: the time of the change is not known
 )
 
-// change is a write that changed the holder of a Lease.
-type change struct {
+// write is an event of a Lease.
+type write struct {
 	*fsm.Event
-	reason         reason
-	late           bool
-	previous, next []byte    // holders; empty for none
-	renewed        time.Time // the previous holder's last timestamp, or zero
-	end            time.Time // when its Lease expired or would have; zero for never
-	written        time.Time // the timestamp that this write stored, or zero
+	previous, next stored // zero if there was or is no Lease
+}
+
+func writeOf(event *fsm.Event) write {
+	w := write{Event: event, previous: open(event.Previous)}
+	if event.Type != fsm.Deleted {
+		w.next = open(event.Object)
+	}
+	return w
+}
+
+// change is a write that changed the holder of a Lease, or with which a holder resumed.
+type change struct {
+	write
+	reason  reason
+	late    bool
+	written time.Time    // the timestamp that this write stored, or zero
+	run     *lastrun.Run // the previous holder's result, or nil
 }
 
 // observation is what the node knows about the time of the events that it reads.
@@ -44,108 +57,101 @@ type observation struct {
 	applied *timeline
 }
 
-// changeOf reports whether an event changed a holder. It decodes nothing else for a renewal.
-func (o observation) changeOf(event *fsm.Event) (change, bool) {
-	if event.Object.Key.Resource != resource {
+// changeOf reports whether a write is a change.
+func (o observation) changeOf(w *write) (change, bool) {
+	// Both timestamps are by the same clock, so its offset does not matter.
+	if bytes.Equal(w.previous.holder, w.next.holder) && (len(w.next.holder) == 0 || w.previous.valid(w.next.renewed)) {
 		return change{}, false
 	}
-	var previous, next []byte
-	if event.Previous != nil {
-		previous = field(event.Previous.Data, specField)
+	c := change{write: *w, late: o.late}
+	if !w.next.renewed.Equal(w.previous.renewed) {
+		c.written = w.next.renewed
 	}
-	if event.Type != fsm.Deleted {
-		next = field(event.Object.Data, specField)
+	if c.reason = o.reasonOf(c); c.reason != acquired && c.reason != resumed {
+		last := open(w.Object)
+		if run := last.lastRun(); run != nil && run.Started.Time.Equal(w.previous.acquired) {
+			c.run = run
+		}
 	}
-	c := change{Event: event, late: o.late, previous: field(previous, holderField), next: field(next, holderField)}
-	if bytes.Equal(c.previous, c.next) {
-		return change{}, false
-	}
-	spec := decodeSpec(previous)
-	c.renewed = timestamp(spec)
-	c.end, _ = lease.End(spec)
-	if written := timestamp(decodeSpec(next)); !written.Equal(c.renewed) {
-		c.written = written
-	}
-	c.reason = o.reasonOf(c)
 	return c, true
 }
 
 func (o observation) reasonOf(c change) reason {
+	end := c.previous.end
 	switch {
-	case len(c.previous) == 0:
+	case len(c.previous.holder) == 0:
 		return acquired
 	case c.Type == fsm.Deleted:
 		return deleted
-	case len(c.next) == 0:
+	case len(c.next.holder) == 0:
 		return released
-	case c.end.IsZero():
+	case bytes.Equal(c.previous.holder, c.next.holder):
+		return resumed
+	case end.IsZero():
 		return replaced
-	case !o.late && o.applied.age(c.Previous.Revision) >= c.end.Sub(c.renewed): // even if the holder's clock is ahead
+	}
+	age, measured := o.applied.age(c.Previous.Revision)
+	at := o.now
+	if o.late && !c.written.IsZero() && c.written.Before(at) {
+		at = c.written
+	}
+	switch {
+	case !o.late && age+applyLag >= end.Sub(c.previous.renewed): // even if the holder's clock is ahead
 		return expired
-	case o.now.Before(c.end):
+	case end.Sub(at) > clockTolerance, at.Before(end) && measured && !o.late:
 		return replaced
-	case o.late && c.written.IsZero():
+	case at.Before(end), o.late && c.written.IsZero():
 		return unknown
-	case o.late && c.written.Before(c.end):
-		return replaced
 	}
 	return expired
 }
 
-// Protobuf fields of Lease and LeaseSpec, from k8s.io/api/coordination/v1/generated.proto.
-const specField, holderField protowire.Number = 2, 1
-
-// field returns the last value of a string or message field, or nil.
-func field(message []byte, wanted protowire.Number) (value []byte) {
-	for len(message) > 0 {
-		number, wire, size := protowire.ConsumeField(message)
-		if size < 0 {
-			break
-		}
-		if number == wanted && wire == protowire.BytesType {
-			_, _, tagSize := protowire.ConsumeTag(message)
-			value, _ = protowire.ConsumeBytes(message[tagSize:])
-		}
-		message = message[size:]
-	}
-	return value
-}
-
-func decodeSpec(data []byte) *coordinationv1.LeaseSpec {
-	spec := new(coordinationv1.LeaseSpec)
-	_ = spec.Unmarshal(data) // both ports store only what they could decode
-	return spec
-}
-
-// timestamp returns the later of renewTime and acquireTime, or zero.
-func timestamp(spec *coordinationv1.LeaseSpec) (later time.Time) {
-	if spec.RenewTime != nil {
-		later = spec.RenewTime.Time
-	}
-	if spec.AcquireTime != nil && spec.AcquireTime.After(later) {
-		later = spec.AcquireTime.Time
-	}
-	return later
-}
-
-// timeline records by when the node had applied its revisions, on the monotonic clock.
+// timeline records when the node applied its revisions, on the monotonic clock.
 type timeline struct{ samples []sample }
 
+// sample covers the revisions after the previous sample's.
 type sample struct {
 	revision uint64
 	at       time.Time
+	measured bool // they were committed after at; otherwise before
 }
 
-const maxSamples = int(5 * time.Minute / readInterval)
+const (
+	maxSamples = int(time.Hour / readInterval)
+	// applyLag is how much earlier a standby may see a write than this node. It takes over within milliseconds of the expiry.
+	applyLag = 250 * time.Millisecond
+)
 
-func (t *timeline) add(revision uint64) {
-	if n := len(t.samples); n == 0 || t.samples[n-1].revision < revision {
-		t.samples = append(t.samples[max(0, n-maxSamples):], sample{revision, time.Now()})
+func (t *timeline) add(next sample) {
+	if n := len(t.samples); n == 0 || t.samples[n-1].revision < next.revision {
+		t.samples = append(t.samples[max(0, n-maxSamples):], next)
 	}
 }
 
-// age returns a lower bound for the age that a revision had at the last sample, which must not be of an earlier revision.
-func (t *timeline) age(revision uint64) time.Duration {
+// age returns an upper bound for the age of a revision if it was measured, and else a lower bound. The last sample must not be of an
+// earlier revision.
+func (t *timeline) age(revision uint64) (_ time.Duration, measured bool) {
 	i := sort.Search(len(t.samples), func(i int) bool { return t.samples[i].revision >= revision })
-	return t.samples[len(t.samples)-1].at.Sub(t.samples[i].at)
+	return time.Since(t.samples[i].at), t.samples[i].measured && i > 0
+}
+
+// result is how a run ended.
+type result string
+
+const (
+	runSucceeded result = "succeeded"
+	runFailed    result = "failed"
+	runStopped   result = "stopped"
+	runExpired   result = "expired" // its holder stopped renewing without a record
+	runUnknown   result = "unknown" // its holder released the Lease without a record
+)
+
+func resultOf(run *lastrun.Run) result {
+	switch {
+	case run.Failed():
+		return runFailed
+	case run.Stopped:
+		return runStopped
+	}
+	return runSucceeded
 }

@@ -3,6 +3,7 @@ package holders
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
@@ -80,6 +82,38 @@ func (n *testNode) store(lease *coordinationv1.Lease) {
 	require.Equal(n.t, fsm.Accepted, n.Apply(command).Outcome)
 }
 
+// edit reads, changes and writes a Lease, as an elector does. It creates a missing one.
+func (n *testNode) edit(name string, changes ...func(*coordinationv1.Lease)) {
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+	if current := n.State().Get(keyOf(name)); current != nil {
+		require.NoError(n.t, lease.Unmarshal(current.Data))
+	}
+	for _, change := range changes {
+		change(lease)
+	}
+	n.store(lease)
+}
+
+func labeled(value string) func(*coordinationv1.Lease) {
+	return func(l *coordinationv1.Lease) { metav1.SetMetaDataLabel(&l.ObjectMeta, "leasehold/monitor", value) }
+}
+
+func acquiredBy(holder string) func(*coordinationv1.Lease) {
+	return func(l *coordinationv1.Lease) {
+		now := metav1.NowMicro()
+		l.Spec = coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: new(int32(15)), AcquireTime: &now, RenewTime: &now}
+	}
+}
+
+// finished releases a Lease as leasehold lock does.
+func finished(run lastrun.Run) func(*coordinationv1.Lease) {
+	return func(l *coordinationv1.Lease) {
+		run.Started, run.Finished = *l.Spec.AcquireTime, metav1.NowMicro()
+		l.Spec.HolderIdentity, l.Spec.RenewTime = new(""), &run.Finished
+		metav1.SetMetaDataAnnotation(&l.ObjectMeta, lastrun.Annotation, run.Encode())
+	}
+}
+
 func keyOf(name string) fsm.Key { return fsm.Key{Resource: resource, Namespace: "ns", Name: name} }
 
 // lines lets the monitor read, and returns what it has logged since the last call.
@@ -95,8 +129,15 @@ func (n *testNode) lines() (lines []string) {
 	return lines
 }
 
-// metric returns the series of a metric that are not zero, by their label.
+// metric returns the series of a metric that are not zero.
 func (n *testNode) metric(name string) map[string]int {
+	values := n.series(name)
+	maps.DeleteFunc(values, func(_ string, value int) bool { return value == 0 })
+	return values
+}
+
+// series returns the series of a metric, by the values of their labels.
+func (n *testNode) series(name string) map[string]int {
 	time.Sleep(scanInterval)
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(n.monitor)
@@ -105,12 +146,12 @@ func (n *testNode) metric(name string) map[string]int {
 	values := map[string]int{}
 	for _, family := range families {
 		for _, series := range family.Metric {
-			label, value := "", int(series.GetGauge().GetValue()+series.GetCounter().GetValue())
-			if len(series.Label) > 0 {
-				label = series.Label[0].GetValue()
+			var labels []string
+			for _, label := range series.Label {
+				labels = append(labels, label.GetValue())
 			}
-			if family.GetName() == "leasehold_"+name && value != 0 {
-				values[label] = value
+			if family.GetName() == "leasehold_"+name {
+				values[strings.Join(labels, " ")] = int(series.GetGauge().GetValue() + series.GetCounter().GetValue())
 			}
 		}
 	}

@@ -18,6 +18,8 @@ const (
 	reserveRate, reserveBurst = 10, 5000
 	// reserveShare is how many lines of the reserve one Lease gets in a minute, so that busy locks do not hide a failover.
 	reserveShare = 4
+	// resumedFloor is the part of the reserve that resumed holders leave to failovers, in lines.
+	resumedFloor = 1000
 
 	// reportInterval is the time between reports of dropped lines, and between saves of a position that only renewals have advanced.
 	reportInterval = 5 * time.Second
@@ -56,13 +58,19 @@ func (l *changeLog) load() {
 func (l *changeLog) add(c change) {
 	name := c.Object.Key.String()
 	// Creations and deletions get no reserve: locks with unique names would use it up.
-	if !l.common.Allow() && (c.Type != fsm.Modified || !l.useReserve(name)) {
+	if !l.common.Allow() && (c.Type != fsm.Modified || c.reason == resumed && l.reserve.Tokens() < resumedFloor || !l.useReserve(name)) {
 		l.dropped, l.firstDropped = l.dropped+1, cmp.Or(l.firstDropped, c.Revision)
 		return
 	}
-	fields := []any{"lease", hclog.Quote(name), "reason", string(c.reason), "previous_holder", quote(c.previous), "holder", quote(c.next), "token", c.Revision}
-	if c.reason != acquired && !c.renewed.IsZero() {
-		fields = append(fields, "last_renewal", c.renewed.UTC().Format(timeFormat))
+	fields := []any{"lease", hclog.Quote(name), "reason", string(c.reason), "previous_holder", quote(c.previous.holder), "holder", quote(c.next.holder), "token", c.Revision}
+	if c.reason != acquired && !c.previous.renewed.IsZero() {
+		fields = append(fields, "last_renewal", c.previous.renewed.UTC().Format(timeFormat))
+	}
+	if c.run != nil {
+		fields = append(fields, "result", string(resultOf(c.run)), "exit_status", c.run.ExitStatus)
+	}
+	if c.run != nil && c.run.LeaseLost {
+		fields = append(fields, "lease_lost", true)
 	}
 	if c.late {
 		fields = append(fields, "late", true)
@@ -72,6 +80,16 @@ func (l *changeLog) add(c change) {
 	}
 	l.logger.Info("holder changed", fields...)
 	l.unsaved = true
+}
+
+// addLostLabel logs the write that has deleted a monitored Lease or overwritten its label.
+func (l *changeLog) addLostLabel(event *fsm.Event) {
+	if l.common.Allow() {
+		l.logger.Warn("a monitored Lease lost its label", "lease", hclog.Quote(event.Object.Key.String()), "deleted", event.Type == fsm.Deleted, "token", event.Revision)
+		l.unsaved = true
+	} else {
+		l.dropped, l.firstDropped = l.dropped+1, cmp.Or(l.firstDropped, event.Revision)
+	}
 }
 
 func (l *changeLog) useReserve(name string) bool {

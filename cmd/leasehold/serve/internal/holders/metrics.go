@@ -29,7 +29,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often a Lease went to another holder without a release in the last 30 minutes, up to 50. Only the 20 Leases with the most takeovers, and at least 3, have a series. Identity Leases are excluded.",
+		"How often a Lease went to another holder without a release, or its run failed, in the last 30 minutes, up to 50. Only the 20 Leases with the highest counts, and at least 3, have a series. Identity Leases are excluded.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
@@ -42,12 +42,15 @@ type Metrics struct {
 	changes *prometheus.CounterVec
 	started time.Time
 
+	monitored *monitored
+
 	mu        sync.Mutex           // guards takeovers
 	takeovers map[string]takeovers // by namespace/name
 
 	scanning        sync.Mutex // guards what follows
 	scanned         time.Time
 	active, expired int
+	series          []prometheus.Metric // of the monitored Leases
 }
 
 // takeovers says until when the takeovers of one Lease count, as times since Metrics.started.
@@ -56,13 +59,13 @@ type takeovers struct {
 	expiredUntil time.Duration   // for the last one from an expired holder
 }
 
-func newMetrics(node Node) *Metrics {
-	m := &Metrics{node: node, started: time.Now(), takeovers: make(map[string]takeovers)}
+func newMetrics(node Node, monitored *monitored) *Metrics {
+	m := &Metrics{node: node, started: time.Now(), monitored: monitored, takeovers: make(map[string]takeovers)}
 	m.changes = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "leasehold_lease_holder_changes_total",
-		Help: "Changes of a Lease's holder, by reason: acquired, released, expired, replaced, deleted or unknown. Every node counts all changes of the cluster.",
+		Help: "Changes of a Lease's holder, by reason: acquired, released, expired, replaced, deleted, resumed or unknown. Every node counts all changes of the cluster.",
 	}, []string{"reason"})
-	for _, r := range []reason{acquired, released, expired, replaced, deleted, unknown} {
+	for _, r := range []reason{acquired, released, expired, replaced, deleted, resumed, unknown} {
 		m.changes.WithLabelValues(string(r))
 	}
 	return m
@@ -70,7 +73,7 @@ func newMetrics(node Node) *Metrics {
 
 func (m *Metrics) count(c change) {
 	m.changes.WithLabelValues(string(c.reason)).Inc()
-	if len(c.previous) == 0 || len(c.next) == 0 || isIdentity(c.Object) {
+	if !flaps(c) || isIdentity(c.Object) {
 		return
 	}
 	m.mu.Lock()
@@ -82,9 +85,19 @@ func (m *Metrics) count(c change) {
 	}
 	t.until = append(t.until[max(0, len(t.until)+1-maxTakeovers):], now+takeoverWindow)
 	if c.reason == expired {
-		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.end))
+		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.previous.end))
 	}
 	m.takeovers[name] = t
+}
+
+// flaps reports whether a change means that work was interrupted. A job that never releases its Lease resumes at each run, so that counts
+// only for a Lease that must have a holder.
+func flaps(c change) bool {
+	if c.reason == resumed {
+		monitoring, _ := c.next.monitoring()
+		return monitoring == lease.MonitorHolder
+	}
+	return len(c.previous.holder) > 0 && len(c.next.holder) > 0 || c.run != nil && c.run.Failed()
 }
 
 // isIdentity reports whether a Lease announces a server, which replaces the holder at each start.
@@ -110,9 +123,9 @@ func (m *Metrics) evict() {
 // Describe implements prometheus.Collector.
 func (m *Metrics) Describe(descs chan<- *prometheus.Desc) {
 	m.changes.Describe(descs)
-	descs <- takeoversDesc
-	descs <- expiredDesc
-	descs <- activeDesc
+	for _, desc := range []*prometheus.Desc{takeoversDesc, expiredDesc, activeDesc, hasHolderDesc, renewalDesc, lastRunDesc, lostDesc, monitoredDesc, omittedDesc} {
+		descs <- desc
+	}
 }
 
 // Collect implements prometheus.Collector.
@@ -125,7 +138,10 @@ func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 			metrics <- metric
 		}
 	}
-	active, expired := m.scan(takenOver)
+	active, expired, series := m.scan(takenOver)
+	for _, metric := range series {
+		metrics <- metric
+	}
 	metrics <- prometheus.MustNewConstMetric(activeDesc, prometheus.GaugeValue, float64(active))
 	metrics <- prometheus.MustNewConstMetric(expiredDesc, prometheus.GaugeValue, float64(expired))
 }
@@ -155,25 +171,27 @@ func (m *Metrics) recent() (frequent []leaseCount, takenOver map[string]bool) {
 	return frequent[:min(len(frequent), maxSeries)], takenOver
 }
 
-// scan counts the active and the recently expired Leases.
-func (m *Metrics) scan(takenOver map[string]bool) (active, expired int) {
+// scan counts the active and the recently expired Leases, and returns the series of the monitored ones.
+func (m *Metrics) scan(takenOver map[string]bool) (active, expired int, series []prometheus.Metric) {
 	m.scanning.Lock()
 	defer m.scanning.Unlock()
 	if time.Since(m.scanned) < scanInterval {
-		return m.active, m.expired
+		return m.active, m.expired, m.series
 	}
 	now, valid, expired := wallclock.Now(), 0, len(takenOver)
+	survey := m.monitored.survey(now)
 	for object := range m.node.State().Scan(resource, "", "") {
-		spec := field(object.Data, specField)
-		if len(field(spec, holderField)) == 0 || len(takenOver) > 0 && takenOver[object.Key.String()] {
+		current := open(object)
+		survey.add(object.Key, &current)
+		if len(current.holder) == 0 || len(takenOver) > 0 && takenOver[object.Key.String()] {
 			continue
 		}
-		if end, expires := lease.End(decodeSpec(spec)); !expires || !now.After(end) {
+		if current.valid(now) {
 			valid++
-		} else if now.Sub(end) < expiryWindow {
+		} else if now.Sub(current.end) < expiryWindow {
 			expired++
 		}
 	}
-	m.scanned, m.active, m.expired = time.Now(), valid+expired, expired
-	return m.active, m.expired
+	m.scanned, m.active, m.expired, m.series = time.Now(), valid+expired, expired, survey.series()
+	return m.active, m.expired, m.series
 }

@@ -1,9 +1,10 @@
-// Package holders logs and counts the changes of the Leases' holders. It reads the node's watch history, so it sees the writes of all nodes
-// and ports, and delays none of them. Nothing but the log and the metrics depends on it.
+// Package holders logs and counts the changes of the Leases' holders, and reports on the monitored Leases. It reads the node's watch history,
+// so it sees the writes of all nodes and ports, and delays none of them. Nothing but the log and the metrics depends on it.
 package holders
 
 import (
 	"context"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -38,22 +39,24 @@ type Monitor struct {
 	// Only Run uses the rest.
 	log     *changeLog
 	applied timeline
+	quiet   time.Time // the revisions that the next read finds were applied after it
 	phase   fsm.Phase // of a live migration, at the last read
 }
 
-// New returns a monitor that keeps its position in the node's data directory.
+// New returns a monitor that keeps its position and the lost labels in the node's data directory.
 func New(node Node, dataDir string, logger hclog.Logger) *Monitor {
-	return &Monitor{Metrics: newMetrics(node), node: node, log: newChangeLog(dataDir, logger)}
+	return &Monitor{Metrics: newMetrics(node, newMonitored(filepath.Join(dataDir, lostFile))), node: node, log: newChangeLog(dataDir, logger)}
 }
 
 // Run reports changes until ctx ends. It first logs those that the node missed while it was down, but does not count them.
 func (m *Monitor) Run(ctx context.Context) {
 	m.log.load()
+	m.monitored.load()
 	defer m.log.flush()
 	if !m.catchUp(ctx) {
 		return
 	}
-	m.read(true, func(change) {})
+	m.read(true, false, func(change) {})
 	for upToDate, last := time.Now(), false; !last; {
 		m.awaitWrite(ctx)
 		last = ctx.Err() != nil
@@ -61,10 +64,11 @@ func (m *Monitor) Run(ctx context.Context) {
 		if late && !m.catchUp(ctx) {
 			return
 		}
-		if late || m.node.Ready() == nil {
+		ready := m.node.Ready() == nil
+		if late || ready {
 			upToDate = time.Now()
 		}
-		m.read(late, m.count)
+		m.read(late, ready && !late, m.count)
 	}
 }
 
@@ -85,17 +89,27 @@ func (m *Monitor) awaitWrite(ctx context.Context) {
 	if _, more, err := m.node.History().After(m.log.revision, 0); err == nil {
 		select {
 		case <-more:
+			return
+		default:
+		}
+		select {
+		case <-more:
 		case <-ctx.Done():
 		case <-time.After(idleInterval):
 		}
+		m.quiet = time.Now()
 	}
 }
 
-// read logs and counts the changes up to the node's current revision.
-func (m *Monitor) read(late bool, count func(change)) {
+// read logs and counts the changes up to the node's current revision. If prompt, the node has applied them without delay.
+func (m *Monitor) read(late, prompt bool, count func(change)) {
+	quiet := m.quiet
+	if m.quiet = time.Now(); !prompt {
+		quiet = m.quiet
+	}
 	state, history := m.node.State(), m.node.History()
 	seen := observation{late: late, now: wallclock.Now(), applied: &m.applied}
-	m.applied.add(state.Revision())
+	m.applied.add(sample{state.Revision(), quiet, prompt})
 	m.log.revision = min(m.log.revision, state.Revision()) // the saved position may be that of an earlier cluster
 	for m.log.revision < state.Revision() {
 		events, _, err := history.After(m.log.revision, int(min(state.Revision()-m.log.revision, 1000)))
@@ -104,13 +118,25 @@ func (m *Monitor) read(late bool, count func(change)) {
 			m.log.skipTo(history.Oldest(), m.phase == fsm.Own)
 		}
 		for i := range events {
-			if c, changed := seen.changeOf(&events[i]); changed {
-				count(c)
-				m.log.add(c)
+			if events[i].Object.Key.Resource == resource {
+				m.follow(&events[i], seen, count)
 			}
 			m.log.revision = events[i].Revision
 		}
 	}
 	m.phase = state.Move().Phase
+	m.monitored.commit(state, seen.now, m.log.logger) // before the position, so that a crash loses nothing
 	m.log.commit()
+}
+
+// follow allocates nothing for a renewal.
+func (m *Monitor) follow(event *fsm.Event, seen observation, count func(change)) {
+	w := writeOf(event)
+	if c, changed := seen.changeOf(&w); changed {
+		count(c)
+		m.log.add(c)
+	}
+	if m.monitored.observe(&w, seen) {
+		m.log.addLostLabel(event)
+	}
 }

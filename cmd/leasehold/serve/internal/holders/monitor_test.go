@@ -14,6 +14,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -56,7 +57,8 @@ func TestReasonOfATakeover(t *testing.T) {
 		"an expired Lease was edited":          {previousClock: -time.Hour, want: "expired"},
 		"a patch of a valid Lease":             {nextClock: unchanged, silence: 14 * s, want: "replaced"},
 		"a patch of an expired Lease":          {nextClock: unchanged, silence: 16 * s, want: "expired"},
-		"late, and valid then":                 {nodeIsDown: true, silence: 14 * s, want: "replaced"},
+		"late, and valid then":                 {nodeIsDown: true, silence: 12 * s, want: "replaced"},
+		"late, and within a clock's error":     {nodeIsDown: true, previousClock: s / 2, silence: 15 * s, want: "unknown"},
 		"late, and expired then":               {nodeIsDown: true, silence: 16 * s, want: "expired"},
 		"late, without a timestamp":            {nodeIsDown: true, nextClock: unchanged, want: "unknown"},
 	} {
@@ -82,6 +84,94 @@ func TestReasonOfATakeover(t *testing.T) {
 	}
 }
 
+// The node reads a busy history up to readInterval after each write, so the test tries each phase.
+func TestATakeoverAtTheExpiryIsNoReplacementWhateverTheHoldersClock(t *testing.T) {
+	for _, ahead := range []time.Duration{0, time.Second / 2, 10 * time.Second} {
+		for silence, want := range map[time.Duration]reason{15 * time.Second: expired, 14400 * time.Millisecond: replaced} {
+			withNode(t, func(t *testing.T, n *testNode) {
+				const step = 30 * time.Millisecond
+				for i := range int(silence/step) + 20 {
+					if n.hold("busy", "a"); i < 20 {
+						n.holdAt(strconv.Itoa(i), "a", time.Now().Add(ahead))
+					} else if i -= int(silence / step); i >= 0 {
+						n.hold(strconv.Itoa(i), "b")
+					}
+					time.Sleep(step)
+				}
+				assert.Equal(t, map[string]int{"acquired": 21, string(want): 20}, n.metric("lease_holder_changes_total"), "%v ahead", ahead)
+			})
+		}
+	}
+}
+
+func TestAHolderThatRenewsAfterItsExpiryIsLogged(t *testing.T) {
+	for _, ahead := range []time.Duration{0, time.Hour, -time.Hour} {
+		withNode(t, func(t *testing.T, n *testNode) {
+			n.holdAt("x", "a", time.Now().Add(ahead))
+			time.Sleep(15 * time.Second)
+			last := time.Now().Add(ahead)
+			n.holdAt("x", "a", last)
+			time.Sleep(15 * time.Second)
+			n.edit("x", labeled("false"))
+			time.Sleep(time.Second)
+			n.holdAt("x", "a", time.Now().Add(ahead))
+			assert.Equal(t, []string{`lease="ns/x" reason=resumed previous_holder="a" holder="a" token=1004 last_renewal=` + last.UTC().Format(timeFormat)}, n.lines()[1:])
+		})
+	}
+}
+
+func TestAFleetThatResumesIsLoggedAndDoesNotHideAFailover(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		for range 2 {
+			time.Sleep(10 * time.Minute)
+			n.lines()
+			for i := range commonBurst + reserveBurst {
+				n.hold(strconv.Itoa(i), "host")
+			}
+		}
+		n.hold("0", "other")
+		lines := n.lines()
+		assert.InDelta(t, commonBurst+reserveBurst-resumedFloor, strings.Count(strings.Join(lines, "\n"), "reason=resumed"), commonRate)
+		assert.Contains(t, strings.Join(lines[len(lines)-2:], "\n"), `holder="other"`)
+	})
+}
+
+func TestTheResultOfARunIsLoggedAndOnlyFailuresCountAsFlapping(t *testing.T) {
+	for want, c := range map[string]struct {
+		run   lastrun.Run
+		flaps bool
+	}{
+		"result=succeeded exit_status=0":                {lastrun.Run{}, false},
+		"result=stopped exit_status=143":                {lastrun.Run{ExitStatus: 143, Stopped: true}, false},
+		"result=failed exit_status=143":                 {lastrun.Run{ExitStatus: 143, Host: "a\nb"}, true},
+		"result=failed exit_status=124 lease_lost=true": {lastrun.Run{ExitStatus: 124, LeaseLost: true}, true},
+	} {
+		withNode(t, func(t *testing.T, n *testNode) {
+			for range 40 {
+				n.edit("x", acquiredBy("a"))
+				n.edit("x", finished(c.run))
+				assert.Regexp(t, `^.* token=\d+\n.*reason=released .*Z `+want+"$", strings.Join(n.lines(), "\n"))
+			}
+			n.edit("x", acquiredBy("client-go"))
+			n.edit("x", func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil })
+			assert.NotContains(t, n.lines()[1], "result", "the record is that of an earlier run")
+			assert.Equal(t, map[bool]int{true: 40}[c.flaps], n.metric("lease_recent_takeovers")["ns/x"], want)
+		})
+	}
+}
+
+func TestResumingCountsAsFlappingOnlyIfTheLeaseMustHaveAHolder(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		for range 6 {
+			for _, value := range []string{"true", "job", "false"} {
+				n.edit(value, labeled(value), acquiredBy("a"))
+			}
+			time.Sleep(time.Minute)
+		}
+		assert.Equal(t, map[string]int{"ns/true": 5}, n.metric("lease_recent_takeovers"))
+	})
+}
+
 func TestALeaseWithoutADurationNeverExpires(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		n.put("x", coordinationv1.LeaseSpec{HolderIdentity: new("a")})
@@ -92,11 +182,13 @@ func TestALeaseWithoutADurationNeverExpires(t *testing.T) {
 
 func TestARenewalAllocatesNothing(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
-		n.hold("x", "a")
-		n.hold("x", "a")
+		n.edit("x", labeled("true"), acquiredBy("a"))
+		n.lines()
+		n.edit("x", acquiredBy("a"))
+		n.stop()
 		events, _, err := n.History().After(1001, 1)
 		require.NoError(t, err)
-		assert.Zero(t, testing.AllocsPerRun(100, func() { observation{}.changeOf(&events[0]) }))
+		assert.Zero(t, testing.AllocsPerRun(100, func() { n.monitor.follow(&events[0], observation{now: time.Now()}, nil) }))
 	})
 }
 

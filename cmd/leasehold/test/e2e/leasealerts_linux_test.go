@@ -1,0 +1,142 @@
+package e2e
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+)
+
+const leaseAlertsPage = manual + "lease-alerts.md"
+
+// With LEASEHOLD_E2E_ALERTS=real, the rules and the scrape interval are used as shipped.
+func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
+	t.Parallel()
+	needKubectl(t)
+	if _, err := exec.LookPath("prometheus"); err != nil {
+		lackClient(t, "prometheus is not installed")
+	}
+	c := startCluster(t)
+	commands := func(heading string, block int) string {
+		return exampleBlock.FindAllStringSubmatch(section(t, leaseAlertsPage, "\n## "+heading), -1)[block][1]
+	}
+	lock := func(lease string, command ...string) *exec.Cmd {
+		return exec.Command(leasehold, append([]string{"lock", lease, "--kubeconfig", c.path("kubeconfig"), "--"}, command...)...)
+	}
+	serve := func(lease string) *devtest.Process {
+		service := devtest.Start(t, lock(lease, "sh", "-c", "echo leading; exec sleep 3600"))
+		t.Cleanup(func() { _ = service.Command.Process.Kill() }) // fails if it has exited
+		return service
+	}
+	awaitLead := func(service *devtest.Process) *devtest.Process {
+		require.Eventually(t, func() bool { return strings.Contains(service.Output(), "leading") }, patience, 10*time.Millisecond)
+		return service
+	}
+	stop := func(service *devtest.Process) {
+		require.NoError(t, service.Command.Process.Signal(syscall.SIGTERM))
+		<-service.Ended
+	}
+
+	dying, scheduler := awaitLead(serve("dying")), awaitLead(serve("scheduler"))
+	require.NoError(t, lock("backup", "true").Run())
+	c.bash(commands("Select a Lease", 0) + commands("Monitor a job", 0))
+	c.label("dying", "true")
+	p := c.watchLeaseAlerts()
+	p.awaitValue("min(leasehold_monitored_leases) == 3 and sum(leasehold_ready) == 3")
+
+	t.Log("a rolling deployment, a failover of Leasehold, and 40 cron jobs")
+	for range 6 {
+		next := serve("scheduler")
+		stop(scheduler)
+		scheduler = awaitLead(next)
+	}
+	leader, _ := c.leader()
+	c.kill(leader)
+	for range 40 {
+		require.NoError(t, lock("backup", "true").Run())
+	}
+	c.restart(leader)
+	p.awaitValue(`max(leasehold_lease_holder_changes_total{reason="released"}) >= 47 and sum(leasehold_ready) == 3`)
+	p.awaitAlerts()
+	var fired struct{ Result []any }
+	p.call(t, "query?query="+url.QueryEscape(`count_over_time(ALERTS{alertstate="firing", alertname=~"LeaseholdLease.*|LeaseholdJob.*"}[1h])`), &fired)
+	require.Empty(t, fired.Result)
+
+	t.Log("a leader dies, one is stopped, a service keeps crashing, and the job fails")
+	require.NoError(t, dying.Command.Process.Kill())
+	stop(scheduler)
+	for _, lease := range append(strings.Fields(strings.Repeat("crashing ", 5)), "backup") {
+		require.EqualError(t, lock(lease, "sh", "-c", "exit 3").Run(), "exit status 3")
+	}
+	lasting := []string{"LeaseHasNoHolder default/dying", "LeaseFlapping default/crashing", "JobFailed default/backup", "BackupMissing"}
+	p.awaitAlerts(append(lasting, "LeaseHasNoHolder default/scheduler")...)
+	assert.Regexp(t, `"default/crashing" reason=released .* result=failed exit_status=3`, c.file(nodeName(leader), "log"))
+
+	t.Log("a Lease is deleted, and all nodes restart")
+	c.bash("kubectl -n default delete lease scheduler")
+	p.awaitValue("count(leasehold_lease_label_lost) == 3")
+	c.killAll()
+	c.restartAll()
+	p.awaitAlerts("LeaseHasNoHolder default/dying", "JobFailed default/backup", "BackupMissing",
+		"LeaseHasNoHolder default/scheduler", "LeaseLabelLost default/scheduler")
+
+	t.Log("everything is fixed or retired")
+	c.bash(commands("Stop monitoring a Lease", 1) + strings.ReplaceAll(commands("Stop monitoring a Lease", 0), "scheduler", "dying"))
+	require.NoError(t, lock("backup", "true").Run())
+	p.awaitAlerts()
+}
+
+func TestElectorsKeepTheMonitoringLabel(t *testing.T) {
+	t.Parallel()
+	c, program := startCluster(t), buildContender(t)
+	for _, library := range []string{"lock", "lead", "client-go", "releasing-manager"} {
+		contest := newContest(t, program)
+		leader := contest.start(library, c.path("kubeconfig"))
+		require.Eventually(t, func() bool { return len(contest.entries()) > 0 }, patience, 10*time.Millisecond)
+		labeled := c.label(contest.lease, "true")
+		leases := c.leases(t, 1, "default")
+		require.Eventually(t, func() bool {
+			lease, err := leases.Get(t.Context(), contest.lease, metav1.GetOptions{})
+			return err == nil && lease.ResourceVersion != labeled
+		}, patience, 50*time.Millisecond, "%s renews", library)
+		require.False(t, leader.exited(), library)
+		leader.send(syscall.SIGTERM)
+		<-leader.Ended
+		lease, err := leases.Get(t.Context(), contest.lease, metav1.GetOptions{})
+		require.NoError(t, err)
+		assert.Equal(t, "true", lease.Labels["leasehold/monitor"], library)
+	}
+}
+
+// watchLeaseAlerts starts a Prometheus that also has the page's rule for a job.
+func (c *cluster) watchLeaseAlerts() prometheus {
+	own := regexp.MustCompile("(?s)```yaml\ngroups:\n(.*?)```").FindStringSubmatch(section(c.t, leaseAlertsPage, "\n## Monitor a job"))[1]
+	rules, interval, wait := monitoringFile(c.t, "rules.yaml")+own, "15s", 12*time.Minute
+	if os.Getenv("LEASEHOLD_E2E_ALERTS") != "real" {
+		rules, interval, wait = shortened(rules, "4s"), "1s", patience
+	}
+	p := c.startPrometheusWith(rules, interval)
+	p.patience, p.groups = wait, []string{"leasehold-leases", "jobs"}
+	return p
+}
+
+// label selects a Lease of the namespace default for monitoring, and returns its resourceVersion.
+func (c *cluster) label(name, value string) string {
+	c.t.Helper()
+	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"leasehold/monitor":%q}}}`, value)
+	lease, err := c.leases(c.t, 1, "default").Patch(c.t.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{})
+	require.NoError(c.t, err)
+	return lease.ResourceVersion
+}
