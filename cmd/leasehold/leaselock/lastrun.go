@@ -25,17 +25,19 @@ type run struct {
 	Finished   metav1.MicroTime `json:"finished"`
 	ExitStatus int              `json:"exitStatus"`
 	LeaseLost  bool             `json:"leaseLost,omitempty"`
+	Stopped    bool             `json:"stopped,omitempty"`
 }
 
-// resultOf returns the result of work that has returned err. It is nil after a shutdown, which is neither a success nor a failure.
+// resultOf returns the result of work that has returned err. A shutdown is neither a success nor a failure.
 func (c *candidate) resultOf(ctx context.Context, err error) *run {
+	r := c.newRun(0)
 	switch {
 	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
-		return nil
+		r.Stopped = true
 	case err != nil:
-		return c.newRun(statusFailed)
+		r.ExitStatus, r.Stopped = statusFailed, errors.Is(ctx.Err(), context.Canceled)
 	}
-	return c.newRun(0)
+	return r
 }
 
 func (c *candidate) newRun(status int) *run {
@@ -55,9 +57,11 @@ func (r *run) record(lease *coordinationv1.Lease) {
 }
 
 // lastFailure returns the recorded run if it failed, or nil. A lost Lease does not count, because it says nothing against the work.
+// A stop counts only with an error, because work that fails may cancel its caller's context before it returns.
 func lastFailure(lease *coordinationv1.Lease) *run {
 	var r run
-	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost {
+	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost ||
+		r.Stopped && r.ExitStatus != statusFailed {
 		return nil
 	}
 	return &r

@@ -67,6 +67,7 @@ func TestLock(t *testing.T) {
 	maps.Copy(scenes, examples)
 	maps.Copy(scenes, unattended)
 	maps.Copy(scenes, renewals)
+	maps.Copy(scenes, stops)
 	s.together(t, scenes)
 	s.together(t, map[string]func(*scene){"FiveContendersCountWhileTheRaftLeaderIsKilled": (*scene).count})
 }

@@ -216,9 +216,9 @@ func (w *wrapper) hold(hold contend.Hold) error {
 func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 	w.ctrlC, w.terminated = outcome.CtrlC, len(outcome.Terminated) > 0
 	w.typed, w.interrupted = outcome.Typed, w.interrupted || slices.Contains(outcome.Typed, syscall.SIGINT)
-	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated}
+	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated, Stopped: outcome.Stopped}
 	if result.LeaseLost {
-		result.ExitStatus = statusLost
+		result.ExitStatus, result.Stopped = statusLost, false
 	}
 	w.contender.Result = &result
 	if len(outcome.Survivors) == 0 {

@@ -61,6 +61,7 @@ func (s *scene) gracePeriodInterrupted() {
 	s.signal(syscall.SIGTERM, a.pid())
 	assert.Equal(s.t, 3, a.status())
 	assert.Contains(s.t, a.Output(), fmt.Sprintf("terminated work (PID %d),", s.last("A").pid))
+	s.recorded(3, false) // it had failed before the signal
 }
 
 // gracePeriodSignalled sends a SIGQUIT that the command survives, and a SIGHUP after its exit.
@@ -77,6 +78,7 @@ func (s *scene) gracePeriodSignalled() {
 	s.signal(syscall.SIGUSR1, s.last("A").pid)
 	assert.Zero(s.t, a.status())
 	assert.NotContains(s.t, a.Output(), "terminated")
+	s.recorded(0, false)
 }
 
 func (s *scene) gracePeriodCutOff() { s.cutOffWith(`sh -c 'work A deaf &'`, "--grace-period=1h") }

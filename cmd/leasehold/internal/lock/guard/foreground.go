@@ -76,6 +76,7 @@ func (w *watcher) typed(s syscall.Signal) {
 		w.forwarded[s]--
 	case w.hasTTY && !controlsJobs(w.group):
 		w.groupGot, w.disturbedUntil = true, Now()+obeyTime
+		w.noteStop(s, w.disturbedUntil)
 		if !slices.Contains(w.outcome.Typed, s) {
 			w.outcome.Typed = append(w.outcome.Typed, s)
 		}

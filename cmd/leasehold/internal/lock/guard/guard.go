@@ -44,6 +44,7 @@ type Outcome struct {
 	Status   int  // its exit status, or 128 + the signal that ended it
 	Ended    bool // by the guard or by Kill, so Status means nothing
 	NeverRan bool
+	Stopped  bool // it exited after SIGTERM, SIGINT or SIGQUIT had asked lock to stop
 	CtrlC    bool // it had the terminal, and SIGINT ended it
 	Helpers  bool // some of Terminated were detached, and no stop was requested
 	// Typed are the signals that the terminal sent to it, and that the wrapper's process group has missed.

@@ -28,6 +28,7 @@ const (
 type leftovers struct {
 	askedAt        time.Duration // of the request to stop; 0 if there is none
 	askedUntil     time.Duration // an exit before this time was asked for
+	stoppedUntil   time.Duration // an exit before this time is recorded as a requested stop
 	disturbedUntil time.Duration // an exit before this time may be due to a signal
 	groupGot       bool          // a request to stop has reached the whole group
 	impatient      bool          // a signal has asked not to wait for processes that cannot be killed
@@ -53,6 +54,7 @@ func (w *watcher) commandExited(status unix.WaitStatus) {
 		w.outcome.Status, w.outcome.CtrlC = 128+int(status.Signal()), w.hasTTY && status.Signal() == syscall.SIGINT
 	}
 	typed := w.hasTTY && (w.outcome.Status == 128+int(syscall.SIGINT) || w.outcome.Status == 128+int(syscall.SIGQUIT))
+	w.outcome.Stopped = typed || now < w.stoppedUntil
 	switch {
 	case w.outcome.Ended, w.termed[-w.group]:
 		w.stopAt = now

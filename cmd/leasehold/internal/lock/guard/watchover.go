@@ -71,6 +71,7 @@ func watchOver(link *os.File, command []string) error {
 				w.relay.signals = nil
 			}
 		case s := <-signals:
+			w.noteStop(s, Now()+obeyTime)
 			if Stops(s) { // systemd is stopping the whole unit, and the command may exit before the wrapper says so
 				w.keeping, w.disturbedUntil = false, Now()+obeyTime
 			}
@@ -79,6 +80,7 @@ func watchOver(link *os.File, command []string) error {
 		}
 	}
 	w.returnTerminal()
+	w.awaitLateStop(signals, orders)
 	_ = w.reports.Encode(report{Outcome: &w.outcome})
 	for range orders { // the end of a process takes processor time, which the hand-over needs now
 	}
@@ -171,6 +173,7 @@ func (w *watcher) forward(s syscall.Signal) {
 	case Stops(s), s == syscall.SIGHUP && len(w.unkillable) > 0 && !w.policy.CommandOnly:
 		w.stopLeftovers(now)
 	}
+	w.noteStop(s, w.askedUntil)
 }
 
 func (w *watcher) signalCommand(s syscall.Signal, now time.Duration) {

@@ -199,6 +199,8 @@ func lock(ctx context.Context, r *replica, do work) error {
 		err, c.Result = leaselock.ErrLost, &lastrun.Run{ExitStatus: 124, LeaseLost: true}
 	} else if err != nil {
 		c.Result.ExitStatus = 1
+	} else if ctx.Err() != nil {
+		c.Result = &lastrun.Run{ExitStatus: 143, Stopped: true}
 	}
 	_ = c.Release(true) // the Lease then expires
 	return err

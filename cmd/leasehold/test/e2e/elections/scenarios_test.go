@@ -362,18 +362,48 @@ func TestLeadDoesNotWaitForItsOwnLeaseAfterAnOutage(t *testing.T) {
 	}
 }
 
-func TestAShutdownOfLeadRecordsNoResult(t *testing.T) {
+func TestAShutdownOfLeadIsRecordedAsAStop(t *testing.T) {
+	for _, c := range []struct {
+		deadline bool
+		returns  error
+		want     lastrun.Run
+		wait     time.Duration // of a restarted replica
+	}{
+		{false, nil, lastrun.Run{Stopped: true}, 0},
+		{false, context.Canceled, lastrun.Run{Stopped: true}, 0},
+		{false, errFailed, lastrun.Run{ExitStatus: 1, Stopped: true}, 5 * second},
+		{true, nil, lastrun.Run{Stopped: true}, 0},
+		{true, context.DeadlineExceeded, lastrun.Run{ExitStatus: 1}, 5 * second},
+	} {
+		simulate(t, func(w *world) {
+			r := w.start("leader", lead, healthy)
+			w.after(second)
+			r.stop()
+			require.NoError(t, r.result())
+			ctx, cancel := context.WithTimeout(w.t.Context(), second)
+			defer cancel()
+			assert.Equal(t, c.returns, lead(ctx, r, func(ctx context.Context, _ uint64, _ time.Duration) error {
+				if !c.deadline {
+					cancel()
+				}
+				<-ctx.Done()
+				return c.returns
+			}))
+			run := w.lastRun()
+			assert.Equal(t, c.want, lastrun.Run{ExitStatus: run.ExitStatus, Stopped: run.Stopped})
+			w.takesOver(w.start("restarted", lead, healthy), max(0, c.wait-instant), c.wait+instant)
+		})
+	}
+}
+
+func TestLeadDoesNotWaitAfterLockWasStopped(t *testing.T) {
 	simulate(t, func(w *world) {
-		leader := w.start("leader", lead, healthy)
+		leader := w.start("leader", lock, healthy)
 		w.after(second)
 		leader.stop()
-		assert.NoError(t, leader.result())
-		assert.Empty(t, w.get().Annotations)
-
-		ctx, cancel := context.WithTimeout(w.t.Context(), second)
-		defer cancel()
-		assert.NoError(t, lead(ctx, leader, func(ctx context.Context, _ uint64, _ time.Duration) error { <-ctx.Done(); return nil }))
-		assert.Empty(t, w.get().Annotations, "work that a deadline has cut short has not succeeded")
+		<-leader.done
+		require.Equal(t, 143, w.lastRun().ExitStatus)
+		w.takesOver(w.start("next", lead, healthy), 0, instant)
 	})
 }
 
