@@ -109,6 +109,10 @@ func (b *board) rows() []row {
 	}
 	slices.SortFunc(rows, func(x, y row) int {
 		switch {
+		case x.outage() && !y.outage():
+			return -1
+		case y.outage() && !x.outage():
+			return 1
 		case x.rank != y.rank:
 			return cmp.Compare(x.rank, y.rank)
 		case x.rank.isExpired() && x.left != y.left:

@@ -20,6 +20,7 @@ type record struct {
 	Expires     metav1.MicroTime  `json:"expires"`
 	Transitions int32             `json:"transitions"`
 	State       string            `json:"state"`
+	Monitor     string            `json:"monitor,omitempty"`
 	Once        string            `json:"once,omitempty"`
 	LastRun     lastrun.Run       `json:"lastRun,omitzero"`
 	Unkillable  lastrun.Processes `json:"unkillable,omitempty"`
@@ -31,7 +32,7 @@ func (r row) record() record {
 		Namespace: r.namespace, Name: r.name, Holder: r.holder,
 		Since: metav1.NewMicroTime(r.since), Renewed: metav1.NewMicroTime(r.renewed), Expires: metav1.NewMicroTime(r.expires()),
 		Transitions: r.transitions, State: r.rank.state(), Once: r.once, LastRun: ptr.Deref(r.lastRun, lastrun.Run{}),
-		Unkillable: r.unkillable,
+		Unkillable: r.unkillable, Monitor: string(r.monitor),
 	}
 }
 

@@ -1,12 +1,15 @@
 package leases
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	leaseapi "github.com/leasehold/leasehold/httpapi/lease"
 )
 
 const day = 24 * time.Hour
@@ -18,6 +21,7 @@ const longestProcessName = 15
 type object struct {
 	Metadata struct {
 		Namespace, Name, ResourceVersion string
+		Labels                           monitorLabel
 		Annotations                      struct { // those of package lastrun; others would only take memory
 			LastRun    string `json:"leasehold/last-run"`
 			Once       string `json:"leasehold/once"`
@@ -31,6 +35,19 @@ type object struct {
 	}
 }
 
+// monitorLabel is all that is kept of a Lease's labels. It is empty without leaseapi.MonitorLabel.
+type monitorLabel leaseapi.Monitoring
+
+func (m *monitorLabel) UnmarshalJSON(data []byte) error {
+	if !bytes.Contains(data, []byte(`"`+leaseapi.MonitorLabel+`"`)) {
+		return nil
+	}
+	var labels map[string]string // a struct's field would also match in another case
+	err := json.Unmarshal(data, &labels)
+	*m = monitorLabel(leaseapi.MonitoringOf(labels))
+	return err
+}
+
 // lease is one version of a Lease. It does not change once it is on the board.
 type lease struct {
 	key, namespace, name string
@@ -38,11 +55,13 @@ type lease struct {
 	since, renewed       time.Time // by the holder's clock; zero if unset
 	duration             time.Duration
 	transitions          int32
-	once                 string            // the last key of leasehold lock --once
-	lastRun              *lastrun.Run      // nil without a valid record
-	unkillable           lastrun.Processes // that the holder has failed to terminate
+	once                 string              // the last key of leasehold lock --once
+	lastRun              *lastrun.Run        // nil without a valid record
+	unkillable           lastrun.Processes   // that the holder has failed to terminate
+	monitor              leaseapi.Monitoring // empty without the label
 
 	ahead time.Duration // how far the holder's clock is ahead of the server's
+	timed bool          // a renewal has shown the holder's clock
 	late  time.Time     // of the last renewal that came when the Lease was at risk
 }
 
@@ -57,7 +76,7 @@ func (o object) lease() *lease {
 		since: s.AcquireTime, renewed: s.RenewTime,
 		duration: time.Duration(s.LeaseDurationSeconds) * time.Second, transitions: s.LeaseTransitions,
 		once: m.Annotations.Once, lastRun: lastrun.Decode(m.Annotations.LastRun),
-		unkillable: lastrun.DecodeUnkillable(m.Annotations.Unkillable, s.HolderIdentity),
+		unkillable: lastrun.DecodeUnkillable(m.Annotations.Unkillable, s.HolderIdentity), monitor: leaseapi.Monitoring(m.Labels),
 	}
 }
 
@@ -73,12 +92,13 @@ func (l *lease) touched() time.Time {
 func (l *lease) succeed(previous *lease, now time.Time, fresh bool) {
 	sameHolder := previous != nil && previous.holder == l.holder
 	if sameHolder {
-		l.ahead, l.late = previous.ahead, previous.late
+		l.ahead, l.timed, l.late = previous.ahead, previous.timed, previous.late
 	}
 	if l.touched().IsZero() {
 		return
 	}
 	renewal := fresh && previous != nil && l.touched().After(previous.touched())
+	l.timed = l.timed || renewal
 	// A renewal shows the holder's clock. Without one, only a time in the future is known to be wrong.
 	if ahead := l.touched().Sub(now); renewal || ahead > l.ahead {
 		l.ahead = ahead
@@ -147,6 +167,15 @@ func (l *lease) judge(now time.Time) row {
 	return r
 }
 
+// vacant reports whether the Lease has no valid holder.
+func (r row) vacant() bool { return r.rank == free || r.rank.isExpired() }
+
+// outage reports whether the Lease is vacant although its label says that it must always have a holder.
+func (r row) outage() bool { return r.monitor == leaseapi.MonitorHolder && r.vacant() }
+
+// postdated reports whether the last renewal lies so far in the future that it says nothing about the holder.
+func (r row) postdated() bool { return !r.expires().IsZero() && !r.timed && r.ahead > r.duration }
+
 // runsOut reports whether less than a third is left. With client-go's defaults the holder gives up then: after 10 s of 15 s.
 func (r row) runsOut() bool { return r.left < r.duration/3 }
 
@@ -159,6 +188,8 @@ func (r row) renewal(now time.Time) string {
 		return "never held"
 	case r.failed():
 		return "run FAILED " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
+	case r.stopped():
+		return "stopped " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.holder == "":
 		return "released " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.touched().IsZero():

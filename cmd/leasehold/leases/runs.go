@@ -7,6 +7,14 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	leaseapi "github.com/leasehold/leasehold/httpapi/lease"
+)
+
+const (
+	// recentFailure is how long a failed run is reported although the Lease is held again, as it mostly is in a crash loop.
+	recentFailure = 10 * time.Minute
+	// placeholder is the holder to which docs/operations/lease-history.md gives the Lease of a stuck one.
+	placeholder = "evicted"
 )
 
 // lastRunIsLatest reports whether the Lease has a record, and nobody has acquired it since.
@@ -15,19 +23,39 @@ func (l *lease) lastRunIsLatest() bool {
 }
 
 // failed reports whether the Lease was last released by a run that failed.
-func (r row) failed() bool { return r.holder == "" && r.lastRunIsLatest() && r.lastRun.ExitStatus != 0 }
+func (r row) failed() bool { return r.holder == "" && r.lastRunIsLatest() && r.lastRun.Failed() }
 
-// lacksResult reports whether r is the Lease of a job whose last holder has gone without a record.
-func (r row) lacksResult() bool {
-	return (r.lastRun != nil || r.once != "") && (r.rank == free || r.rank.isExpired()) && !r.lastRunIsLatest()
+// stopped reports whether the Lease was last released by a run that was asked to stop.
+func (r row) stopped() bool {
+	return r.holder == "" && r.lastRunIsLatest() && r.lastRun.Stopped && !r.failed()
 }
 
-// runVerdict returns the first line for a job that is not running.
-func runVerdict(b *board, run lastrun.Run) string {
+// finished reports whether the Lease needs no holder, because it belongs to a job whose latest run succeeded.
+func (r row) finished() bool {
+	return r.holder == "" && r.lastRunIsLatest() && !r.failed() && !r.stopped() && !r.outage()
+}
+
+// restarted reports whether the Lease is held after a recent failure.
+func (r row) restarted(now time.Time) bool {
+	return !r.vacant() && r.lastRun != nil && r.lastRun.Failed() && now.Add(r.ahead).Sub(r.lastRun.Finished.Time).Abs() < recentFailure
+}
+
+// lacksResult reports whether r is the Lease of a job whose last holder has gone without a record. Services record stops too.
+func (r row) lacksResult() bool {
+	return (r.lastRun != nil && !r.lastRun.Stopped || r.once != "") && r.vacant() && !r.outage() && !r.lastRunIsLatest()
+}
+
+// runVerdict returns the first line for a Lease that its last run has released.
+func runVerdict(b *board, r row) string {
+	run := *r.lastRun
 	text := fmt.Sprintf("the last run, %s ago on %s, %s", span(b.asOf.Sub(run.Finished.Time)), printable.Line(run.Host), result(run))
 	switch {
-	case run.ExitStatus != 0:
+	case r.failed():
 		return "FAILED: " + text
+	case r.stopped():
+		return "STOPPED: " + text
+	case r.outage():
+		return "NO HOLDER: " + text
 	case run.Terminated:
 		return "WARNING: " + text
 	}
@@ -38,6 +66,8 @@ func result(run lastrun.Run) string {
 	switch {
 	case run.LeaseLost:
 		return "lost the Lease and was terminated"
+	case run.Stopped:
+		return fmt.Sprintf("was asked to stop and exited with status %d", run.ExitStatus)
 	case run.Terminated:
 		return fmt.Sprintf("exited with status %d, but left processes that were terminated", run.ExitStatus)
 	case run.ExitStatus == 0:
@@ -46,25 +76,31 @@ func result(run lastrun.Run) string {
 	return fmt.Sprintf("exited with status %d", run.ExitStatus)
 }
 
-// runs describes what leasehold lock has recorded in each row. It says so if a later run has left no result, because the record would
-// otherwise pass for that run's.
+// runs describes how each row is monitored, and what leasehold lock has recorded in it. It says so if a later run has left no result,
+// because the record would otherwise pass for that run's.
 func runs(rows []row) string {
 	var text strings.Builder
 	field := func(name, format string, args ...any) {
 		fmt.Fprintf(&text, "%-16s%s\n", name+":", printable.Line(fmt.Sprintf(format, args...)))
 	}
 	for _, r := range rows {
-		if r.lastRun == nil && r.once == "" && len(r.unkillable) == 0 {
+		recorded := r.lastRun != nil || r.once != "" || len(r.unkillable) > 0
+		if !recorded && r.monitor == "" {
 			continue
 		}
 		if text.WriteString("\n"); len(rows) > 1 {
 			field("Lease", "%s", r.key)
 		}
+		if r.monitor != "" {
+			field("Monitored", "%s (%s=%s)", expectation(r.monitor), leaseapi.MonitorLabel, r.monitor)
+		}
 		if r.once != "" {
 			field("Once key", "%s", r.once)
 		}
 		switch {
-		case r.since.IsZero() || r.lastRunIsLatest():
+		case !recorded || r.since.IsZero() || r.lastRunIsLatest():
+		case r.holder == placeholder:
+			field("Last run", "started %s, and was evicted without a result", stamp(r.since))
 		case r.rank == free:
 			field("Last run", "released the Lease at %s, and recorded no result", stamp(r.renewed))
 		case r.rank.isExpired():
@@ -88,6 +124,16 @@ func runs(rows []row) string {
 		}
 	}
 	return text.String()
+}
+
+func expectation(m leaseapi.Monitoring) string {
+	switch m {
+	case leaseapi.MonitorHolder:
+		return "must always have a holder"
+	case leaseapi.MonitorJob:
+		return "as a job"
+	}
+	return "no"
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }

@@ -66,7 +66,11 @@ type cells struct {
 }
 
 func cellsOf(b *board, r row) cells {
-	return cells{b.name(r), cmp.Or(printable.Line(r.shortHolder), "-"), r.heldFor(b.asOf), r.renewal(b.asOf), r.rank}
+	colour := r.rank
+	if r.outage() {
+		colour = expired
+	}
+	return cells{b.name(r), cmp.Or(printable.Line(r.shortHolder), "-"), r.heldFor(b.asOf), r.renewal(b.asOf), colour}
 }
 
 // layOut returns an empty line and rows in columns, or nothing if there are no rows.

@@ -12,11 +12,21 @@ import (
 // verdict returns one sentence about rows, which are b.rows().
 func verdict(b *board, rows []row) string {
 	var count [ranks]int
-	onTime, failed := 0, 0
+	var outages, vacant, restarted, postdated []row
+	named, onTime, failed := b.filter.name != "", 0, 0
 	for _, r := range rows {
 		count[r.rank]++
-		if r.failed() {
+		switch {
+		case r.outage():
+			outages = append(outages, r)
+		case r.failed():
 			failed++
+		case named && r.vacant() && !r.finished():
+			vacant = append(vacant, r)
+		case r.restarted(b.asOf):
+			restarted = append(restarted, r)
+		case named && r.postdated():
+			postdated = append(postdated, r)
 		}
 		if r.rank == heartbeat || r.rank == held && !r.expires().IsZero() {
 			onTime++
@@ -27,10 +37,12 @@ func verdict(b *board, rows []row) string {
 		return notLive(b)
 	case len(rows) == 0:
 		return nothing(b)
-	case b.filter.name != "" && len(rows) == 1 && rows[0].rank == free && rows[0].lastRunIsLatest():
-		return runVerdict(b, *rows[0].lastRun)
-	case b.filter.name != "" && len(rows) == 1 && rows[0].lacksResult():
+	case named && len(rows) == 1 && rows[0].rank == free && rows[0].lastRunIsLatest():
+		return runVerdict(b, rows[0])
+	case named && len(rows) == 1 && rows[0].lacksResult():
 		return "UNKNOWN: the last run recorded no result"
+	case len(outages) > 0:
+		return vacancy(b, outages)
 	case count[atRisk] > 0:
 		return risk(b, rows[:count[atRisk]], count[expired])
 	case count[expired] > 0:
@@ -43,6 +55,15 @@ func verdict(b *board, rows []row) string {
 			printable.Line(rows[0].shortHolder), andMore(count[blocked]))
 	case failed > 0:
 		return "FAILED: the last run of " + b.name(rows[slices.IndexFunc(rows, row.failed)]) + andMore(failed)
+	case len(vacant) > 0:
+		return vacancy(b, vacant)
+	case len(restarted) > 0:
+		run := restarted[0].lastRun
+		return fmt.Sprintf("WARNING: %s is held, but its previous run failed %s ago on %s (exit status %d)%s", b.name(restarted[0]),
+			span(b.asOf.Sub(run.Finished.Time)), printable.Line(run.Host), run.ExitStatus, andMore(len(restarted)))
+	case len(postdated) > 0:
+		return fmt.Sprintf("UNKNOWN: the last renewal of %s is %s in the future; check its holder's clock, or use --watch",
+			b.name(postdated[0]), span(postdated[0].ahead))
 	case b.filter.expired:
 		return fmt.Sprintf("healthy: %s expired more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):
@@ -71,6 +92,18 @@ func nothing(b *board) string {
 		return "no leases yet in namespace " + b.filter.namespace
 	}
 	return "no leases yet"
+}
+
+// vacancy names the first of some Leases without a valid holder.
+func vacancy(b *board, rows []row) string {
+	first, word := rows[0], "NO HOLDER"
+	switch {
+	case first.rank.isExpired():
+		word = "EXPIRED"
+	case first.stopped() && b.filter.name != "":
+		word = "STOPPED"
+	}
+	return fmt.Sprintf("%s: %s (%s)%s", word, b.name(first), first.renewal(b.asOf), andMore(len(rows)))
 }
 
 // risk names the Lease that expires first.

@@ -59,6 +59,7 @@ func (s *scene) requestedStop() {
 		assert.Equal(s.t, c.status, a.status())
 		s.recorded(c.status, true)
 	}
+	s.expect(`leasehold leases $LEASE`, 0, `^STOPPED: .* status 2\n`)
 }
 
 // stopOfAllProcesses acts as KillMode=control-group. The wrapper is too slow to forward the signal.
