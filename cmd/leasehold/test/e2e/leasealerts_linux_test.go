@@ -88,7 +88,9 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	c.bash("kubectl -n default delete lease scheduler")
 	p.awaitValue("count(leasehold_lease_label_lost) == 3")
 	c.killAll()
+	killed := time.Now().Unix()
 	c.restartAll()
+	p.awaitValue(fmt.Sprintf("count(leasehold_lease_label_lost and on (instance) process_start_time_seconds > %d) == 3", killed-2))
 	p.awaitAlerts("LeaseHasNoHolder default/dying", "JobFailed default/backup", "BackupMissing",
 		"LeaseHasNoHolder default/scheduler", "LeaseLabelLost default/scheduler")
 
