@@ -115,10 +115,12 @@ groups:
   - name: leasehold-leases
     rules:
       # Only nodes that were ready within a minute count: one that is cut off sees no writes, and an election must not reset the alert.
+      # A holder counts only if the Lease was held for a quarter of the last 5 minutes, so that short attempts do not reset it either.
       - alert: LeaseholdLeaseHasNoHolder
         expr: |
           max by (cluster, namespace, lease) (
             leasehold_lease_has_holder{job="leasehold", monitor="true"}
+            * (avg_over_time(leasehold_lease_has_holder{job="leasehold", monitor="true"}[5m]) > bool 0.25)
             and on (cluster, namespace, instance) max_over_time(leasehold_ready{job="leasehold"}[1m]) == 1
           ) == 0
         for: 2m

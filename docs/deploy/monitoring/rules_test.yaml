@@ -457,8 +457,18 @@ tests:
         eval_time: 8m
         exp_samples: [{labels: '{cluster="a", lease="ns/dead"}', value: 1}]
       - expr: *LeaseHasNoHolder
-        eval_time: 10m
+        eval_time: 11m
         exp_samples: []
+
+  - name: LeaseholdLeaseHasNoHolder fires and stays on while replicas hold the Lease only briefly
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x30'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a1", lease="ns/x", monitor="true"}', values: '0x5 1 0x5 1 0x5'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing", alertname="LeaseholdLeaseHasNoHolder"}[15m:1m]) >= bool 15
+        eval_time: 18m
+        exp_samples: [{labels: '{alertname="LeaseholdLeaseHasNoHolder", alertstate="firing", cluster="a", lease="ns/x", severity="critical"}', value: 1}]
 
   - name: LeaseholdJobFailed fires for a failure or a crash, but not for a stop
     interval: 1m

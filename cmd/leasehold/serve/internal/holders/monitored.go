@@ -20,8 +20,10 @@ import (
 
 // The descriptions of the metrics state these values.
 const (
-	maxMonitored = 1000 // Leases that have series, and lost labels
+	maxMonitored = 1000 // Leases that have series
 	lostFor      = 7 * 24 * time.Hour
+	// At maxLost lost labels, only the newest keptLost are kept. That is above maxMonitored, so the omitted Leases are reported.
+	maxLost, keptLost = 3000, 2000
 )
 
 // lostFile holds monitored.lost as JSON. Like positionFile, it begins with a dot.
@@ -99,15 +101,16 @@ func (m *monitored) observe(w *write, seen observation) (lost bool) {
 		m.unsaved = true
 	}
 	if lost = was != lease.Unmonitored && !labeled && (w.Type == fsm.Deleted || !bytes.Equal(w.previous.spec, w.next.spec)); lost {
-		if len(m.lost) >= maxMonitored {
-			oldest := slices.MinFunc(slices.Collect(maps.Values(m.lost)), func(a, b lostLabel) int { return a.At.Compare(b.At) })
-			delete(m.lost, oldest.key())
+		if len(m.lost) >= maxLost {
+			for _, l := range slices.SortedFunc(maps.Values(m.lost), func(a, b lostLabel) int { return b.At.Compare(a.At) })[keptLost:] {
+				delete(m.lost, l.key())
+			}
 		}
 		m.lost[key], m.unsaved = lostLabel{key.Namespace, key.Name, was, seen.now.UTC()}, true
 	}
-	if !w.next.renewed.Equal(w.previous.renewed) {
+	if len(w.next.holder) > 0 && !w.next.renewed.Equal(w.previous.renewed) { // a release is by the last holder's clock
 		delete(m.ahead, key)
-		renewal := len(w.next.holder) > 0 && bytes.Equal(w.previous.holder, w.next.holder) && w.next.renewed.After(w.previous.renewed)
+		renewal := bytes.Equal(w.previous.holder, w.next.holder) && w.next.renewed.After(w.previous.renewed)
 		if ahead := w.next.renewed.Sub(seen.now); ahead > clockTolerance || ahead < -clockTolerance && renewal && !seen.late {
 			m.ahead[key] = ahead
 		}
@@ -148,8 +151,9 @@ type survey struct {
 	ahead map[fsm.Key]time.Duration
 	lost  map[fsm.Key]lostLabel
 
-	urgent, others [][]prometheus.Metric // of each Lease
-	total          int
+	// The series of each Lease, in the order in which they get the available room.
+	unheld, troubled, others [][]prometheus.Metric
+	total                    int
 }
 
 func (m *monitored) survey(now time.Time) *survey {
@@ -175,8 +179,10 @@ func (s *survey) add(key fsm.Key, current *stored) {
 	valid := current.valid(s.now.Add(ahead)) && (current.end.IsZero() || current.renewed.Sub(s.now.Add(ahead)) < 2*clockTolerance)
 	result, finished := lastRunOf(current, valid)
 	list := &s.others
-	if lost || monitoring == lease.MonitorHolder && !valid || monitoring == lease.MonitorJob && (result == runFailed || result == runExpired) {
-		list = &s.urgent
+	if monitoring == lease.MonitorHolder && !valid {
+		list = &s.unheld
+	} else if lost || result == runFailed || result == runExpired {
+		list = &s.troubled
 	}
 	if len(*list) == maxMonitored {
 		return
@@ -212,7 +218,7 @@ func (s *survey) series() []prometheus.Metric {
 	for _, key := range slices.SortedFunc(maps.Keys(s.lost), compareKeys) { // they do not exist
 		s.add(key, &stored{})
 	}
-	leases := append(s.urgent, s.others...)
+	leases := slices.Concat(s.unheld, s.troubled, s.others)
 	leases = leases[:min(len(leases), maxMonitored)]
 	return append(slices.Concat(leases...),
 		prometheus.MustNewConstMetric(monitoredDesc, prometheus.GaugeValue, float64(s.total)),

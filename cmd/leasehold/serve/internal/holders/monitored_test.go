@@ -59,6 +59,18 @@ func TestAWrongClockNeitherHidesNorInventsAHolder(t *testing.T) {
 	}
 }
 
+func TestTheLastRunOfAJobIsByTheNodesClock(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		for _, holder := range []string{"a", "a", ""} {
+			time.Sleep(2 * time.Second)
+			n.edit("x", labeled("job"), func(l *coordinationv1.Lease) {
+				l.Spec.HolderIdentity, l.Spec.RenewTime = &holder, &metav1.MicroTime{Time: time.Now().Add(-3 * time.Hour)}
+			})
+		}
+		assert.InDelta(t, time.Now().Unix(), n.series("lease_last_run_timestamp_seconds")["ns/x job unknown"], 1)
+	})
+}
+
 func TestAJobReportsTheTimeAndResultOfItsLastRun(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		assertLast := func(result string, at time.Time) {
@@ -137,9 +149,9 @@ func TestStoredLostLabelsAreReadUnlessCorruptOrTooOld(t *testing.T) {
 
 func TestSeriesAreBoundedAndLeasesWithoutAHolderComeFirst(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
-		const count = 3 * maxMonitored
+		const count = maxLost + 1
 		for i := range count {
-			n.edit(fmt.Sprint("a", i), labeled("true"), acquiredBy("a"))
+			n.edit(fmt.Sprint("a", i), labeled("job"), acquiredBy("a"), finished(lastrun.Run{ExitStatus: i % 2}))
 		}
 		n.edit("no label value \xff", labeled("true"))
 		n.edit("z", labeled("true"))
@@ -155,6 +167,7 @@ func TestSeriesAreBoundedAndLeasesWithoutAHolderComeFirst(t *testing.T) {
 		n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf("z")})
 		lost := n.series("lease_label_lost")
 		assert.Equal(t, maxMonitored, len(lost))
-		assert.Contains(t, lost, "ns/z true", "the oldest loss is forgotten")
+		assert.Contains(t, lost, "ns/z true")
+		assert.Equal(t, keptLost+3-maxMonitored, n.series("monitored_leases_omitted")[""])
 	})
 }

@@ -19,6 +19,9 @@ const (
 	keyField, valueField, secondsField, nanosField       protowire.Number = 1, 2, 1, 2
 )
 
+// maxRunBytes is far above the size of a real record. Each scrape decodes those of the monitored Leases.
+const maxRunBytes = 2 << 10
+
 // stored is a version of a Lease. It is read without allocations, because every renewal and every scrape reads it.
 type stored struct {
 	data, spec []byte
@@ -75,6 +78,9 @@ func (s *stored) monitoring() (_ lease.Monitoring, labeled bool) {
 // lastRun returns nil without a valid record.
 func (s *stored) lastRun() *lastrun.Run {
 	value, _ := s.entry(annotationsField, lastrun.Annotation)
+	if len(value) > maxRunBytes {
+		return nil
+	}
 	return lastrun.Decode(string(value))
 }
 
