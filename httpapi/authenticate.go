@@ -40,6 +40,9 @@ func (s *server) authenticate(q *request) (sender, error) {
 		})
 	}
 	if err != nil {
+		if leaf := q.certificate(); errors.Is(err, clientcert.ErrRevoked) || auth.Expired(leaf, err) {
+			found.lapsed = leaf.Subject.CommonName
+		}
 		// Debug is off by default. Any client can cause this error, and choose its text.
 		s.logger.Debug("rejected credentials", "from", q.http.RemoteAddr, "path", q.http.URL.Path, "error", err)
 		return found, errUnauthorized

@@ -73,6 +73,9 @@ type Config struct {
 	// not, the response closes the connection, and a watch gets 429. Nil admits all.
 	Admit func(r *http.Request, user string) bool
 
+	// Responded is called after each request for Leases except dry runs, from many goroutines. It may be nil.
+	Responded func(LeaseResponse)
+
 	// QueueWait is how long a request waits for its user's share of one of the limits below before it gets 429. At most half of Deadline
 	// counts. 0 means that of cluster.TimingOf for the default election timeout.
 	QueueWait time.Duration

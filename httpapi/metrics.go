@@ -69,6 +69,7 @@ func (s *server) observe(q *request, w *writer) {
 		s.logger.Debug("answered", "method", q.http.Method, "path", q.http.URL.Path, "code", w.code, "took", elapsed)
 	}
 	s.metrics.requests.observe(q, w, elapsed)
+	s.reportLease(q, w.code)
 }
 
 // scrape serves the path of the metrics. Its requests have a limit of their own.

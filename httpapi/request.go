@@ -73,6 +73,7 @@ type sender struct {
 	proven   *auth.User // whose credentials came with the request; nil without any
 	user     *auth.User // whose rights count: proven, or the user that it impersonates
 	stranger bool       // proven is nil or anonymous
+	lapsed   string     // the common name of a certificate that was rejected only as revoked or expired
 
 	protocols []string // of a watch: socketProtocols as the client has sent it
 }

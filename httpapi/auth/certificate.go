@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/asn1"
 
@@ -134,6 +135,12 @@ func (e certificateError) Error() string {
 		return e.cause.Error()
 	}
 	return ErrUnknownCertificate.Error() + ": " + e.cause.Error()
+}
+
+// Expired reports whether an error of Authenticate says that a trusted CA has signed leaf, but that it has expired.
+func Expired(leaf *x509.Certificate, err error) bool {
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return ok && invalid.Reason == x509.Expired && invalid.Cert == leaf && time.Now().After(leaf.NotAfter)
 }
 
 // named reads the common name as the user, the organizations as the groups, and the UID if there is one.

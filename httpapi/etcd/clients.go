@@ -64,7 +64,11 @@ func (s *Server) admit(ctx context.Context) error {
 	}
 	if caller, ok := peer.FromContext(ctx); ok {
 		if c, ok := caller.AuthInfo.(*client); ok {
-			return c.admit()
+			err := c.admit()
+			if err != nil && s.config.Unlisted != nil && status.Code(err) == codes.PermissionDenied {
+				s.config.Unlisted(c.State.PeerCertificates[0].Subject.CommonName)
+			}
+			return err
 		}
 	}
 	return errUnverified

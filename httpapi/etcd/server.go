@@ -48,6 +48,8 @@ type Config struct {
 	Connecting func(context.Context) error
 	// ClientNames are the common names of the certificates that may call. Each may read and write all objects.
 	ClientNames []string
+	// Unlisted is told the common name of each client whose call is rejected for ClientNames, from many goroutines. It may be nil.
+	Unlisted func(name string)
 	// Prefix is kube-apiserver's --etcd-prefix. Default DefaultPrefix.
 	Prefix string
 	// MaxInFlight bounds the calls in progress, and apart from them the open streams. Default 2000.

@@ -25,7 +25,8 @@ const clockMayDiffer = 1.0 // seconds
 // cautions returns the problems that the nodes report, and the expiry of the user's own certificate. Nodes of older versions report
 // none.
 func cautions(nodes []admin.Node, now time.Time) []caution {
-	all := slices.Concat(moveCautions(nodes), bootstrapCautions(nodes), issuerCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
+	all := slices.Concat(rejectionCautions(nodes), connectionCautions(nodes),
+		moveCautions(nodes), bootstrapCautions(nodes), issuerCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
 	for _, n := range nodes {
 		var flags, details []string
 		kept := "contents"

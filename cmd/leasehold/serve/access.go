@@ -27,6 +27,7 @@ type identities struct {
 	allRights     auth.Rights   // with those of --authorization-kubeconfig
 	reviews       reviews
 	issuers       jwt.Holder
+	rejected      *rejections
 }
 
 // openIdentities reads all files for the first time. The error joins the faults of all of them.
@@ -36,6 +37,7 @@ func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 		logger:        logger,
 		authenticator: &expiryAuthenticator{auth.New(nil, config.AnonymousAuth), clientCertificates{logger: logger}},
 		rights:        rbac.NewCurrent(rbac.Shipped()),
+		rejected:      newRejections(logger),
 	}
 	who.allRights = who.rights
 	var faults []error

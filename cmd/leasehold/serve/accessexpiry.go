@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -41,7 +40,7 @@ type expiryAuthenticator struct {
 func (a *expiryAuthenticator) Authenticate(r *http.Request) (*auth.User, error) {
 	user, err := a.Authenticator.Authenticate(r)
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		if leaf := r.TLS.PeerCertificates[0]; provenByCertificate(user) || rejectedAsExpired(leaf, err) {
+		if leaf := r.TLS.PeerCertificates[0]; provenByCertificate(user) || auth.Expired(leaf, err) {
 			a.clients.use(leaf, r.RemoteAddr, time.Now())
 		}
 	}
@@ -54,11 +53,6 @@ func provenByCertificate(user *auth.User) bool {
 	}
 	ids := user.Extra["authentication.kubernetes.io/credential-id"]
 	return user.Forwarded || len(ids) == 1 && strings.HasPrefix(ids[0], "X509SHA256=")
-}
-
-func rejectedAsExpired(leaf *x509.Certificate, err error) bool {
-	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
-	return ok && invalid.Reason == x509.Expired && invalid.Cert == leaf && time.Now().After(leaf.NotAfter)
 }
 
 // clientCertificates knows which certificate each user has used last, so a renewed certificate replaces the previous one.

@@ -37,7 +37,6 @@ func newBudget(logger hclog.Logger) *budget {
 func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
 	b.node, b.follower = node, follow.New(node)
 	settings.Follower = b.follower
-	settings.Authenticator = attributing{settings.Authenticator}
 	settings.Admit = b.admit
 	settings.MaxWatches = cmp.Or(settings.MaxWatches, int(b.limit.Share(128<<10, httpapi.DefaultMaxWatches)))
 	settings.MaxListBytes = b.limit.Share(8, httpapi.DefaultMaxListBytes)
@@ -86,13 +85,16 @@ func (b *budget) shed(cause string, least int64) {
 	})
 }
 
-// attributing counts each connection towards the user who last authenticated on it.
-type attributing struct{ httpapi.Authenticator }
+// attributing counts each connection towards the user who last authenticated on it, and remembers the credentials of its first request.
+type attributing struct {
+	httpapi.Authenticator
+	rejected *rejections
+}
 
 func (a attributing) Authenticate(r *http.Request) (*auth.User, error) {
 	user, err := a.Authenticator.Authenticate(r)
-	if user != nil {
-		memory.Attribute(r, user.Name)
+	if user != nil && memory.Attribute(r, user.Name) && !user.Forwarded {
+		a.rejected.remember(r, user.Name)
 	}
 	return user, err
 }

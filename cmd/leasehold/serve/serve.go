@@ -176,6 +176,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	data := newVolume(config.DataDir)
 	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(room.limit.Quota(), data.quota))
 	self, costs, leaving := newAccount(config, keeper, who), nodemetrics.NewMeters(), newRemoval()
+	self.clients = &room.clients
 	directory := nodeDirectory(config, ports.peer, keeper, events, logger)
 	directory.Answer = self.answer
 	directory.Meters = data.observe(costs.Reporters())
@@ -228,7 +229,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		return err
 	}
 	mover := newMover(node, mainEtcd, &config, logger)
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, mover, store.leaving, keeper, handshakes, tracer, config, failed, logger)
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, mover, store.leaving, keeper, handshakes, who.rejected, tracer, config, failed, logger)
 	parts.add("etcd server", stopEtcd)
 	var etcdMetrics []prometheus.Collector
 	if etcdPort != nil {
@@ -301,7 +302,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		return nil, err
 	}
 	settings := httpapi.Config{
-		Authenticator: who.authenticator,
+		Authenticator: attributing{who.authenticator, who.rejected},
 		Rights:        who.allRights,
 		Logger:        logger.Named("httpapi"),
 		Version:       version.Number,
@@ -313,6 +314,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		Extra:         extra,
 		Guest:         self.isGuest,
 		Electing:      elections.inProgress,
+		Responded:     who.rejected.responded,
 
 		Reauthenticator:     who.authenticator.Authenticator, // an open watch does not count as a use of its certificate
 		MaxWatchConnections: connections - connections/4,

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/memory"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
@@ -36,6 +37,7 @@ type account struct {
 	pending   func() ([]string, error) // Config.pendingKeys
 	keeper    *trust.Keeper
 	who       *identities
+	clients   *memory.Clients // of the API port; written before node
 	agreement agreement
 	node      atomic.Pointer[cluster.Node] // nil while the data directory is being opened
 	mover     atomic.Pointer[etcd.Mover]   // nil until the etcd port is open
@@ -92,6 +94,11 @@ func (a *account) status() (admin.NodeStatus, error) {
 	}
 	status.ExpiringClients = a.who.authenticator.clients.expiring(time.Now())
 	status.ReviewFailure = a.who.reviews.failure(time.Now())
+	status.Rejections = a.who.rejected.report()
+	if a.clients != nil {
+		status.ConnectionLimit = admin.ConnectionLimit(a.clients.AtLimit())
+		status.ConnectionLimit.User = clip(status.ConnectionLimit.User)
+	}
 	if mover := a.mover.Load(); mover != nil {
 		status.MoveAlarms, status.SilentAPIServers = mover.Alarms(), mover.SilentServers()
 	}

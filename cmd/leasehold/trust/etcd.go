@@ -24,10 +24,16 @@ func (k *Keeper) Etcd() *tls.Config {
 func (k *Keeper) checkRevoked(state tls.ConnectionState) error {
 	for _, chain := range state.VerifiedChains {
 		if err := k.RevokedClient(chain); err != nil {
-			return err
+			return &RevokedError{err, chain[0].Subject.CommonName}
 		}
 	}
 	return nil
+}
+
+// RevokedError is the error of a handshake on the etcd port whose client has sent a revoked certificate of a trusted CA.
+type RevokedError struct {
+	error
+	CommonName string
 }
 
 // EtcdAuthorities returns the present CAs of the etcd port's clients, nil without that port.

@@ -78,6 +78,18 @@ type NodeStatus struct {
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
 	// Members whose clock may agree are absent.
 	Clocks map[string]float64 `json:"clocks,omitempty"`
+	// ConnectionLimit is set if the node is at its connection limit, or a client has met that within 30 s.
+	ConnectionLimit ConnectionLimit `json:"connectionLimit,omitzero"`
+	// Rejections has at most MaxRejections entries, in the order of SortRejections.
+	Rejections []Rejection `json:"rejections,omitempty"`
+}
+
+// ConnectionLimit counts the authenticated connections of a node.
+type ConnectionLimit struct {
+	Open     int    `json:"open"`
+	Max      int    `json:"max"`  // a node whose heap is full admits fewer
+	User     string `json:"user"` // who has most
+	UserOpen int    `json:"userOpen"`
 }
 
 // IssuerProblem is a failure to fetch the keys of a JWT issuer.

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -14,6 +15,8 @@ const (
 	ampleBytes, leastBytes = 256 << 10, 96 << 10
 	// fewConnections is how many connections a user never loses to another user.
 	fewConnections = 16
+	// fullKept is how long a node counts as at its limit after a connection has met it.
+	fullKept = 30 * time.Second
 )
 
 // admission bounds the connections. An authenticated request admits its connection, up to Max of them. The others have a reserve: they
@@ -31,6 +34,7 @@ type admission struct {
 	byUser            map[string]*list.List // of admitted *connection, longest idle first; no list is empty
 	admitted          int
 	refused, replaced int
+	lastFull          time.Time // when an authenticated connection last met the limit
 }
 
 // SetLimit derives the limits from the memory, and from how many file descriptors the connections may use. Call it before Listener.
@@ -54,6 +58,29 @@ func (a *admission) Count() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.admitted
+}
+
+// Usage counts the admitted connections, and those of the user who has most.
+type Usage struct {
+	Open, Max int
+	User      string
+	UserOpen  int
+}
+
+// AtLimit returns the usage if no further connection can be admitted, or one has met the limit within fullKept. Otherwise it returns zero.
+func (a *admission) AtLimit() Usage {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.full() && time.Since(a.lastFull) >= fullKept {
+		return Usage{}
+	}
+	usage := Usage{Open: a.admitted, Max: a.Max}
+	for user, own := range a.byUser {
+		if own.Len() > usage.UserOpen {
+			usage.User, usage.UserOpen = user, own.Len()
+		}
+	}
+	return usage
 }
 
 // add records a new connection. It returns one that must be closed to make room, or nil.
@@ -101,6 +128,7 @@ func (a *admission) admit(conn *connection, user string) (admitted bool, victim 
 		own = list.New()
 	}
 	if a.full() {
+		a.lastFull = time.Now()
 		largest := own
 		for _, other := range a.byUser {
 			if other.Len() > largest.Len() {

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -125,4 +127,23 @@ func TestConnectionsWithoutCredentialsReplaceOnlyEachOther(t *testing.T) {
 	assert.Zero(t, closed(append(hosts, healthCheck)...))
 	assert.Equal(t, 91, closed(silent...))
 	assert.True(t, p.request(p.connect(), "operator"))
+}
+
+func TestANodeReportsItsLimitWhileItIsFullAndSoonAfterAClientMetIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t)
+		for range 200 {
+			p.connect()
+		}
+		assert.Zero(t, p.AtLimit(), "connections without credentials do not count")
+
+		admitted := p.fill(func(i int) string { return []string{"few", "many", "many"}[i%3] })
+		assert.Equal(t, Usage{Open: 70, Max: 70, User: "many", UserOpen: 46}, p.AtLimit())
+		require.False(t, p.request(p.connect(), "many"))
+		require.NoError(t, admitted[0].Close())
+		time.Sleep(fullKept - time.Second)
+		assert.Equal(t, 69, p.AtLimit().Open)
+		time.Sleep(time.Second)
+		assert.Zero(t, p.AtLimit())
+	})
 }

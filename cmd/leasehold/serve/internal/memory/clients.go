@@ -54,13 +54,23 @@ func (c *Clients) Observe(server *http.Server) {
 	})
 }
 
-// Attribute counts the connection of a request towards a user.
-func Attribute(r *http.Request, user string) {
+// Attribute counts the connection of a request towards a user. It reports whether the connection had none.
+func Attribute(r *http.Request, user string) (first bool) {
 	if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok {
 		if known := conn.user.Load(); known == nil || *known != user {
 			conn.user.Store(new(user))
+			return known == nil
 		}
 	}
+	return false
+}
+
+// UserOf returns the user to whom the connection of a request was last attributed, or "".
+func UserOf(r *http.Request) string {
+	if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok && conn.user.Load() != nil {
+		return *conn.user.Load()
+	}
+	return ""
 }
 
 // Shed closes connections of the user who holds most, the largest first, until about so many bytes are free. It closes none if that user
