@@ -1,10 +1,13 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 var threeHosts = []string{"host1", "host2", "host3"}
@@ -19,6 +22,11 @@ func (s *site) startHolders() {
 	for _, host := range threeHosts {
 		s.hold("on-"+host, host)
 	}
+	s.run("leasehold kubeconfig --user checker --lock " + devtest.HolderLease)
+	devtest.StartHolder(s.t, devtest.HolderConfig{Kubeconfig: "/home/ann/checker.kubeconfig", Status: func(context.Context) string {
+		out, _ := s.try("leasehold status --kubeconfig admin.kubeconfig")
+		return out
+	}})
 }
 
 func TestProceduresOfANewInstallation(t *testing.T) {

@@ -18,12 +18,15 @@ func TestAllKilledAtOnceLoseNothingAcknowledged(t *testing.T) {
 	for i := range total {
 		witnesses := c.witness(c.newestRevision(), []int{1}, []int{2}, []int{3}, []int{3, 2, 1})
 		load := c.renew([]int{1, 2, 3}, killClients, rate)
+		holder := c.hold(1 + i%3)
 		load.more(t, 2*rate)
 		c.killAll()
 		killed := time.Now()
 		c.restartAll()
 		served := time.Since(killed)
 		load.more(t, 2*rate)
+		holder.AwaitRenewal()
+		holder.Stop()
 		load.stop()
 		t.Logf("kill %d of all: %d acknowledged, %d of unknown outcome, outage %s, all nodes serve after %s", i+1, load.acknowledged(),
 			load.unknown(), load.outage().Round(time.Millisecond), served.Round(time.Millisecond))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 )
 
 // account is what one client knows about the writes to its Lease.
@@ -30,6 +32,9 @@ func audit(base uint64, events []event, clients map[string]account) []string {
 		if base++; e.revision != base {
 			say("revision %d follows %d", e.revision, base-1)
 			base = e.revision
+		}
+		if e.lease == devtest.HolderLease { // its holder keeps no account
+			continue
 		}
 		client, known := clients[e.lease]
 		if !known {

@@ -30,6 +30,7 @@ func TestNodeThatIsCutOffNeverAnswersOld(t *testing.T) {
 		readers := p.readWhile(k, renewed)
 		readers.more(t, &readers.answers, 20)
 
+		holder := p.hold(k)
 		p.cut(k)
 		readers.more(t, &readers.errors, 20)
 		load.more(t, 200)
@@ -44,6 +45,8 @@ func TestNodeThatIsCutOffNeverAnswersOld(t *testing.T) {
 
 		p.heal(k)
 		readers.more(t, &readers.answers, 200)
+		holder.AwaitRenewal()
+		holder.Stop()
 		readers.stop()
 		load.stop()
 		assert.Empty(t, readers.wrong())

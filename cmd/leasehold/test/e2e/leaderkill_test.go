@@ -43,10 +43,13 @@ func TestKilledLeaderLosesAndDoublesNothing(t *testing.T) {
 		leader, _ := c.leader()
 		witnesses := c.witness(c.newestRevision(), []int{others(leader)[0]}, []int{others(leader)[1]})
 		load := c.renew(others(leader), killClients, rate)
+		holder := c.hold(others(leader)[0])
 		load.more(t, 2*rate)
 		logged := c.logged()
 		c.kill(leader)
 		load.more(t, 6*rate)
+		holder.AwaitRenewal()
+		holder.Stop()
 		load.stop()
 
 		failures := load.failures()

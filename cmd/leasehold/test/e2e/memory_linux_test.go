@@ -144,6 +144,7 @@ func newFlooded(t *testing.T, protocol string, lasts time.Duration, flags ...str
 	for k := 1; k <= 3; k++ {
 		f.restartWithin(k)
 	}
+	f.hold(1)
 	config := f.config(t, "node-1")
 	var err error
 	f.tls, err = rest.TLSConfigFor(config)

@@ -61,6 +61,7 @@ func TestNodeThatIsCutOffNeverAnswersWithOldState(t *testing.T) {
 		_, _, err := c.ask(client, 3, http.MethodGet, leasesPath+"?watch=true", "")
 		watchEnded <- err
 	}()
+	holder := c.hold(3)
 	c.pause(1)
 	defer c.resume(1)
 	c.pause(2)
@@ -83,4 +84,5 @@ func TestNodeThatIsCutOffNeverAnswersWithOldState(t *testing.T) {
 	case <-time.After(patience):
 		assert.Fail(t, "the watch goes on")
 	}
+	holder.AwaitComparison()
 }

@@ -26,6 +26,7 @@ func TestARetiredHostExitsAndCannotJoinAgainWithAnEmptyDisk(t *testing.T) {
 	list := t.TempDir() + "/revoked"
 	require.NoError(t, os.WriteFile(list, []byte("# none\n"), 0o600))
 	c.start("--revocation-file", list, "--audit-log-path", "-")
+	c.hold(1)
 	id := nodeName(4)
 	c.ours("pki", "node", "--dir", c.dir, "--id", id, "--name", "127.0.0.1")
 	boot := func() *devtest.Process {

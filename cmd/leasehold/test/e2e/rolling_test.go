@@ -20,6 +20,7 @@ func TestRollingRestartIsNoticedOnlyOnTheNodeThatRestarts(t *testing.T) {
 	witnesses := c.witness(c.newestRevision(), []int{1}, []int{2}, []int{3}, []int{1, 2, 3}, []int{2, 3, 1}, []int{3, 1, 2})
 	load := c.renew([]int{1, 2, 3}, 30, rate)
 	accounts := load.accounts()
+	holder := c.hold(2)
 	snapshotted := 2
 	var down [4][2]time.Time // from the signal until the node serves, by node
 	for k := 1; k <= 3; k++ {
@@ -42,6 +43,8 @@ func TestRollingRestartIsNoticedOnlyOnTheNodeThatRestarts(t *testing.T) {
 		}
 	}
 	load.more(t, rate)
+	holder.AwaitRenewal()
+	holder.Stop()
 	load.stop()
 
 	own := 0

@@ -99,10 +99,15 @@ func (o *operator) startGroup() {
 }
 
 // installed returns an operator who has installed three nodes by the steps that init prints. The Lease scheduler has been held once.
+// A holder of another Lease checks the verdict of status until the test ends.
 func installed(t *testing.T) *operator {
 	o := newOperator(t)
 	o.runPrinted("leasehold init host1:7443 host2:7443 host3:7443")
 	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- true; rm ./*.tar")
+	devtest.StartHolder(t, devtest.HolderConfig{Kubeconfig: filepath.Join(o.dir, "admin.kubeconfig"), Status: func(context.Context) string {
+		out, _ := o.try("leasehold status --kubeconfig admin.kubeconfig")
+		return out
+	}})
 	return o
 }
 
