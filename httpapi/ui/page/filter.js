@@ -16,7 +16,7 @@ const orders = new Map([
 
 // applyFilter draws the controls, and returns the keys of the matching leases in order.
 export function applyFilter() {
-  const counts = {all: feed.leases.size, held: 0, risk: 0, expired: 0, failed: 0, warning: 0, job: 0, new: 0, free: 0}, matches = [];
+  const counts = {all: feed.leases.size, held: 0, vacant: 0, risk: 0, expired: 0, failed: 0, warning: 0, job: 0, new: 0, free: 0}, matches = [];
   const words = (view.find ?? '').toLowerCase().split(/\s+/);
   for (const lease of feed.leases.values()) {
     const {kind, rank, problem} = judge(lease, feed.asOf), isNew = hasNewHolder(lease, feed.asOf);
@@ -42,7 +42,8 @@ function drawControls(counts, sort) {
   }
   for (const head of $('heads').children) head.ariaSort = head.firstElementChild.dataset.sort === sort ? 'ascending' : null;
   const jobs = counts.job && `${counts.job} job problem${counts.job > 1 ? 's' : ''}`;
-  const news = isLive() ? [counts.risk && `${counts.risk} at risk`, counts.expired && `${counts.expired} expired`, jobs] : ['Not live'];
+  const vacant = counts.vacant && `${counts.vacant} with no holder`;
+  const news = isLive() ? [vacant, counts.risk && `${counts.risk} at risk`, counts.expired && `${counts.expired} expired`, jobs] : ['Not live'];
   document.title = [...news, 'Leasehold'].filter(Boolean).join(' – ');
 }
 

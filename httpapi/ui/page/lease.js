@@ -1,6 +1,6 @@
 // What the page knows of a lease, and the state that follows from it.
 
-import {blocked, parseJob, problemOf} from './run.js';
+import {blocked, failedRecently, parseJob, problemOf, restarted} from './run.js';
 import {addVersion} from './terms.js';
 import {day, duration, minute, nodeTime, second} from './time.js';
 
@@ -8,7 +8,7 @@ import {day, duration, minute, nodeTime, second} from './time.js';
 const riskAfter = 2 / 3;
 
 // The order of the table. Heartbeats follow the locks, because there may be thousands.
-export const ranks = {risk: 0, expired: 1, failed: 2, warning: 3, held: 4, heartbeat: 5, free: 6, abandoned: 7};
+export const ranks = {vacant: 0, risk: 1, expired: 2, failed: 3, warning: 4, held: 5, heartbeat: 6, free: 7, abandoned: 8};
 
 export const keyOf = ({metadata}) => `${metadata.namespace}/${metadata.name}`;
 
@@ -29,14 +29,26 @@ export function nextLease(current, object, source) {
   return next;
 }
 
-// judge returns the state of a lease at a time. It has `problem` if the lease's job is blocked, or has ended without success.
+// judge returns the state of a lease at a time. It has `problem` if the lease's job is blocked, has ended without success, or runs
+// again after a recent failure.
 export function judge(lease, time) {
-  const state = judgeRenewal(lease, time);
+  const renewal = judgeRenewal(lease, time), state = judgeJob(lease, renewal, time);
+  if (!lease.needsHolder || isValid(renewal)) return state;
+  const length = lease.renewed ? ` for ${duration(time - lease.renewed - (lease.holder ? lease.lasts : 0))}` : '';
+  return {...state, kind: 'vacant', rank: ranks.vacant, text: `no holder${length}`};
+}
+
+const isValid = ({kind}) => kind === 'held' || kind === 'risk';
+
+function judgeJob(lease, state, time) {
   if (state.kind === 'held' && lease.job?.unkillable) return {...blocked, rank: ranks.warning, problem: blocked};
-  const problem = lease.job && (state.kind === 'free' || state.kind === 'expired') && problemOf(lease.job);
-  if (!problem) return state;
+  if (isValid(state)) {
+    if (!failedRecently(lease.job?.run, time + lease.skew)) return state;
+    return {...state.kind === 'risk' ? state : {...restarted, rank: ranks.warning}, problem: restarted};
+  }
+  const problem = lease.job && problemOf(lease.job), ago = lease.renewed ? ` ${duration(time - lease.renewed)} ago` : '';
+  if (!problem) return !lease.holder && lease.job?.latest?.stopped ? {...state, text: `stopped${ago}`} : state;
   if (state.kind === 'expired') return {...state, problem};
-  const ago = lease.renewed ? ` ${duration(time - lease.renewed)} ago` : '';
   return {kind: problem.kind, rank: ranks[problem.kind], text: problem.text + ago, problem};
 }
 
@@ -72,6 +84,7 @@ function parse(object) {
     renewedLate: 0,
     lasts: (spec.leaseDurationSeconds ?? 0) * second,
     transitions: spec.leaseTransitions ?? 0,
+    needsHolder: !['false', 'job'].includes(metadata.labels?.['leasehold/monitor'] ?? 'false'), // as in the Go function lease.MonitoringOf
     job: parseJob(metadata.annotations, acquireTime, holder),
     searchText: [key, holder, ...labels].join('\n').toLowerCase(),
   };

@@ -1,6 +1,6 @@
 // What `leasehold lock` has recorded in a lease's annotations. The rules are those of `leasehold leases` and the Go package lastrun.
 
-import {clockTime, duration} from './time.js';
+import {clockTime, duration, minute} from './time.js';
 
 const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)$/;
 
@@ -12,11 +12,16 @@ export function parseJob(annotations, acquireTime, holder) {
 }
 
 export const blocked = {kind: 'warning', text: 'blocked'};
+export const restarted = {kind: 'warning', text: 'previous run failed'};
 
-// problemOf returns the kind and a short text for a job that is not running, or undefined if its last run succeeded.
-export function problemOf({latest}) {
-  if (!latest) return {kind: 'warning', text: 'no result'};
+// failedRecently finds a crash loop, whose lease is held most of the time.
+export const failedRecently = (run, time) => run && (run.leaseLost || run.exitStatus && !run.stopped) && Math.abs(time - run.finished) < 10 * minute;
+
+// problemOf returns the kind and a short text for a job that is not running, or undefined if its last run succeeded or was stopped.
+export function problemOf({run, once, latest}) {
+  if (!latest) return run?.stopped && !once ? undefined : {kind: 'warning', text: 'no result'}; // services record stops too
   if (latest.leaseLost) return {kind: 'failed', text: 'lease lost'};
+  if (latest.stopped) return undefined;
   if (latest.exitStatus) return {kind: 'failed', text: 'run failed'};
   return latest.terminated ? {kind: 'warning', text: 'left processes'} : undefined;
 }
@@ -25,8 +30,9 @@ export function problemOf({latest}) {
 export function jobFacts({job, holder, shortHolder}, problem) {
   if (!job) return [];
   const {run, once, latest, unkillable} = job, facts = [['Once key', once], ['Cannot kill', unkillable]];
-  if (problem && problem !== blocked && !latest) {
-    facts.push(['Last run', holder ? `${shortHolder} stopped renewing without a result` : 'released the lease, and recorded no result']);
+  if (problem && problem !== blocked && problem !== restarted && !latest) {
+    const end = holder === 'evicted' ? 'was evicted' : `${shortHolder} stopped renewing`; // the placeholder of docs/operations/lease-history.md
+    facts.push(['Last run', holder ? `${end} without a result` : 'released the lease, and recorded no result']);
   }
   if (!run) return facts;
   return [...facts,
@@ -38,8 +44,9 @@ export function jobFacts({job, holder, shortHolder}, problem) {
   ];
 }
 
-function result({leaseLost, terminated, exitStatus}) {
+function result({leaseLost, stopped, terminated, exitStatus}) {
   if (leaseLost) return 'lost the lease and was terminated';
+  if (stopped) return `was asked to stop and exited with status ${exitStatus}`;
   if (terminated) return `exited with status ${exitStatus}, but left processes that were terminated`;
   return exitStatus ? `exited with status ${exitStatus}` : 'succeeded';
 }
@@ -54,10 +61,10 @@ function parseRun(text) {
     return undefined;
   }
   const {exitStatus} = record, host = record.host ?? '', leaseLost = record.leaseLost ?? false, terminated = record.terminated ?? false;
-  const started = parseTime(record.started), finished = parseTime(record.finished);
+  const started = parseTime(record.started), finished = parseTime(record.finished), stopped = record.stopped ?? false;
   const valid = started && finished && Number.isSafeInteger(exitStatus) && exitStatus >= 0 &&
-    typeof host === 'string' && typeof leaseLost === 'boolean' && typeof terminated === 'boolean';
-  return valid ? {host: shorten(host), started, finished, exitStatus, leaseLost, terminated} : undefined;
+    typeof host === 'string' && [leaseLost, terminated, stopped].every(flag => typeof flag === 'boolean');
+  return valid ? {host: shorten(host), started, finished, exitStatus, leaseLost, terminated, stopped} : undefined;
 }
 
 // parseUnkillable returns a list of the processes that this holder cannot terminate, or '' without a valid record.

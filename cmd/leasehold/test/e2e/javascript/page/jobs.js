@@ -17,7 +17,7 @@ export default {
     await recorded('jobs/untidy', '', record({ terminated: true }));
     await recorded('jobs/died', 'host3', record(), { renewed: began + 120_000, seconds: 15 });
     await recorded('jobs/cleared', '', record(), { renewed: began + 120_000 });
-    await recorded('jobs/running', 'host3', record({ exitStatus: 1 }), { renewed: Date.now() });
+    await recorded('jobs/running', 'host3', record({ exitStatus: 1, finished: stamp(began - 1000) }), { renewed: Date.now() });
     await hold('jobs/old', 'host3', { renewed: began - 3e8, annotations: { 'leasehold/once': 'monday' } });
     await tab.open('namespace=jobs');
     await tab.sees('#rows b', ['died', 'failed', 'lost', 'cleared', 'old', 'untidy', 'running', 'good']);
@@ -43,6 +43,35 @@ export default {
     for (const name of ['died', 'lost', 'cleared', 'old', 'untidy']) await remove(`jobs/${name}`);
   }),
 
+  'a lease that needs a holder, a stop and a crash loop are told apart': inTab(async (tab, page) => {
+    const monitor = (value) => ({ labels: { 'leasehold/monitor': value } }), stop = record({ exitStatus: 143, stopped: true });
+    await hold('work/dead', 'host1', { renewed: began - 3e8, ...monitor('true') });
+    await recorded('work/down', '', stop, monitor('typo'));
+    await hold('work/led', 'host1', monitor('true'));
+    await recorded('work/job', '', record(), monitor('job'));
+    await recorded('work/stopped', '', stop, monitor('false'));
+    await recorded('work/crashing', 'host3', record({ exitStatus: 3, finished: stamp(Date.now()) }), { renewed: Date.now() });
+    await recorded('work/deployed', 'host3', record({ exitStatus: 143, stopped: true, finished: stamp(Date.now()) }), { renewed: Date.now() });
+    await recorded('work/evicted', 'evicted', record(), { renewed: began + 120_000, seconds: 15 });
+    await tab.open('namespace=work');
+    await tab.sees('#rows b', ['dead', 'down', 'evicted', 'crashing', 'deployed', 'led', 'job', 'stopped']);
+    await tab.sees('.state', /^no holder for 3 days\nno holder for .*\nexpired .*\nprevious run failed\non time\non time\nreleased .*\nstopped .*$/);
+    await tab.sees('[data-kind=vacant], [data-kind=job], [data-kind=free]', ['No holder 2', 'Job problems 2', 'Unused 2']);
+    assert.match(await page.title(), /^2 with no holder/);
+    for (const [name, facts] of Object.entries({
+      evicted: /Last run\nwas evicted without a result/,
+      crashing: /^Previous run failed\nEarlier run\nexited with status 3/,
+      down: /^No holder for .*\nLast run\nwas asked to stop and exited with status 143/,
+    })) {
+      await page.click(`[data-key="work/${name}"]`);
+      await tab.sees('#now, dt, dd', facts);
+    }
+    await page.click('[data-kind=vacant]');
+    await hold('work/dead', 'host2', monitor('true'));
+    await tab.sees('#rows b', ['down']);
+    for (const name of ['down', 'crashing', 'evicted']) await remove(`work/${name}`);
+  }),
+
   'a job that cannot terminate a process is blocked': inTab(async (tab) => {
     const annotations = { 'leasehold/unkillable': JSON.stringify({ holder: 'host1', processes: [{ pid: 7, name: 'gpg-agent' }] }) };
     await hold('stuck/waiting', 'host1', { annotations });
@@ -56,7 +85,7 @@ export default {
   'an invalid record is ignored, and a hostile one stays text': inTab(async (tab, page) => {
     const invalid = ['{', 'null', '[]', '3', '['.repeat(20_000), ...[
       { exitStatus: undefined }, { exitStatus: '3' }, { exitStatus: -1 }, { exitStatus: 1.5 }, { host: { toString: 1 } }, { leaseLost: 'no' },
-      { started: { toString: 1 } }, { finished: 1e99 }, { finished: '2026-13-01T00:00:00.000000Z' },
+      { stopped: 1 }, { started: { toString: 1 } }, { finished: 1e99 }, { finished: '2026-13-01T00:00:00.000000Z' },
     ].map((fields) => record({ exitStatus: 3, ...fields }))];
     await Promise.all(invalid.map((text, i) => recorded(`records/invalid-${i}`, '', text)));
     await recorded('records/hostile', '', record({ exitStatus: 3, host: `<img src=x>\u202e${'W'.repeat(20_000)}`, finished: '9999-12-31T23:59:59.000000Z' }));
