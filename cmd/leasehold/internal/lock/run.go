@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"github.com/google/uuid"
+	"github.com/hashicorp/go-hclog"
 	"k8s.io/klog/v2"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
@@ -23,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	systemd "github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -114,9 +116,11 @@ func (o options) run(credentials *credentials, messages io.Writer) (err error) {
 }
 
 func (w *wrapper) run() error {
+	handOver := systemd.StandBy(hclog.New(&hclog.LoggerOptions{Name: "leasehold", Output: w.messages, DisableTime: true}))
 	hold, err := w.acquire()
 	switch _, said := errors.AsType[exit](err); {
 	case err == nil:
+		handOver()
 		return w.hold(hold)
 	case said:
 		return err

@@ -30,6 +30,7 @@ var unattended = map[string]func(*scene){
 	"AReloadReachesOnlyTheCommand":            (*scene).commandOnly,
 	"ALostLeaseEndsTheGroupInEverySignalMode": (*scene).commandOnlyCutOff,
 	"AsPID1ItReapsOrphans":                    (*scene).orphans,
+	"AStandbyIsReadyForSystemd":               (*scene).notifyUnit,
 	"LeasesShowsTheLastRun":                   (*scene).lastRun,
 	"AFullStoreDropsTheLastRunNotTheRelease":  (*scene).fullStore,
 }

@@ -59,6 +59,37 @@ func TellSystemdOfWait(ctx context.Context, awaited func() string, logger hclog.
 // startAfterWait is the time that the rest of a start gets after a wait. It equals TimeoutStartSec of the packaged unit.
 const startAfterWait = 5 * time.Minute
 
+// commandStart is the time that a command gets to begin feeding the watchdog. It equals systemd's default TimeoutStartSec.
+const commandStart = 90 * time.Second
+
+// StandBy tells systemd that the start is complete, and feeds its watchdog until handOver leaves that to a command. handOver does not block.
+// StandBy does nothing unless this is a unit's main process: the variables may be inherited.
+func StandBy(logger hclog.Logger) (handOver func()) {
+	n := &notifier{socket: os.Getenv("NOTIFY_SOCKET"), logger: logger}
+	if n.socket == "" || os.Getenv("SYSTEMD_EXEC_PID") != strconv.Itoa(os.Getpid()) {
+		return func() {}
+	}
+	n.send("READY=1")
+	limit := n.watchdogLimit()
+	if limit == 0 {
+		return func() {}
+	}
+	handedOver := make(chan struct{})
+	go func() {
+		for {
+			n.send("WATCHDOG=1")
+			select {
+			case <-handedOver: // the watchdog is already running, whereas the command expects it to begin with its own READY=1
+				n.send("WATCHDOG=1") // in the same message, it would undo the extension
+				n.send("EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(commandStart.Microseconds(), 10))
+				return
+			case <-time.After(limit / 4):
+			}
+		}
+	}()
+	return func() { close(handedOver) }
+}
+
 // notifier writes to systemd's socket. Only one goroutine at a time may use it.
 type notifier struct {
 	socket  string
