@@ -204,6 +204,9 @@ func (w *wrapper) hold(hold contend.Hold) error {
 				}
 				warned = len(left) > 0
 			case <-w.guard.Done():
+				for _, s := range guard.Pending(w.signals) {
+					w.guard.Signal(s.(syscall.Signal))
+				}
 				return
 			}
 		}

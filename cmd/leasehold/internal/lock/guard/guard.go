@@ -47,6 +47,8 @@ type Outcome struct {
 	Stopped  bool // it exited after SIGTERM, SIGINT or SIGQUIT had asked lock to stop
 	CtrlC    bool // it had the terminal, and SIGINT ended it
 	Helpers  bool // some of Terminated were detached, and no stop was requested
+	// ExitedAt is the time by Now at which the command exited, or 0.
+	ExitedAt time.Duration
 	// Typed are the signals that the terminal sent to it, and that the wrapper's process group has missed.
 	Typed []syscall.Signal `json:",omitempty"`
 	// Kept are the descendants that Policy.KeepDetached has left running.
@@ -86,6 +88,7 @@ type Guard struct {
 	outcome Outcome
 	reaped  chan struct{}
 	group   atomic.Int64 // the command's; written by await
+	askedAt atomic.Int64 // when Signal last got a request to stop, by Now
 
 	lingering, unkillable chan []Process
 }
@@ -123,7 +126,13 @@ func (g *Guard) Run(until Deadlines, policy Policy, env ...string) {
 }
 
 // Signal sends a signal to the running command's process group, or to the command alone if the Policy says so.
-func (g *Guard) Signal(s syscall.Signal) { g.send(order{Signal: s}) }
+// Even after Done, it counts for Outcome.Stopped.
+func (g *Guard) Signal(s syscall.Signal) {
+	if Stops(s) && s != syscall.SIGABRT {
+		g.askedAt.Store(int64(Now()))
+	}
+	g.send(order{Signal: s})
+}
 
 // Kill ends the command and its descendants at once, also if the guard is stopped.
 func (g *Guard) Kill() { _ = g.process.Kill() } // fails if it has ended
@@ -141,7 +150,10 @@ func (g *Guard) Unkillable() <-chan []Process { return g.unkillable }
 // Outcome waits for Done.
 func (g *Guard) Outcome() Outcome {
 	<-g.done
-	return g.outcome
+	outcome, askedAt := g.outcome, time.Duration(g.askedAt.Load())
+	// The guard may have reported before it saw a request that went to all processes.
+	outcome.Stopped = outcome.Stopped || askedAt != 0 && (askedAt-outcome.ExitedAt).Abs() < repeatTime
+	return outcome
 }
 
 // Close ends all processes, except those that the Outcome has left running, and waits for them.

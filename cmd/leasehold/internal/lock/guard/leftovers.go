@@ -54,7 +54,7 @@ func (w *watcher) commandExited(status unix.WaitStatus) {
 		w.outcome.Status, w.outcome.CtrlC = 128+int(status.Signal()), w.hasTTY && status.Signal() == syscall.SIGINT
 	}
 	typed := w.hasTTY && (w.outcome.Status == 128+int(syscall.SIGINT) || w.outcome.Status == 128+int(syscall.SIGQUIT))
-	w.outcome.Stopped = typed || now < w.stoppedUntil
+	w.outcome.ExitedAt, w.outcome.Stopped = now, typed || now < w.stoppedUntil
 	switch {
 	case w.outcome.Ended, w.termed[-w.group]:
 		w.stopAt = now

@@ -23,25 +23,26 @@ func (w *watcher) noteStop(s os.Signal, until time.Duration) {
 
 // awaitLateStop looks for a request that went to all processes at once, and made the command exit before the guard has seen it. It
 // delays the release only if the exit status is that of a stop signal, and then by at most settleTime.
-func (w *watcher) awaitLateStop(signals <-chan os.Signal, orders <-chan order) {
-	// This is the main thread, so a signal that was sent before the exit has been handled. Stop waits until it is in its channels.
-	flush := make(chan os.Signal, 1)
-	signal.Notify(flush, syscall.SIGTERM)
-	signal.Stop(flush)
-	for len(signals) > 0 {
-		w.noteStop(<-signals, 0)
+func (w *watcher) awaitLateStop(signals <-chan os.Signal) {
+	for _, s := range Pending(signals) {
+		w.noteStop(s, 0)
 	}
-	for timeout := time.After(w.exitedAt + settleTime - Now()); !w.outcome.Stopped && Stops(syscall.Signal(w.outcome.Status-128)); {
+	if !w.outcome.Stopped && Stops(syscall.Signal(w.outcome.Status-128)) {
 		select {
 		case s := <-signals:
 			w.noteStop(s, 0)
-		case o, open := <-orders:
-			if !open {
-				return
-			}
-			w.noteStop(o.Signal, 0)
-		case <-timeout:
-			return
+		case <-time.After(w.exitedAt + settleTime - Now()):
 		}
 	}
+}
+
+// Pending returns the signals that this process has caught for c, including those that Go's runtime has not yet put into it.
+func Pending(c <-chan os.Signal) (caught []os.Signal) {
+	flush := make(chan os.Signal, 1)
+	signal.Notify(flush, syscall.SIGTERM)
+	signal.Stop(flush) // waits for the deliveries to all channels
+	for len(c) > 0 {
+		caught = append(caught, <-c)
+	}
+	return caught
 }

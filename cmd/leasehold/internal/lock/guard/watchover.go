@@ -80,7 +80,7 @@ func watchOver(link *os.File, command []string) error {
 		}
 	}
 	w.returnTerminal()
-	w.awaitLateStop(signals, orders)
+	w.awaitLateStop(signals)
 	_ = w.reports.Encode(report{Outcome: &w.outcome})
 	for range orders { // the end of a process takes processor time, which the hand-over needs now
 	}
