@@ -28,14 +28,15 @@ type run struct {
 	Stopped    bool             `json:"stopped,omitempty"`
 }
 
-// resultOf returns the result of work that has returned err. A shutdown is neither a success nor a failure.
+// resultOf returns the result of work that has returned err. A shutdown is neither a success nor a failure. Any other
+// error is a failure even after ctx has ended, because work that fails may cancel its caller's context before it returns.
 func (c *candidate) resultOf(ctx context.Context, err error) *run {
 	r := c.newRun(0)
 	switch {
 	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
 		r.Stopped = true
 	case err != nil:
-		r.ExitStatus, r.Stopped = statusFailed, errors.Is(ctx.Err(), context.Canceled)
+		r.ExitStatus = statusFailed
 	}
 	return r
 }
@@ -57,11 +58,9 @@ func (r *run) record(lease *coordinationv1.Lease) {
 }
 
 // lastFailure returns the recorded run if it failed, or nil. A lost Lease does not count, because it says nothing against the work.
-// A stop counts only with an error, because work that fails may cancel its caller's context before it returns.
 func lastFailure(lease *coordinationv1.Lease) *run {
 	var r run
-	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost ||
-		r.Stopped && r.ExitStatus != statusFailed {
+	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost || r.Stopped {
 		return nil
 	}
 	return &r

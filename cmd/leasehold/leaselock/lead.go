@@ -43,7 +43,7 @@ type Term struct {
 // ErrLost, with only the text of work's error, and may be called again. If work takes longer, Lead returns [ErrStillRunning] without
 // waiting for it. Lead can also return ErrLost before work starts.
 //
-// The release records in the Lease whether work failed or ctx was canceled. For 5 s after an error, a new call leaves the Lease to the standbys.
+// The release records in the Lease whether work failed or was stopped. For 5 s after a failure, a new call leaves the Lease to the standbys.
 //
 // Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only Term.Token protects against that.
 func Lead(ctx context.Context, config *rest.Config, election Election, work func(context.Context, Term) error) error {

@@ -371,7 +371,7 @@ func TestAShutdownOfLeadIsRecordedAsAStop(t *testing.T) {
 	}{
 		{false, nil, lastrun.Run{Stopped: true}, 0},
 		{false, context.Canceled, lastrun.Run{Stopped: true}, 0},
-		{false, errFailed, lastrun.Run{ExitStatus: 1, Stopped: true}, 5 * second},
+		{false, errFailed, lastrun.Run{ExitStatus: 1}, 5 * second},
 		{true, nil, lastrun.Run{Stopped: true}, 0},
 		{true, context.DeadlineExceeded, lastrun.Run{ExitStatus: 1}, 5 * second},
 	} {
