@@ -173,8 +173,19 @@ func (r row) vacant() bool { return r.rank == free || r.rank.isExpired() }
 // outage reports whether the Lease is vacant although its label says that it must always have a holder.
 func (r row) outage() bool { return r.monitor == leaseapi.MonitorHolder && r.vacant() }
 
-// postdated reports whether the last renewal lies so far in the future that it says nothing about the holder.
-func (r row) postdated() bool { return !r.expires().IsZero() && !r.timed && r.ahead > r.duration }
+// doubt returns why a Lease that counts as held may have no working holder, or "".
+func (r row) doubt() string {
+	switch {
+	case r.vacant():
+	case r.holder == placeholder:
+		return "was taken from its holder, which may still be working; a standby waits until it expires"
+	case r.expires().IsZero():
+		return "never expires, so its holder may be dead"
+	case !r.timed && r.ahead > r.duration:
+		return "was renewed " + span(r.ahead) + " in the future; check its holder's clock, or use --watch"
+	}
+	return ""
+}
 
 // runsOut reports whether less than a third is left. With client-go's defaults the holder gives up then: after 10 s of 15 s.
 func (r row) runsOut() bool { return r.left < r.duration/3 }

@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	leaseapi "github.com/leasehold/leasehold/httpapi/lease"
 )
 
 // verdict returns one sentence about rows, which are b.rows().
 func verdict(b *board, rows []row) string {
 	var count [ranks]int
-	var outages, vacant, restarted, postdated []row
+	var outages, vacant, restarted, doubtful []row
 	named, onTime, failed := b.filter.name != "", 0, 0
 	for _, r := range rows {
 		count[r.rank]++
@@ -21,12 +22,12 @@ func verdict(b *board, rows []row) string {
 			outages = append(outages, r)
 		case r.failed():
 			failed++
-		case named && r.vacant() && !r.finished():
+		case (named || r.monitor == leaseapi.MonitorJob) && r.vacant() && !r.finished():
 			vacant = append(vacant, r)
 		case r.restarted(b.asOf):
 			restarted = append(restarted, r)
-		case named && r.postdated():
-			postdated = append(postdated, r)
+		case (named || r.monitor == leaseapi.MonitorHolder) && r.doubt() != "":
+			doubtful = append(doubtful, r)
 		}
 		if r.rank == heartbeat || r.rank == held && !r.expires().IsZero() {
 			onTime++
@@ -61,9 +62,8 @@ func verdict(b *board, rows []row) string {
 		run := restarted[0].lastRun
 		return fmt.Sprintf("WARNING: %s is held, but its previous run failed %s ago on %s (exit status %d)%s", b.name(restarted[0]),
 			span(b.asOf.Sub(run.Finished.Time)), printable.Line(run.Host), run.ExitStatus, andMore(len(restarted)))
-	case len(postdated) > 0:
-		return fmt.Sprintf("UNKNOWN: the last renewal of %s is %s in the future; check its holder's clock, or use --watch",
-			b.name(postdated[0]), span(postdated[0].ahead))
+	case len(doubtful) > 0:
+		return fmt.Sprintf("UNKNOWN: %s %s%s", b.name(doubtful[0]), doubtful[0].doubt(), andMore(len(doubtful)))
 	case b.filter.expired:
 		return fmt.Sprintf("healthy: %s expired more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):
@@ -100,7 +100,7 @@ func vacancy(b *board, rows []row) string {
 	switch {
 	case first.rank.isExpired():
 		word = "EXPIRED"
-	case first.stopped() && b.filter.name != "":
+	case first.stopped() && (b.filter.name != "" || !first.outage()):
 		word = "STOPPED"
 	}
 	return fmt.Sprintf("%s: %s (%s)%s", word, b.name(first), first.renewal(b.asOf), andMore(len(rows)))

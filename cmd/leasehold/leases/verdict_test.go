@@ -51,7 +51,8 @@ func TestVerdictSaysWhenNobodyIsWorking(t *testing.T) {
 		"expired after a stop": {after(stop, -3600, sample("a/x", "h", -60)), "^EXPIRED", "", ""},
 
 		"job that succeeded":     {monitored(leaseapi.MonitorJob, releasedBy("a/x", success)), healthy, "", ""},
-		"job that never ran":     {monitored(leaseapi.MonitorJob, &lease{key: "a/x"}), "^NO HOLDER", "", healthy},
+		"job that never ran":     {monitored(leaseapi.MonitorJob, &lease{key: "a/x"}), "^NO HOLDER", "", ""},
+		"job that was stopped":   {monitored(leaseapi.MonitorJob, releasedBy("a/x", stop)), "^STOPPED", "", ""},
 		"monitored and held":     {monitored(always, sample("a/x", "h", 0)), healthy, "", ""},
 		"monitored and released": {monitored(always, sample("a/x", "", -900000)), "^NO HOLDER", "", ""},
 		"monitored and expired":  {monitored(always, after(success, -990000, sample("a/x", "h", -900000))), "^EXPIRED", "", ""},
@@ -65,7 +66,9 @@ func TestVerdictSaysWhenNobodyIsWorking(t *testing.T) {
 		"rolling deployment": {after(stop, -1, sample("a/x", "h", 0)), healthy, "", ""},
 
 		"slightly ahead": {sample("a/x", "h", 14), healthy, "", ""},
-		"far ahead":      {sample("a/x", "h", 7200), "^UNKNOWN: the last renewal of a/x is 2h in the future", "", healthy},
+		"far ahead":      {sample("a/x", "h", 7200), "^UNKNOWN: a/x was renewed 2h in the future", "", healthy},
+		"evicted":        {sample("a/x", "evicted", 0), "^UNKNOWN: a/x was taken from its holder", "", healthy},
+		"never renewed":  {monitored(always, &lease{key: "a/x", holder: "h"}), "^UNKNOWN: a/x never expires", "", ""},
 	} {
 		var want string
 		for i, b := range []*board{

@@ -71,7 +71,7 @@ func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, mover *et
 	}
 	handshakeFailed := func(from net.Addr, err error) {
 		handshakes.ofEtcd(from, err)
-		rejected.etcdHandshakeFailed(err)
+		rejected.etcdHandshakeFailed(err, keeper.EtcdAuthorities())
 	}
 	server := etcd.New(etcd.Config{
 		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,

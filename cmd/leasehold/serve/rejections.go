@@ -3,6 +3,8 @@ package serve
 import (
 	"cmp"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"maps"
 	"net/http"
@@ -48,6 +50,8 @@ type rejections struct {
 type rejection struct {
 	admin.Rejection
 	reported, logged bool
+	// After a success, a 401 is hidden until the next one. That comes from another client of the same user, so no later success hides it.
+	hidden, shared bool
 }
 
 func newRejections(logger hclog.Logger) *rejections {
@@ -87,10 +91,21 @@ func (t *rejections) unlisted(name string) {
 	t.add(admin.Rejection{User: name, Code: http.StatusForbidden, EtcdPort: true}, false)
 }
 
-// etcdHandshakeFailed records a revoked client of the etcd port.
-func (t *rejections) etcdHandshakeFailed(err error) {
+// etcdHandshakeFailed records a client of the etcd port whose certificate one of cas has signed, but that is revoked or has expired.
+func (t *rejections) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 	if revoked, ok := errors.AsType[*trust.RevokedError](err); ok {
 		t.add(admin.Rejection{User: revoked.CommonName, Code: http.StatusUnauthorized, EtcdPort: true}, false)
+	}
+	if failed, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && cas != nil {
+		leaf := failed.UnverifiedCertificates[0]
+		if !auth.Expired(leaf, err) {
+			return
+		}
+		// crypto/x509 reports the expiry before it checks the signature.
+		before := x509.VerifyOptions{Roots: cas, CurrentTime: leaf.NotAfter, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+		if _, err := leaf.Verify(before); err == nil {
+			t.add(admin.Rejection{User: leaf.Subject.CommonName, Code: http.StatusUnauthorized, EtcdPort: true}, false)
+		}
 	}
 }
 
@@ -115,7 +130,10 @@ func (t *rejections) add(next admin.Rejection, urgent bool) {
 	}
 	log := false
 	if entry != nil {
-		next.Count = entry.Count + 1
+		if entry.Verb == "update" { // so that a read does not disprove it
+			next.Verb = entry.Verb
+		}
+		next.Count, entry.shared, entry.hidden = entry.Count+1, entry.shared || entry.hidden, false
 		entry.Rejection, entry.reported = next, entry.reported || urgent || next.Count >= rejectionsToReport
 		log = entry.reported && !entry.logged && t.logLimit.Allow()
 		entry.logged = entry.logged || log
@@ -140,7 +158,11 @@ func (t *rejections) served(r httpapi.LeaseResponse) {
 	}
 	own, writes := leaseOf(r.Namespace, r.Name), r.Verb == "create" || r.Verb == "update" || r.Verb == "patch"
 	for _, lease := range []string{own, leaseOf(r.Namespace, "")} { // a rejected create may have no name
-		if entry := leases[lease]; entry != nil && (entry.Verb == r.Verb || writes && lease == own) {
+		switch entry := leases[lease]; {
+		case entry == nil, entry.Verb != r.Verb && !(writes && lease == own):
+		case entry.Code == http.StatusUnauthorized:
+			entry.hidden = !entry.shared
+		default:
 			delete(leases, lease)
 		}
 	}
@@ -171,7 +193,7 @@ func (t *rejections) report() []admin.Rejection {
 	var all []admin.Rejection
 	for _, leases := range t.users {
 		for _, entry := range leases {
-			if entry.reported {
+			if entry.reported && !entry.hidden {
 				all = append(all, entry.Rejection)
 			}
 		}

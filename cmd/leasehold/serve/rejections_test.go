@@ -36,25 +36,27 @@ func TestWhichRejectionsAreReported(t *testing.T) {
 		"watch 429":                 true,
 		"get 403, get 403":          false,
 		"get 403, get 403, get 403": true,
-		"patch 403, 59s, patch 403, 59s, patch 403":      true,
-		"get 403, get 403, 60s, get 403":                 false,
-		"get 403, get 403, get 403 other":                false,
-		"watch 403, watch 403, watch 403":                false,
-		"list 403, list 403, list 403":                   false,
-		"delete 403, delete 403, delete 403":             false,
-		"update 409, update 404, update 503":             false,
-		"update 403, 59s":                                true,
-		"update 403, 60s":                                false,
-		"update 403, get 200":                            true,
-		"update 403, update 409":                         true,
-		"update 403, update 200 other":                   true,
-		"update 403, update 200 lease bob":               true,
-		"update 403, patch 200":                          false,
-		"update 403, get 403, get 200":                   false,
-		"watch 429, update 200, watch 200":               true,
-		"update 403 lease system:anonymous":              false,
-		"create 403, create 403, create 403, get 404":    true,
-		"create 403, create 403, create 403, create 201": false,
+		"patch 403, 59s, patch 403, 59s, patch 403":                     true,
+		"get 403, get 403, 60s, get 403":                                false,
+		"get 403, get 403, get 403 other":                               false,
+		"watch 403, watch 403, watch 403":                               false,
+		"list 403, list 403, list 403":                                  false,
+		"delete 403, delete 403, delete 403":                            false,
+		"update 409, update 404, update 503":                            false,
+		"update 403, 59s":                                               true,
+		"update 403, 60s":                                               false,
+		"update 403, get 200":                                           true,
+		"update 403, update 409":                                        true,
+		"update 403, update 200 other":                                  true,
+		"update 403, update 200 lease bob":                              true,
+		"update 403, patch 200":                                         false,
+		"update 403, get 403, get 200":                                  true,
+		"update 401, update 200":                                        false,
+		"get 401, update 200, get 401, update 200, get 401, update 200": true,
+		"watch 429, update 200, watch 200":                              true,
+		"update 403 lease system:anonymous":                             false,
+		"create 403, create 403, create 403, get 404":                   true,
+		"create 403, create 403, create 403, create 201":                false,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			table := newRejections(hclog.NewNullLogger())
@@ -175,7 +177,11 @@ func TestTheStatusHasRejectedClientsOnlyIfTheyAreKnown(t *testing.T) {
 	assert.Equal(t, 403, send(j.client("ca", "forbidden"), "", "PUT", lease))
 	assert.Equal(t, 403, send(j.client("ca", "dry-run"), "", "PUT", lease+"?dryRun=All"))
 	assert.Equal(t, 403, send(j.client("ca", "no-lease"), "", "PUT", "/api/v1/namespaces/default"))
+	lapsed := []*tls.Config{expired("etcd-ca", "expired-apiserver"), expired("other-ca", "expired-etcd-stranger")}
 	for range rejectionsToReport {
+		for _, client := range lapsed {
+			assert.Equal(t, codes.Unavailable, j.callEtcd(client))
+		}
 		assert.Equal(t, codes.PermissionDenied, j.callEtcd(j.client("etcd-ca", "unlisted")))
 		assert.Equal(t, codes.Unavailable, j.callEtcd(j.client("etcd-ca", "revoked-apiserver")))
 		assert.Equal(t, codes.Unavailable, j.callEtcd(j.client("other-ca", "stranger")))
@@ -191,7 +197,7 @@ func TestTheStatusHasRejectedClientsOnlyIfTheyAreKnown(t *testing.T) {
 			got = append(got, fmt.Sprint(r.User, " ", r.Code, " ", r.Lease, " ", r.EtcdPort))
 		}
 		assert.Equal(c, []string{
-			"expired 401 default/a false", "forbidden 403 default/a false", "removed-ca 401 default/a false", "removed-token 401 default/a false",
+			"expired 401 default/a false", "expired-apiserver 401  true", "forbidden 403 default/a false", "removed-ca 401 default/a false", "removed-token 401 default/a false",
 			"revoked 401 default/a false", "revoked-apiserver 401  true", "unlisted 403  true",
 		}, got)
 	}, 30*time.Second, 100*time.Millisecond)

@@ -223,7 +223,7 @@ func (w *wrapper) hold(hold contend.Hold) error {
 func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 	w.ctrlC, w.terminated = outcome.CtrlC, len(outcome.Terminated) > 0
 	w.typed, w.interrupted = outcome.Typed, w.interrupted || slices.Contains(outcome.Typed, syscall.SIGINT)
-	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated, Stopped: outcome.Stopped}
+	result := lastrun.Run{Host: w.host, ExitStatus: outcome.Status, LeaseLost: outcome.Ended, Terminated: w.terminated, Stopped: outcome.Stopped && !crashed(outcome.Status)}
 	if result.LeaseLost {
 		result.ExitStatus, result.Stopped = statusLost, false
 	}
@@ -246,6 +246,12 @@ func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its guard process was stopped or killed")))
 	}
 	return exit(result.ExitStatus)
+}
+
+// crashed reports whether an exit status is that of a crash or a kill, which no request to stop explains. systemd, for one, stops a unit
+// after the kernel has killed its command for lack of memory.
+func crashed(status int) bool {
+	return slices.Contains([]syscall.Signal{syscall.SIGKILL, syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGILL, syscall.SIGFPE}, syscall.Signal(status-128))
 }
 
 func (w *wrapper) recordUnkillable(processes []guard.Process) {

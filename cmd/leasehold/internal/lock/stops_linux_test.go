@@ -98,6 +98,10 @@ func (s *scene) noRequestedStop() {
 	s.signal(syscall.SIGABRT, a.pid())
 	assert.Equal(s.t, 134, a.status())
 	s.recorded(134, false)
+	a = s.trapping(`trap "kill -KILL $$" TERM; `)
+	s.signal(syscall.SIGTERM, a.pid())
+	assert.Equal(s.t, 137, a.status())
+	s.recorded(137, false)
 }
 
 func (s *scene) lossDuringAStop() {

@@ -33,6 +33,7 @@ func TestNodeThatIsCutOffNeverAnswersOld(t *testing.T) {
 		holder := p.hold(k)
 		p.cut(k)
 		readers.more(t, &readers.errors, 20)
+		holder.AwaitComparison()
 		load.more(t, 200)
 		assert.Contains(t, p.notReady(k), "[-]quorum failed: ")
 		t.Logf("its /readyz says: %s", strings.ReplaceAll(p.notReady(k), "\n", "; "))
