@@ -92,7 +92,7 @@ func runs(rows []row) string {
 			field("Lease", "%s", r.key)
 		}
 		if r.monitor != "" {
-			field("Monitored", "%s (%s=%s)", expectation(r.monitor), leaseapi.MonitorLabel, r.monitor)
+			field("Monitored", "%s (label %s)", expectation(r.monitor), leaseapi.MonitorLabel)
 		}
 		if r.once != "" {
 			field("Once key", "%s", r.once)

@@ -104,9 +104,9 @@ func TestTheMonitoringLabelIsShown(t *testing.T) {
 	for labels, want := range map[string][2]string{
 		`null`:                          {},
 		`{"leasehold/Monitor":"true"}`:  {},
-		`{"leasehold/monitor":"false"}`: {"false", `no \(leasehold/monitor=false\)`},
-		`{"leasehold/monitor":"job"}`:   {"job", `as a job \(leasehold/monitor=job\)`},
-		`{"leasehold/monitor":""}`:      {"true", `must always have a holder \(leasehold/monitor=true\)`},
+		`{"leasehold/monitor":"false"}`: {"false", `no \(label leasehold/monitor\)`},
+		`{"leasehold/monitor":"job"}`:   {"job", `as a job \(label leasehold/monitor\)`},
+		`{"leasehold/monitor":""}`:      {"true", `must always have a holder \(label leasehold/monitor\)`},
 	} {
 		var o object
 		require.NoError(t, json.Unmarshal([]byte(`{"metadata":{"labels":`+labels+`},"spec":{"acquireTime":"2026-01-02T03:00:00Z"}}`), &o))

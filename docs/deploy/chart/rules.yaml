@@ -120,8 +120,10 @@ groups:
         expr: |
           max by (cluster, namespace, lease) (
             leasehold_lease_has_holder{job="leasehold", monitor="true"}
-            * (avg_over_time(leasehold_lease_has_holder{job="leasehold", monitor="true"}[5m]) > bool 0.25)
             and on (cluster, namespace, instance) max_over_time(leasehold_ready{job="leasehold"}[1m]) == 1
+          ) * (
+            sum by (cluster, namespace, lease) (sum_over_time(leasehold_lease_has_holder{job="leasehold", monitor="true"}[5m]))
+            / sum by (cluster, namespace, lease) (count_over_time(leasehold_lease_has_holder{job="leasehold", monitor="true"}[5m])) > bool 0.25
           ) == 0
         for: 2m
         labels: {severity: critical}
@@ -130,18 +132,18 @@ groups:
           description: 'Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} has expired, or was released or deleted. Nobody does its work.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdleasehasnoholder
 
-      - alert: LeaseholdJobFailed
+      - alert: LeaseholdJobIncomplete
         expr: |
           group by (cluster, namespace, lease) (
-            leasehold_lease_last_run_timestamp_seconds{job="leasehold", monitor="job", result=~"failed|expired"}
+            leasehold_lease_last_run_timestamp_seconds{job="leasehold", monitor="job", result=~"failed|stopped|expired"}
             and on (cluster, namespace, instance) max_over_time(leasehold_ready{job="leasehold"}[1m]) == 1
           )
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The last run of a monitored job failed.
-          description: 'The last run under Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} failed, or stopped renewing.'
-          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdjobfailed
+          summary: The last run of a monitored job failed or did not finish.
+          description: 'The last run under Lease {{ $labels.lease | printf "%q" }} of cluster {{ $labels.cluster }} failed, was stopped, or stopped renewing.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdjobincomplete
 
       - alert: LeaseholdLeaseLabelLost
         expr: |

@@ -460,17 +460,20 @@ tests:
         eval_time: 11m
         exp_samples: []
 
-  - name: LeaseholdLeaseHasNoHolder fires and stays on while replicas hold the Lease only briefly
+  - name: LeaseholdLeaseHasNoHolder fires and stays on while replicas hold the Lease only briefly, also if a node returns just then
     interval: 1m
     input_series:
       - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x30'}
       - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a1", lease="ns/x", monitor="true"}', values: '0x5 1 0x5 1 0x5'}
+      - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a2"}', values: '_x13 1x10'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a2", lease="ns/x", monitor="true"}', values: '_x13 1 0x5'}
+      - {series: 'leasehold_lease_has_holder{job="leasehold", cluster="a", instance="a3", lease="ns/x", monitor="true"}', values: '0x5 1 0x5 1 0x5'}
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing", alertname="LeaseholdLeaseHasNoHolder"}[15m:1m]) >= bool 15
         eval_time: 18m
         exp_samples: [{labels: '{alertname="LeaseholdLeaseHasNoHolder", alertstate="firing", cluster="a", lease="ns/x", severity="critical"}', value: 1}]
 
-  - name: LeaseholdJobFailed fires for a failure or a crash, but not for a stop
+  - name: LeaseholdJobIncomplete fires for a failure, a stop or a crash
     interval: 1m
     input_series:
       - {series: 'leasehold_ready{job="leasehold", cluster="a", instance="a1"}', values: '1x6 0 1x10'}
@@ -482,12 +485,12 @@ tests:
       - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a2", lease="ns/good", monitor="job", result="expired"}', values: '1x20'}
       - {series: 'leasehold_lease_last_run_timestamp_seconds{job="leasehold", cluster="a", instance="a1", lease="ns/service", monitor="true", result="failed"}', values: '1x20'}
     promql_expr_test:
-      - expr: &JobFailed sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdJobFailed"})
+      - expr: &JobIncomplete sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdJobIncomplete"})
         eval_time: 1m
         exp_samples: []
-      - expr: *JobFailed
+      - expr: *JobIncomplete
         eval_time: 4m
-        exp_samples: [{labels: '{cluster="a", lease="ns/failed"}', value: 1}, {labels: '{cluster="a", lease="ns/crashed"}', value: 1}]
+        exp_samples: [{labels: '{cluster="a", lease="ns/failed"}', value: 1}, {labels: '{cluster="a", lease="ns/crashed"}', value: 1}, {labels: '{cluster="a", lease="ns/stopped"}', value: 1}]
 
   - name: LeaseholdLeaseLabelLost fires until the Lease is labeled again
     interval: 1m

@@ -80,7 +80,7 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	for _, lease := range append(strings.Fields(strings.Repeat("crashing ", 5)), "backup") {
 		require.EqualError(t, lock(lease, "sh", "-c", "exit 3").Run(), "exit status 3")
 	}
-	lasting := []string{"LeaseHasNoHolder default/dying", "LeaseFlapping default/crashing", "JobFailed default/backup", "BackupMissing"}
+	lasting := []string{"LeaseHasNoHolder default/dying", "LeaseFlapping default/crashing", "JobIncomplete default/backup", "BackupMissing"}
 	p.awaitAlerts(append(lasting, "LeaseHasNoHolder default/scheduler")...)
 	assert.Regexp(t, `"default/crashing" reason=released .* result=failed exit_status=3`, c.file(nodeName(leader), "log"))
 
@@ -91,7 +91,7 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	killed := time.Now().Unix()
 	c.restartAll()
 	p.awaitValue(fmt.Sprintf("count(leasehold_lease_label_lost and on (instance) process_start_time_seconds > %d) == 3", killed-2))
-	p.awaitAlerts("LeaseHasNoHolder default/dying", "JobFailed default/backup", "BackupMissing",
+	p.awaitAlerts("LeaseHasNoHolder default/dying", "JobIncomplete default/backup", "BackupMissing",
 		"LeaseHasNoHolder default/scheduler", "LeaseLabelLost default/scheduler")
 
 	t.Log("everything is fixed or retired")

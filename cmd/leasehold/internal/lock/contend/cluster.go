@@ -286,7 +286,7 @@ func (at address) credentialHint(err error) string {
 	case !apierrors.IsUnauthorized(err):
 		return ""
 	case cert != nil:
-		return " (the server rejected the client certificate; check that it trusts the certificate's CA, and that its clock is correct)"
+		return " (the server rejected the client certificate; check that it is not revoked, that the server trusts its CA, and that the server's clock is correct)"
 	}
 	return " (the server rejected the credentials; the token may have expired or been revoked)"
 }

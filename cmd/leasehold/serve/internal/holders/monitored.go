@@ -181,7 +181,7 @@ func (s *survey) add(key fsm.Key, current *stored) {
 	list := &s.others
 	if monitoring == lease.MonitorHolder && !valid {
 		list = &s.unheld
-	} else if lost || result == runFailed || result == runExpired {
+	} else if lost || result == runFailed || result == runExpired || result == runStopped && !valid {
 		list = &s.troubled
 	}
 	if len(*list) == maxMonitored {
