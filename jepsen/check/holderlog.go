@@ -77,14 +77,18 @@ func (l *log) contradicts(line loggedChange) bool {
 	}
 	reasons := []string{"expired", "replaced", "unknown"} // the history has no renewTime
 	switch {
+	case line.previous == "" && line.holder == "":
+		return true
 	case line.previous == "":
 		reasons = []string{"acquired"}
 	case e.deleted:
 		reasons = []string{"deleted"}
 	case line.holder == "":
 		reasons = []string{"released"}
+	case line.holder == line.previous:
+		reasons = []string{"resumed"}
 	}
-	return line.key != e.Key || line.holder != e.holder() || line.holder == line.previous || !slices.Contains(reasons, line.reason) ||
+	return line.key != e.Key || line.holder != e.holder() || !slices.Contains(reasons, line.reason) ||
 		l.followsPrevious(e) && line.previous != e.prev.holder()
 }
 

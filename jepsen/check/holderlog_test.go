@@ -36,6 +36,8 @@ func TestLogsMustNameExactlyTheChangesOfHolder(t *testing.T) {
 		"more missing than dropped":          {dropped, "no node logged"},
 		"repeated as new":                    {take + release + take, "a second time"},
 		"a renewal":                          {take + release + prefix + `reason=replaced previous_holder="a" holder="a" token=1002`, "no such change"},
+		"a resumed holder":                   {take + release + prefix + `reason=resumed previous_holder="a" holder="a" token=1002`, ""},
+		"a takeover as resumed":              {release + strings.Replace(take, "expired", "resumed", 1), "no such change"},
 		"another token":                      {release + edited("1005", "1004"), "no such change"},
 		"another Lease":                      {edited("a/x", "a/y"), "no such change"},
 		"another previous holder":            {edited(`"b"`, `"c"`), "no such change"},

@@ -61,7 +61,7 @@ func acceptExample(t *testing.T, language, text string) (kind string, err error)
 		if policy, err = rbac.New(manifests); err == nil {
 			warnings = policy.Warnings()
 		}
-	case strings.Contains(text, "job_name:"):
+	case strings.Contains(text, "job_name:"), strings.Contains(text, "- alert:"):
 		return "Prometheus", nil // another program's
 	case strings.HasPrefix(text, "projected:"):
 		return "volume", yaml.UnmarshalStrict([]byte(text), &corev1.VolumeSource{})
