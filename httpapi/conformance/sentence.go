@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
@@ -9,19 +10,19 @@ import (
 var (
 	digits    = regexp.MustCompile(`\d+`)
 	anyMoment = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z| [+-]\d{4} \w+)`)
+	// Only a number that the message calls a resourceVersion is one: a revision can equal any constant, such as the 3339 of RFC3339.
+	quotedVersion = regexp.MustCompile(`(resourceVersion\W+|ResourceVersion in [a-z ]+\()(\d+)`)
 )
 
 // sentence records the hash of a message for people, and the text itself beside it.
 func (n *neutraliser) sentence(place, text string) {
 	text = anyMoment.ReplaceAllString(n.text(text), "<time>")
-	text = digits.ReplaceAllStringFunc(text, func(number string) string {
-		if n.anyNumbers {
-			return "N"
-		}
-		if version := n.versions[number]; version != "" && len(number) > 1 {
-			return version
-		}
-		return number
+	if n.anyNumbers {
+		text = digits.ReplaceAllString(text, "N")
+	}
+	text = quotedVersion.ReplaceAllStringFunc(text, func(found string) string {
+		parts := quotedVersion.FindStringSubmatch(found)
+		return parts[1] + cmp.Or(n.versions[parts[2]], parts[2])
 	})
 	n.soft["message "+place] = hash(text)
 	n.sentences["message "+place] = text
