@@ -27,6 +27,8 @@ import (
 const (
 	// rejectionKept is how long an entry lasts after its last rejection.
 	rejectionKept = time.Minute
+	// handshakeRejectionKept replaces it for a failed handshake on the etcd port: gRPC waits up to 144 s to reconnect (backoff.DefaultConfig).
+	handshakeRejectionKept = 3 * time.Minute
 	// rejectionsToReport is how many rejections tell a program that retries from a person's single command.
 	rejectionsToReport = 3
 
@@ -52,6 +54,13 @@ type rejection struct {
 	reported, logged bool
 	// After a success, a 401 is hidden until the next one. That comes from another client of the same user, so no later success hides it.
 	hidden, shared bool
+}
+
+func (r *rejection) kept() time.Duration {
+	if r.EtcdPort && r.Code == http.StatusUnauthorized {
+		return handshakeRejectionKept
+	}
+	return rejectionKept
 }
 
 func newRejections(logger hclog.Logger) *rejections {
@@ -103,13 +112,17 @@ func (t *rejections) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 		}
 		// crypto/x509 reports the expiry before it checks the signature.
 		before := x509.VerifyOptions{Roots: cas, CurrentTime: leaf.NotAfter, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+		before.Intermediates = x509.NewCertPool()
+		for _, certificate := range failed.UnverifiedCertificates[1:] {
+			before.Intermediates.AddCert(certificate)
+		}
 		if _, err := leaf.Verify(before); err == nil {
 			t.add(admin.Rejection{User: leaf.Subject.CommonName, Code: http.StatusUnauthorized, EtcdPort: true}, false)
 		}
 	}
 }
 
-// add records a rejection. At a limit the present entries stay, or many Leases would displace each other before any is reported.
+// add records a rejection. At a limit the entries that still count stay, or many Leases would displace each other before any is reported.
 func (t *rejections) add(next admin.Rejection, urgent bool) {
 	next.User, next.Last = clip(next.User), time.Now()
 	t.mu.Lock()
@@ -121,8 +134,8 @@ func (t *rejections) add(next admin.Rejection, urgent bool) {
 		t.active.Store(true)
 	}
 	entry := leases[next.Lease]
-	if entry == nil && urgent && len(leases) >= maxRejectedLeases {
-		maps.DeleteFunc(leases, func(_ string, other *rejection) bool { return !other.reported })
+	if entry == nil && len(leases) >= maxRejectedLeases {
+		maps.DeleteFunc(leases, func(_ string, other *rejection) bool { return other.hidden || urgent && !other.reported })
 	}
 	if entry == nil && leases != nil && len(leases) < maxRejectedLeases {
 		entry = &rejection{}
@@ -178,7 +191,7 @@ func (t *rejections) sweep(now time.Time) {
 		return
 	}
 	maps.DeleteFunc(t.users, func(_ string, leases map[string]*rejection) bool {
-		maps.DeleteFunc(leases, func(_ string, entry *rejection) bool { return now.Sub(entry.Last) >= rejectionKept })
+		maps.DeleteFunc(leases, func(_ string, entry *rejection) bool { return now.Sub(entry.Last) >= entry.kept() })
 		return len(leases) == 0
 	})
 	t.swept = now

@@ -1,7 +1,11 @@
 package serve
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -14,11 +18,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
@@ -110,6 +116,72 @@ func TestRejectionsAreBoundedAndOneUserCannotHideAnother(t *testing.T) {
 		assert.Len(t, table.report(), admin.MaxRejections)
 		assert.Equal(t, table.logLimit.Burst(), strings.Count(log.String(), "\n"))
 	})
+}
+
+func TestHostsThatHaveNewCredentialsDoNotHideThoseThatDoNot(t *testing.T) {
+	table := newRejections(hclog.NewNullLogger())
+	for _, code := range []int{401, 200} {
+		for i := range maxRejectedLeases {
+			respond(table, "hosts", "update", fmt.Sprint("renewed", i), code)
+		}
+	}
+	require.Empty(t, table.report())
+	for range rejectionsToReport {
+		respond(table, "hosts", "get", "standby", 401)
+	}
+	respond(table, "hosts", "update", "forgotten", 401)
+	assert.Len(t, table.report(), 2)
+}
+
+func TestAFailedEtcdHandshakeStaysReportedAtTheLongestBackoffOfGRPC(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newRejections(hclog.NewNullLogger())
+		longest := time.Duration(float64(backoff.DefaultConfig.MaxDelay) * (1 + backoff.DefaultConfig.Jitter))
+		for range rejectionsToReport {
+			table.etcdHandshakeFailed(&trust.RevokedError{CommonName: "apiserver"}, nil)
+			time.Sleep(longest)
+		}
+		assert.Len(t, table.report(), 1)
+		time.Sleep(handshakeRejectionKept - longest)
+		assert.Empty(t, table.report())
+	})
+}
+
+func TestAnExpiredEtcdClientOfAnIntermediateCAIsReported(t *testing.T) {
+	var chain []*x509.Certificate // the leaf first
+	var signer ed25519.PrivateKey
+	for _, name := range []string{"root", "intermediate", "apiserver"} {
+		public, private, err := ed25519.GenerateKey(nil)
+		require.NoError(t, err)
+		template := &x509.Certificate{
+			Subject: pkix.Name{CommonName: name}, IsCA: name != "apiserver", BasicConstraintsValid: true,
+			NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(time.Hour),
+		}
+		if !template.IsCA {
+			template.NotAfter = time.Now().Add(-time.Hour)
+		}
+		parent := template
+		if len(chain) == 0 {
+			signer = private
+		} else {
+			parent = chain[0]
+		}
+		der, err := x509.CreateCertificate(rand.Reader, template, parent, public, signer)
+		require.NoError(t, err)
+		certificate, err := x509.ParseCertificate(der)
+		require.NoError(t, err)
+		chain, signer = append([]*x509.Certificate{certificate}, chain...), private
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(chain[2])
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots})
+
+	table := newRejections(hclog.NewNullLogger())
+	for range rejectionsToReport {
+		table.etcdHandshakeFailed(&tls.CertificateVerificationError{UnverifiedCertificates: chain[:2], Err: err}, roots)
+	}
+	require.Len(t, table.report(), 1)
+	assert.Equal(t, "apiserver", table.report()[0].User)
 }
 
 func TestASuccessfulRenewalIsObservedWithoutAnAllocation(t *testing.T) {

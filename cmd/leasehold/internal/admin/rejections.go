@@ -9,7 +9,7 @@ import (
 // MaxRejections is how many rejections a node reports.
 const MaxRejections = 100
 
-// Rejection is a known client whose requests a node has rejected within the last minute. Verb and Code are those of the last request,
+// Rejection is a known client whose requests a node has recently rejected. Verb and Code are those of the last request,
 // except that a rejected update stays the Verb.
 type Rejection struct {
 	User     string    `json:"user"`

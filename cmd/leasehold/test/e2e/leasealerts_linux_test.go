@@ -59,6 +59,7 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	t.Log("a rolling deployment, a failover of Leasehold, and 40 cron jobs")
 	for range 6 {
 		next := serve("scheduler")
+		require.Eventually(t, func() bool { return strings.Contains(next.Output(), "waiting, the holder is") }, patience, 10*time.Millisecond)
 		stop(scheduler)
 		scheduler = awaitLead(next)
 	}
