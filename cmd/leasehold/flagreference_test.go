@@ -3,9 +3,11 @@ package main
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
 )
 
 var updateFlagReference = flag.Bool("update", false, "write docs/reference/flags.md anew")
@@ -30,6 +34,40 @@ func TestFlagReference(t *testing.T) {
 	written, err := os.ReadFile(page)
 	require.NoError(t, err)
 	require.Equal(t, current, string(written), "the page is not current: run `go test ./cmd/leasehold -run TestFlagReference -update`")
+}
+
+func TestFlagReferenceListsTheSettingsThatMustMatch(t *testing.T) {
+	rows := map[string][]string{}
+	for _, key := range settings.Keys() {
+		row := "Other values"
+		switch class := settings.Of(key); {
+		case !class.Shared():
+			continue
+		case class.Presence() && class.Access():
+			row = "Access: whether it is set"
+		case class.Presence():
+			row = "Other settings: whether they are set"
+		case class.Input():
+			row = "Access: the contents of the files"
+		case class.Access():
+			row = "Access: the values"
+		}
+		rows[row] = append(rows[row], "`"+key+"`")
+	}
+	table := "| What must match | Settings |\n|---|---|\n"
+	for _, row := range slices.Sorted(maps.Keys(rows)) {
+		table += fmt.Sprintf("| %s | %s |\n", row, strings.Join(rows[row], ", "))
+	}
+	page := filepath.Join(repository, "docs", "reference", "configuration.md")
+	written, err := os.ReadFile(page)
+	require.NoError(t, err)
+	listed := regexp.MustCompile(`\| What must match .*\n(\|.*\n)*`).FindString(string(written))
+	require.NotEmpty(t, listed)
+	if *updateFlagReference {
+		require.NoError(t, os.WriteFile(page, []byte(strings.Replace(string(written), listed, table, 1)), 0o644))
+		return
+	}
+	require.Equal(t, table, listed, "the page is not current: run `go test ./cmd/leasehold -run TestFlagReference -update`")
 }
 
 func flagReference(t *testing.T) string {

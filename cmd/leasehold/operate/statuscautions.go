@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
 )
 
 // caution is a problem of a cluster that serves, on which an operator must act.
@@ -32,7 +33,7 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 		kept := "contents"
 		for _, file := range n.Unusable {
 			flags = append(flags, "--"+file.Flag)
-			if slices.Contains([]string{"rbac-path", "token-auth-file", "authentication-config", "revocation-file"}, file.Flag) {
+			if settings.Of(file.Flag).Access() {
 				kept = "permissions"
 			}
 			details = append(details, fmt.Sprintf("%s still uses the previous contents of --%s: %s", n.ID, file.Flag, file.Reason))

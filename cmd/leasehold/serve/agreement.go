@@ -29,18 +29,18 @@ const (
 type agreement struct {
 	id string // of this node
 
-	mu        sync.Mutex          // guards what follows
-	different []admin.Difference  // among the members that responded last time
-	clocks    map[string]float64  // by member, seconds ahead; see clockAhead
-	known     map[string]settings // by other member, its last response
-	others    int                 // members that were asked
-	settled   bool                // see settle
-	reason    string              // see reasonToAvoid
-	compared  chan struct{}       // nil, or closed by the next compare
+	mu        sync.Mutex              // guards what follows
+	different []admin.Difference      // among the members that responded last time
+	clocks    map[string]float64      // by member, seconds ahead; see clockAhead
+	known     map[string]nodeSettings // by other member, its last response
+	others    int                     // members that were asked
+	settled   bool                    // see settle
+	reason    string                  // see reasonToAvoid
+	compared  chan struct{}           // nil, or closed by the next compare
 }
 
 // run compares until ctx ends, and as soon as the node becomes ready.
-func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() settings) {
+func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() nodeSettings) {
 	for ctx.Err() == nil {
 		ready := node.Ready() == nil
 		a.ask(ctx, node, own)
@@ -56,7 +56,7 @@ func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() sett
 }
 
 // ask compares once.
-func (a *agreement) ask(ctx context.Context, node *cluster.Node, own func() settings) {
+func (a *agreement) ask(ctx context.Context, node *cluster.Node, own func() nodeSettings) {
 	ctx, cancel := context.WithTimeout(ctx, agreementTimeout)
 	defer cancel()
 	answers := node.AskMembers(ctx, askSettings)
@@ -64,12 +64,12 @@ func (a *agreement) ask(ctx context.Context, node *cluster.Node, own func() sett
 }
 
 // compare replaces the results by those from the members' answers. A member that did not answer counts as equal.
-func (a *agreement) compare(own settings, answers map[string]cluster.Answer) {
+func (a *agreement) compare(own nodeSettings, answers map[string]cluster.Answer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	current, known, clocks := map[string]settings{a.id: own}, make(map[string]settings), make(map[string]float64)
+	current, known, clocks := map[string]nodeSettings{a.id: own}, make(map[string]nodeSettings), make(map[string]float64)
 	for id, answer := range answers {
-		var theirs settings
+		var theirs nodeSettings
 		if answer.Err != nil || json.Unmarshal(answer.Body, &theirs) != nil {
 			if last, ok := a.known[id]; ok {
 				known[id] = last
@@ -103,7 +103,7 @@ func (a *agreement) nextComparison() <-chan struct{} {
 func (a *agreement) anyEtcdPort() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.ContainsFunc(slices.Collect(maps.Values(a.known)), func(s settings) bool { return s.EtcdPort })
+	return slices.ContainsFunc(slices.Collect(maps.Values(a.known)), func(s nodeSettings) bool { return s.EtcdPort })
 }
 
 // clockAhead returns the least by which another member's clock is ahead of this node's, negative if it is behind. told is that

@@ -14,13 +14,13 @@ import (
 func TestMembersFindOutWhatTheyDoNotHaveInCommon(t *testing.T) {
 	now := time.Now()
 	answer := func(ahead, took time.Duration, digests map[string]string) cluster.Answer {
-		body, err := json.Marshal(settings{Time: now.Add(took / 2).Add(ahead), Digest: digests})
+		body, err := json.Marshal(nodeSettings{Time: now.Add(took / 2).Add(ahead), Digest: digests})
 		require.NoError(t, err)
 		return cluster.Answer{Body: body, Asked: now, Answered: now.Add(took)}
 	}
 	var a agreement
 	own := map[string]string{"rbac-path": "aa", "token-auth-file": "bb"}
-	a.compare(settings{Digest: own}, map[string]cluster.Answer{
+	a.compare(nodeSettings{Digest: own}, map[string]cluster.Answer{
 		"n2": answer(0, 20*time.Second, own), // the difference may come from a slow connection
 		"n3": answer(-5*time.Second, 2*time.Second, map[string]string{"rbac-path": "cc", "token-auth-file": "bb", "authentication-config": "dd"}),
 		"n4": {Err: cluster.ErrNotTold},

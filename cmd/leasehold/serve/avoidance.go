@@ -43,7 +43,7 @@ func (a *agreement) settle() {
 }
 
 // reasonToAvoid compares a node with the last responses of the others, so that a timeout does not change the result.
-func reasonToAvoid(id string, own settings, others map[string]settings) string {
+func reasonToAvoid(id string, own nodeSettings, others map[string]nodeSettings) string {
 	all := maps.Clone(others)
 	all[id] = own
 	for _, d := range differences(all) {
@@ -67,7 +67,7 @@ func (a *agreement) keysElsewhere(url string) bool {
 }
 
 // anyHasKeys assumes that a node of v0.4.0, which does not say, has the keys if it has any issuers.
-func anyHasKeys(nodes map[string]settings, url string) bool {
+func anyHasKeys(nodes map[string]nodeSettings, url string) bool {
 	for _, node := range nodes {
 		if node.IssuerKeys[url] || node.Values == nil && node.Digest["authentication-config"] != "" {
 			return true

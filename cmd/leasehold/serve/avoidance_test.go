@@ -16,20 +16,20 @@ import (
 )
 
 func TestANodeIsAvoidedOnlyIfItMayRejectWhomOthersAccept(t *testing.T) {
-	rbac := func(digest string) settings { return settings{Digest: map[string]string{"rbac-path": digest}} }
-	flag := func(name, value string) settings { return settings{Values: map[string]string{name: value}} }
-	older := settings{Digest: map[string]string{"authentication-config": "a"}}
-	keys := func(has bool) settings {
-		return settings{Digest: older.Digest, Values: map[string]string{peerCAFlag: "a"}, IssuerKeys: map[string]bool{"https://a": has}}
+	rbac := func(digest string) nodeSettings { return nodeSettings{Digest: map[string]string{"rbac-path": digest}} }
+	flag := func(name, value string) nodeSettings { return nodeSettings{Values: map[string]string{name: value}} }
+	older := nodeSettings{Digest: map[string]string{"authentication-config": "a"}}
+	keys := func(has bool) nodeSettings {
+		return nodeSettings{Digest: older.Digest, Values: map[string]string{peerCAFlag: "a"}, IssuerKeys: map[string]bool{"https://a": has}}
 	}
-	answer := func(s settings) cluster.Answer {
+	answer := func(s nodeSettings) cluster.Answer {
 		body, err := json.Marshal(s)
 		require.NoError(t, err)
 		return cluster.Answer{Body: body}
 	}
 	silence := map[string]cluster.Answer{"n2": {Err: os.ErrDeadlineExceeded}, "n3": {Err: os.ErrDeadlineExceeded}}
 	for name, c := range map[string]struct {
-		own, n2, n3 settings
+		own, n2, n3 nodeSettings
 		want        string
 	}{
 		"in the minority":      {rbac("a"), rbac("b"), rbac("b"), avoidSettings},

@@ -36,7 +36,7 @@ type toldGuest struct {
 }
 
 func (g *toldGuest) askMembers(context.Context) {
-	g.agreement.compare(settings{}, map[string]cluster.Answer{"n2": {Body: []byte(`{"etcdPort":` + strconv.FormatBool(g.is.Load()) + `}`)}})
+	g.agreement.compare(nodeSettings{}, map[string]cluster.Answer{"n2": {Body: []byte(`{"etcdPort":` + strconv.FormatBool(g.is.Load()) + `}`)}})
 }
 
 // loneStore is a node without Raft.
@@ -191,7 +191,7 @@ func TestASilentMemberKeepsItsEtcdPort(t *testing.T) {
 		{map[string]cluster.Answer{"n2": closed, "n3": open}, true},
 		{map[string]cluster.Answer{"n2": closed}, false}, // n3 was removed
 	} {
-		a.compare(settings{Digest: map[string]string{}}, step.answers)
+		a.compare(nodeSettings{Digest: map[string]string{}}, step.answers)
 		assert.Equal(t, step.want, a.anyEtcdPort(), "step %d", i)
 	}
 }

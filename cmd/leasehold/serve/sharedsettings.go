@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// settings is what all nodes of a cluster should have in common. The keys of Digest and Values are flags.
-type settings struct {
+// nodeSettings is what all nodes of a cluster should have in common. The keys of Digest and Values are flags.
+type nodeSettings struct {
 	Time time.Time `json:"time"`
 	// Digest describes the loaded files that control access. A missing key counts as a difference, also in v0.4.0.
 	Digest map[string]string `json:"digest"`
@@ -24,24 +25,8 @@ type settings struct {
 	EtcdPort   bool            `json:"etcdPort,omitempty"`
 }
 
-// peerCAFlag is the only key of settings.Values that has a file's digest.
+// peerCAFlag is the only key of nodeSettings.Values that has a file's digest. It does not affect clients.
 const peerCAFlag = "peer-ca-file"
-
-var (
-	// accessFlags decide, with the files in settings.Digest, whom a node accepts.
-	accessFlags = []string{
-		"anonymous-auth", "authorization-kubeconfig", "etcd-client-names", "shared-ca", "tls-min-version",
-		"requestheader-allowed-names", "requestheader-username-headers", "requestheader-uid-headers",
-		"requestheader-group-headers", "requestheader-extra-headers-prefix",
-	}
-	// behaviorFlags are the other shared flags. Limits that depend on a machine's size are not among them.
-	behaviorFlags = []string{
-		"audit-log-path", "backup-dir", "backup-interval", "backup-retain", "collect-expired", "collect-expired-dry-run",
-		"authorization-webhook-cache-authorized-ttl", "authorization-webhook-cache-unauthorized-ttl",
-		"coordinated-leader-election", "election-timeout", "etcd-prefix", "feature-gates", "history-age", "lenient-microtime",
-		"prefer-http2", "publish-identity",
-	}
-)
 
 // sharedValues returns the values of the shared flags, in a form that is equal if their effect is.
 func (c *Config) sharedValues() map[string]string {
@@ -49,11 +34,16 @@ func (c *Config) sharedValues() map[string]string {
 	if c.flags == nil {
 		return values
 	}
-	for _, flag := range slices.Concat(accessFlags, behaviorFlags) {
+	for _, flag := range settings.Keys() {
+		class := settings.Of(flag)
+		if !class.Shared() || class.Membership() || class.Input() && !class.Presence() { // files are compared by their digests
+			continue
+		}
 		value := c.flags.Lookup(flag).Value.String()
-		switch flag {
-		case "audit-log-path", "authorization-kubeconfig", "backup-dir":
+		if class.Presence() {
 			value = strconv.FormatBool(value != "")
+		}
+		switch flag {
 		case "etcd-client-names", "requestheader-allowed-names":
 			value = strings.Join(slices.Sorted(strings.SplitSeq(value, ",")), ",")
 		case "feature-gates":
@@ -65,8 +55,8 @@ func (c *Config) sharedValues() map[string]string {
 	return values
 }
 
-func (a *account) settings() settings {
-	own := settings{Digest: a.who.inForce(), Values: map[string]string{peerCAFlag: a.keeper.PeerDigest()}, EtcdPort: a.etcdPort}
+func (a *account) settings() nodeSettings {
+	own := nodeSettings{Digest: a.who.inForce(), Values: map[string]string{peerCAFlag: a.keeper.PeerDigest()}, EtcdPort: a.etcdPort}
 	delete(own.Digest, "authorization-kubeconfig") // each node may have its own credentials and its own kube-apiserver
 	maps.Copy(own.Digest, a.keeper.Digests())
 	maps.Copy(own.Values, a.shared)
@@ -79,7 +69,7 @@ func (a *account) settings() settings {
 }
 
 // differences returns the flags in which nodes differ, in order. The keys of nodes are IDs.
-func differences(nodes map[string]settings) (all []admin.Difference) {
+func differences(nodes map[string]nodeSettings) (all []admin.Difference) {
 	inDigest := make(map[string]bool) // has every flag
 	for _, node := range nodes {
 		for flag := range node.Values {
@@ -104,7 +94,7 @@ func differences(nodes map[string]settings) (all []admin.Difference) {
 			continue
 		}
 		all = append(all, admin.Difference{
-			Flag: flag, Files: inDigest[flag] || flag == peerCAFlag, Access: inDigest[flag] || slices.Contains(accessFlags, flag),
+			Flag: flag, Files: inDigest[flag] || flag == peerCAFlag, Access: inDigest[flag] || settings.Of(flag).Access() && flag != peerCAFlag,
 			Groups: slices.SortedFunc(maps.Values(byValue), func(a, b []string) int { return cmp.Or(len(b)-len(a), slices.Compare(a, b)) }),
 		})
 	}

@@ -77,7 +77,7 @@ func TestReadersOfTheStatusGetNoDigests(t *testing.T) {
 	self.node.Store(c.Node(1))
 
 	// Another member differs in every file.
-	theirs, err := json.Marshal(settings{Digest: map[string]string{"token-auth-file": "aa", "client-ca-file": "bb"}})
+	theirs, err := json.Marshal(nodeSettings{Digest: map[string]string{"token-auth-file": "aa", "client-ca-file": "bb"}})
 	require.NoError(t, err)
 	self.agreement.compare(self.settings(), map[string]cluster.Answer{"n2": {Body: theirs}})
 	status, err := self.status()

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
@@ -184,12 +185,8 @@ func (s *Settings) Delete(key string) {
 
 const jwksKey = "jwks-file" // its value has a path for each issuer
 
-var pathKey = regexp.MustCompile(`-(file|path|dir|config|kubeconfig|cacert|cert|key)$`)
-
 // IsOutput reports whether a node writes at the path of a key.
-func IsOutput(key string) bool {
-	return slices.Contains([]string{"data-dir", "backup-dir", "audit-log-path", "bootstrap-marker-file"}, key)
-}
+func IsOutput(key string) bool { return settings.Of(key).Output() }
 
 // Paths yields each path with its key.
 func (s *Settings) Paths() iter.Seq2[string, string] {
@@ -209,7 +206,7 @@ func (s *Settings) pathsOf(key string) map[string]string {
 	if key == jwksKey {
 		return s.Pairs(key)
 	}
-	if file := s.Value(key); pathKey.MatchString(key) && file != "" && file != "-" {
+	if file := s.Value(key); (settings.Of(key).Input() || IsOutput(key)) && file != "" && file != "-" {
 		return map[string]string{"": file}
 	}
 	return nil
@@ -244,9 +241,7 @@ func (s *Settings) OutputDirs() (dirs []string) {
 }
 
 // IsMembership reports whether bundles derive a key from the list of nodes.
-func IsMembership(key string) bool {
-	return key == "initial-cluster" || key == "join" || key == "peer-advertise"
-}
+func IsMembership(key string) bool { return settings.Of(key).Membership() }
 
 // PeerAddress returns where the other nodes reach this one, if the settings say so.
 func (s *Settings) PeerAddress() string {
