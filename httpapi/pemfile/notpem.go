@@ -6,10 +6,14 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
+	"regexp"
 )
 
 // notPEM says what a file without a PEM block holds instead, and which command converts it.
 func notPEM(path string, data []byte, unreadable error) error {
+	if !regexp.MustCompile(`^[\w./-]+$`).MatchString(path) { // a shell would interpret it
+		path = "FILE"
+	}
 	convert := func(what, command string) error {
 		return fmt.Errorf("contains %s, not PEM: convert it with `openssl %s -in %s -out %s.pem`", what, command, path, path)
 	}

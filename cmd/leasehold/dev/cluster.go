@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
@@ -173,7 +174,7 @@ func (d *devCluster) startNode(k int) error {
 		return err
 	}
 	d.say("%s: started, pid %d, log in %s", id, p.pid(), d.layout.Path(id, "log"))
-	go d.reportEnd(p, fmt.Sprintf("start it again with: %s dev restart %d --dir %s", shellWord(os.Args[0]), k, d.layout.shellPath()))
+	go d.reportEnd(p, fmt.Sprintf("start it again with: %s dev restart %d --dir %s", printable.ShellWord(os.Args[0]), k, d.layout.shellPath()))
 	return nil
 }
 

@@ -3,7 +3,6 @@ package dev
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -37,15 +36,5 @@ func (l Layout) shellPath(parts ...string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		path = absolute
 	}
-	return shellWord(path)
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:,-]+$`)
-
-// shellWord quotes text for a POSIX shell, if necessary.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	return printable.ShellWord(path)
 }

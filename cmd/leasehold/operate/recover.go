@@ -205,7 +205,8 @@ func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.Recov
 	} else if r.InPlace {
 		fmt.Fprintf(out, "now start %s as usual: it serves alone until you repair or replace the other nodes\n", id)
 	} else {
-		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n", id, dir)
+		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n",
+			id, printable.ShellWord(dir))
 	}
 	return nil
 }

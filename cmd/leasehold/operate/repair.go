@@ -193,7 +193,7 @@ func (r *repairing) ofSound(ctx context.Context) string {
 		return err.Error()
 	case i < 0:
 		return fmt.Sprintf("but %s is not a member of the cluster of %s: to add it, %s and start the node with `leasehold serve --join %s`",
-			r.id, memberIDs(members), away, strings.Join(peerAddresses(members, r.id), ","))
+			r.id, memberIDs(members), away, printable.ShellWord(strings.Join(peerAddresses(members, r.id), ",")))
 	case members[i].Incarnation == own:
 		return start
 	}
@@ -255,7 +255,7 @@ func (r *repairing) sameCluster(held *cluster.Repair, members []cluster.MemberSt
 	}
 	return fmt.Errorf("--kubeconfig: cannot confirm that %s belongs to the cluster of %s: %w; if this is the right cluster, "+
 		"run `leasehold cluster remove %s` if it is still a member, "+
-		"move the contents of the directory elsewhere, and start %s with --join", r.dir, memberIDs(members), err, r.id, r.id)
+		"move the contents of the directory elsewhere, and start %s with --join", r.dir, memberIDs(members), err, printable.ShellWord(r.id), r.id)
 }
 
 // remove removes the node from the cluster, unless it is no member.

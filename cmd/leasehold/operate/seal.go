@@ -147,7 +147,7 @@ func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveS
 	if err := client.main.Seal(ctx, claim, objects, shown.count(len(objects), "sealed")); err != nil {
 		return fmt.Errorf("%w; some objects may be sealed: run the command again with the same file", client.explain(err))
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, even if Leasehold is down\n", len(readable), s.target.name())
+	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, even if Leasehold is down\n", len(readable), printable.ShellWord(s.target.file))
 	return nil
 }
 

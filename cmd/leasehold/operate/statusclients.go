@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // clientCautions returns the expiry of the kubeconfig's own certificate, and one caution for the certificates of all other users.
@@ -26,9 +27,9 @@ func clientCautions(nodes []admin.Node, now time.Time) (all []caution) {
 		if at := n.ClientCertificateExpires; !at.IsZero() && at.Sub(now) < expiry.ClientNotice(n.ClientNotBefore, at) {
 			all = append(all, caution{"the client certificate of this kubeconfig " + ends(at, now),
 				fmt.Sprintf("the client certificate of this kubeconfig %s: renew it with `leasehold kubeconfig --user %s --force`",
-					endsAt(at, now), cmp.Or(n.ClientUser, "NAME"))})
-			if byUser[n.ClientUser].Expires.Equal(at) {
-				delete(byUser, n.ClientUser)
+					endsAt(at, now), printable.ShellWord(cmp.Or(string(n.ClientUser), "NAME")))})
+			if byUser[n.ClientUser.String()].Expires.Equal(at) {
+				delete(byUser, n.ClientUser.String())
 			}
 			break
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 func TestStatusNamesEachExpiringClientOnce(t *testing.T) {
@@ -32,4 +33,12 @@ func TestStatusNamesTheExpiredCertificateOfItsKubeconfig(t *testing.T) {
 	sentence, good := verdict([]admin.Node{{Error: "Unauthorized", Barred: admin.ErrRefused, ClientCertificateExpires: time.Now().Add(-time.Hour)}})
 	assert.Equal(t, "REJECTED: the client certificate of this kubeconfig has expired", sentence)
 	assert.False(t, good)
+}
+
+func TestStatusQuotesTheUserInItsCommand(t *testing.T) {
+	for user, want := range map[printable.Raw]string{"Jane $(id)": `'Jane $(id)'`, "a\x1bb": `'a'"$(printf '\033')"'b'`} {
+		var out strings.Builder
+		require.NoError(t, printStatus(&out, []admin.Node{{Error: "rejected", ClientUser: user, ClientCertificateExpires: time.Unix(1, 0)}}, ""))
+		assert.Contains(t, out.String(), "leasehold kubeconfig --user "+want+" --force")
+	}
 }

@@ -75,10 +75,10 @@ func unheardMembers(members []cluster.Member, nodes []admin.Node) (ids []string)
 
 func recoverSteps(n admin.Node) string {
 	if n.Pod != nil && n.ConfigFile != "" {
-		return fmt.Sprintf("To recover, run:\n  kubectl exec %s -- /leasehold recover --config %s", printable.ShellWord(n.ID), printable.ShellWord(n.ConfigFile))
+		return fmt.Sprintf("To recover, run:\n  kubectl exec %s -- /leasehold recover --config %s", printable.ShellWord(n.ID), printable.ShellWord(string(n.ConfigFile)))
 	}
 	if n.ConfigFile != "" {
-		return fmt.Sprintf("To recover, stop %s, run this command on its host, and start it again:\n  leasehold recover --config %s", n.ID, printable.ShellWord(n.ConfigFile))
+		return fmt.Sprintf("To recover, stop %s, run this command on its host, and start it again:\n  leasehold recover --config %s", n.ID, printable.ShellWord(string(n.ConfigFile)))
 	}
 	own, _ := memberOf(n, n.ID)
 	return fmt.Sprintf("%s has no configuration file; see \"Without a configuration file\" in %s for the steps around this command:\n"+

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 func unreachableNode(id string) admin.Node {
@@ -24,7 +25,7 @@ func twoOfFive() []admin.Node {
 	}
 	for i, index := range map[int]uint64{3: 300, 4: 12} {
 		n := &nodes[i]
-		n.Ready, n.Leader, n.Cluster, n.ConfigFile = false, "", "old", n.ID+"/serve.yaml"
+		n.Ready, n.Leader, n.Cluster, n.ConfigFile = false, "", "old", printable.Raw(n.ID+"/serve.yaml")
 		n.LogEnd.Term, n.LogEnd.Index, n.LastIndex = 2, index, index
 	}
 	nodes[4].AppliedIndex, nodes[4].CommitIndex = 12, 12
@@ -60,7 +61,7 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"replaced, as n5 knows":    {func(n []admin.Node) { n[4].ReplacedBy = "new" }, "", "(?s)^REPLACED: n4, n5 in cluster old.*--force on n4,"},
 		"successor without quorum": {func(n []admin.Node) { n[3].ReplacedBy, n[4].Cluster = "new", "new" }, "n5", ""},
 		"no configuration file":    {func(n []admin.Node) { n[3].ConfigFile = "" }, "n4", "recover --from .* --id n4 "},
-		"unusual path":             {func(n []admin.Node) { n[3].ConfigFile = "a b\x1b" }, "n4", `--config 'a b\\x1b'`},
+		"unusual path":             {func(n []admin.Node) { n[3].ConfigFile = "a b\x1b" }, "n4", `--config 'a b'"\$\(printf '\\033'\)"''`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := twoOfFive()

@@ -91,7 +91,7 @@ func rejoinAdvice(replaced []admin.Node) string {
 	for _, n := range replaced {
 		step := "it has no configuration file, so move the contents of its data directory away, and start it with --join"
 		if n.ConfigFile != "" {
-			step = "leasehold repair --config " + printable.ShellWord(n.ConfigFile)
+			step = "leasehold repair --config " + printable.ShellWord(string(n.ConfigFile))
 		}
 		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/backups"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
@@ -65,5 +66,5 @@ func explainOwner(err error, dir string) error {
 		return err
 	}
 	return fmt.Errorf("%w; it is owned by %s: to run the node as %s, run `chown -R %d %s` as root",
-		err, process.OwnerName(info), self, os.Geteuid(), dir)
+		err, process.OwnerName(info), self, os.Geteuid(), printable.ShellWord(dir))
 }

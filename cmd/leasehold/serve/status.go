@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/memory"
@@ -72,7 +73,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 		return admin.NodeStatus{}, errOpening
 	}
 	reloaded := slices.MinFunc([]time.Time{a.keeper.Settled(), a.who.files.Settled()}, time.Time.Compare) // before the faults
-	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: a.file, Unusable: a.who.unusable()}
+	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: printable.Raw(a.file), Unusable: a.who.unusable()}
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	if a.inPod {
 		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting"}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -54,7 +55,7 @@ func askAll(ctx context.Context, contexts []kubeconfig.Context, nodes []Node) {
 			status.URL = cmp.Or(status.URL, at.URL)
 			nodes[i].NodeStatus = status
 			if certificate := at.Certificate(); certificate != nil {
-				nodes[i].ClientCertificateExpires, nodes[i].ClientUser = certificate.NotAfter, certificate.Subject.CommonName
+				nodes[i].ClientCertificateExpires, nodes[i].ClientUser = certificate.NotAfter, printable.Raw(certificate.Subject.CommonName)
 				nodes[i].ClientNotBefore = certificate.NotBefore
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // StatusPath answers with NodeStatus, as JSON.
@@ -22,8 +23,8 @@ type Node struct {
 	// RecoverFrom marks the node with the newest log if too few voters respond for a quorum. The command status sets it.
 	RecoverFrom bool `json:"recoverFrom,omitempty"`
 
-	ClientUser      string    `json:"-"` // the common name of that certificate
-	ClientNotBefore time.Time `json:"-"` // the start of its validity
+	ClientUser      printable.Raw `json:"-"` // the common name of that certificate
+	ClientNotBefore time.Time     `json:"-"` // the start of its validity
 
 	Waits  bool  `json:"-"` // it answered 503: Error says what it waits for
 	Barred error `json:"-"` // set if something answers, but not with a status: ErrRefused, ErrUntrusted, ErrForeign or cluster.ErrNotTold
@@ -48,7 +49,7 @@ type NodeStatus struct {
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
 	// ConfigFile is the node's --config, which may be relative to its working directory.
-	ConfigFile string `json:"configFile,omitempty"`
+	ConfigFile printable.Raw `json:"configFile,omitempty"`
 	// Pod is set if the node runs with --pod-uid.
 	Pod *PodStatus `json:"pod,omitempty"`
 	// ExpiringClients are the users whose last request had a certificate that expires soon or has expired: at most 100, the earliest first.

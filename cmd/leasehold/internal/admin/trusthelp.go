@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -49,14 +50,11 @@ func explainTrust(err error) error {
 // issueCommand returns the command that reissues a node's certificate, with the names that it has and more. The common name is the
 // node's ID, as leasehold pki writes it.
 func issueCommand(leaf *x509.Certificate, more ...string) string {
-	command := "leasehold pki node --force --id " + leaf.Subject.CommonName
-	if leaf.Subject.CommonName == "" {
-		command += "ID"
-	}
+	command := "leasehold pki node --force --id " + printable.ShellWord(cmp.Or(leaf.Subject.CommonName, "ID"))
 	for _, name := range slices.Concat(pki.Names(leaf), more) {
 		if !slices.Contains([]string{"localhost", "127.0.0.1", "::1", "no name at all"}, name) { // those are always among them
-			command += " --name " + name
+			command += " --name " + printable.ShellWord(name)
 		}
 	}
-	return printable.Line(command)
+	return command
 }

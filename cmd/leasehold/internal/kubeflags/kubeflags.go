@@ -72,6 +72,9 @@ func hidesHomeFile() bool {
 // advice names the files that leasehold init and leasehold kubeconfig have left in the working directory.
 func advice() string {
 	found, _ := filepath.Glob("*.kubeconfig") // fails only for a bad pattern
+	for i, name := range found {
+		found[i] = printable.ShellWord(name)
+	}
 	switch len(found) {
 	case 0:
 		return "select one with --kubeconfig or KUBECONFIG (leasehold init writes admin.kubeconfig, and leasehold dev writes " + kubeconfig.DevFile + ")"

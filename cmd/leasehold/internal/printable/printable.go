@@ -40,7 +40,9 @@ func Fields[T any](value T) T {
 func escapeValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
-		v.SetString(Line(v.String()))
+		if v.Type() != reflect.TypeFor[Raw]() {
+			v.SetString(Line(v.String()))
+		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() {

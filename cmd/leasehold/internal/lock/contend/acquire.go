@@ -9,6 +9,8 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // Forever is the wait of a contender that never gives up.
@@ -111,7 +113,7 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 			return false, fmt.Errorf("%w with --once %q; to run it again, omit --once", ErrDone, key)
 		}
 		return false, fmt.Errorf("%w: %q sorts after %q; if the stored key is wrong, remove it with: kubectl -n %s annotate lease %s %s-",
-			ErrLaterKey, key, w.Once, current.Namespace, current.Name, onceKey)
+			ErrLaterKey, key, w.Once, printable.ShellWord(current.Namespace), printable.ShellWord(current.Name), onceKey)
 	}
 	w.observe(current)
 	if w.Now() < w.seen+w.grace {
