@@ -2,6 +2,7 @@ package audit
 
 import (
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -120,10 +121,14 @@ func New(r *http.Request, stage string, arrived, now time.Time) *Event {
 		RequestReceivedTimestamp: metav1.NewMicroTime(arrived),
 		StageTimestamp:           metav1.NewMicroTime(now),
 	}
-	for _, ip := range utilnet.SourceIPs(r) {
-		if len(e.SourceIPs) == maxSources {
-			break
-		}
+	sources := utilnet.SourceIPs(r)
+	if remote, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && remote.Addr().Zone() != "" { // SourceIPs omits it
+		sources = append(sources, remote.Addr().AsSlice())
+	}
+	if len(sources) > maxSources {
+		sources = append(sources[:maxSources-1], sources[len(sources)-1])
+	}
+	for _, ip := range sources {
 		e.SourceIPs = append(e.SourceIPs, ip.String())
 	}
 	return e

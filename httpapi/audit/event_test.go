@@ -93,6 +93,20 @@ func TestNoHeaderIsToldButTheAgentAndAddresses(t *testing.T) {
 }
 
 // TestAnEventIsSmallWhateverAClientSends makes every text from a client very long.
+func TestTheLastSourceIsTheConnectionsAddress(t *testing.T) {
+	for remote, want := range map[string]string{"198.51.100.4:4711": "198.51.100.4", "[fe80::1%eth0]:4711": "fe80::1"} {
+		for _, forged := range []int{1, maxSources - 1, maxSources, 100} {
+			for _, realIP := range []string{"", want, "192.0.2.2"} {
+				r := request(t, "https://door/", "X-Forwarded-For", want+strings.Repeat(",192.0.2.1", forged), "X-Real-Ip", realIP)
+				r.RemoteAddr = remote
+				sources := New(r, ResponseComplete, time.Now(), time.Now()).SourceIPs
+				assert.Equal(t, want, sources[len(sources)-1])
+				assert.LessOrEqual(t, len(sources), maxSources)
+			}
+		}
+	}
+}
+
 func TestAnEventIsSmallWhateverAClientSends(t *testing.T) {
 	huge := strings.Repeat("x\u00e9", 1<<19)
 	r := request(t, "https://door/apis?continue="+strings.Repeat("x", 1<<20), "User-Agent", huge, "X-Forwarded-For", strings.Repeat("192.0.2.1,", 1<<16))
