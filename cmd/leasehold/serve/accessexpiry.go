@@ -66,6 +66,7 @@ type clientCertificates struct {
 type client struct {
 	last                          certificateUse
 	loggedExpiring, loggedExpired time.Time
+	issuers                       []issuerUse
 }
 
 // certificateUse is a request with a certificate. Members exchange it.
@@ -81,7 +82,7 @@ func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.T
 	name = printable.Line(strings.ToValidUTF8(name[:min(len(name), maxClientName)], "")) // it becomes a metric's label
 	expired := now.After(leaf.NotAfter)
 	use := certificateUse{now, leaf.NotAfter, expired || expiry.Soon(leaf, now)}
-	if name == "" || !c.record(name, use) {
+	if name == "" || !c.record(name, leaf, use) {
 		return
 	}
 	fields := []any{"user", name, "expires", leaf.NotAfter.UTC().Format(time.RFC3339), "from", from}
@@ -93,7 +94,7 @@ func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.T
 }
 
 // record stores a use, and reports whether to log it.
-func (c *clientCertificates) record(name string, use certificateUse) bool {
+func (c *clientCertificates) record(name string, leaf *x509.Certificate, use certificateUse) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	known := c.users[name]
@@ -108,6 +109,9 @@ func (c *clientCertificates) record(name string, use certificateUse) bool {
 		c.users[strings.Clone(name)] = known
 	}
 	known.last = use
+	if !use.At.After(use.Expires) {
+		known.noteIssuer(leaf, use.At)
+	}
 	if !use.Expiring {
 		return false
 	}

@@ -292,6 +292,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 	}
 	extra := map[string]httpapi.Extra{
 		admin.StatusPath:   {Method: http.MethodGet, Answer: self.tell},
+		admin.UsersPath:    {Method: http.MethodGet, Answer: self.tellUsers},
 		admin.MovePath:     admin.Move(self.mover.Load()),
 		admin.TransferPath: {Method: http.MethodPost, Answer: admin.TransferLeader(node)},
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID, node.Ancestry)},

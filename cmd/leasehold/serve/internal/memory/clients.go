@@ -3,6 +3,7 @@ package memory
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"slices"
@@ -59,6 +60,9 @@ func Attribute(r *http.Request, user string) (first bool) {
 	if conn, ok := r.Context().Value(connectionKey{}).(*connection); ok {
 		if known := conn.user.Load(); known == nil || *known != user {
 			conn.user.Store(new(user))
+			if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && r.TLS.PeerCertificates[0].Subject.CommonName == user {
+				conn.certificate.Store(r.TLS.PeerCertificates[0])
+			}
 			return known == nil
 		}
 	}
@@ -71,6 +75,16 @@ func UserOf(r *http.Request) string {
 		return *conn.user.Load()
 	}
 	return ""
+}
+
+// Certificates returns the client certificates of the open connections that were attributed to the users whom they name.
+func (c *Clients) Certificates() (all []*x509.Certificate) {
+	for _, value := range c.open.Range {
+		if leaf := value.(*connection).certificate.Load(); leaf != nil {
+			all = append(all, leaf)
+		}
+	}
+	return all
 }
 
 // Shed closes connections of the user who holds most, the largest first, until about so many bytes are free. It closes none if that user

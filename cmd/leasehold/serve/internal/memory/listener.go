@@ -3,6 +3,7 @@ package memory
 import (
 	"container/list"
 	"context"
+	"crypto/x509"
 	"math"
 	"net"
 	"sync"
@@ -50,16 +51,17 @@ func (l *listener) Accept() (net.Conn, error) {
 
 type connection struct {
 	net.Conn
-	listener *listener
-	user     atomic.Pointer[string] // of the last authenticated request, nil before the first
-	requests atomic.Int64           // estimate for the requests in progress
-	received atomic.Int64           // bytes since a request last ended
-	writing  atomic.Bool            // TLS makes one write at a time
-	broken   atomic.Bool            // a write has failed, or the connection is being shed
-	closed   chan struct{}
-	closing  sync.Once
-	idle     atomic.Pointer[time.Timer]      // closes it; nil until it is first idle
-	context  atomic.Pointer[context.Context] // set by Observe
+	listener    *listener
+	user        atomic.Pointer[string]           // of the last authenticated request, nil before the first
+	certificate atomic.Pointer[x509.Certificate] // see Certificates
+	requests    atomic.Int64                     // estimate for the requests in progress
+	received    atomic.Int64                     // bytes since a request last ended
+	writing     atomic.Bool                      // TLS makes one write at a time
+	broken      atomic.Bool                      // a write has failed, or the connection is being shed
+	closed      chan struct{}
+	closing     sync.Once
+	idle        atomic.Pointer[time.Timer]      // closes it; nil until it is first idle
+	context     atomic.Pointer[context.Context] // set by Observe
 
 	// Guarded by admission.mu.
 	queue   *list.List // nil once the connection is closed or evicted

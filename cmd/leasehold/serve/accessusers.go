@@ -1,0 +1,90 @@
+package serve
+
+import (
+	"bytes"
+	"crypto/x509"
+	"net/http"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+)
+
+const (
+	maxIssuers     = 4 // for each user
+	maxUsersListed = 1000
+	maxSubject     = 2048 // bytes; of a longer one, the groups are not kept
+)
+
+// issuerUse is one user's use of the certificates of one CA.
+type issuerUse struct {
+	rawIssuer []byte
+	issuer    string
+	user      admin.User
+}
+
+// noteIssuer records a request with a valid certificate. It allocates only for the first one of a CA.
+func (c *client) noteIssuer(leaf *x509.Certificate, now time.Time) {
+	i := slices.IndexFunc(c.issuers, func(u issuerUse) bool { return bytes.Equal(u.rawIssuer, leaf.RawIssuer) })
+	if i < 0 {
+		slices.SortFunc(c.issuers, func(a, b issuerUse) int { return b.user.LastUsed.Compare(a.user.LastUsed) })
+		i = min(len(c.issuers), maxIssuers-1)
+		c.issuers = append(c.issuers[:i], issuerUse{bytes.Clone(leaf.RawIssuer), leaf.Issuer.String(), admin.User{FirstUsed: now}})
+	}
+	user := &c.issuers[i].user
+	user.Name, user.Groups = subjectOf(leaf)
+	user.LastUsed = now
+}
+
+func subjectOf(leaf *x509.Certificate) (name string, groups []string) {
+	if len(leaf.RawSubject) > maxSubject {
+		return clip(leaf.Subject.CommonName), nil
+	}
+	return leaf.Subject.CommonName, leaf.Subject.Organization
+}
+
+// usersOf lists the users of a CA. connected has the certificates of the open connections.
+func (c *clientCertificates) usersOf(issuer string, connected []*x509.Certificate, now time.Time) admin.UserList {
+	users := make(map[string]admin.User)
+	c.mu.Lock()
+	list := admin.UserList{Time: now, Users: []admin.User{}, Incomplete: len(c.users) >= maxClients/2}
+	for _, known := range c.users {
+		for _, u := range known.issuers {
+			if u.issuer == issuer && now.Sub(u.user.LastUsed) <= clientKept {
+				users[u.user.Name] = u.user
+			}
+		}
+	}
+	c.mu.Unlock()
+	for _, leaf := range connected {
+		if leaf.Issuer.String() == issuer {
+			name, groups := subjectOf(leaf)
+			users[name] = admin.User{Name: name, Groups: groups, FirstUsed: users[name].FirstUsed, LastUsed: users[name].LastUsed, Connected: true}
+		}
+	}
+	for _, user := range users {
+		list.Users = append(list.Users, user)
+	}
+	seen := func(u admin.User) time.Time {
+		if u.Connected {
+			return now.Add(time.Hour)
+		}
+		return u.LastUsed
+	}
+	slices.SortFunc(list.Users, func(a, b admin.User) int { return seen(b).Compare(seen(a)) })
+	if len(list.Users) > maxUsersListed {
+		list.Users, list.Incomplete = list.Users[:maxUsersListed], true
+	}
+	return list
+}
+
+// tellUsers handles requests at admin.UsersPath.
+func (a *account) tellUsers(r *http.Request) (any, error) {
+	issuer := r.URL.Query().Get("issuer")
+	if issuer == "" {
+		return nil, apierrors.NewBadRequest("specify the subject of a CA, as in ?issuer=CN=leasehold-ca")
+	}
+	return a.who.authenticator.clients.usersOf(issuer, a.clients.Certificates(), time.Now()), nil
+}
