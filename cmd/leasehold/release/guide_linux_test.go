@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -18,11 +19,21 @@ import (
 func (s *site) try(script string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
 	defer cancel()
-	line := []string{"-u", "ann", "bash", "-eo", "pipefail", "-c", "cd; PATH=/opt:$PATH; " + strict(script), "bash"}
-	command := exec.CommandContext(ctx, "/in/bin/sudo", append(line, args...)...)
-	command.WaitDelay = time.Second
-	out, err := command.CombinedOutput()
+	out, err := asAnn(ctx, append(shell(script), args...)...).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
+}
+
+func shell(script string) []string {
+	return []string{"bash", "-eo", "pipefail", "-c", strict(script), "bash"}
+}
+
+// asAnn returns a command in a new session, so that ssh cannot prompt on the terminal of whoever runs the test.
+func asAnn(ctx context.Context, line ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, line[0], line[1:]...)
+	command.Dir, command.WaitDelay = "/home/ann", time.Second
+	command.Env = []string{"HOME=/home/ann", "USER=ann", "LOGNAME=ann", "SHELL=/bin/bash", "PATH=/opt:/in/bin:/usr/bin:/bin"}
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: &syscall.Credential{Uid: ann, Gid: ann}}
+	return command
 }
 
 var (
@@ -44,9 +55,14 @@ func strict(script string) string {
 func (s *site) run(script string, args ...string) string {
 	s.t.Helper()
 	out, err := s.try(script, args...)
-	s.t.Logf("%s\n$ %s\n%s", time.Now().Format(time.TimeOnly), strings.TrimSpace(script), out)
+	s.log(script, out)
 	require.NoError(s.t, err, script)
 	return out
+}
+
+func (s *site) log(script, out string) {
+	s.t.Helper()
+	s.t.Logf("%s\n$ %s\n%s", time.Now().Format(time.TimeOnly), strings.TrimSpace(script), out)
 }
 
 // await repeats a script until its output matches a pattern, whatever its exit status.
@@ -138,9 +154,9 @@ func (s *site) requireHeld() {
 
 // asHolder returns a command that runs a script at a holder's place. In it, LEASE stands for the Lease's NAME and the holder's flags.
 func (s *site) asHolder(name, script string) string {
-	shell, lease := "bash -c", name+" --kubeconfig "+name+".kubeconfig"
+	place, lease := "bash -c", name+" --kubeconfig "+name+".kubeconfig"
 	if host := s.holders[name]; host != workstation {
-		shell, lease = "ssh "+host, lease+" --context cluster"
+		place, lease = "ssh "+host, lease+" --context cluster"
 	}
-	return shell + " '" + strings.NewReplacer("LEASE", lease, "NAME", name).Replace(script) + "'"
+	return place + " '" + strings.NewReplacer("LEASE", lease, "NAME", name).Replace(script) + "'"
 }

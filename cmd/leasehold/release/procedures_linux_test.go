@@ -44,8 +44,12 @@ func TestProceduresOfANewInstallation(t *testing.T) {
 		s.reinstall("host4")
 		s.run("ssh host4 test ! -e /usr/bin/leasehold")
 
-		s.powerOff("host2")
-		s.await("scp admin.kubeconfig host2:", "No route to host")
+		s.powerOff("host4")
+		s.await("scp admin.kubeconfig host4:", "No route to host")
+		s.powerOn("host4")
+		s.silence("host2")
+		out, _ := s.try("ssh -o ConnectTimeout=5 host2 true") // ARP would fail after 3 s
+		assert.Contains(t, out, "Connection timed out")
 		s.requireHeld()
 		s.run("leasehold pki revoke --user on-host2")
 		out, err := s.try("sh pki/deliver.sh")
@@ -143,6 +147,17 @@ func (s *site) checkIsolation() {
 	}
 	_, err := s.try("false && true\ntrue")
 	assert.Error(s.t, err)
+
+	s.askForPassword(true)
+	defer s.askForPassword(false)
+	out, status := s.onTerminal("ssh -t host1 'sudo true; sudo true'; ssh -t host1 sudo false").finish(sudoPrompt, password)
+	assert.Equal(s.t, 1, status)
+	assert.Equal(s.t, 2, strings.Count(out, "[sudo]"), "sudo asks once on each terminal")
+	terminal := s.onTerminal("echo started; sleep infinity")
+	terminal.await("started")
+	terminal.press(ctrlC)
+	_, status = terminal.finish()
+	assert.Equal(s.t, 130, status)
 }
 
 func TestProceduresOfAFormerInstallation(t *testing.T) {

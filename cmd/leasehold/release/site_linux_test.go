@@ -20,7 +20,7 @@ import (
 const current, former = "current", "v0.4.0"
 
 // site is a workstation and the hosts host1 to host4. Each host has its own root, network namespace and systemd. The workstation is the
-// test's own root. ssh and sudo are the scripts in testdata/standins, and the units log to /var/log/units instead of a journal.
+// test's own root. The hosts run OpenSSH and sudo, and their units log to /var/log/units instead of a journal.
 type site struct {
 	t       *testing.T
 	roots   map[string]string // by host
@@ -28,13 +28,17 @@ type site struct {
 	holders map[string]string // the host of each Lease's holder
 }
 
+// ann is the user ID and the group ID of the operator.
+const ann = 54321
+
 // prepareMachine completes the root of the workstation or of a host, and adds the user ann. The root has its own /dev, or systemd would
 // mount the machine's.
 const prepareMachine = `
 	mount --rbind /dev /dev; mknod -m 666 /dev/zero c 1 5; ln -s pts/ptmx /proc/self/fd /dev; ln -s fd/0 /dev/stdin
-	cp -a /in/etc /; mkdir -p /home
+	mknod -m 666 /dev/tty c 5 0; mkdir /dev/pts; mount -t devpts -o newinstance,ptmxmode=666,mode=620,gid=5 devpts /dev/pts
+	cp -a /in/etc /; mkdir -p /home; echo tty:x:5: >>/etc/group; echo 'hosts: files' >/etc/nsswitch.conf
 	echo ann:x:54321:54321::/home/ann:/bin/bash >>/etc/passwd; echo ann:x:54321: >>/etc/group
-	install -d -m 700 -o ann -g ann /home/ann; install -m 4750 -g ann /usr/bin/setpriv /
+	install -d -m 700 -o ann -g ann /home/ann
 	printf '127.0.0.1 localhost\n192.0.2.1 host1 leases.example.org\n192.0.2.2 host2\n192.0.2.3 host3\n192.0.2.4 host4\n' >/etc/hosts
 `
 
@@ -61,7 +65,7 @@ func onSite(t *testing.T, test func(*site)) {
 
 	inOwnRoot(t, siteInputs, func() {
 		s := &site{t, map[string]string{}, map[string]func(){}, map[string]string{}}
-		sh(t, prepareMachine+`mkdir /hosts
+		sh(t, prepareMachine+prepareKeys+`mkdir /hosts
 			ip link add lan address 02:00:00:00:01:00 type bridge; ip address add 192.0.2.100/24 dev lan; ip link set lan up`)
 		t.Cleanup(func() {
 			if t.Failed() {
@@ -83,13 +87,15 @@ func (s *site) reinstall(host string) {
 	}
 	s.roots[host] = sh(s.t, "mktemp -d /hosts/$1-$(date +%H%M%S)-XXX", host)
 	sh(s.t, makeRoot, s.roots[host], "/in")
-	sh(s.t, `chroot "$1" sh -ec "$2"`, s.roots[host], prepareSystemd+prepareMachine+prepareApt+"echo "+host+" >/etc/hostname")
+	s.onDisk(host, prepareSystemd+prepareMachine+prepareApt+prepareLogin+"echo $1 >/etc/hostname", host)
+	sh(s.t, copyKeys, s.roots[host])
 	s.powerOn(host)
 }
 
-// powerOn boots a host. It does not wait for the enabled services, which may fail.
+// powerOn boots a host, and waits for sshd. It does not wait for the other services, which may fail.
 func (s *site) powerOn(host string) {
 	require.Nil(s.t, s.running[host], "%s is running", host)
+	s.setNeighbor(host, "flush to $address nud all")
 	root := s.roots[host]
 	group := sh(s.t, `chroot "$1" mktemp -d "/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/leasehold-test-XXXXXX"`, root)
 	boot := devtest.Start(s.t, exec.Command("unshare", "--net", "--ipc", "sh", "-ec", connectHost, "sh", host, "chroot", root, "sh", "-ec", bootSystemd, "sh", group))
@@ -101,18 +107,36 @@ func (s *site) powerOn(host string) {
 	})
 	s.t.Cleanup(s.running[host])
 	boot.Await(s.t, func() error {
-		_, err := output("", nil, "sh", "-ec", `init=$(cat /proc/$1/task/$1/children); test "$(cat /proc/${init% }/comm)" = systemd; echo $init >/run/$2.pid
-			PATH=/in/bin:$PATH ssh $2 sudo systemctl is-active basic.target`, "sh", fmt.Sprint(boot.Command.Process.Pid), host)
+		_, err := output("", nil, "sh", "-ec", `init=$(cat /proc/$1/task/$1/children); test "$(cat /proc/${init% }/comm)" = systemd; echo $init >/run/$2.pid`,
+			"sh", fmt.Sprint(boot.Command.Process.Pid), host)
+		if err == nil {
+			_, err = s.try("ssh -o ConnectTimeout=2 $1 true", host)
+		}
 		return err
 	})
 }
 
-// powerOff kills all processes of a host without closing their connections, and forgets its holders.
+// powerOff kills all processes of a host without closing their connections, and forgets its holders. New connections to it fail
+// with "No route to host".
 func (s *site) powerOff(host string) {
 	require.NotNil(s.t, s.running[host], "%s is not running", host)
 	s.running[host]()
 	delete(s.running, host)
 	maps.DeleteFunc(s.holders, func(_, at string) bool { return at == host })
+	s.setNeighbor(host, "flush to $address nud all")
+}
+
+// silence powers off a host, and makes the running machines send packets to it without ARP. They get no error, as behind a firewall.
+func (s *site) silence(host string) {
+	s.powerOff(host)
+	s.setNeighbor(host, "replace $address lladdr $mac nud permanent")
+}
+
+// setNeighbor runs ip neighbor on the workstation and the running hosts, with the $address and $mac of a host.
+func (s *site) setNeighbor(host, command string) {
+	sh(s.t, `address=192.0.2.${1#host} mac=02:00:00:00:00:0${1#host}
+		ip neighbor `+command+` dev lan
+		for init in $(cat /run/host?.pid 2>/dev/null); do nsenter -t $init --net ip neighbor `+command+` dev eth0; done`, host)
 }
 
 // use gives the workstation the binary and the package of a version.
@@ -131,7 +155,8 @@ func (s *site) install(hosts ...string) {
 var packSite sync.Once
 
 func siteInputs(t *testing.T) string {
-	need(t, "apt", "ip", "kubectl", "scp", "setpriv", "systemctl")
+	need(t, "apt", "git", "ip", "kubectl", "systemctl")
+	needLogin(t)
 	old := filepath.Join(repository, "bin", "leasehold-"+former)
 	if _, err := os.Stat(old); err != nil {
 		old = devtest.Former(t, former)
@@ -140,7 +165,7 @@ func siteInputs(t *testing.T) string {
 	packSite.Do(func() {
 		binary, err := devtest.Server()
 		require.NoError(t, err)
-		sh(t, `mkdir -p "$2/etc" "$2/current" "$2/$3"; cp -r testdata/standins "$2/bin"; cp -a /etc/alternatives /etc/login.defs "$2/etc"
+		sh(t, `mkdir -p "$2/bin" "$2/etc" "$2/current" "$2/$3"; cp -a /etc/alternatives /etc/login.defs "$2/etc"
 			cp "$(command -v kubectl)" "$2/bin"
 			cp -r "$1/docs" "$4" "$2/current"; cp "$5" "$2/$3/leasehold"
 			git -C "$1" archive "$(cat ../testdata/released/$3/COMMIT)" docs | tar -x -C "$2/$3"`, repository, dir, former, binary, old)
