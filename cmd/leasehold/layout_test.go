@@ -49,6 +49,7 @@ var bans = []ban{
 	},
 	{from: "fsm/... cluster/... httpapi/...", to: "github.com/spf13/...", why: "only commands read flags"},
 	{from: "cmd/leasehold/... httpapi/...", to: "k8s.io/client-go/kubernetes/...", why: "it links all Kubernetes types into every process"},
+	{from: "cmd/leasehold/internal/site cmd/leasehold/internal/ca cmd/leasehold/internal/fileset", to: "github.com/spf13/...", why: "pki has their commands"},
 	// pki and kubernetes are missing from commandPackages because other commands make certificates and manifests with them.
 	{from: "cmd/leasehold/*", to: commandPackages, why: "only package main puts commands together"},
 }

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"k8s.io/client-go/util/keyutil"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 // The common names of kube-apiserver's client certificates, as kubeadm chooses them.
 const (
-	EtcdClientName  = "kube-apiserver-etcd-client"
+	EtcdClientName  = ca.EtcdClientName
 	ProxyClientName = "front-proxy-client"
 )
 
@@ -36,28 +38,28 @@ func APIServerFilesAt(dir string) APIServerFiles {
 
 // Make makes, keeps or renews the files as the function Make does. clusterCA signs Server.
 func (f APIServerFiles) Make(clusterCA KeyPair, now time.Time) error {
-	ca, err := OpenAuthority(clusterCA)
+	authority, err := ca.OpenAuthority(ca.KeyPair(clusterCA))
 	if err != nil {
 		return err
 	}
-	etcdCA, err := makeAuthority(f.EtcdCA, "etcd-client-ca", now)
+	etcdCA, err := ca.MakeAuthority(ca.KeyPair(f.EtcdCA), "etcd-client-ca", now)
 	if err != nil {
 		return err
 	}
-	proxyCA, err := makeAuthority(f.ProxyCA, "front-proxy-ca", now)
+	proxyCA, err := ca.MakeAuthority(ca.KeyPair(f.ProxyCA), "front-proxy-ca", now)
 	if err != nil {
 		return err
 	}
 	for _, one := range []struct {
-		by       *Authority
+		by       *ca.Authority
 		files    KeyPair
 		template x509.Certificate
 	}{
-		{ca, f.Server, serverTemplate("kube-apiserver")},
-		{etcdCA, f.EtcdClient, (&person{user: EtcdClientName}).template()},
-		{proxyCA, f.ProxyClient, (&person{user: ProxyClientName}).template()},
+		{authority, f.Server, ca.ServerTemplate("kube-apiserver")},
+		{etcdCA, f.EtcdClient, (&ca.Person{User: EtcdClientName}).Template()},
+		{proxyCA, f.ProxyClient, (&ca.Person{User: ProxyClientName}).Template()},
 	} {
-		if _, err := one.by.keepOrIssue(one.files, one.template, now); err != nil {
+		if _, err := keepOrIssue(one.by, one.files, one.template, now); err != nil {
 			return err
 		}
 	}

@@ -1,155 +1,43 @@
 package pki
 
 import (
-	"bytes"
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"errors"
-	"fmt"
-	"io/fs"
-	"math/big"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/trust"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
-const day = 24 * time.Hour
+// KeyPair holds the paths of a certificate and of its private key.
+type KeyPair struct {
+	Cert, Key string
+}
 
-// backdated is how long before its creation a certificate becomes valid, for clocks that are behind.
-const backdated = time.Hour
-
-// keyType is the PEM type of new keys, SEC 1. fabric8's Java client takes every key in PKCS #8 for RSA (Config.getKeyAlgorithm).
-const keyType = "EC PRIVATE KEY"
+// KeyPairAt returns the paths of the pair that this package keeps at base: base.crt and base.key.
+func KeyPairAt(base string) KeyPair { return KeyPair(ca.KeyPairAt(base)) }
 
 // Authority is a certificate authority that can sign: the operator's own, or one that this package made.
-type Authority struct {
-	files KeyPair
-	cert  *x509.Certificate
-	key   crypto.PrivateKey
-	all   []*x509.Certificate // of the file, cert first; only authorityOf sets it
-	pem   []byte              // the same, for clients to trust: OpenSSL needs a chain up to a root. Nodes trust less, see separate
-	chain []byte              // PEM of the intermediate certificates, which must follow an issued one
-}
+type Authority struct{ signer ca.Authority }
 
 // OpenAuthority reads an authority's certificate and key: RSA, ECDSA or Ed25519. The file may hold the authorities above it
 // too.
 func OpenAuthority(files KeyPair) (*Authority, error) {
-	pair, certPEM, err := trust.ReadPair(files.Cert, files.Key)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w; run this command where you ran leasehold init or specify --dir, create a CA with leasehold pki init, or use your own CA", err)
-	}
+	signer, err := ca.OpenAuthority(ca.KeyPair(files))
 	if err != nil {
 		return nil, err
 	}
-	return authorityOf(files, pair, certPEM)
-}
-
-// authorityOf checks that pair can sign. Errors name files.Cert.
-func authorityOf(files KeyPair, pair *tls.Certificate, certPEM []byte) (*Authority, error) {
-	a := &Authority{files: files, cert: pair.Leaf, key: pair.PrivateKey, pem: certPEM}
-	switch {
-	case !a.cert.IsCA:
-		return nil, fmt.Errorf("%s is not a CA certificate: its basic constraints lack CA:TRUE", files.Cert)
-	case a.cert.KeyUsage != 0 && a.cert.KeyUsage&x509.KeyUsageCertSign == 0:
-		return nil, fmt.Errorf("%s cannot sign certificates: its key usage lacks keyCertSign", files.Cert)
-	}
-	for _, der := range pair.Certificate {
-		cert, err := x509.ParseCertificate(der)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", files.Cert, err)
-		}
-		a.all = append(a.all, cert)
-		if !bytes.Equal(cert.RawSubject, cert.RawIssuer) { // clients that trust a root have it
-			a.chain = append(a.chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-		}
-	}
-	return a, nil
-}
-
-// same reports whether two authorities sign with the same key.
-func (a *Authority) same(other *Authority) bool {
-	public, ok := a.cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
-	return ok && public.Equal(other.cert.PublicKey)
+	return &Authority{*signer}, nil
 }
 
 // Issue returns a new key and the certificate that template describes, in PEM, valid from an hour ago for so many days.
 // It fails if the constraints of the authority, or of one above it, would make clients reject the certificate.
 func (a *Authority) Issue(template x509.Certificate, days int, now time.Time) (cert, key []byte, err error) {
-	template.NotAfter = now.Add(time.Duration(days) * day)
-	if template.NotAfter.After(a.cert.NotAfter) {
-		ends, left := a.cert.NotAfter.UTC().Format(time.RFC3339), int(a.cert.NotAfter.Sub(now)/day)
-		if left < 1 {
-			return nil, nil, fmt.Errorf("CA %s is valid only until %s; renew it, or use another CA", a.files.Cert, ends)
-		}
-		return nil, nil, fmt.Errorf("--days: the certificate would outlive CA %s, which expires at %s; specify at most %d", a.files.Cert, ends, left)
-	}
-	template.KeyUsage = x509.KeyUsageDigitalSignature
-	cert, key, err = signNew(template, a.cert, a.key, now)
-	if err != nil {
-		return nil, nil, err
-	}
-	if now.Before(a.cert.NotBefore) {
-		err = a.try(template, now)
-	} else {
-		err = a.verify(certificatesIn(cert)[0], now)
-	}
-	if err != nil {
-		return nil, nil, a.explain(template, err, now)
-	}
-	return append(cert, a.chain...), key, nil
+	return a.signer.Issue(template, days, now)
 }
 
 // NewAuthority returns a new key and the certificate of a root, in PEM.
 func NewAuthority(name string, days int, now time.Time) (cert, key []byte, err error) {
-	return signNew(rootTemplate(name, now.Add(time.Duration(days)*day)), nil, nil, now)
+	return ca.NewAuthority(name, days, now)
 }
 
-func rootTemplate(name string, ends time.Time) x509.Certificate {
-	return x509.Certificate{
-		Subject:               pkix.Name{CommonName: name},
-		NotAfter:              ends,
-		IsCA:                  true,
-		BasicConstraintsValid: true,
-		MaxPathLenZero:        true,
-		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-	}
-}
-
-// signNew makes a key and a certificate for it, in PEM. Without a parent the certificate is self-signed.
-func signNew(template x509.Certificate, parent *x509.Certificate, signer crypto.PrivateKey, now time.Time) (cert, key []byte, err error) {
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	if parent == nil {
-		parent, signer = &template, private
-	}
-	der, err := sign(template, private.Public(), parent, signer, now)
-	if err != nil {
-		return nil, nil, err
-	}
-	keyDER, err := x509.MarshalECPrivateKey(private)
-	if err != nil {
-		return nil, nil, err
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: keyType, Bytes: keyDER}), nil
-}
-
-// sign returns a certificate for a public key, in DER, by default valid from an hour ago, with a random serial number.
-func sign(template x509.Certificate, public crypto.PublicKey, parent *x509.Certificate, signer crypto.PrivateKey, now time.Time) ([]byte, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("failed to generate a serial number: %w", err)
-	}
-	template.SerialNumber = serial
-	if template.NotBefore.IsZero() {
-		template.NotBefore = now.Add(-backdated)
-	}
-	return x509.CreateCertificate(rand.Reader, &template, parent, public, signer)
-}
+// Names returns the names and addresses that a certificate is for, to be printed.
+func Names(leaf *x509.Certificate) []string { return ca.Names(leaf) }

@@ -8,13 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-)
 
-// Default lifetimes, in days.
-const (
-	authorityDays   = 3650
-	certificateDays = 365
-	maxDays         = 36500
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/chart"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/site"
 )
 
 // Command returns the command pki, which makes authorities and the certificates of nodes and users.
@@ -40,74 +38,30 @@ Certificates expire after one year by default. To renew them, run these in the d
   leasehold pki node --id n1 --name host1`,
 		Args: cobra.NoArgs,
 	}
-	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiBundleCommand(), pkiUserCommand(), pkiSecretsCommand(),
+	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiBundleCommand(), pkiUserCommand(), chart.SecretsCommand(),
 		pkiListCommand(), pkiRevokeCommand(), pkiRotateCommand())
 	return command
 }
 
-// pkiPlace holds the flags that all commands of pki have: where the authorities are, and how to write files.
-type pkiPlace struct {
-	dir          string
-	ca, peerCA   KeyPair
-	days         int
-	force        bool
-	withoutPeers bool // the command needs no peers' authority
-	flags        *pflag.FlagSet
+func registerPlace(p *ca.Place, flags *pflag.FlagSet, days int) {
+	registerAuthorities(p, flags)
+	flags.IntVar(&p.Days, "days", days, "validity of new certificates, in days; if not set, --force keeps the previous validity")
+	flags.BoolVar(&p.Force, "force", false, "replace existing files, keeping their owners and modes")
 }
 
-func (p *pkiPlace) register(flags *pflag.FlagSet, days int) {
-	p.registerAuthorities(flags)
-	flags.IntVar(&p.days, "days", days, "validity of new certificates, in days; if not set, --force keeps the previous validity")
-	flags.BoolVar(&p.force, "force", false, "replace existing files, keeping their owners and modes")
-}
-
-func (p *pkiPlace) registerAuthorities(flags *pflag.FlagSet) {
-	flags.StringVar(&p.dir, "dir", "pki", "directory with the CAs (ca.crt, ca.key, peer-ca.crt, peer-ca.key)")
-	flags.StringVar(&p.ca.Cert, "ca-cert", "", "PEM file of your own CA for servers and clients, instead of the one in --dir")
-	flags.StringVar(&p.ca.Key, "ca-key", "", "PEM file with the private key of --ca-cert")
-	if !p.withoutPeers {
-		flags.StringVar(&p.peerCA.Cert, "peer-ca-cert", "", "PEM file of your own CA for peers, instead of the one in --dir")
-		flags.StringVar(&p.peerCA.Key, "peer-ca-key", "", "PEM file with the private key of --peer-ca-cert")
+func registerAuthorities(p *ca.Place, flags *pflag.FlagSet) {
+	flags.StringVar(&p.Dir, "dir", "pki", "directory with the CAs (ca.crt, ca.key, peer-ca.crt, peer-ca.key)")
+	flags.StringVar(&p.CA.Cert, "ca-cert", "", "PEM file of your own CA for servers and clients, instead of the one in --dir")
+	flags.StringVar(&p.CA.Key, "ca-key", "", "PEM file with the private key of --ca-cert")
+	if !p.WithoutPeers {
+		flags.StringVar(&p.PeerCA.Cert, "peer-ca-cert", "", "PEM file of your own CA for peers, instead of the one in --dir")
+		flags.StringVar(&p.PeerCA.Key, "peer-ca-key", "", "PEM file with the private key of --peer-ca-cert")
 	}
-	p.flags = flags
-}
-
-// validate checks these flags.
-func (p *pkiPlace) validate() error {
-	switch {
-	case p.days < 1 || p.days > maxDays:
-		return fmt.Errorf("--days: %d is out of range: must be between 1 and %d", p.days, maxDays)
-	case (p.ca.Cert == "") != (p.ca.Key == ""):
-		return errors.New("--ca-cert and --ca-key must be specified together")
-	case (p.peerCA.Cert == "") != (p.peerCA.Key == ""):
-		return errors.New("--peer-ca-cert and --peer-ca-key must be specified together")
-	}
-	return nil
-}
-
-// clients opens the authority of servers and clients.
-func (p *pkiPlace) clients() (*Authority, error) {
-	if p.ca.Cert != "" {
-		return OpenAuthority(p.ca)
-	}
-	return OpenAuthority(KeyPairAt(filepath.Join(p.dir, "ca")))
-}
-
-// peers opens the authority of the peer certificates. It must not be that of the clients, or any client could pose as a node.
-func (p *pkiPlace) peers(clients *Authority) (*Authority, error) {
-	at := p.peerCA
-	if at.Cert == "" {
-		at = KeyPairAt(filepath.Join(p.dir, "peer-ca"))
-	}
-	peers, err := OpenAuthority(at)
-	if err == nil && peers.same(clients) {
-		err = fmt.Errorf("%s is also the client CA, so any client could impersonate a node; use a separate CA for peers", at.Cert)
-	}
-	return peers, err
+	p.Given = flags.Changed
 }
 
 func pkiInitCommand() *cobra.Command {
-	var place pkiPlace
+	var place ca.Place
 	command := &cobra.Command{
 		Use:   "init",
 		Short: "Create only the two CAs of a cluster",
@@ -122,33 +76,54 @@ To set up a new cluster, use "leasehold init" instead: it also creates the certi
   leasehold pki init`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := place.validate(); err != nil {
+			if err := place.Validate(); err != nil {
 				return err
 			}
-			out := output{force: place.force}
+			out := fileset.Set{Force: place.Force}
 			for _, a := range []struct {
-				own  KeyPair
+				own  ca.KeyPair
 				name string
-			}{{place.ca, "ca"}, {place.peerCA, "peer-ca"}} {
+			}{{place.CA, "ca"}, {place.PeerCA, "peer-ca"}} {
 				if a.own.Cert != "" {
-					if _, err := OpenAuthority(a.own); err != nil {
+					if _, err := ca.OpenAuthority(a.own); err != nil {
 						return err
 					}
 					continue
 				}
-				files, now := KeyPairAt(filepath.Join(place.dir, a.name)), time.Now()
-				cert, key, err := NewAuthority("leasehold-"+a.name, place.lifetime(place.replaced(files.Cert, cmd.ErrOrStderr()), now.Add(maxDays*day), now), now)
+				files, now := ca.KeyPairAt(filepath.Join(place.Dir, a.name)), time.Now()
+				cert, key, err := ca.NewAuthority("leasehold-"+a.name, place.Lifetime(place.Replaced(files.Cert, cmd.ErrOrStderr()), now.Add(ca.MaxDays*ca.Day), now), now)
 				if err != nil {
 					return err
 				}
-				out.pair(files, cert, key)
+				files.AddTo(&out, cert, key)
 			}
-			if len(out.files) == 0 {
+			if len(out.Files) == 0 {
 				return errors.New("nothing to create: --ca-cert and --peer-ca-cert already provide both CAs")
 			}
-			return out.tell(cmd, place.dir)
+			return tell(cmd, &out, place.Dir)
 		},
 	}
-	place.register(command.Flags(), authorityDays)
+	registerPlace(&place, command.Flags(), ca.AuthorityDays)
 	return command
+}
+
+// tell writes all files, records their certificates in dir, and prints their paths.
+func tell(cmd *cobra.Command, o *fileset.Set, dir string) error {
+	if err := site.CheckNotRevoked(o, dir); err != nil {
+		return err
+	}
+	if err := site.WriteAndRecord(o, dir, cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	for _, file := range o.Files {
+		fmt.Fprintln(cmd.OutOrStdout(), file.Path)
+	}
+	return nil
+}
+
+// runE returns the function of a command that works in the directory of init.
+func runE(dir *site.Dir, prepare func(cmd *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return dir.Update(cmd.OutOrStdout(), cmd.ErrOrStderr(), func() error { return prepare(cmd, args) })
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -90,7 +91,7 @@ func ownAuthority(t *testing.T, dir string) (root string, own KeyPair) {
 	rootKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
 	template := func(name string) *x509.Certificate {
-		return &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(30 * day),
+		return &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(30 * ca.Day),
 			IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	}
 	rootDER, err := x509.CreateCertificate(rand.Reader, template("root"), template("root"), rootKey.Public(), rootKey)
@@ -205,5 +206,5 @@ func TestAnIssuersFileMayHoldItsKeyAndTextBesideItsCertificates(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(combined, "\n", "\r\n")), 0o600))
 	opened, err := OpenAuthority(KeyPair{Cert: path, Key: path})
 	require.NoError(t, err)
-	assert.Equal(t, string(ca)+string(above), string(opened.pem), "what clients are told to trust has no key in it")
+	assert.Equal(t, string(ca)+string(above), string(opened.signer.PEM), "what clients are told to trust has no key in it")
 }

@@ -1,12 +1,13 @@
 package pki
 
 import (
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/site"
 )
 
 const dirUsage = "directory that leasehold init created"
@@ -36,7 +37,7 @@ To change them, edit the files, run "leasehold config bundle", and run the steps
 }
 
 func configBundleCommand(check bundle.Checker) *cobra.Command {
-	i := installation{check: check}
+	i := site.Dir{Check: check}
 	command := &cobra.Command{
 		Use:   "bundle [BUNDLE]...",
 		Short: "Create the bundles that update all hosts",
@@ -48,41 +49,14 @@ With the names of bundles, it only writes those again. deliver.sh starts with th
   cp team.yaml pki/config/rights/
   leasehold config bundle
   sh pki/deliver.sh`,
-		RunE: i.runE(func(_ *cobra.Command, files []string) error {
-			if err := i.requireSource(); err != nil {
-				return err
-			}
-			if len(files) > 0 {
-				return i.refresh(files)
-			}
-			return i.deliver(updateBundle)
-		}),
+		RunE: runE(&i, func(_ *cobra.Command, files []string) error { return site.Bundle(&i, files) }),
 	}
-	command.Flags().StringVar(&i.place.dir, "dir", "pki", dirUsage)
+	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
 	return command
 }
 
-func (i *installation) refresh(files []string) error {
-	add := map[string]func() error{}
-	for _, node := range i.site.Nodes {
-		for _, kind := range []string{firstBundle, renewedBundle, updateBundle} {
-			add[node.fileName(kind)] = func() error { return i.addBundles(kind, node) }
-		}
-	}
-	i.out.force = true
-	for _, file := range files {
-		if add[file] == nil {
-			return fmt.Errorf("%q is not the bundle of a node in %s, such as %s", file, siteFile, i.site.Nodes[0].fileName(updateBundle))
-		}
-		if err := add[file](); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func configAdoptCommand(check bundle.Checker) *cobra.Command {
-	i := installation{check: check}
+	i := site.Adoption{Dir: site.Dir{Check: check}}
 	command := &cobra.Command{
 		Use:   "adopt [EXPORT]...",
 		Short: "Copy the edits that were made on the hosts",
@@ -97,28 +71,16 @@ credentials, or an edit conflicts with a change in --dir, the command changes no
 		Example: `  # Adopt the edits of all hosts
   leasehold config adopt
   sh pki/deliver.sh`,
-		RunE: i.runE(func(_ *cobra.Command, exports []string) error {
-			if i.site == nil {
-				return errNoSite(i.place.dir)
-			}
-			if _, _, err := i.site.split(i.prefer, i.place.dir); err != nil && i.prefer != "" && i.prefer != configDir {
-				return fmt.Errorf("--prefer: %w", err)
-			}
-			if len(exports) > 0 {
-				return i.adopt(exports)
-			}
-			i.addAdoptionSteps(i.site.Nodes)
-			i.addDeliverySteps(updateBundle)
-			return nil
-		}),
+		RunE: runE(&i.Dir, func(_ *cobra.Command, exports []string) error { return i.Run(exports) }),
 	}
-	command.Flags().StringVar(&i.place.dir, "dir", "pki", dirUsage)
-	command.Flags().StringVar(&i.prefer, "prefer", "", `ID of the node whose version wins a conflict, or "config" for the version in --dir`)
+	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
+	command.Flags().StringVar(&i.Prefer, "prefer", "", `ID of the node whose version wins a conflict, or "config" for the version in --dir`)
 	return command
 }
 
 func pkiBundleCommand() *cobra.Command {
-	i := installation{out: output{remedy: "use that bundle, or delete it first"}}
+	i := site.Dir{Out: fileset.Set{Remedy: "use that bundle, or delete it first"}}
+	var join bool
 	command := &cobra.Command{
 		Use:   "bundle ID",
 		Short: "Re-create the lost bundle of a node",
@@ -130,32 +92,9 @@ example because the host was reinstalled, use "leasehold init --join HOST --repl
 		Example: `  # Re-create the bundle of n2
   leasehold pki bundle n2`,
 		Args: cobra.ExactArgs(1),
-		RunE: i.runE(func(_ *cobra.Command, args []string) error { return i.rebundle(args[0]) }),
+		RunE: runE(&i, func(_ *cobra.Command, args []string) error { return site.Rebundle(&i, args[0], join) }),
 	}
-	command.Flags().StringVar(&i.place.dir, "dir", "pki", dirUsage)
-	command.Flags().BoolVar(&i.join, "join", false, "configure the node to join the running cluster instead of bootstrapping it; the default for a node from init --join")
+	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
+	command.Flags().BoolVar(&join, "join", false, "configure the node to join the running cluster instead of bootstrapping it; the default for a node from init --join")
 	return command
-}
-
-func (i *installation) rebundle(id string) error {
-	if i.site == nil {
-		return errNoSite(i.place.dir)
-	}
-	node, others, err := i.site.split(id, i.place.dir)
-	if err != nil {
-		return err
-	}
-	if i.join && len(others) == 0 {
-		return fmt.Errorf("--join: %s is the only node, so there is no cluster to join; omit --join", id)
-	}
-	i.join = i.join || node.Joined
-	node.Joined = i.join
-	i.recallKubeadm()
-	i.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), id)
-	if !i.adopted() {
-		i.note("warning: it has only the default settings and permissions; to get those of the other hosts, run leasehold config adopt instead")
-	}
-	i.addStartSteps(firstBundle, []siteNode{node})
-	i.spent = nil
-	return i.addBundles(firstBundle, node)
 }

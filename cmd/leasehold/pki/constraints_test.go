@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 // limitedAuthority writes an intermediate with its root as own.crt and own.key. limit changes the one that at names.
@@ -23,7 +25,7 @@ func limitedAuthority(t *testing.T, at string, limit func(*x509.Certificate)) (f
 	for _, name := range []string{"root", "own"} {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		require.NoError(t, err)
-		template := rootTemplate(name, time.Now().Add(1000*day))
+		template := ca.RootTemplate(name, time.Now().Add(1000*ca.Day))
 		template.MaxPathLenZero = false
 		if name == at {
 			limit(&template)
@@ -34,7 +36,7 @@ func limitedAuthority(t *testing.T, at string, limit func(*x509.Certificate)) (f
 		} else {
 			parent = chain[0]
 		}
-		der, err := sign(template, key.Public(), parent, signer, time.Now())
+		der, err := ca.Sign(template, key.Public(), parent, signer, time.Now())
 		require.NoError(t, err)
 		cert, err := x509.ParseCertificate(der)
 		require.NoError(t, err)
@@ -42,8 +44,8 @@ func limitedAuthority(t *testing.T, at string, limit func(*x509.Certificate)) (f
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(signer)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile("own.crt", encode(chain), 0o600))
-	require.NoError(t, writePEM("own.key", "PRIVATE KEY", der))
+	require.NoError(t, os.WriteFile("own.crt", ca.Encode(chain), 0o600))
+	require.NoError(t, os.WriteFile("own.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600))
 	return []string{"--ca-cert", "own.crt", "--ca-key", "own.key"}
 }
 
@@ -79,7 +81,7 @@ func TestLimitedAuthoritySignsOnlyWhatClientsAccept(t *testing.T) {
 					assert.Contains(t, program.Messages(t, append(append(command, c.good), flags...)...), "omitted names that own.crt")
 				}
 				for _, id := range []string{"n1", "n2"} {
-					cert, err := readCertificate(filepath.Join("pki", id, "server.crt"))
+					cert, err := ca.ReadCertificate(filepath.Join("pki", id, "server.crt"))
 					require.NoError(t, err)
 					assert.Equal(t, c.want, Names(cert))
 				}
@@ -118,7 +120,7 @@ func TestSecretsOfALimitedAuthorityAreMadeOnce(t *testing.T) {
 	limitedAuthority(t, "own", func(c *x509.Certificate) { c.ExcludedDNSDomains = []string{"localhost"} })
 	s := newSecretServer(t)
 	s.writes(t)
-	s.secrets["l-ca"].Data = secretData(fileData(t, "own.crt"), fileData(t, "own.key"), nil)
+	s.secrets["l-ca"].Data = map[string][]byte{"tls.crt": fileData(t, "own.crt"), "tls.key": fileData(t, "own.key")}
 	s.writes(t)
 	assert.NotContains(t, s.certificate(t, "l-server").DNSNames, "localhost")
 	assert.Empty(t, s.writes(t))
@@ -128,7 +130,7 @@ func TestNewKeysAreInTheFormThatJavaReadsAndFormerOnesStay(t *testing.T) {
 	t.Chdir(t.TempDir())
 	_, key, err := NewAuthority("any", 1, time.Now())
 	require.NoError(t, err)
-	_, err = makeKey("dev.key")
+	_, err = ca.MakeAuthority(ca.KeyPairAt("dev"), "any", time.Now())
 	require.NoError(t, err)
 	for _, data := range [][]byte{key, fileData(t, "dev.key")} {
 		block, _ := pem.Decode(data)
@@ -138,7 +140,7 @@ func TestNewKeysAreInTheFormThatJavaReadsAndFormerOnesStay(t *testing.T) {
 	}
 	limitedAuthority(t, "", nil) // own.key is in PKCS #8
 	former := fileData(t, "own.key")
-	_, err = makeKey("own.key")
+	_, err = ca.MakeAuthority(ca.KeyPairAt("own"), "any", time.Now())
 	require.NoError(t, err)
 	assert.Equal(t, former, fileData(t, "own.key"))
 }

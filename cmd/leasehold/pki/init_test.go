@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 func run(t *testing.T, line string) string {
@@ -63,7 +65,7 @@ func viewOf(t *testing.T, user string) (servers map[string]string, namespace str
 		servers[name] = strings.TrimPrefix(file.Clusters[context.Cluster].Server, "https://")
 		assert.Equal(t, namespace, context.Namespace)
 	}
-	return servers, namespace, certificatesIn(file.AuthInfos[user].ClientCertificateData)[0].Subject.Organization
+	return servers, namespace, ca.CertificatesIn(file.AuthInfos[user].ClientCertificateData)[0].Subject.Organization
 }
 
 func TestBundleHasAHostsFilesAndNoKeyOfAnAuthority(t *testing.T) {
@@ -98,7 +100,7 @@ func TestHostsOfEveryFormReachCertificatesSettingsAndSteps(t *testing.T) {
 	assert.Equal(t, "https://[fd00::4]:8443", settings["advertise-url"])
 	assert.Equal(t, map[string]any{"n1": "host1.example.org:7543", "n2": "10.0.0.2:7543", "n3": "[fd00::3]:7543", "n4": "[fd00::4]:8543", "n5": "null:7543"},
 		settings["initial-cluster"])
-	assert.Subset(t, Names(certificatesIn([]byte(files["leasehold/server.crt"]))[0]), []string{"fd00::4", "lb"})
+	assert.Subset(t, Names(ca.CertificatesIn([]byte(files["leasehold/server.crt"]))[0]), []string{"fd00::4", "lb"})
 	assert.Contains(t, files["leasehold-proxy/proxy.env"], "--listen 0.0.0.0:6443 ")
 	servers, _, _ := viewOf(t, "admin")
 	assert.Equal(t, map[string]string{"cluster": "lb:6443", "node-1": "host1.example.org:7443", "node-2": "10.0.0.2:7443",
@@ -148,7 +150,7 @@ func TestInitRefusesBadInputAndWritesNothing(t *testing.T) {
 		"a --join":                         "pki/cluster.yaml does not exist",
 		"a --kubeadm=missing":              "missing/etcd/ca.crt",
 		"a --kubeadm --no-package":         "cannot be used with",
-		strings.Repeat("a ", maxNodes+1):   "at most",
+		strings.Repeat("a ", 51):           "at most",
 	} {
 		_, err := program.Run(t, strings.Fields("init "+line)...)
 		require.ErrorContains(t, err, want, line)

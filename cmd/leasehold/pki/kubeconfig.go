@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	certutil "k8s.io/client-go/util/cert"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/leasename"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/site"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
@@ -21,8 +23,8 @@ import (
 // KubeconfigCommand returns the command kubeconfig, which makes a client certificate and writes it into a new kubeconfig.
 func KubeconfigCommand() *cobra.Command {
 	var (
-		place     = pkiPlace{withoutPeers: true}
-		who       person
+		place     = ca.Place{WithoutPeers: true}
+		who       ca.Person
 		servers   []string
 		file      string
 		locks     []string
@@ -60,83 +62,84 @@ balancer or the first server. Each node also has its own context, such as node-2
   leasehold kubeconfig --user alice --group system:masters --days 90`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := who.validate(); err != nil {
+			if err := who.Validate(); err != nil {
 				return err
 			}
 			if file == "" {
-				name, err := who.fileName()
+				name, err := who.FileName()
 				if err != nil {
 					return err
 				}
 				file = name + ".kubeconfig"
 			}
-			if err := checkRegular(file); err != nil { // reading a pipe would block
+			if err := fileset.CheckRegular(file); err != nil { // reading a pipe would block
 				return err
 			}
-			former := place.replacedKubeconfig(file, who.user)
-			noted, err := readSite(place.dir)
+			former := place.ReplacedKubeconfig(file, who.User)
+			noted, err := site.ReadCluster(place.Dir)
 			if err != nil {
 				return err
 			}
-			proxy := localProxy{noted, file}
+			proxy := site.LocalProxy{Cluster: noted, Kubeconfig: file}
 			if local {
-				if servers, err = proxy.servers(servers); err != nil {
+				if servers, err = proxy.Servers(servers); err != nil {
 					return fmt.Errorf("--local-proxy: %w", err)
 				}
 			}
-			contexts, err := chooseServers(servers, former.servers, noted)
+			contexts, err := site.ChooseServers(servers, former.Servers, noted)
 			if err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("lock") && len(locks) == 0 {
 				return errors.New("--lock must not be empty")
 			}
-			if who.locks, namespace, err = lockGroups(locks, namespace, former.namespace); err != nil {
+			if who.Locks, namespace, err = lockGroups(locks, namespace, former.Namespace); err != nil {
 				return err
 			}
-			cert, key, by, err := place.issueTo(&who, former.cert, cmd.ErrOrStderr())
+			cert, key, by, err := place.IssueTo(&who, former.Cert, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.groups, func(group string) bool {
+			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.Groups, func(group string) bool {
 				return strings.HasPrefix(group, rbac.LockGroupPrefix) && !strings.HasPrefix(group, rbac.LockGroup(namespace, ""))
 			}) {
 				return fmt.Errorf("--namespace: %s has locks in another namespace, so nothing was changed; specify --lock too", file)
 			}
-			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.pem, who.user, cert, key)
+			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.PEM, who.User, cert, key)
 			if err != nil {
 				return err
 			}
-			out := output{force: place.force, files: []outputFile{{file, data, 0o600}}}
+			out := fileset.Set{Force: place.Force}
+			out.Add(file, data, 0o600)
 			if local {
-				if err := proxy.addBundle(&out, by, by.pem); err != nil {
+				if err := proxy.AddBundle(&out, by, by.PEM); err != nil {
 					return fmt.Errorf("--local-proxy: %w", err)
 				}
 			}
-			if err := out.tell(cmd, place.dir); err != nil {
+			if err := tell(cmd, &out, place.Dir); err != nil {
 				return err
 			}
-			if made, err := certutil.ParseCertsPEM(cert); err == nil && (len(who.locks) > 0 || former.cert != nil) {
+			if made, err := certutil.ParseCertsPEM(cert); err == nil && (len(who.Locks) > 0 || former.Cert != nil) {
 				fmt.Fprintf(cmd.ErrOrStderr(), "the new certificate expires on %s; before then, renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
 			}
-			place.tellStillValid(former.cert, cmd.ErrOrStderr())
-			if len(who.groups)+len(who.locks) == 0 {
+			site.TellStillValid(&place, former.Cert, cmd.ErrOrStderr())
+			if len(who.Groups)+len(who.Locks) == 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until an RBAC binding names it; "+
 					"to let it hold a Lease, run this command again with --lock LEASE --force")
 			}
 			switch {
 			case local:
-				proxy.tell(cmd.ErrOrStderr())
+				proxy.Tell(cmd.ErrOrStderr())
 			case noted == nil:
-			case former.cert != nil && !noted.NoPackage && contexts[0].URL == noted.loopbackProxy().url():
+			case former.Cert != nil && !noted.NoPackage && contexts[0].URL == noted.LoopbackProxy().URL():
 				fmt.Fprintln(cmd.ErrOrStderr(), "note: if the nodes or the CA have changed, add --local-proxy to update the proxy on the client's machine too")
-			case len(noted.Nodes) > 1 && contexts[0].URL == noted.Nodes[0].url():
-				fmt.Fprintln(cmd.ErrOrStderr(), noted.withoutBalancer())
+			case len(noted.Nodes) > 1 && contexts[0].URL == noted.Nodes[0].URL():
+				fmt.Fprintln(cmd.ErrOrStderr(), noted.WithoutBalancer())
 			}
 			return nil
 		},
 	}
-	who.register(command.Flags())
+	registerPerson(&who, command.Flags())
 	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; the first is used for the current context "+
 		"(default the servers that init recorded or, with --force, the previous ones)")
 	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
@@ -144,7 +147,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one with --force, else \"default\")")
 	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a leasehold proxy on the client's machine; for the package, also write its configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
-	place.register(command.Flags(), certificateDays)
+	registerPlace(&place, command.Flags(), ca.CertificateDays)
 	return command
 }
 
@@ -173,48 +176,4 @@ func lockGroups(locks []string, flag, former string) (groups []string, namespace
 	}
 	slices.Sort(groups)
 	return slices.Compact(groups), namespace, nil
-}
-
-// chooseServers returns the contexts for the URLs of --server, or else those of the former file, or else those of the site, which may
-// be nil. The site's nodes are added only to servers of that site: a client that failed over to another cluster would find its lock free.
-func chooseServers(given []string, former []kubeconfig.Server, noted *site) (chosen []kubeconfig.Server, err error) {
-	switch {
-	case len(given) == 0 && len(former) > 0:
-		chosen = former
-	case len(given) == 0 && noted != nil:
-		return noted.contexts(noted.url()), nil
-	default:
-		if chosen, err = serverContexts(given); err != nil {
-			return nil, err
-		}
-	}
-	if noted == nil || len(given) > 1 {
-		return chosen, nil
-	}
-	// A former file may list a node that was removed since. Contexts of other names were added by hand, and stay.
-	byHand := func(s kubeconfig.Server) bool { return s.Name != "cluster" && !strings.HasPrefix(s.Name, "node-") }
-	ours := slices.ContainsFunc(chosen, noted.hasNode) || len(chosen) == 1 && noted.serves(chosen[0])
-	if i := slices.IndexFunc(chosen, func(s kubeconfig.Server) bool { return s.Name == "cluster" }); i >= 0 && ours && !slices.ContainsFunc(chosen, byHand) {
-		if noted.hasLost(chosen[i], chosen) {
-			return noted.contexts(noted.url()), nil
-		}
-		return noted.contexts(chosen[i].URL), nil
-	}
-	return chosen, nil
-}
-
-func serverContexts(servers []string) ([]kubeconfig.Server, error) {
-	if len(servers) == 0 {
-		return nil, errors.New("--server is required, unless you run this command where you ran leasehold init or specify its --dir")
-	}
-	contexts := []kubeconfig.Server{{Name: "cluster", URL: servers[0]}}
-	for i, server := range servers {
-		if u, err := url.Parse(server); err != nil || u.Scheme != "https" || u.Host == "" {
-			return nil, fmt.Errorf("--server: %q is not an https URL", server)
-		}
-		if len(servers) > 1 {
-			contexts = append(contexts, kubeconfig.Server{Name: fmt.Sprintf("node-%d", i+1), URL: server})
-		}
-	}
-	return contexts, nil
 }

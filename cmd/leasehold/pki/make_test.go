@@ -12,7 +12,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
+
+// The lifetimes that Make promises.
+const authorityLifetime, certificateLifetime, renewBefore = 3650 * ca.Day, 365 * ca.Day, 30 * ca.Day
 
 func TestPeersAndClientsOfMakePKITrustTheRightSide(t *testing.T) {
 	pki, err := Make(t.TempDir(), []string{"node-1", "node-2"}, time.Now())
@@ -73,12 +78,12 @@ func TestMakePKIRenewsWhatIsAboutToExpireForTheSameKey(t *testing.T) {
 	assert.Equal(t, before[pki.CA.Cert], after[pki.CA.Cert])
 
 	// Certificates that were signed earlier are valid under the authority's new certificate.
-	renewed, err := makeAuthority(KeyPairAt(filepath.Join(dir, "ca")), "leasehold-ca", now.Add(authorityLifetime))
+	renewed, err := ca.MakeAuthority(ca.KeyPairAt(filepath.Join(dir, "ca")), "leasehold-ca", now.Add(authorityLifetime))
 	require.NoError(t, err)
 	assert.NotEqual(t, before[pki.CA.Cert], contents(t, dir)[pki.CA.Cert])
-	server, err := readCertificate(pki.Nodes["node-1"].Server.Cert)
+	server, err := ca.ReadCertificate(pki.Nodes["node-1"].Server.Cert)
 	require.NoError(t, err)
-	assert.NoError(t, server.CheckSignatureFrom(renewed.cert))
+	assert.NoError(t, server.CheckSignatureFrom(renewed.Cert))
 }
 
 func TestMakePKIIssuesAnewWhatAnotherAuthoritySigned(t *testing.T) {

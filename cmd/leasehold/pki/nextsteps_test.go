@@ -58,7 +58,7 @@ func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
 	steps := run(t, "init --replace n1 a")
 	files, _ := unpack(t, "a.tar")
 	assert.Equal(t, "n4", settingsOf(t, files["leasehold/serve.yaml"])["id"])
-	move := strings.ReplaceAll(regexp.MustCompile(`ssh -t a '(test -d.*)'`).FindStringSubmatch(steps)[1], packageDataDir, "data")
+	move := strings.ReplaceAll(regexp.MustCompile(`ssh -t a '(test -d.*)'`).FindStringSubmatch(steps)[1], "/var/lib/leasehold", "data")
 	for _, name := range []string{"former", "next"} {
 		require.NoError(t, os.MkdirAll(filepath.Join("data", name), 0o700))
 		runOnHost(t, move)

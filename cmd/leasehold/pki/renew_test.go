@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
@@ -21,7 +23,8 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 		run(t, "init a b c --kubeadm=k --name lb --days 30")
 		before, _ := unpack(t, "b.tar")
 		steps := run(t, "pki renew")
-		assert.Contains(t, steps, "ssh -t b 'sudo leasehold config install b-renewed.tar && rm b-renewed.tar && "+copyEtcdClient+"'")
+		assert.Contains(t, steps, "ssh -t b 'sudo leasehold config install b-renewed.tar && rm b-renewed.tar && sudo install -o leasehold -m 600 "+
+			"/etc/kubernetes/pki/apiserver-etcd-client.crt /etc/kubernetes/pki/apiserver-etcd-client.key /etc/leasehold/etcd/'")
 		assert.Contains(t, steps, "leasehold kubeconfig --user admin --force\n")
 
 		staged := func(name string) bool { return strings.HasPrefix(name, "leasehold/.staged/") }
@@ -32,7 +35,7 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 		}, slices.DeleteFunc(listing, staged))
 		for name, text := range after {
 			if strings.HasSuffix(name, ".crt") && !staged(name) {
-				former, next := certificatesIn([]byte(before[name]))[0], certificatesIn([]byte(text))[0]
+				former, next := ca.CertificatesIn([]byte(before[name]))[0], ca.CertificatesIn([]byte(text))[0]
 				assert.NotEqual(t, former.SerialNumber, next.SerialNumber, name)
 				assert.Equal(t, []any{Names(former), former.Subject, former.Issuer, former.ExtKeyUsage, former.NotAfter.Sub(former.NotBefore)},
 					[]any{Names(next), next.Subject, next.Issuer, next.ExtKeyUsage, next.NotAfter.Sub(next.NotBefore)}, name)

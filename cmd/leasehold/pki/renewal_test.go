@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 func TestARenewedNodeKeepsTheNamesOfItsCertificate(t *testing.T) {
@@ -29,21 +31,21 @@ func TestARenewedNodeKeepsTheNamesOfItsCertificate(t *testing.T) {
 
 	told = node("--name", "host1,new.example.org", "--force")
 	assert.Contains(t, told, "kept the names of the previous certificate: lb.example.org, 10.0.0.9 (use --keep-names=false to drop them)\n")
-	cert, err := readCertificate(server.Cert)
+	cert, err := ca.ReadCertificate(server.Cert)
 	require.NoError(t, err)
 	for _, name := range []string{"host1", "new.example.org", "lb.example.org", "10.0.0.9", "localhost"} {
 		assert.NoError(t, cert.VerifyHostname(name))
 	}
-	assert.WithinDuration(t, time.Now().Add(90*day), cert.NotAfter, time.Hour, "as many days as before")
+	assert.WithinDuration(t, time.Now().Add(90*ca.Day), cert.NotAfter, time.Hour, "as many days as before")
 	after, err := os.ReadFile(server.Key)
 	require.NoError(t, err)
 	assert.NotEqual(t, before, after)
 
 	node("--force", "--days", "30")
-	cert, err = readCertificate(server.Cert)
+	cert, err = ca.ReadCertificate(server.Cert)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"localhost", "host1", "new.example.org", "lb.example.org"}, cert.DNSNames)
-	assert.WithinDuration(t, time.Now().Add(30*day), cert.NotAfter, time.Hour)
+	assert.WithinDuration(t, time.Now().Add(30*ca.Day), cert.NotAfter, time.Hour)
 
 	whole, err := os.ReadFile(server.Cert)
 	require.NoError(t, err)
@@ -53,7 +55,7 @@ func TestARenewedNodeKeepsTheNamesOfItsCertificate(t *testing.T) {
 	assert.Contains(t, node("--force", "--name", "host1"), server.Cert+" contains no certificate")
 
 	node("--force", "--keep-names=false", "--name", "host2")
-	cert, err = readCertificate(server.Cert)
+	cert, err = ca.ReadCertificate(server.Cert)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"localhost", "host2"}, cert.DNSNames)
 	_, err = program.Run(t, "pki", "node", "--dir", dir, "--id", "n1", "--force", "--keep-names=false")
@@ -64,7 +66,7 @@ func TestARenewedUserKeepsItsGroupsUnlessOthersAreGiven(t *testing.T) {
 	dir := t.TempDir()
 	base := filepath.Join(dir, "users", "alice")
 	groups := func() []string {
-		cert, err := readCertificate(base + ".crt")
+		cert, err := ca.ReadCertificate(base + ".crt")
 		require.NoError(t, err)
 		return cert.Subject.Organization
 	}
@@ -140,17 +142,17 @@ func TestDevKeepsTheNamesOfItsServers(t *testing.T) {
 	_, err := Make(dir, []string{"node-1"}, now)
 	require.NoError(t, err)
 	program.MustRun(t, "pki", "node", "--dir", dir, "--id", "node-1", "--name", "host1", "--force")
-	for _, at := range []time.Time{now, now.Add(certificateLifetime - day)} {
+	for _, at := range []time.Time{now, now.Add(certificateLifetime - ca.Day)} {
 		pki, err := Make(dir, []string{"node-1"}, at)
 		require.NoError(t, err)
-		cert, err := readCertificate(pki.Nodes["node-1"].Server.Cert)
+		cert, err := ca.ReadCertificate(pki.Nodes["node-1"].Server.Cert)
 		require.NoError(t, err)
 		assert.Equal(t, []string{"localhost", "host1"}, cert.DNSNames)
 	}
 }
 
 func TestANameIsInACertificateOnce(t *testing.T) {
-	server, _, err := nodeTemplates("n1", []string{"localhost", "127.0.0.1", "host1", "host1"}, nil)
+	server, _, err := ca.NodeTemplates("n1", []string{"localhost", "127.0.0.1", "host1", "host1"}, nil)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"localhost", "host1"}, server.DNSNames)
 	assert.Len(t, server.IPAddresses, 2)

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 )
 
@@ -74,7 +76,7 @@ func (s *secretServer) writes(t *testing.T, flags ...string) []string {
 }
 
 func (s *secretServer) certificate(t *testing.T, name string) *x509.Certificate {
-	pair, err := pairIn(s.secrets[name])
+	pair, err := tls.X509KeyPair(s.secrets[name].Data["tls.crt"], s.secrets[name].Data["tls.key"])
 	require.NoError(t, err)
 	return pair.Leaf
 }
@@ -101,11 +103,13 @@ func TestSecretsAreWrittenOnlyWhereSomethingChanged(t *testing.T) {
 func TestSecretsAreRenewedInTheirLastThird(t *testing.T) {
 	s := newSecretServer(t)
 	s.writes(t)
-	by, err := authorityIn(s.secrets["l-peer-ca"])
+	pair, err := tls.X509KeyPair(s.secrets["l-peer-ca"].Data["tls.crt"], s.secrets["l-peer-ca"].Data["tls.key"])
 	require.NoError(t, err)
-	for age, want := range map[time.Duration][]string{59 * day: nil, 61 * day: {"n1-peer"}, 91 * day: {"n1-peer"}, -day: {"n1-peer"}} {
+	by, err := ca.AuthorityOf(ca.KeyPair{}, &pair, nil)
+	require.NoError(t, err)
+	for age, want := range map[time.Duration][]string{59 * ca.Day: nil, 61 * ca.Day: {"n1-peer"}, 91 * ca.Day: {"n1-peer"}, -ca.Day: {"n1-peer"}} {
 		data := s.secrets["n1-peer"].Data
-		data["tls.crt"], data["tls.key"], err = by.Issue(peerTemplate("n1"), 90, time.Now().Add(-age))
+		data["tls.crt"], data["tls.key"], err = by.Issue(ca.PeerTemplate("n1"), 90, time.Now().Add(-age))
 		require.NoError(t, err)
 		assert.Equal(t, want, s.writes(t), age)
 	}

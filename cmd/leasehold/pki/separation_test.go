@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 // company has two roots, root and other. Below root are users, peers, next and middle, and below middle is deep.
@@ -26,11 +28,11 @@ func newCompany(t *testing.T) *company {
 	c := &company{t, t.TempDir(), map[string][]byte{}, map[string][]byte{}}
 	for _, one := range []string{"root", "other", "users root", "peers root", "next root", "middle root", "deep middle"} {
 		name, parent, _ := strings.Cut(one, " ")
-		template := rootTemplate(name, time.Now().Add(800*day))
+		template := ca.RootTemplate(name, time.Now().Add(800*ca.Day))
 		template.MaxPathLenZero = false
 		by, err := tls.X509KeyPair(c.certs[parent], c.keys[parent])
 		require.Equal(t, parent == "", err != nil)
-		c.certs[name], c.keys[name], err = signNew(template, by.Leaf, by.PrivateKey, time.Now())
+		c.certs[name], c.keys[name], err = ca.SignNew(template, by.Leaf, by.PrivateKey, time.Now())
 		require.NoError(t, err)
 	}
 	return c
@@ -77,7 +79,7 @@ func (c *company) holds(file string) string {
 
 func commonNames(data []byte) string {
 	var names []string
-	for _, cert := range certificatesIn(data) {
+	for _, cert := range ca.CertificatesIn(data) {
 		names = append(names, cert.Subject.CommonName)
 	}
 	return strings.Join(names, " ")

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
-	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 )
 
 // ErrUntrusted means that a node answered with a certificate that the kubeconfig does not trust.
@@ -33,7 +33,7 @@ func explainTrust(err error) error {
 	switch {
 	case errors.As(refused.Err, &names):
 		return fmt.Errorf("%w: it is valid for %s, not for %s; use one of those names in the kubeconfig, or add the name with `%s`",
-			ErrUntrusted, printable.Line(strings.Join(pki.Names(leaf), ", ")), printable.Line(names.Host), issueCommand(leaf, names.Host))
+			ErrUntrusted, printable.Line(strings.Join(ca.Names(leaf), ", ")), printable.Line(names.Host), issueCommand(leaf, names.Host))
 	case errors.As(refused.Err, &authority):
 		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig; check that this is the right cluster, "+
 			"then create a new kubeconfig with `leasehold kubeconfig --force` where that CA's key is",
@@ -51,7 +51,7 @@ func explainTrust(err error) error {
 // node's ID, as leasehold pki writes it.
 func issueCommand(leaf *x509.Certificate, more ...string) string {
 	command := "leasehold pki node --force --id " + printable.ShellWord(cmp.Or(leaf.Subject.CommonName, "ID"))
-	for _, name := range slices.Concat(pki.Names(leaf), more) {
+	for _, name := range slices.Concat(ca.Names(leaf), more) {
 		if !slices.Contains([]string{"localhost", "127.0.0.1", "::1", "no name at all"}, name) { // those are always among them
 			command += " --name " + printable.ShellWord(name)
 		}

@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
-	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
@@ -174,12 +174,12 @@ func (c *check) contexts(replicas int) ([]kubeconfig.Context, error) {
 	if replicas == 0 {
 		return nil, nil
 	}
-	files := pki.KeyPair{Cert: filepath.Join(c.caDir, corev1.TLSCertKey), Key: filepath.Join(c.caDir, corev1.TLSPrivateKeyKey)}
-	ca, err := pki.OpenAuthority(files)
+	files := ca.KeyPair{Cert: filepath.Join(c.caDir, corev1.TLSCertKey), Key: filepath.Join(c.caDir, corev1.TLSPrivateKeyKey)}
+	by, err := ca.OpenAuthority(files)
 	if err != nil {
 		return nil, err
 	}
-	cert, key, err := ca.Issue(x509.Certificate{
+	cert, key, err := by.Issue(x509.Certificate{
 		Subject:     pkix.Name{CommonName: "leasehold-chart", Organization: []string{auth.Masters}},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, 1, time.Now())

@@ -1,4 +1,4 @@
-// Package chart has the commands that the Helm chart runs in its Jobs. They work only in those Pods.
+// Package chart has the commands that the Helm chart runs in its Jobs. Except for pki secrets, they work only in those Pods.
 package chart
 
 import (

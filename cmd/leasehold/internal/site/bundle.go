@@ -1,4 +1,4 @@
-package pki
+package site
 
 import (
 	_ "embed"
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -39,7 +40,7 @@ const (
 )
 
 // fileName has no colon, which tar and scp take for the end of a host's name.
-func (n siteNode) fileName(kind string) string {
+func (n Node) fileName(kind string) string {
 	name := strings.ReplaceAll(n.API.host, ":", "_")
 	if n.API.port != apiPort {
 		name += "_" + strconv.Itoa(n.API.port)
@@ -47,58 +48,63 @@ func (n siteNode) fileName(kind string) string {
 	return name + kind
 }
 
-func (s *site) home(node siteNode) bundle.Home { return bundle.HomeOf(node.ID, !s.NoPackage) }
+func (s *Cluster) home(node Node) bundle.Home { return bundle.HomeOf(node.ID, !s.NoPackage) }
+
+// builder builds the bundles of the directory.
+type builder struct{ *Dir }
+
+func (d *Dir) bundles() builder { return builder{d} }
 
 // addBundles adds the bundles of nodes to the output. They include the other files that are about to be written.
-func (i *installation) addBundles(kind string, nodes ...siteNode) error {
+func (d builder) addBundles(kind string, nodes ...Node) error {
 	for _, node := range nodes {
-		b, err := i.build(node)
+		b, err := d.build(node)
 		if err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
-		if i.check != nil {
-			warnings, err := b.Check(i.check)
+		if d.Check != nil {
+			warnings, err := b.Check(d.Check)
 			if err != nil {
 				return err
 			}
-			i.note("%s", warnings)
+			d.note("%s", warnings)
 		}
-		if err := i.recordBuild(b); err != nil {
+		if err := d.recordBuild(b); err != nil {
 			return err
 		}
 		data, err := b.Encode(kind != firstBundle)
-		if kind == renewedBundle && !i.adopted() {
+		if kind == renewedBundle && !d.adopted() {
 			maps.DeleteFunc(b.Content, func(name string, _ []byte) bool { return b.Home.PairOf(name) == "" })
 			data, err = bundle.Archive(b.Content, b.Created)
 		}
 		if err != nil {
 			return err
 		}
-		if name := node.fileName(kind); kind != firstBundle || i.isObsolete(node) {
-			i.out.put(name, data, 0o600)
+		if name := node.fileName(kind); kind != firstBundle || d.isObsolete(node) {
+			d.Out.Put(name, data, 0o600)
 		} else {
-			i.out.files = append(i.out.files, outputFile{name, data, 0o600})
+			d.Out.Add(name, data, 0o600)
 		}
 	}
 	return nil
 }
 
 // isObsolete reports whether the file for the first bundle of a node is the bundle of one that this directory no longer lists.
-func (i *installation) isObsolete(node siteNode) bool {
-	data, _ := i.out.read(node.fileName(firstBundle)) // writing reports a file that is in the way
+func (d builder) isObsolete(node Node) bool {
+	data, _ := d.Out.Read(node.fileName(firstBundle)) // writing reports a file that is in the way
 	if b, err := bundle.Decode(data); err == nil {
-		built, _ := i.builds(b.Node)
-		return i.site.node(b.Node) == nil && slices.Contains(built, b.ID())
+		built, _ := d.builds(b.Node)
+		return d.cluster.node(b.Node) == nil && slices.Contains(built, b.ID())
 	}
-	return slices.ContainsFunc(i.site.retired, func(former siteNode) bool { return former.API == node.API })
+	return slices.ContainsFunc(d.cluster.retired, func(former Node) bool { return former.API == node.API })
 }
 
 // buildsFile, in --dir, has a line "NODE ID" for each bundle that was built there. It tells an outdated copy from the current one.
 const buildsFile = "bundles.txt"
 
 // builds returns the IDs of a node's bundles.
-func (i *installation) builds(node string) (ids []string, err error) {
-	data, err := i.out.read(filepath.Join(i.place.dir, buildsFile))
+func (d builder) builds(node string) (ids []string, err error) {
+	data, err := d.Out.Read(filepath.Join(d.Place.Dir, buildsFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -111,30 +117,30 @@ func (i *installation) builds(node string) (ids []string, err error) {
 }
 
 // recordBuild adds a bundle to buildsFile, and sets its history.
-func (i *installation) recordBuild(b *bundle.Bundle) (err error) {
-	if b.History, err = i.builds(b.Node); err != nil || len(b.History) > 0 && b.History[len(b.History)-1] == b.ID() {
+func (d builder) recordBuild(b *bundle.Bundle) (err error) {
+	if b.History, err = d.builds(b.Node); err != nil || len(b.History) > 0 && b.History[len(b.History)-1] == b.ID() {
 		return err
 	}
 	b.History = append(b.History, b.ID())
-	path := filepath.Join(i.place.dir, buildsFile)
-	data, _ := i.out.read(path) // builds has read it, or it is missing
-	i.out.put(path, fmt.Appendf(data, "%s %s\n", b.Node, b.ID()), 0o644)
+	path := filepath.Join(d.Place.Dir, buildsFile)
+	data, _ := d.Out.Read(path) // builds has read it, or it is missing
+	d.Out.Put(path, fmt.Appendf(data, "%s %s\n", b.Node, b.ID()), 0o644)
 	return nil
 }
 
 // build returns the bundle of a node. Until the hosts' settings are adopted, it has the defaults, which v0.4.0 can read too.
-func (i *installation) build(node siteNode) (*bundle.Bundle, error) {
-	home := i.site.home(node)
-	files, err := i.defaults(node)
+func (d builder) build(node Node) (*bundle.Bundle, error) {
+	home := d.cluster.home(node)
+	files, err := d.defaults(node)
 	if err != nil {
 		return nil, err
 	}
-	if !i.adopted() {
+	if !d.adopted() {
 		files[home.Name(bundle.RightsDir, "operators.yaml")] = firstRights
-	} else if err := i.applySource(node, files); err != nil {
+	} else if err := d.applySource(node, files); err != nil {
 		return nil, err
 	}
-	if err := i.addBackends(node, files); err != nil {
+	if err := d.addBackends(node, files); err != nil {
 		return nil, err
 	}
 	b, err := bundle.New(node.ID, home, files, time.Now())
@@ -143,11 +149,11 @@ func (i *installation) build(node siteNode) (*bundle.Bundle, error) {
 }
 
 // defaults returns a node's certificates, and the settings that follow from the list of nodes.
-func (i *installation) defaults(node siteNode) (bundle.Files, error) {
-	home, kubeadm := i.site.home(node), i.hasEtcdPort(node)
-	files := bundle.Files{home.Name(bundle.SettingsFile): i.site.settings(node, kubeadm).YAML()}
+func (d builder) defaults(node Node) (bundle.Files, error) {
+	home, kubeadm := d.cluster.home(node), d.hasEtcdPort(node)
+	files := bundle.Files{home.Name(bundle.SettingsFile): d.cluster.settings(node, kubeadm).YAML()}
 	names := []string{"server.key", "server.crt", "peer.key", "peer.crt", "peer-ca.crt", "ca.crt"}
-	if i.out.has(i.kept(node, "server-ca.crt")) {
+	if d.Out.Has(d.kept(node, "server-ca.crt")) {
 		names = append(names, "server-ca.crt")
 	}
 	serverCA := home.Name(names[len(names)-1])
@@ -155,9 +161,9 @@ func (i *installation) defaults(node siteNode) (bundle.Files, error) {
 		names = append(names, "etcd/server.key", "etcd/server.crt", "etcd/ca.crt")
 	}
 	for _, name := range names {
-		data, err := i.out.read(i.kept(node, name))
+		data, err := d.Out.Read(d.kept(node, name))
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s does not exist; restore it from a backup, or create it with leasehold pki node --force", i.kept(node, name))
+			return nil, fmt.Errorf("%s does not exist; restore it from a backup, or create it with leasehold pki node --force", d.kept(node, name))
 		}
 		if err != nil {
 			return nil, err
@@ -166,47 +172,35 @@ func (i *installation) defaults(node siteNode) (bundle.Files, error) {
 	}
 	if home.Packaged() {
 		files[bundle.ProxyCA] = files[serverCA]
-		files[bundle.ProxyEnv] = proxyEnv("proxy", i.site.listenFlag(bundle.ProxyEnv))
+		files[bundle.ProxyEnv] = proxyEnv("proxy", d.cluster.listenFlag(bundle.ProxyEnv))
 	}
 	if kubeadm {
-		files[bundle.EtcdProxyEnv] = proxyEnv("etcd-proxy", i.site.listenFlag(bundle.EtcdProxyEnv))
+		files[bundle.EtcdProxyEnv] = proxyEnv("etcd-proxy", d.cluster.listenFlag(bundle.EtcdProxyEnv))
 	}
 	return files, nil
-}
-
-// kept returns where --dir has the certificate or key that a node has under name.
-func (i *installation) kept(node siteNode, name string) string {
-	if base, ok := strings.CutPrefix(name, "etcd/"); ok {
-		return filepath.Join(i.place.dir, "etcd-"+node.ID, base)
-	}
-	return filepath.Join(i.place.dir, node.ID, name)
-}
-
-func (i *installation) hasEtcdPort(node siteNode) bool {
-	return i.out.has(i.kept(node, "etcd/server.crt"))
 }
 
 func proxyEnv(service, flags string) []byte {
 	return fmt.Appendf(nil, "# The flags of leasehold-%s.service; see leasehold-proxy(1).\nPROXY_FLAGS=%q\n", service, flags)
 }
 
-func (s *site) listenFlag(env string) string {
+func (s *Cluster) listenFlag(env string) string {
 	if env == bundle.EtcdProxyEnv {
-		return "--listen " + address{"127.0.0.1", etcdProxyPort}.String()
+		return "--listen " + Address{"127.0.0.1", etcdProxyPort}.String()
 	}
 	return "--listen " + s.proxy().String()
 }
 
 // addBackends tells the host's proxies about the nodes: in a kubeconfig, which they reload, unless their other flags rule that out.
-func (i *installation) addBackends(node siteNode, files bundle.Files) (err error) {
-	s, name, ca := i.site, bundle.ProxyKubeconfig, files[bundle.ProxyCA]
+func (d builder) addBackends(node Node, files bundle.Files) (err error) {
+	s, name, authority := d.cluster, bundle.ProxyKubeconfig, files[bundle.ProxyCA]
 	if home := s.home(node); s.NoPackage {
-		name, ca = home.Name(proxyKubeconfig), slices.Concat(files[home.Name("ca.crt")], files[home.Name("server-ca.crt")])
+		name, authority = home.Name(proxyKubeconfig), slices.Concat(files[home.Name("ca.crt")], files[home.Name("server-ca.crt")])
 	}
-	if files[name], err = kubeconfig.Encode(s.contexts(s.loopbackProxy().url()), ca, "proxy", ""); err != nil {
-		return fmt.Errorf("%s: %w", i.kept(node, "ca.crt"), err)
+	if files[name], err = kubeconfig.Encode(s.contexts(s.LoopbackProxy().URL()), authority, "proxy", ""); err != nil {
+		return fmt.Errorf("%s: %w", d.kept(node, "ca.crt"), err)
 	}
-	ports := s.list(i.etcdPort)
+	ports := s.list(d.etcdPort)
 	if same := slices.Compact(strings.Split(ports, ",")); len(same) == 1 {
 		ports = same[0]
 	}
@@ -222,7 +216,7 @@ func (i *installation) addBackends(node siteNode, files bundle.Files) (err error
 			case strings.Contains(flags, "--kubeconfig"):
 			case strings.Contains(flags, "--ca-file"):
 				flags += " --backends " + s.backends()
-			case strings.Contains(forward, ","), !i.adopted():
+			case strings.Contains(forward, ","), !d.adopted():
 				flags += " --ca-file /etc/" + bundle.ProxyCA + " --backends " + s.backends()
 			default:
 				flags += " --kubeconfig /etc/" + name
@@ -234,9 +228,9 @@ func (i *installation) addBackends(node siteNode, files bundle.Files) (err error
 }
 
 // etcdPort returns the port of a node's etcd-listen.
-func (i *installation) etcdPort(node siteNode) string {
+func (d builder) etcdPort(node Node) string {
 	for _, id := range []string{node.ID, ""} {
-		if settings, err := i.sourceSettings(id); err == nil { // building that node's bundle reports an error
+		if settings, err := d.sourceSettings(id); err == nil { // building that node's bundle reports an error
 			if _, port, err := net.SplitHostPort(settings.Value("etcd-listen")); err == nil {
 				return port
 			}
@@ -248,7 +242,7 @@ func (i *installation) etcdPort(node siteNode) string {
 // proxyKubeconfig lists the nodes for a proxy that runs without the package.
 const proxyKubeconfig = "proxy.kubeconfig"
 
-func (s *site) settings(node siteNode, kubeadm bool) *bundle.Settings {
+func (s *Cluster) settings(node Node, kubeadm bool) *bundle.Settings {
 	settings := &bundle.Settings{Header: "# The flags of leasehold serve; see leasehold-serve(1).\n" +
 		"# Change them where you ran leasehold init; see leasehold-config(1)."}
 	set, api := settings.Set, node.API
@@ -260,7 +254,7 @@ func (s *site) settings(node siteNode, kubeadm bool) *bundle.Settings {
 		set("data-dir", packageDataDir)
 	}
 	set("listen", api.listener().String())
-	set("advertise-url", api.url())
+	set("advertise-url", api.URL())
 	set("tls-cert-file", "server.crt")
 	set("tls-private-key-file", "server.key")
 	set("client-ca-file", "ca.crt")
@@ -275,7 +269,7 @@ func (s *site) settings(node siteNode, kubeadm bool) *bundle.Settings {
 		set("etcd-cert-file", "etcd/server.crt")
 		set("etcd-key-file", "etcd/server.key")
 		set("etcd-client-ca-file", "etcd/ca.crt")
-		set("etcd-client-names", EtcdClientName)
+		set("etcd-client-names", ca.EtcdClientName)
 		set("move-etcd-endpoints", s.etcdEndpoints())
 		set("move-etcd-cacert", "etcd/ca.crt")
 		set("move-etcd-cert", bundle.EtcdClient+".crt")
@@ -287,7 +281,7 @@ func (s *site) settings(node siteNode, kubeadm bool) *bundle.Settings {
 
 // setMembers sets the keys that list the members.
 // It omits peer-advertise: a clone would keep that address despite a new initial-cluster, and would not notice that it is a clone.
-func (s *site) setMembers(settings *bundle.Settings, node siteNode) {
+func (s *Cluster) setMembers(settings *bundle.Settings, node Node) {
 	all, others := map[string]string{}, []string{}
 	for _, member := range s.Nodes {
 		if all[member.ID] = member.peer().String(); member.ID != node.ID {
@@ -301,11 +295,11 @@ func (s *site) setMembers(settings *bundle.Settings, node siteNode) {
 }
 
 // etcdEndpoints begins with the host's own member. kubeadm's certificate for etcd always names loopback, but not every name of its host.
-func (s *site) etcdEndpoints() string {
-	endpoints := []string{address{"127.0.0.1", 2379}.url()}
+func (s *Cluster) etcdEndpoints() string {
+	endpoints := []string{Address{"127.0.0.1", 2379}.URL()}
 	for _, node := range s.Nodes {
 		if node.API.host != "127.0.0.1" {
-			endpoints = append(endpoints, address{node.API.host, 2379}.url())
+			endpoints = append(endpoints, Address{node.API.host, 2379}.URL())
 		}
 	}
 	return strings.Join(endpoints, ",")

@@ -1,4 +1,4 @@
-package pki
+package site
 
 import (
 	"fmt"
@@ -8,12 +8,15 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 )
 
-// adoption is a three-way merge, item by item, of the hosts' edits and the source.
-type adoption struct {
-	*installation
+// Adoption is a three-way merge, item by item, of the hosts' edits and the source.
+type Adoption struct {
+	Dir
+	Prefer string // ID of the node whose version wins a conflict, or configDir
+
 	first     bool // the source had no settings before
 	exports   []*export
 	conflicts []string
@@ -24,7 +27,7 @@ var accessKey = regexp.MustCompile(`^(rbac-path|token-auth-file|authentication-c
 
 func (e *export) edited(item string) bool { return e.host[item] != e.base[item] }
 
-func (a *adoption) merge() error {
+func (a *Adoption) merge() error {
 	var items []string
 	for _, e := range a.exports {
 		if err := a.adoptMembership(e); err != nil {
@@ -54,7 +57,7 @@ func (a *adoption) merge() error {
 }
 
 // adoptMembership records what bundles need to derive the host's list of members.
-func (a *adoption) adoptMembership(e *export) error {
+func (a *Adoption) adoptMembership(e *export) error {
 	if e.settings.Value("join") != "" && e.edited(bundle.KeyPrefix+"join") {
 		e.node.Joined = true
 	}
@@ -74,15 +77,15 @@ func (a *adoption) adoptMembership(e *export) error {
 		a.note("adopted the peer address %s of %s", at, e.Node)
 	}
 	if founders := e.settings.Pairs("initial-cluster"); len(founders) > 0 {
-		for k := range a.site.Nodes {
-			a.site.Nodes[k].Joined = a.site.Nodes[k].Joined || founders[a.site.Nodes[k].ID] == ""
+		for k := range a.cluster.Nodes {
+			a.cluster.Nodes[k].Joined = a.cluster.Nodes[k].Joined || founders[a.cluster.Nodes[k].ID] == ""
 		}
 	}
 	return nil
 }
 
 // adoptOwn handles the items that do not come from configDir. It returns false for the others.
-func (a *adoption) adoptOwn(e *export, item string) (done bool, err error) {
+func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 	key, isKey := strings.CutPrefix(item, bundle.KeyPrefix)
 	data, exists := e.items[item]
 	switch pair := e.Home.PairOf(e.Home.Name(item)); {
@@ -97,17 +100,17 @@ func (a *adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		return true, a.addRevocations(list.Entries(), "from "+e.Node)
 	case pair != "" && e.source[item] != "":
 		base := strings.TrimSuffix(item, path.Ext(item))
-		kept, err := a.out.read(a.kept(*e.node, base+".crt"))
+		kept, err := a.Out.Read(a.kept(*e.node, base+".crt"))
 		if err == nil && !bundle.Renews(kept, e.Content[pair]) {
-			a.out.put(a.kept(*e.node, base+".key"), e.items[base+".key"], 0o600)
-			a.out.put(a.kept(*e.node, base+".crt"), e.Content[pair], 0o644)
+			a.Out.Put(a.kept(*e.node, base+".key"), e.items[base+".key"], 0o600)
+			a.Out.Put(a.kept(*e.node, base+".crt"), e.Content[pair], 0o644)
 			a.note("adopted %s.crt of %s, with its key", base, e.Node)
 		}
 		return true, err
 	case !exists && (isCAFile(item) || item == "server-ca.crt" || item == "etcd/ca.crt"): // the settings do not use it
 	case exists && e.source[item] != "" && (item == "etcd/ca.crt" || item == "server-ca.crt" || item == "../"+bundle.ProxyCA):
 		name := strings.Replace(item, "../"+bundle.ProxyCA, "server-ca.crt", 1)
-		a.out.put(a.kept(*e.node, name), data, 0o644)
+		a.Out.Put(a.kept(*e.node, name), data, 0o644)
 		a.note("adopted %s of %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
 		a.note("warning: bundles generate %s, so they will replace the edit on %s", strings.TrimPrefix(item, "../"), e.Node)
@@ -117,7 +120,7 @@ func (a *adoption) adoptOwn(e *export, item string) (done bool, err error) {
 	return true, nil
 }
 
-func (a *adoption) adoptItem(item string) error {
+func (a *Adoption) adoptItem(item string) error {
 	access := a.isAccess(item)
 	// Without a manifest, a missing file may have been deleted on purpose, so that host has a say too.
 	voters := slices.DeleteFunc(slices.Clone(a.exports), func(e *export) bool { return !e.edited(item) && e.Installed != nil })
@@ -125,9 +128,9 @@ func (a *adoption) adoptItem(item string) error {
 		bothChanged := e.edited(item) && e.source[item] != e.base[item] && e.source[item] != e.host[item]
 		return bothChanged || access && (e.host[item] != voters[0].host[item] || e.Installed == nil && !a.first)
 	})
-	preferred := slices.IndexFunc(a.exports, func(e *export) bool { return e.Node == a.prefer })
+	preferred := slices.IndexFunc(a.exports, func(e *export) bool { return e.Node == a.Prefer })
 	switch {
-	case conflict && a.prefer == configDir:
+	case conflict && a.Prefer == configDir:
 		a.note("kept %s as it is in %s", item, a.source())
 		return nil
 	case conflict && preferred < 0:
@@ -154,7 +157,7 @@ func (a *adoption) adoptItem(item string) error {
 	return nil
 }
 
-func (a *adoption) isAccess(item string) bool {
+func (a *Adoption) isAccess(item string) bool {
 	if key, isKey := strings.CutPrefix(item, bundle.KeyPrefix); isKey {
 		return accessKey.MatchString(key)
 	}
@@ -169,15 +172,15 @@ func (a *adoption) isAccess(item string) bool {
 }
 
 // majority returns an export whose edit most hosts share, nil if there is none or the item belongs to one host.
-func (a *adoption) majority(item string, voters []*export) *export {
-	key, hosts := strings.TrimPrefix(item, bundle.KeyPrefix), len(a.site.Nodes)
+func (a *Adoption) majority(item string, voters []*export) *export {
+	key, hosts := strings.TrimPrefix(item, bundle.KeyPrefix), len(a.cluster.Nodes)
 	if a.first {
 		hosts = len(a.exports) // the others may be lost
 	}
 	for _, e := range voters {
 		same := slices.DeleteFunc(slices.Clone(a.exports), func(other *export) bool { return other.host[item] != e.host[item] })
 		own := slices.Contains(ownKeys, key) || key == "join-as-nonvoter" || key == "bootstrap-marker-file" || len(same) == 1 && strings.HasSuffix(key, "listen")
-		own = own || key == "data-dir" && len(same) < len(a.site.Nodes) // another node would start without its data
+		own = own || key == "data-dir" && len(same) < len(a.cluster.Nodes) // another node would start without its data
 		if e.edited(item) && 2*len(same) > hosts && !own {
 			return e
 		}
@@ -186,7 +189,7 @@ func (a *adoption) majority(item string, voters []*export) *export {
 }
 
 // describe says which hosts have which version of an item.
-func (a *adoption) describe(item string) string {
+func (a *Adoption) describe(item string) string {
 	versions, places := []string{""}, [][]string{nil}
 	add := func(digest, place string) {
 		if !slices.Contains(versions, digest) {
@@ -212,7 +215,7 @@ func (a *adoption) describe(item string) string {
 }
 
 // store puts a host's version of an item into the source of one node, or with "" of all nodes.
-func (a *adoption) store(id, item string, e *export) error {
+func (a *Adoption) store(id, item string, e *export) error {
 	data, exists := e.items[item]
 	what, whom := item, "all nodes"
 	if !exists {
@@ -232,32 +235,32 @@ func (a *adoption) store(id, item string, e *export) error {
 		return a.storeKey(id, key, e, overridden)
 	}
 	for _, other := range overridden {
-		a.out.remove(a.source(other, item))
+		a.Out.Remove(a.source(other, item))
 	}
 	switch {
 	case isCAFile(item):
-		own, err := a.out.read(a.kept(*e.node, item))
+		own, err := a.Out.Read(a.kept(*e.node, item))
 		if err != nil {
 			return err
 		}
-		if withoutCAs(own, data) != nil {
-			return fmt.Errorf("%s lacks a CA that %s has; if that is intended, remove it from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.place.dir)
+		if ca.WithoutCAs(own, data) != nil {
+			return fmt.Errorf("%s lacks a CA that %s has; if that is intended, remove it from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.Place.Dir)
 		}
-		data = withoutCAs(withoutCAs(data, own), a.removedCAs())
+		data = ca.WithoutCAs(ca.WithoutCAs(data, own), a.removedCAs())
 		exists = data != nil
 	case path.Ext(item) == ".env" && exists:
-		usual := a.site.listenFlag(path.Join(bundle.ProxyDir, item)) + " "
+		usual := a.cluster.listenFlag(path.Join(bundle.ProxyDir, item)) + " "
 		data = bundle.EditProxyFlags(data, func(flags string) string { return strings.TrimPrefix(flags+" ", usual) })
 	}
 	if exists {
-		a.out.put(a.source(id, item), data, 0o600)
+		a.Out.Put(a.source(id, item), data, 0o600)
 	} else {
-		a.out.remove(a.source(id, item))
+		a.Out.Remove(a.source(id, item))
 	}
 	return nil
 }
 
-func (a *adoption) storeKey(id, key string, e *export, overridden []string) error {
+func (a *Adoption) storeKey(id, key string, e *export, overridden []string) error {
 	for _, layer := range append(overridden, id) {
 		settings, err := a.sourceSettings(layer)
 		switch {

@@ -1,4 +1,4 @@
-package pki
+package chart
 
 import (
 	"crypto/x509"
@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/leasename"
 	"github.com/leasehold/leasehold/cmd/leasehold/setting"
 )
@@ -23,7 +24,8 @@ type secretsFlags struct {
 	days                                   int
 }
 
-func pkiSecretsCommand() *cobra.Command {
+// SecretsCommand returns the command pki secrets.
+func SecretsCommand() *cobra.Command {
 	var f secretsFlags
 	command := &cobra.Command{
 		Use:   "secrets -n NAMESPACE --id ID... --name HOST...",
@@ -66,7 +68,7 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 	setting.List(flags, &f.ids, "id", "ID of each node, as in serve --id")
 	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA permits it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
-	flags.IntVar(&f.days, "days", certificateDays, "validity of new certificates, in days, limited to that of their CA")
+	flags.IntVar(&f.days, "days", ca.CertificateDays, "validity of new certificates, in days, limited to that of their CA")
 	flags.StringVar(&f.revocationSecret, "revocation-secret", "", "Secret with a revocation list in the key revoked.txt; revoked certificates are replaced")
 	return command
 }
@@ -85,24 +87,24 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 		return clients, peers, fmt.Errorf("--prefix: %q is invalid: must be at most 63 lowercase letters, digits and '-'", f.prefix)
 	case len(f.ids) == 0:
 		return clients, peers, errors.New("--id is required")
-	case f.days < 1 || f.days > maxDays:
-		return clients, peers, fmt.Errorf("--days: %d is out of range: must be between 1 and %d", f.days, maxDays)
+	case f.days < 1 || f.days > ca.MaxDays:
+		return clients, peers, fmt.Errorf("--days: %d is out of range: must be between 1 and %d", f.days, ca.MaxDays)
 	}
-	server, _, err := nodeTemplates(f.prefix, f.names, nil)
+	server, _, err := ca.NodeTemplates(f.prefix, f.names, nil)
 	if err != nil {
 		return clients, peers, err
 	}
 	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server, true}}, names: f.names}
 	for _, text := range f.users {
 		user, groups, _ := strings.Cut(text, "=")
-		who := person{user: user, groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
-		if err := clients.add(leaf{f.prefix + "-user-" + user, who.template(), false}); err != nil {
+		who := ca.Person{User: user, Groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
+		if err := clients.add(leaf{f.prefix + "-user-" + user, who.Template(), false}); err != nil {
 			return clients, peers, fmt.Errorf("--user: %q: %w", text, err)
 		}
 	}
 	peers = family{authority: f.prefix + "-peer-ca"}
 	for _, id := range f.ids {
-		if err := peers.add(leaf{id + "-peer", peerTemplate(id), true}); err != nil {
+		if err := peers.add(leaf{id + "-peer", ca.PeerTemplate(id), true}); err != nil {
 			return clients, peers, fmt.Errorf("--id: %q: %w", id, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package pki
+package ca
 
 import (
 	"crypto/x509"
@@ -21,10 +21,10 @@ import (
 
 // A certificate that replaces another keeps the server's names, the user's groups and the number of days, unless a flag says otherwise.
 
-// replaced returns the certificate in a file that --force replaces, nil if there is none. It prints to out if a file holds no
+// Replaced returns the certificate in a file that --force replaces, nil if there is none. It prints to out if a file holds no
 // certificate.
-func (p *pkiPlace) replaced(path string, out io.Writer) *x509.Certificate {
-	if !p.force {
+func (p *Place) Replaced(path string, out io.Writer) *x509.Certificate {
+	if !p.Force {
 		return nil
 	}
 	data, err := smallfile.Read(path)
@@ -40,17 +40,17 @@ func (p *pkiPlace) replaced(path string, out io.Writer) *x509.Certificate {
 	return nil
 }
 
-// lifetime returns --days if it is given, or else the days of the former certificate, as far as the authority is valid.
-func (p *pkiPlace) lifetime(former *x509.Certificate, authorityEnds, now time.Time) int {
-	if former == nil || p.flags.Changed("days") {
-		return p.days
+// Lifetime returns --days if it is given, or else the days of the former certificate, as far as the authority is valid.
+func (p *Place) Lifetime(former *x509.Certificate, authorityEnds, now time.Time) int {
+	if former == nil || p.Given("days") {
+		return p.Days
 	}
-	kept := int(former.NotAfter.Sub(former.NotBefore) / day)
-	return max(1, min(kept, max(p.days, int(authorityEnds.Sub(now)/day))))
+	kept := int(former.NotAfter.Sub(former.NotBefore) / Day)
+	return max(1, min(kept, max(p.Days, int(authorityEnds.Sub(now)/Day))))
 }
 
-// keepNames adds the names and addresses of a former certificate that the template lacks, and returns them.
-func keepNames(template, former *x509.Certificate) (kept []string) {
+// KeepNames adds the names and addresses of a former certificate that the template lacks, and returns them.
+func KeepNames(template, former *x509.Certificate) (kept []string) {
 	if former == nil {
 		return nil
 	}
@@ -69,8 +69,8 @@ func keepNames(template, former *x509.Certificate) (kept []string) {
 	return kept
 }
 
-// tellNames prints the names of a server's certificate, and which of them were kept from the former one.
-func tellNames(out io.Writer, path string, cert *x509.Certificate, kept []string) {
+// TellNames prints the names of a server's certificate, and which of them were kept from the former one.
+func TellNames(out io.Writer, path string, cert *x509.Certificate, kept []string) {
 	fmt.Fprintf(out, "%s is valid for %s\n", path, strings.Join(printable.Fields(Names(cert)), ", "))
 	if len(kept) > 0 {
 		fmt.Fprintf(out, "kept the names of the previous certificate: %s (use --keep-names=false to drop them)\n", strings.Join(printable.Fields(kept), ", "))
@@ -78,35 +78,35 @@ func tellNames(out io.Writer, path string, cert *x509.Certificate, kept []string
 }
 
 // keepGroups gives a user without --group the groups of the former certificate, if the same authority signed that for the same user.
-func (p *person) keepGroups(former *x509.Certificate, by *Authority, out io.Writer) {
-	if len(p.groups) > 0 || former == nil || former.Subject.CommonName != p.user {
+func (p *Person) keepGroups(former *x509.Certificate, by *Authority, out io.Writer) {
+	if len(p.Groups) > 0 || former == nil || former.Subject.CommonName != p.User {
 		return
 	}
 	kept := slices.DeleteFunc(slices.Clone(former.Subject.Organization), func(group string) bool {
-		return len(p.locks) > 0 && strings.HasPrefix(group, rbac.LockGroupPrefix)
+		return len(p.Locks) > 0 && strings.HasPrefix(group, rbac.LockGroupPrefix)
 	})
 	if len(kept) == 0 {
 		return
 	}
 	groups := strings.Join(kept, ", ")
-	if former.CheckSignatureFrom(by.cert) != nil {
+	if former.CheckSignatureFrom(by.Cert) != nil {
 		fmt.Fprintf(out, "warning: dropped the groups %s, because another CA signed the previous certificate; specify --group or --lock again\n", printable.Line(groups))
 		return
 	}
-	p.groups = kept
+	p.Groups = kept
 	fmt.Fprintf(out, "kept the groups of the previous certificate: %s (use --lock or --group to change them)\n", printable.Line(groups))
 }
 
-// formerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.
-type formerKubeconfig struct {
-	cert      *x509.Certificate
-	servers   []kubeconfig.Server // the current context first
-	namespace string              // of the current context
+// FormerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.
+type FormerKubeconfig struct {
+	Cert      *x509.Certificate
+	Servers   []kubeconfig.Server // the current context first
+	Namespace string              // of the current context
 }
 
-// replacedKubeconfig returns the user's certificate and servers in a kubeconfig that --force replaces.
-func (p *pkiPlace) replacedKubeconfig(path, user string) (former formerKubeconfig) {
-	if !p.force {
+// ReplacedKubeconfig returns the user's certificate and servers in a kubeconfig that --force replaces.
+func (p *Place) ReplacedKubeconfig(path, user string) (former FormerKubeconfig) {
+	if !p.Force {
 		return former
 	}
 	file, err := kubeconfig.ReadFile(path)
@@ -115,18 +115,18 @@ func (p *pkiPlace) replacedKubeconfig(path, user string) (former formerKubeconfi
 	}
 	if info := file.AuthInfos[user]; info != nil {
 		if block, _ := pem.Decode(info.ClientCertificateData); block != nil {
-			former.cert, _ = x509.ParseCertificate(block.Bytes) // nil if it is no certificate
+			former.Cert, _ = x509.ParseCertificate(block.Bytes) // nil if it is no certificate
 		}
 	}
 	for name, context := range file.Contexts {
 		if cluster := file.Clusters[context.Cluster]; cluster != nil && context.AuthInfo == user {
-			former.servers = append(former.servers, kubeconfig.Server{Name: name, URL: cluster.Server})
+			former.Servers = append(former.Servers, kubeconfig.Server{Name: name, URL: cluster.Server})
 			if name == file.CurrentContext {
-				former.namespace = context.Namespace
+				former.Namespace = context.Namespace
 			}
 		}
 	}
-	slices.SortFunc(former.servers, func(a, b kubeconfig.Server) int { return compareContexts(file, a.Name, b.Name) })
+	slices.SortFunc(former.Servers, func(a, b kubeconfig.Server) int { return compareContexts(file, a.Name, b.Name) })
 	return former
 }
 

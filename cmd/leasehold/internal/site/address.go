@@ -1,4 +1,4 @@
-package pki
+package site
 
 import (
 	"errors"
@@ -23,9 +23,9 @@ const (
 	firstFreePort = 1024 // a lower one needs a capability, which the package's services lack
 )
 
-// address is a DNS name in lower case or an IP address in its shortest form, with a port. It needs no quoting in YAML's double quotes
+// Address is a DNS name in lower case or an IP address in its shortest form, with a port. It needs no quoting in YAML's double quotes
 // or in a shell's.
-type address struct {
+type Address struct {
 	host string
 	port int
 }
@@ -34,7 +34,7 @@ type address struct {
 var sshUser = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]*$`)
 
 // parseHost reads a node's address, which may follow USER@. As in ssh, the last @ counts.
-func parseHost(text string) (user string, at address, err error) {
+func parseHost(text string) (user string, at Address, err error) {
 	if i := strings.LastIndex(text, "@"); i >= 0 {
 		if user, text = text[:i], text[i+1:]; !sshUser.MatchString(user) {
 			return "", at, errSSHUser(user)
@@ -49,8 +49,8 @@ func errSSHUser(user string) error {
 }
 
 // parseAddress reads HOST, HOST:PORT, an IPv6 address, or [IPv6]:PORT.
-func parseAddress(text string, usualPort int) (address, error) {
-	a := address{host: text, port: usualPort}
+func parseAddress(text string, usualPort int) (Address, error) {
+	a := Address{host: text, port: usualPort}
 	if strings.ContainsAny(text, "/@,") {
 		return a, fmt.Errorf("invalid host %q: must be a single HOST or HOST:PORT, not a URL or a list", text)
 	}
@@ -59,7 +59,7 @@ func parseAddress(text string, usualPort int) (address, error) {
 		if err != nil || number == 0 {
 			return a, fmt.Errorf("invalid host %q: the port must be between 1 and 65535", text)
 		}
-		a = address{host, int(number)}
+		a = Address{host, int(number)}
 	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
 		a.host = text[1 : len(text)-1]
 	}
@@ -79,32 +79,32 @@ func parseAddress(text string, usualPort int) (address, error) {
 	return a, nil
 }
 
-func (a address) String() string { return net.JoinHostPort(a.host, strconv.Itoa(a.port)) }
+func (a Address) String() string { return net.JoinHostPort(a.host, strconv.Itoa(a.port)) }
 
-func (a address) url() string { return "https://" + a.String() }
+func (a Address) URL() string { return "https://" + a.String() }
 
-func (a address) plus(offset int) address { return address{a.host, a.port + offset} }
+func (a Address) plus(offset int) Address { return Address{a.host, a.port + offset} }
 
-func (a address) loopback() bool { return a.host == "localhost" || net.ParseIP(a.host).IsLoopback() }
+func (a Address) loopback() bool { return a.host == "localhost" || net.ParseIP(a.host).IsLoopback() }
 
 // sameHost reports whether two addresses are known to be of one host without a lookup.
-func (a address) sameHost(other address) bool {
+func (a Address) sameHost(other Address) bool {
 	return a.host == other.host || min(a.host, other.host) == "127.0.0.1" && max(a.host, other.host) == "localhost"
 }
 
 // listener returns where a server for this address listens. To Go, 0.0.0.0 includes IPv6.
-func (a address) listener() address {
+func (a Address) listener() Address {
 	if a.loopback() {
 		return a
 	}
-	return address{"0.0.0.0", a.port}
+	return Address{"0.0.0.0", a.port}
 }
 
 // MarshalText implements encoding.TextMarshaler.
-func (a address) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
+func (a Address) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (a *address) UnmarshalText(text []byte) (err error) {
+func (a *Address) UnmarshalText(text []byte) (err error) {
 	if *a, err = parseAddress(string(text), 0); err == nil && a.port == 0 {
 		err = errors.New(a.host + " has no port")
 	}

@@ -1,4 +1,4 @@
-package pki
+package site
 
 import (
 	"crypto/tls"
@@ -11,28 +11,30 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
 // clientRotation rewrites the clients' files for one phase.
 type clientRotation struct {
-	*rotation
+	*Rotation
 	revoked *revocation.List
 	present map[string]bool // by raw subject, whether a file has such a certificate
 }
 
 // rotateClients rewrites the files that the record names and the kubeconfigs here, and re-creates those that were moved to their clients.
-func (r *rotation) rotateClients() error {
+func (r *Rotation) rotateClients() error {
 	records, err := r.records()
 	if err != nil {
 		return err
 	}
-	c := clientRotation{rotation: r, present: map[string]bool{}}
+	c := clientRotation{Rotation: r, present: map[string]bool{}}
 	if _, c.revoked, err = r.revocations(); err != nil {
 		return err
 	}
-	records = slices.DeleteFunc(records, func(record issued) bool { return record.kind() != revocation.User })
+	records = slices.DeleteFunc(records, func(record ca.Record) bool { return record.Kind() != revocation.User })
 	paths := kubeconfigsHere()
 	for _, record := range records {
 		paths = append(paths, record.File)
@@ -45,8 +47,8 @@ func (r *rotation) rotateClients() error {
 	}
 	replaced := map[[2]string]bool{} // an older certificate in the same file may have more permissions
 	for _, record := range slices.Backward(records) {
-		key := [2]string{record.name(), record.File}
-		if !replaced[key] && !c.present[string(record.chain[0].RawSubject)] && c.isValid(record) {
+		key := [2]string{record.Name(), record.File}
+		if !replaced[key] && !c.present[string(record.Chain[0].RawSubject)] && c.isValid(record) {
 			if err := c.recreate(record); err != nil {
 				return fmt.Errorf("%s: %w", record.File, err)
 			}
@@ -56,28 +58,28 @@ func (r *rotation) rotateClients() error {
 	return nil
 }
 
-func (c *clientRotation) isOurs(record issued) bool {
-	return len(record.chain) > 0 && record.signedBy(encode([]*x509.Certificate{c.clients.old.cert, c.clients.next.cert}))
+func (c *clientRotation) isOurs(record ca.Record) bool {
+	return len(record.Chain) > 0 && record.SignedBy(ca.Encode([]*x509.Certificate{c.clients.old.Cert, c.clients.next.Cert}))
 }
 
-func (c *clientRotation) isValid(record issued) bool {
-	return c.isOurs(record) && !record.revoked(c.revoked) && time.Now().Before(record.chain[0].NotAfter)
+func (c *clientRotation) isValid(record ca.Record) bool {
+	return c.isOurs(record) && !record.Revoked(c.revoked) && time.Now().Before(record.Chain[0].NotAfter)
 }
 
 // rewrite updates a kubeconfig or a pair of PEM files, unless it is missing or belongs to another cluster.
 func (c *clientRotation) rewrite(path string) error {
-	if !exists(path) {
+	if !fileset.Exists(path) {
 		return nil
 	}
-	data, err := c.out.read(path)
+	data, err := c.Out.Read(path)
 	if err != nil {
 		return err
 	}
 	if base, ok := strings.CutSuffix(path, ".crt"); ok {
-		key, _ := c.out.read(KeyPairAt(base).Key) // without it, the pair is re-created
+		key, _ := c.Out.Read(ca.KeyPairAt(base).Key) // without it, the pair is re-created
 		changed, err := c.resign(&data, &key)
 		if changed {
-			c.out.pair(KeyPairAt(base), data, key)
+			ca.KeyPairAt(base).AddTo(&c.Out, data, key)
 			c.note("copy %s and its key to the client", path)
 		}
 		return err
@@ -86,7 +88,7 @@ func (c *clientRotation) rewrite(path string) error {
 		c.note("warning: skipped %s: %v", path, err)
 		return nil
 	}
-	if all := issuedIn(path, data); len(all) == 1 && c.isOurs(all[0]) && !c.isValid(all[0]) {
+	if all := ca.IssuedIn(path, data); len(all) == 1 && c.isOurs(all[0]) && !c.isValid(all[0]) {
 		c.note("skipped %s, whose certificate is revoked or has expired", path)
 		return nil
 	}
@@ -100,11 +102,11 @@ func (c *clientRotation) rewriteKubeconfig(path string, data []byte) error {
 	}
 	ours, proxied := false, false
 	for _, cluster := range file.Clusters {
-		if slices.ContainsFunc(certificatesIn(cluster.CertificateAuthorityData), func(ca *x509.Certificate) bool {
-			return ca.Equal(c.clients.old.cert) || ca.Equal(c.clients.next.cert)
+		if slices.ContainsFunc(ca.CertificatesIn(cluster.CertificateAuthorityData), func(authority *x509.Certificate) bool {
+			return authority.Equal(c.clients.old.Cert) || authority.Equal(c.clients.next.Cert)
 		}) {
 			cluster.CertificateAuthorityData = c.retrust(cluster.CertificateAuthorityData, c.clients)
-			ours, proxied = true, proxied || cluster.Server == c.site.loopbackProxy().url()
+			ours, proxied = true, proxied || cluster.Server == c.cluster.LoopbackProxy().URL()
 		}
 	}
 	for _, user := range file.AuthInfos {
@@ -117,10 +119,10 @@ func (c *clientRotation) rewriteKubeconfig(path string, data []byte) error {
 	if data, err = clientcmd.Write(*file); err != nil || !ours {
 		return err
 	}
-	c.out.put(path, data, 0o600)
-	if proxy := (localProxy{c.site, path}); proxied && !c.site.NoPackage && c.phase != phaseSwitch {
+	c.Out.Put(path, data, 0o600)
+	if proxy := (LocalProxy{c.cluster, path}); proxied && !c.cluster.NoPackage && c.phase != PhaseSwitch {
 		c.note("copy %s to its client, and update that client's proxy with %s", path, proxy.bundlePath())
-		return proxy.addBundle(&c.out, c.signer(c.clients), c.retrust(nil, c.clients))
+		return proxy.AddBundle(&c.Out, c.signer(c.clients), c.retrust(nil, c.clients))
 	}
 	c.note("copy %s to its client", path)
 	return nil
@@ -128,60 +130,45 @@ func (c *clientRotation) rewriteKubeconfig(path string, data []byte) error {
 
 // resign replaces a valid certificate and its key if another CA signs in this phase. A certificate is public, so it needs its key as proof.
 func (c *clientRotation) resign(cert, key *[]byte) (changed bool, err error) {
-	record, by := issued{chain: certificatesIn(*cert)}, c.signer(c.clients)
+	record, by := ca.Record{Chain: ca.CertificatesIn(*cert)}, c.signer(c.clients)
 	if _, err := tls.X509KeyPair(*cert, *key); err != nil || !c.isValid(record) {
 		return false, nil
 	}
-	c.present[string(record.chain[0].RawSubject)] = true
-	if record.chain[0].CheckSignatureFrom(by.cert) == nil {
+	c.present[string(record.Chain[0].RawSubject)] = true
+	if record.Chain[0].CheckSignatureFrom(by.Cert) == nil {
 		return false, nil
 	}
-	*cert, *key, err = by.reissue(record.chain[0])
+	*cert, *key, err = by.Reissue(record.Chain[0])
 	return err == nil, err
 }
 
 // recreate writes a client's file again, below the working directory and without replacing another.
-func (c *clientRotation) recreate(record issued) error {
-	cert, key, err := c.signer(c.clients).reissue(record.chain[0])
+func (c *clientRotation) recreate(record ca.Record) error {
+	cert, key, err := c.signer(c.clients).Reissue(record.Chain[0])
 	if err != nil {
 		return err
 	}
 	path := record.File
-	if !filepath.IsLocal(path) || c.out.has(path) {
-		path = record.fingerprint()[:8] + "-" + filepath.Base(path)
+	if !filepath.IsLocal(path) || c.Out.Has(path) {
+		path = record.Fingerprint()[:8] + "-" + filepath.Base(path)
 	}
-	c.note("re-created the missing %s of user %q as %s; if that user is gone, revoke it", record.File, record.name(), path)
+	c.note("re-created the missing %s of user %q as %s; if that user is gone, revoke it", record.File, record.Name(), path)
 	if record.Server == "" {
-		c.present[string(record.chain[0].RawSubject)] = true
-		c.out.pair(KeyPairAt(strings.TrimSuffix(path, ".crt")), cert, key)
+		c.present[string(record.Chain[0].RawSubject)] = true
+		ca.KeyPairAt(strings.TrimSuffix(path, ".crt")).AddTo(&c.Out, cert, key)
 		return nil
 	}
 	server := record.Server
-	if slices.ContainsFunc(c.site.retired, func(node siteNode) bool { return node.url() == server }) {
-		server = c.site.url()
+	if slices.ContainsFunc(c.cluster.retired, func(node Node) bool { return node.URL() == server }) {
+		server = c.cluster.url()
 	}
-	contexts, err := chooseServers([]string{server}, nil, c.site)
+	contexts, err := ChooseServers([]string{server}, nil, c.cluster)
 	if err != nil {
 		return err
 	}
-	data, err := kubeconfig.EncodeCertificateIn(record.Namespace, contexts, c.clients.next.pem, record.name(), cert, key)
+	data, err := kubeconfig.EncodeCertificateIn(record.Namespace, contexts, c.clients.next.PEM, record.Name(), cert, key)
 	if err != nil {
 		return err
 	}
 	return c.rewriteKubeconfig(path, data)
-}
-
-// reissue returns a new key, and a certificate with the subject and validity of another, as far as the CA is valid.
-func (a *Authority) reissue(former *x509.Certificate) (cert, key []byte, err error) {
-	template := x509.Certificate{
-		RawSubject: former.RawSubject, NotBefore: former.NotBefore, NotAfter: former.NotAfter,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}
-	if template.NotAfter.After(a.cert.NotAfter) {
-		template.NotAfter = a.cert.NotAfter
-	}
-	if cert, key, err = signNew(template, a.cert, a.key, time.Now()); err != nil {
-		return nil, nil, err
-	}
-	return append(cert, a.chain...), key, a.verify(certificatesIn(cert)[0], time.Now())
 }

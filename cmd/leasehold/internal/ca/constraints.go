@@ -1,4 +1,4 @@
-package pki
+package ca
 
 import (
 	"crypto/ed25519"
@@ -15,16 +15,16 @@ import (
 // An authority, or one above it, may be limited to some names and usages. Signing ignores such limits and only clients apply them, so
 // this file asks crypto/x509 what a client would say.
 
-var errNameNotAllowed = errors.New("is not permitted to sign the name")
+var ErrNameNotAllowed = errors.New("is not permitted to sign the name")
 
 // verify checks a certificate up to the highest authority in the file, for each of its usages.
 func (a *Authority) verify(leaf *x509.Certificate, now time.Time) error {
 	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now}
-	for _, c := range a.all {
+	for _, c := range a.All {
 		signed := func(by *x509.Certificate) bool {
 			return string(by.RawSubjectPublicKeyInfo) != string(c.RawSubjectPublicKeyInfo) && c.CheckSignatureFrom(by) == nil
 		}
-		if slices.ContainsFunc(a.all, signed) {
+		if slices.ContainsFunc(a.All, signed) {
 			options.Intermediates.AddCert(c)
 		} else {
 			options.Roots.AddCert(c)
@@ -46,11 +46,11 @@ func (a *Authority) verify(leaf *x509.Certificate, now time.Time) error {
 // try verifies a certificate that is signed only for this purpose, and never leaves the process. An authority that is not valid yet
 // is tried at its beginning.
 func (a *Authority) try(template x509.Certificate, now time.Time) error {
-	if now.Before(a.cert.NotBefore) {
-		now = a.cert.NotBefore
+	if now.Before(a.Cert.NotBefore) {
+		now = a.Cert.NotBefore
 	}
 	template.Subject.CommonName, template.NotAfter = "trial", now.Add(time.Minute)
-	der, err := sign(template, make(ed25519.PublicKey, ed25519.PublicKeySize), a.cert, a.key, now)
+	der, err := Sign(template, make(ed25519.PublicKey, ed25519.PublicKeySize), a.Cert, a.key, now)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (a *Authority) try(template x509.Certificate, now time.Time) error {
 	return a.verify(leaf, now)
 }
 
-func (a *Authority) tryName(name string, now time.Time) error {
+func (a *Authority) TryName(name string, now time.Time) error {
 	if ip := net.ParseIP(name); ip != nil {
 		return a.try(x509.Certificate{IPAddresses: []net.IP{ip}}, now)
 	}
@@ -73,30 +73,30 @@ func (a *Authority) explain(template x509.Certificate, rejected error, now time.
 	if a.try(x509.Certificate{}, now) == nil {
 		for _, usage := range template.ExtKeyUsage {
 			if a.try(x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{usage}}, now) != nil {
-				return fmt.Errorf("%s is not permitted to sign for %s: its extended key usages, or those of a parent CA, exclude that usage", a.files.Cert, usageNames[usage])
+				return fmt.Errorf("%s is not permitted to sign for %s: its extended key usages, or those of a parent CA, exclude that usage", a.Files.Cert, usageNames[usage])
 			}
 		}
 		for _, name := range namesIn(&template) {
-			if err := a.tryName(name, now); err != nil {
-				return fmt.Errorf("%s %w %q: %w", a.files.Cert, errNameNotAllowed, name, err)
+			if err := a.TryName(name, now); err != nil {
+				return fmt.Errorf("%s %w %q: %w", a.Files.Cert, ErrNameNotAllowed, name, err)
 			}
 		}
 	}
-	return fmt.Errorf("clients would reject certificates signed by %s: %w", a.files.Cert, rejected)
+	return fmt.Errorf("clients would reject certificates signed by %s: %w", a.Files.Cert, rejected)
 }
 
 var usageNames = map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "servers (serverAuth)", x509.ExtKeyUsageClientAuth: "clients (clientAuth)"}
 
-// leaveOutLoopback removes the names that every server gets if this authority may not sign them, and returns them. A name that the user
+// LeaveOutLoopback removes the names that every server gets if this authority may not sign them, and returns them. A name that the user
 // has given stays, so Issue refuses it.
-func (a *Authority) leaveOutLoopback(server *x509.Certificate, given []string, now time.Time) (leftOut []string) {
+func (a *Authority) LeaveOutLoopback(server *x509.Certificate, given []string, now time.Time) (leftOut []string) {
 	if !slices.Equal(server.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}) {
 		return nil
 	}
-	usual := serverTemplate("")
+	usual := ServerTemplate("")
 	for _, name := range namesIn(&usual) {
 		asked := slices.ContainsFunc(given, func(one string) bool { return one == name || net.ParseIP(one).String() == name })
-		if !asked && a.tryName(name, now) != nil {
+		if !asked && a.TryName(name, now) != nil {
 			leftOut = append(leftOut, name)
 		}
 	}
@@ -105,8 +105,8 @@ func (a *Authority) leaveOutLoopback(server *x509.Certificate, given []string, n
 	return leftOut
 }
 
-func (a *Authority) tellLeftOut(out io.Writer, names []string) {
+func (a *Authority) TellLeftOut(out io.Writer, names []string) {
 	if len(names) > 0 {
-		fmt.Fprintf(out, "omitted names that %s is not permitted to sign: %s\n", a.files.Cert, strings.Join(names, ", "))
+		fmt.Fprintf(out, "omitted names that %s is not permitted to sign: %s\n", a.Files.Cert, strings.Join(names, ", "))
 	}
 }

@@ -1,11 +1,10 @@
-package pki
+package site
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/textfile"
@@ -24,28 +24,28 @@ const (
 	maxNodes = 50
 )
 
-// site is what init notes about a cluster beside its authorities, so that later commands need not be told again.
-type site struct {
-	Nodes     []siteNode `json:"nodes"`
-	Balancers []address  `json:"balancers,omitempty"` // clients use the first
-	NoPackage bool       `json:"noPackage,omitempty"`
-	Kubeadm   string     `json:"kubeadm,omitempty"` // kubeadm's directory of certificates, unless it is the default
+// Cluster is what init notes about a cluster beside its authorities, so that later commands need not be told again.
+type Cluster struct {
+	Nodes     []Node    `json:"nodes"`
+	Balancers []Address `json:"balancers,omitempty"` // clients use the first
+	NoPackage bool      `json:"noPackage,omitempty"`
+	Kubeadm   string    `json:"kubeadm,omitempty"` // kubeadm's directory of certificates, unless it is the default
 
-	retired []siteNode // stored among Nodes
+	retired []Node // stored among Nodes
 }
 
-type siteNode struct {
+type Node struct {
 	ID      string  `json:"id"`
-	API     address `json:"api"`
+	API     Address `json:"api"`
 	SSHUser string  `json:"sshUser,omitempty"` // only for the printed steps
 
-	Peer    *address `json:"peer,omitempty"`    // unless it is the default
+	Peer    *Address `json:"peer,omitempty"`    // unless it is the default
 	Joined  bool     `json:"joined,omitempty"`  // it joins the others if it has no data
 	Retired bool     `json:"retired,omitempty"` // it was removed, and its certificates are revoked
 	Adopted string   `json:"adopted,omitempty"` // see bundle.Manifest
 }
 
-func (n siteNode) peer() address {
+func (n Node) peer() Address {
 	if n.Peer != nil {
 		return *n.Peer
 	}
@@ -53,42 +53,42 @@ func (n siteNode) peer() address {
 }
 
 // node returns nil for an unknown or retired node.
-func (s *site) node(id string) *siteNode {
-	if k := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id }); k >= 0 {
+func (s *Cluster) node(id string) *Node {
+	if k := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id }); k >= 0 {
 		return &s.Nodes[k]
 	}
 	return nil
 }
 
 // knows reports whether a current or a retired node has this ID.
-func (s *site) knows(id string) bool {
-	return s.node(id) != nil || slices.ContainsFunc(s.retired, func(node siteNode) bool { return node.ID == id })
+func (s *Cluster) knows(id string) bool {
+	return s.node(id) != nil || slices.ContainsFunc(s.retired, func(node Node) bool { return node.ID == id })
 }
 
 // setRetiredAside moves the retired nodes out of Nodes.
-func (s *site) setRetiredAside() {
-	s.retired = append(s.retired, slices.DeleteFunc(slices.Clone(s.Nodes), func(node siteNode) bool { return !node.Retired })...)
-	s.Nodes = slices.DeleteFunc(s.Nodes, func(node siteNode) bool { return node.Retired })
+func (s *Cluster) setRetiredAside() {
+	s.retired = append(s.retired, slices.DeleteFunc(slices.Clone(s.Nodes), func(node Node) bool { return !node.Retired })...)
+	s.Nodes = slices.DeleteFunc(s.Nodes, func(node Node) bool { return node.Retired })
 }
 
 // login returns host with the node's user, as ssh and scp take them.
-func (n siteNode) login(host string) string {
+func (n Node) login(host string) string {
 	if n.SSHUser == "" {
 		return host
 	}
 	return n.SSHUser + "@" + host
 }
 
-func (n siteNode) url() string { return n.API.url() }
+func (n Node) URL() string { return n.API.URL() }
 
-func (n siteNode) uses(port int) bool {
+func (n Node) uses(port int) bool {
 	return slices.Contains([]int{0, peerOffset, etcdOffset}, port-n.API.port)
 }
 
-// readSite returns nil if init has noted nothing in dir.
-func readSite(dir string) (*site, error) {
+// ReadCluster returns nil if init has noted nothing in dir.
+func ReadCluster(dir string) (*Cluster, error) {
 	path := filepath.Join(dir, siteFile)
-	if err := checkRegular(path); err != nil {
+	if err := fileset.CheckRegular(path); err != nil {
 		return nil, err
 	}
 	data, err := smallfile.Read(path)
@@ -98,7 +98,7 @@ func readSite(dir string) (*site, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &site{}
+	s := &Cluster{}
 	if err := s.decode(data); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -110,7 +110,7 @@ func errNoSite(dir string) error {
 		"for a cluster that init did not create, use leasehold pki node", filepath.Join(dir, siteFile))
 }
 
-func (s *site) decode(data []byte) error {
+func (s *Cluster) decode(data []byte) error {
 	documents, err := textfile.Documents(data)
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (s *site) decode(data []byte) error {
 	return s.validate()
 }
 
-func (s *site) encode() ([]byte, error) {
+func (s *Cluster) encode() ([]byte, error) {
 	all := *s
 	all.Nodes = slices.Concat(s.Nodes, s.retired)
 	data, err := yaml.Marshal(all)
@@ -133,7 +133,7 @@ func (s *site) encode() ([]byte, error) {
 }
 
 // add appends a node. Its ID follows the highest, and has no certificates in dir: those may be of a member that is not noted.
-func (s *site) add(user string, api address, joined bool, dir string) {
+func (s *Cluster) add(user string, api Address, joined bool, dir string) {
 	number := 1
 	for _, node := range slices.Concat(s.Nodes, s.retired) {
 		var n int
@@ -141,27 +141,27 @@ func (s *site) add(user string, api address, joined bool, dir string) {
 			number = max(number, n+1)
 		}
 	}
-	for exists(filepath.Join(dir, fmt.Sprint("n", number), "peer.crt")) {
+	for fileset.Exists(filepath.Join(dir, fmt.Sprint("n", number), "peer.crt")) {
 		number++
 	}
-	s.Nodes = append(s.Nodes, siteNode{ID: fmt.Sprint("n", number), API: api, SSHUser: user, Joined: joined})
+	s.Nodes = append(s.Nodes, Node{ID: fmt.Sprint("n", number), API: api, SSHUser: user, Joined: joined})
 }
 
 // split returns the node of an ID, and all others.
-func (s *site) split(id, dir string) (node siteNode, others []siteNode, err error) {
-	i := slices.IndexFunc(s.Nodes, func(node siteNode) bool { return node.ID == id })
+func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
+	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
 	if i < 0 && s.knows(id) {
 		return node, nil, fmt.Errorf("node %q is already retired in %s; run leasehold cluster remove %[1]s --ignore-not-found "+
 			"or, to keep it, delete its line \"retired: true\" and the entry of any replacement; only then run leasehold config bundle", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
-		all := s.list(func(n siteNode) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
+		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
 		return node, nil, fmt.Errorf("node %q is not in %s, which lists%s", id, filepath.Join(dir, siteFile), all)
 	}
 	return s.Nodes[i], slices.Concat(s.Nodes[:i], s.Nodes[i+1:]), nil
 }
 
-func (s *site) validate() error {
+func (s *Cluster) validate() error {
 	if len(s.Nodes) == 0 || len(s.Nodes) > maxNodes {
 		return fmt.Errorf("invalid number of nodes (%d): must be between 1 and %d, usually 3 or 5", len(s.Nodes), maxNodes)
 	}
@@ -199,50 +199,50 @@ func (s *site) validate() error {
 }
 
 // url returns the URL for clients that take only one.
-func (s *site) url() string {
+func (s *Cluster) url() string {
 	if len(s.Balancers) > 0 {
-		return s.Balancers[0].url()
+		return s.Balancers[0].URL()
 	}
-	return s.Nodes[0].url()
+	return s.Nodes[0].URL()
 }
 
 var numberedID = regexp.MustCompile(`^n[0-9]+$`)
 
 // contextName returns node-4 for n4. If any ID was not chosen by init, it counts the nodes instead.
-func (s *site) contextName(index int) string {
-	if slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return !numberedID.MatchString(node.ID) }) {
+func (s *Cluster) contextName(index int) string {
+	if slices.ContainsFunc(s.Nodes, func(node Node) bool { return !numberedID.MatchString(node.ID) }) {
 		return fmt.Sprint("node-", index+1)
 	}
 	return "node-" + strings.TrimPrefix(s.Nodes[index].ID, "n")
 }
 
-// withoutBalancer returns a note for a site of several nodes.
-func (s *site) withoutBalancer() string {
+// WithoutBalancer returns a note for a site of several nodes.
+func (s *Cluster) WithoutBalancer() string {
 	return "note: with this kubeconfig, leasehold commands and leaselock.LoadConfig fail over, but other clients use only the first node; " +
 		"add --local-proxy for those, or use kubectl --context " + s.contextName(1) + " while that node is down"
 }
 
 // contexts returns the context cluster for a URL, and one for each node.
-func (s *site) contexts(current string) []kubeconfig.Server {
+func (s *Cluster) contexts(current string) []kubeconfig.Server {
 	all := []kubeconfig.Server{{Name: "cluster", URL: current}}
 	for i, node := range s.Nodes {
-		all = append(all, kubeconfig.Server{Name: s.contextName(i), URL: node.url()})
+		all = append(all, kubeconfig.Server{Name: s.contextName(i), URL: node.URL()})
 	}
 	return all
 }
 
 // serves reports whether a server is a node, a balancer, or a bundle's proxy on the client's own host.
-func (s *site) serves(server kubeconfig.Server) bool {
+func (s *Cluster) serves(server kubeconfig.Server) bool {
 	at := addressOf(server)
-	return s.hasNode(server) || slices.Contains(s.Balancers, at) || at == s.loopbackProxy()
+	return s.hasNode(server) || slices.Contains(s.Balancers, at) || at == s.LoopbackProxy()
 }
 
-func (s *site) hasNode(server kubeconfig.Server) bool {
-	return slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.API == addressOf(server) })
+func (s *Cluster) hasNode(server kubeconfig.Server) bool {
+	return slices.ContainsFunc(s.Nodes, func(node Node) bool { return node.API == addressOf(server) })
 }
 
 // hasLost reports whether the server at a URL is, by the contexts of a kubeconfig, a node that has since been removed from the site.
-func (s *site) hasLost(server kubeconfig.Server, contexts []kubeconfig.Server) bool {
+func (s *Cluster) hasLost(server kubeconfig.Server, contexts []kubeconfig.Server) bool {
 	return !s.serves(server) && slices.ContainsFunc(contexts, func(node kubeconfig.Server) bool {
 		return kubeconfig.IsNode(node.Name) && node.URL == server.URL &&
 			!slices.ContainsFunc(s.contexts(""), func(current kubeconfig.Server) bool { return current.Name == node.Name })
@@ -250,33 +250,33 @@ func (s *site) hasLost(server kubeconfig.Server, contexts []kubeconfig.Server) b
 }
 
 // addressOf returns the zero address for a URL that is not valid.
-func addressOf(server kubeconfig.Server) address {
+func addressOf(server kubeconfig.Server) Address {
 	if u, err := url.Parse(server.URL); err == nil {
 		if at, err := parseAddress(u.Host, 443); err == nil {
 			return at
 		}
 	}
-	return address{}
+	return Address{}
 }
 
 // proxy returns where the bundles' proxies listen: at the balancer's port, unless there is none or they cannot open that port.
-func (s *site) proxy() address {
+func (s *Cluster) proxy() Address {
 	if !s.proxiesBalance() {
-		return address{"127.0.0.1", proxyPort}
+		return Address{"127.0.0.1", proxyPort}
 	}
 	return s.Balancers[0].listener()
 }
 
-// loopbackProxy returns where a client finds the proxy on its own machine.
-func (s *site) loopbackProxy() address { return address{"127.0.0.1", s.proxy().port} }
+// LoopbackProxy returns where a client finds the proxy on its own machine.
+func (s *Cluster) LoopbackProxy() Address { return Address{"127.0.0.1", s.proxy().port} }
 
-func (s *site) proxiesBalance() bool {
+func (s *Cluster) proxiesBalance() bool {
 	return len(s.Balancers) > 0 && s.Balancers[0].port >= firstFreePort &&
-		!slices.ContainsFunc(s.Nodes, func(node siteNode) bool { return node.uses(s.Balancers[0].port) })
+		!slices.ContainsFunc(s.Nodes, func(node Node) bool { return node.uses(s.Balancers[0].port) })
 }
 
 // names returns the names by which clients reach a node.
-func (s *site) names(node siteNode) []string {
+func (s *Cluster) names(node Node) []string {
 	names := []string{node.API.host}
 	for _, balancer := range s.Balancers {
 		names = append(names, balancer.host)
@@ -284,18 +284,13 @@ func (s *site) names(node siteNode) []string {
 	return names
 }
 
-func (s *site) backends() string { return s.list(func(n siteNode) string { return n.API.String() }) }
+func (s *Cluster) backends() string { return s.list(func(n Node) string { return n.API.String() }) }
 
 // list joins a text for each node with commas.
-func (s *site) list(text func(siteNode) string) string {
+func (s *Cluster) list(text func(Node) string) string {
 	var all []string
 	for _, node := range s.Nodes {
 		all = append(all, text(node))
 	}
 	return strings.Join(all, ",")
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

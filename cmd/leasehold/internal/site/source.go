@@ -1,4 +1,4 @@
-package pki
+package site
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 )
 
 // configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
@@ -22,29 +24,17 @@ const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Relative
 var ownKeys = []string{"advertise-url", "peer-advertise", "identity"}
 
 // source returns the path of a file in configDir.
-func (i *installation) source(names ...string) string {
-	return filepath.Join(i.place.dir, configDir, filepath.Join(names...))
+func (d *Dir) source(names ...string) string {
+	return filepath.Join(d.Place.Dir, configDir, filepath.Join(names...))
 }
 
 // adopted reports whether --dir has the nodes' settings. Up to v0.4.0, only the hosts had them.
-func (i *installation) adopted() bool { return i.out.has(i.source(bundle.SettingsFile)) }
-
-// startSource adds the shared settings of a new cluster to those that the user may have prepared.
-func (i *installation) startSource() error {
-	settings, err := i.sourceSettings("")
-	if err == nil && !i.site.NoPackage && !settings.Has("backup-dir") {
-		settings.Set("backup-dir", packageBackupDir)
-	}
-	if err == nil {
-		i.putSettings("", settings)
-	}
-	return err
-}
+func (d *Dir) adopted() bool { return d.Out.Has(d.source(bundle.SettingsFile)) }
 
 // sourceSettings reads the settings for one node, or with "" those for all.
-func (i *installation) sourceSettings(id string) (*bundle.Settings, error) {
-	file := i.source(id, bundle.SettingsFile)
-	data, err := i.out.read(file)
+func (d *Dir) sourceSettings(id string) (*bundle.Settings, error) {
+	file := d.source(id, bundle.SettingsFile)
+	data, err := d.Out.Read(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && id == "":
 		return &bundle.Settings{Header: sharedHeader}, nil
@@ -54,21 +44,21 @@ func (i *installation) sourceSettings(id string) (*bundle.Settings, error) {
 	return bundle.ParseSettings(file, data)
 }
 
-func (i *installation) putSettings(id string, settings *bundle.Settings) {
-	i.out.put(i.source(id, bundle.SettingsFile), settings.YAML(), 0o644)
-	i.out.dirs = append(i.out.dirs, i.source(bundle.RightsDir))
+func (d *Dir) putSettings(id string, settings *bundle.Settings) {
+	d.Out.Put(d.source(id, bundle.SettingsFile), settings.YAML(), 0o644)
+	d.Out.Dirs = append(d.Out.Dirs, d.source(bundle.RightsDir))
 }
 
 // sourceFiles returns the paths of the files in configDir that apply to a node, by their names in its directory.
-func (i *installation) sourceFiles(node siteNode) (map[string]string, error) {
-	names, err := i.out.list(i.source())
+func (d builder) sourceFiles(node Node) (map[string]string, error) {
+	names, err := d.Out.List(d.source())
 	files := map[string]string{}
 	for _, name := range names {
 		id, own, _ := strings.Cut(name, "/")
 		if id == node.ID {
-			files[own] = i.source(name)
-		} else if files[name] == "" && !i.site.knows(id) {
-			files[name] = i.source(name)
+			files[own] = d.source(name)
+		} else if files[name] == "" && !d.cluster.knows(id) {
+			files[name] = d.source(name)
 		}
 	}
 	delete(files, bundle.SettingsFile)
@@ -76,16 +66,16 @@ func (i *installation) sourceFiles(node siteNode) (map[string]string, error) {
 }
 
 // applySource adds the settings, the files that they name and the revoked certificates to the defaults of a node.
-func (i *installation) applySource(node siteNode, files bundle.Files) error {
-	home := i.site.home(node)
-	offered, err := i.sourceFiles(node)
+func (d builder) applySource(node Node, files bundle.Files) error {
+	home := d.cluster.home(node)
+	offered, err := d.sourceFiles(node)
 	if err != nil {
 		return err
 	}
-	if files[home.Name(bundle.RevokedFile)], _, err = i.revocations(); err != nil {
+	if files[home.Name(bundle.RevokedFile)], _, err = d.revocations(); err != nil {
 		return err
 	}
-	settings, err := i.mergeSettings(node, files, offered)
+	settings, err := d.mergeSettings(node, files, offered)
 	if err != nil {
 		return err
 	}
@@ -101,26 +91,26 @@ func (i *installation) applySource(node siteNode, files bundle.Files) error {
 		case path.Ext(name) == ".env" && files[env] != nil:
 			target = env
 		case isCAFile(name):
-		case isHidden(path.Base(name)) && !slices.Contains(inputs, name):
+		case fileset.IsHidden(path.Base(name)) && !slices.Contains(inputs, name):
 			continue
 		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
 			return fmt.Errorf("%s: bundles already have a file of this name; rename or delete it", file)
 		case !isRBAC && !slices.Contains(inputs, name):
-			i.note("warning: no setting uses %s, so it is not delivered; RBAC files belong in %s and end in .yaml", file, i.source(bundle.RightsDir))
+			d.note("warning: no setting uses %s, so it is not delivered; RBAC files belong in %s and end in .yaml", file, d.source(bundle.RightsDir))
 			continue
 		}
-		data, err := i.out.read(file)
+		data, err := d.Out.Read(file)
 		if err != nil {
 			return err
 		}
-		if !isRBAC && len(withoutCAs(data, i.removedCAs())) < len(withoutCAs(data, nil)) {
-			i.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config bundle", file)
+		if !isRBAC && len(ca.WithoutCAs(data, d.removedCAs())) < len(ca.WithoutCAs(data, nil)) {
+			d.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config bundle", file)
 		}
 		if isCAFile(name) {
-			if data = encode(certificatesIn(data)); data == nil {
+			if data = ca.Encode(ca.CertificatesIn(data)); data == nil {
 				return fmt.Errorf("%s must contain CA certificates in PEM", file)
 			}
-			data = withCAs(files[target], data)
+			data = ca.WithCAs(files[target], data)
 		}
 		files[target] = append([]byte{}, data...)
 	}
@@ -131,8 +121,8 @@ func (i *installation) applySource(node siteNode, files bundle.Files) error {
 func isCAFile(name string) bool { return name == "ca.crt" || name == "peer-ca.crt" }
 
 // mergeSettings returns the default settings in files, overridden by those for all nodes and then by those for this one.
-func (i *installation) mergeSettings(node siteNode, files bundle.Files, offered map[string]string) (*bundle.Settings, error) {
-	home := i.site.home(node)
+func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string]string) (*bundle.Settings, error) {
+	home := d.cluster.home(node)
 	merged, err := home.Settings(files)
 	if err != nil {
 		return nil, err
@@ -144,18 +134,18 @@ func (i *installation) mergeSettings(node siteNode, files bundle.Files, offered 
 		}
 	}
 	for _, id := range []string{"", node.ID} {
-		layer, err := i.sourceSettings(id)
+		layer, err := d.sourceSettings(id)
 		if err != nil {
 			return nil, err
 		}
-		origin := i.source(id, bundle.SettingsFile)
+		origin := d.source(id, bundle.SettingsFile)
 		for key, file := range layer.Paths() {
 			switch file = path.Clean(file); {
 			case path.IsAbs(file):
 			case bundle.IsOutput(key) && home.Packaged():
 				return nil, fmt.Errorf("%s: %s: %q must be an absolute path", origin, key, file)
 			case !bundle.IsOutput(key) && filepath.IsLocal(file) && !provides(offered, file) && files[home.Name(file)] == nil:
-				return nil, fmt.Errorf("%s: %s: %q does not exist; use an absolute path for a file that the hosts provide", origin, key, i.source(file))
+				return nil, fmt.Errorf("%s: %s: %q does not exist; use an absolute path for a file that the hosts provide", origin, key, d.source(file))
 			}
 		}
 		layer.MapPaths(home.Resolve)
@@ -164,7 +154,7 @@ func (i *installation) mergeSettings(node siteNode, files bundle.Files, offered 
 			case key == "id" || key == "revocation-file":
 				return nil, fmt.Errorf("%s: delete the key %s, which bundles set", origin, key)
 			case id == "" && slices.Contains(ownKeys, key):
-				return nil, fmt.Errorf("%s: %s must differ between nodes; set it in %s", origin, key, i.source(node.ID, bundle.SettingsFile))
+				return nil, fmt.Errorf("%s: %s must differ between nodes; set it in %s", origin, key, d.source(node.ID, bundle.SettingsFile))
 			case layer.Value(key) == "":
 				merged.Delete(key)
 			default:

@@ -1,4 +1,4 @@
-package pki
+package chart
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
@@ -42,37 +43,37 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 	if err != nil {
 		return err
 	}
-	if ofPeers.by.same(ofClients.by) {
+	if ofPeers.by.Same(ofClients.by) {
 		return fmt.Errorf("secrets %s and %s contain the same CA, so any client could impersonate a node; use a separate CA for peers", clients.authority, peers.authority)
 	}
-	trusted := separate(ofClients.by, ofPeers.by)
-	if err := trusted.check(); err != nil {
+	trusted := ca.Separate(ofClients.by, ofPeers.by)
+	if err := trusted.Check(); err != nil {
 		// Nodes that already run with an overlap need their renewals, and the steps of a change of the authority.
 		users, nodes := ofClients.trustedNow(), ofPeers.trustedNow()
-		if trust.NewHierarchy(users, nodes, ofClients.by.all, ofPeers.by.all).Overlap("", users, "", nodes) == "" {
+		if trust.NewHierarchy(users, nodes, ofClients.by.All, ofPeers.by.All).Overlap("", users, "", nodes) == "" {
 			return err
 		}
 		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
 	}
-	trusted.users.tell(out, "ca.crt of secret "+clients.leaves[0].secret)
-	trusted.peers.tell(out, "ca.crt of the peers' secrets")
-	if err := p.prepareFamily(ofClients, encode(trusted.users.trusted)); err != nil {
+	trusted.Users.Tell(out, "ca.crt of secret "+clients.leaves[0].secret)
+	trusted.Peers.Tell(out, "ca.crt of the peers' secrets")
+	if err := p.prepareFamily(ofClients, ca.Encode(trusted.Users.Trusted)); err != nil {
 		return err
 	}
-	return p.prepareFamily(ofPeers, encode(trusted.peers.trusted))
+	return p.prepareFamily(ofPeers, ca.Encode(trusted.Peers.Trusted))
 }
 
 // familySecrets holds the Secrets of a family as they were read. root has a new authority if it is not stored.
 type familySecrets struct {
 	family
 	root    *corev1.Secret
-	by      *Authority
+	by      *ca.Authority
 	current []*corev1.Secret // one for each of leaves
 }
 
 // trustedNow returns the authorities in the first Secret, which is a node's, nil if it has none.
 func (f *familySecrets) trustedNow() []*x509.Certificate {
-	return certificatesIn(f.current[0].Data[authorityKey])
+	return ca.CertificatesIn(f.current[0].Data[authorityKey])
 }
 
 func (p *secretPlan) read(ctx context.Context, f family) (*familySecrets, error) {
@@ -81,7 +82,7 @@ func (p *secretPlan) read(ctx context.Context, f family) (*familySecrets, error)
 		return nil, err
 	}
 	if !stored(root) {
-		cert, key, err := NewAuthority(f.authority, authorityDays, p.now)
+		cert, key, err := ca.NewAuthority(f.authority, ca.AuthorityDays, p.now)
 		if err != nil {
 			return nil, err
 		}
@@ -113,11 +114,11 @@ func (p *secretPlan) prepareFamily(f *familySecrets, forNodes []byte) error {
 		p.changes = append(p.changes, f.root)
 	}
 	for i, one := range f.leaves {
-		authorities := f.by.pem
+		authorities := f.by.PEM
 		if one.ofNode {
 			authorities = forNodes
 		}
-		f.by.leaveOutLoopback(&one.template, f.names, p.now)
+		f.by.LeaveOutLoopback(&one.template, f.names, p.now)
 		if err := p.prepareLeaf(f.current[i], one, f.by, authorities); err != nil {
 			return err
 		}
@@ -125,16 +126,16 @@ func (p *secretPlan) prepareFamily(f *familySecrets, forNodes []byte) error {
 	return nil
 }
 
-func (p *secretPlan) prepareLeaf(current *corev1.Secret, one leaf, by *Authority, authorities []byte) error {
+func (p *secretPlan) prepareLeaf(current *corev1.Secret, one leaf, by *ca.Authority, authorities []byte) error {
 	pair, err := pairIn(current)
-	if err == nil && by.vouches(pair.Leaf, one.template) && !due(pair.Leaf, p.now) && !p.revokes(one, pair.Leaf) &&
+	if err == nil && by.Vouches(pair.Leaf, one.template) && !due(pair.Leaf, p.now) && !p.revokes(one, pair.Leaf) &&
 		bytes.Equal(current.Data[authorityKey], authorities) {
 		return nil
 	}
 	at, _ := p.issueTime(one) // a revoked user gets a Secret too, or Pods that mount it would not start
-	days := min(p.days, int(by.cert.NotAfter.Sub(at)/day))
+	days := min(p.days, int(by.Cert.NotAfter.Sub(at)/ca.Day))
 	if days < 1 {
-		return fmt.Errorf("the CA in %s is valid only until %s; replace it with a new CA", by.files.Cert, by.cert.NotAfter.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the CA in %s is valid only until %s; replace it with a new CA", by.Files.Cert, by.Cert.NotAfter.UTC().Format(time.RFC3339))
 	}
 	cert, key, err := by.Issue(one.template, days, at)
 	if err != nil {
@@ -167,7 +168,7 @@ func (p *secretPlan) write(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-func authorityIn(secret *corev1.Secret) (*Authority, error) {
+func authorityIn(secret *corev1.Secret) (*ca.Authority, error) {
 	name := "secret " + secret.Name
 	pair, err := pairIn(secret)
 	if err != nil {
@@ -177,7 +178,7 @@ func authorityIn(secret *corev1.Secret) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return authorityOf(KeyPair{Cert: name}, &pair, pemfile.Encode(all))
+	return ca.AuthorityOf(ca.KeyPair{Cert: name}, &pair, pemfile.Encode(all))
 }
 
 func pairIn(secret *corev1.Secret) (tls.Certificate, error) {

@@ -1,0 +1,72 @@
+package site
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+)
+
+// LocalProxy is a leasehold proxy on a client's own machine.
+type LocalProxy struct {
+	Cluster    *Cluster // nil if init has recorded none
+	Kubeconfig string   // the client's file
+}
+
+// Servers returns the value of --server that --local-proxy stands for.
+func (p LocalProxy) Servers(given []string) ([]string, error) {
+	switch {
+	case len(given) > 0:
+		return nil, errors.New("cannot be combined with --server")
+	case p.Cluster == nil:
+		return nil, errors.New("run this command where you ran leasehold init, or specify its --dir")
+	case slices.ContainsFunc(p.Cluster.Nodes, func(node Node) bool { return node.uses(p.Cluster.proxy().port) }):
+		return nil, fmt.Errorf("a node uses port %d; run leasehold proxy with --backends and --ca-file on another port, and specify its URL with --server", p.Cluster.proxy().port)
+	}
+	return []string{p.Cluster.LoopbackProxy().URL()}, nil
+}
+
+func (p LocalProxy) bundlePath() string {
+	return strings.TrimSuffix(p.Kubeconfig, ".kubeconfig") + "-proxy.tar"
+}
+
+// AddBundle adds the configuration of leasehold-proxy.service to out. It has no credentials, because every user can read it.
+func (p LocalProxy) AddBundle(out *fileset.Set, by *ca.Authority, trusted []byte) error {
+	at := p.Cluster.LoopbackProxy()
+	if by.TryName(at.host, time.Now()) != nil {
+		return fmt.Errorf("%s is not permitted to sign %s, so clients could not verify the nodes at that address", by.Files.Cert, at.host)
+	}
+	if p.Cluster.NoPackage {
+		return nil
+	}
+	nodes, err := kubeconfig.Encode(p.Cluster.contexts(at.URL()), trusted, "proxy", "")
+	if err != nil {
+		return err
+	}
+	env := proxyEnv("proxy", fmt.Sprintf("--listen %s --kubeconfig /etc/%s", at, bundle.ProxyKubeconfig))
+	data, err := bundle.Archive(bundle.Files{bundle.ProxyKubeconfig: nodes, bundle.ProxyEnv: env}, time.Now())
+	out.Public(p.bundlePath(), data)
+	return err
+}
+
+// Tell prints how to start the proxy.
+func (p LocalProxy) Tell(out io.Writer) {
+	name := func(path string) string { return printable.ShellWord(filepath.Base(path)) }
+	if p.Cluster.NoPackage {
+		fmt.Fprintf(out, "copy the file to the client's machine, and keep this running there:\n  leasehold proxy --listen %s --kubeconfig %s\n",
+			p.Cluster.LoopbackProxy(), name(p.Kubeconfig))
+		return
+	}
+	fmt.Fprintf(out, "on the host of a node, copy only the kubeconfig: the archive would replace the settings of that host's proxy\n"+
+		"on any other machine, copy both files, install the leasehold package, and run:\n"+
+		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n", name(p.bundlePath()))
+}

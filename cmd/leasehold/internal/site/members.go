@@ -1,0 +1,158 @@
+package site
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+)
+
+// chooseNodes sets cluster and members.
+func (m *Membership) chooseNodes(hosts []string) (err error) {
+	if len(hosts) == 0 {
+		return errors.New("no hosts specified; for example: leasehold init host1 host2 host3")
+	}
+	if m.Place.Dir == "" {
+		return errors.New("--dir must not be empty")
+	}
+	replacing := m.Place.Given("replace")
+	if replacing && len(hosts) > 1 {
+		return errors.New("--replace takes exactly one host; replace one node at a time")
+	}
+	m.Join = m.Join || replacing
+	switch {
+	case m.Join && m.cluster == nil:
+		return errNoSite(m.Place.Dir)
+	case m.Join && (len(m.Balancers) > 0 || m.NoPackage && !m.cluster.NoPackage):
+		return fmt.Errorf("--name and --no-package cannot be used with --join, which reads them from %s", filepath.Join(m.Place.Dir, siteFile))
+	case m.Join:
+		if len(m.cluster.Nodes) == 1 { // or it could bootstrap a second cluster if it lost its data
+			m.cluster.Nodes[0].Joined = true
+		}
+		m.members = slices.Clone(m.cluster.Nodes)
+		m.Kubeadm = m.recallKubeadm(m.Kubeadm)
+	case m.cluster != nil || hasNodes(m.Place.Dir):
+		return fmt.Errorf("%s already belongs to a cluster, so nothing was changed; use --join to add a node, --replace to replace one, "+
+			"leasehold pki bundle to re-create a lost bundle, or another directory for a second cluster", m.Place.Dir)
+	default:
+		m.cluster = &Cluster{NoPackage: m.NoPackage}
+	}
+	if m.Kubeadm != "" && m.cluster.NoPackage {
+		return errors.New("--kubeadm cannot be used with --no-package, because it needs the package's systemd services")
+	}
+	if m.cluster.Kubeadm = ""; m.Kubeadm != "" && m.Kubeadm != KubeadmPKI {
+		if m.cluster.Kubeadm, err = filepath.Abs(m.Kubeadm); err != nil {
+			return fmt.Errorf("--kubeadm: %w", err)
+		}
+	}
+	for _, text := range m.Balancers {
+		at, err := parseAddress(text, proxyPort)
+		if err != nil {
+			return fmt.Errorf("--name: %w", err)
+		}
+		m.cluster.Balancers = append(m.cluster.Balancers, at)
+	}
+	if replacing {
+		former, others, err := m.cluster.split(m.Replace, m.Place.Dir)
+		if err != nil {
+			return fmt.Errorf("--replace: %w", err)
+		}
+		if len(others) == 0 {
+			return fmt.Errorf("--replace: %s is the only node, so there is no cluster to join; see leasehold snapshot restore", former.ID)
+		}
+		m.former, m.members = &former, others
+		m.retireFormer()
+	}
+	if count := len(m.members) + len(hosts); count > maxNodes {
+		return fmt.Errorf("too many hosts (%d): specify at most %d, usually 3 or 5", count, maxNodes)
+	}
+	for _, text := range hosts {
+		if err := m.addHost(text); err != nil {
+			return err
+		}
+	}
+	return m.cluster.validate()
+}
+
+func (m *Membership) addHost(text string) error {
+	user, at, err := parseHost(text)
+	if err != nil {
+		return err
+	}
+	for _, member := range m.members {
+		if member.API.sameHost(at) && (member.API.port == at.port || !m.cluster.NoPackage) {
+			if fileset.Exists(m.previousSite()) && fileset.Exists(m.script()) && member.Joined {
+				return fmt.Errorf("%s is already node %s, and the last change has not finished: run sh %s, or undo it by renaming %s to %s",
+					member.API, member.ID, m.script(), m.previousSite(), siteFile)
+			}
+			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+
+				"if only its bundle is lost, see leasehold pki bundle --help", member.API, member.ID)
+		}
+	}
+	if m.former != nil && m.former.API.sameHost(at) {
+		user = cmp.Or(user, m.former.SSHUser)
+	}
+	m.cluster.add(user, at, m.Join, m.Place.Dir)
+	if m.former != nil && m.former.API == at {
+		m.cluster.Nodes[len(m.cluster.Nodes)-1].Peer = m.former.Peer
+	}
+	return nil
+}
+
+// hasNodes reports whether dir has the certificates of a node. A second cluster of its peer authority could pose as the first.
+func hasNodes(dir string) bool {
+	entries, _ := os.ReadDir(dir) // writing reports a directory that cannot be used
+	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool { return fileset.Exists(filepath.Join(dir, entry.Name(), "peer.crt")) })
+}
+
+func (m *Membership) removeNode(hosts []string) error {
+	switch {
+	case len(hosts) > 0 || m.Join || m.Replace != "":
+		return errors.New("--remove takes no host, and cannot be used with --join or --replace")
+	case m.cluster == nil:
+		return errNoSite(m.Place.Dir)
+	}
+	former, others, err := m.cluster.split(m.Remove, m.Place.Dir)
+	if err != nil {
+		return fmt.Errorf("--remove: %w", err)
+	}
+	if len(others) == 0 {
+		return fmt.Errorf("--remove: %s is the only node", former.ID)
+	}
+	if err := m.plan.checkAdminStep(); err != nil {
+		return err
+	}
+	m.former, m.members = &former, others
+	m.retireFormer()
+	m.tell(nil)
+	return errors.Join(m.addSite(), m.addChangeSteps(nil))
+}
+
+func (m *Membership) retireFormer() {
+	m.cluster.node(m.former.ID).Retired = true
+	m.cluster.setRetiredAside()
+}
+
+// inheritSettings gives a node the own settings of the one that it replaces on the same host.
+func (m *Membership) inheritSettings(node Node) error {
+	if m.former == nil {
+		return nil
+	}
+	names, err := m.Out.List(m.source(m.former.ID))
+	if node.API != m.former.API && len(names) > 0 {
+		m.note("warning: %s does not get the settings in %s", node.ID, m.source(m.former.ID))
+		return err
+	}
+	for _, name := range names {
+		data, err := m.Out.Read(m.source(m.former.ID, name))
+		if err != nil {
+			return err
+		}
+		m.Out.Add(m.source(node.ID, name), data, 0o600)
+	}
+	return err
+}

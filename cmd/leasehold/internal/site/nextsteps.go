@@ -1,0 +1,204 @@
+package site
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+)
+
+const (
+	kubeadmPatches = "/etc/kubernetes/patches"
+	copyEtcdClient = "sudo install -o leasehold -m 600 " + KubeadmPKI + "/apiserver-etcd-client.crt " + KubeadmPKI + "/apiserver-etcd-client.key /etc/leasehold/etcd/"
+)
+
+// addFirstSteps starts a new cluster.
+func (m *Membership) addFirstSteps() {
+	m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
+	m.plan.spent = nil // the user chooses among the remaining steps
+	line, dir := m.plan.step, m.placeFlags()
+	line("# Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
+	if m.Kubeadm != "" {
+		line("# Leasehold is not started yet. Continue with Prepare in docs/migrate/live-migration.md.")
+		return
+	}
+	line("# Wait until the cluster is healthy:")
+	line("leasehold status --kubeconfig %s --wait 1m", adminFile)
+	line("# Create a kubeconfig for each job. --lock names the only Lease that it may hold, so replace scheduler with the name of your job:")
+	line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
+	line("# Run the job like this. If it runs on several hosts, create a user for each, so that you can revoke one.")
+	line("#   leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
+	line("# leasehold lock and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
+	line("# This creates the kubeconfig of such a client, and prints how to start its proxy:")
+	line("#   leasehold kubeconfig%s --user app --lock app --local-proxy", dir)
+	line("# To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
+	line(`export KUBECONFIG="$PWD/%s"`, adminFile)
+}
+
+// addChangeSteps removes the former node, if there is one, and starts the added ones. The steps can be repeated.
+func (m *Membership) addChangeSteps(added []Node) error {
+	previous, err := smallfile.Read(filepath.Join(m.Place.Dir, siteFile))
+	if err != nil {
+		return err
+	}
+	m.Out.Put(m.previousSite(), previous, 0o644)
+	saved := m.plan.savedScript("")
+	if m.plan.pendingScript() != nil { // that one gets the first free name
+		saved = m.plan.savedScript(saved)
+	}
+	m.note("to undo this before the cluster has changed: mv %s %s && rm -f %s %s",
+		printable.ShellWord(m.previousSite()), printable.ShellWord(filepath.Join(m.Place.Dir, siteFile)), printable.ShellWord(m.script()), printable.ShellWord(saved))
+	kind := firstBundle
+	if !m.adopted() {
+		kind = updateBundle // the adoption creates it
+		for _, node := range added {
+			m.note("warning: %s has only the default settings and permissions; the steps use %s instead", node.fileName(firstBundle), node.fileName(kind))
+			m.plan.spent = append(m.plan.spent, node.fileName(firstBundle))
+		}
+	}
+	if err := m.plan.addUpdates(updateBundle, m.members); err != nil {
+		return err
+	}
+	if m.former != nil {
+		if err := m.addRemovalSteps(added); err != nil {
+			return err
+		}
+	}
+	m.plan.addMemberSteps(m.members, m.former != nil)
+	if len(added) > 0 {
+		m.starter().addStartSteps(kind, added)
+	}
+	m.plan.step("rm -f %s", printable.ShellWord(m.previousSite()))
+	m.plan.step("# Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	m.plan.step("# Add --local-proxy for a client that has its own proxy. Also update any load balancer of your own.")
+	m.plan.addAdminStep()
+	switch {
+	case len(added) > 0 && m.Kubeadm != "":
+		m.plan.spent = nil // the user runs kubeadm join in between
+		m.Out.Remove(m.script())
+	case len(added) > 0 && m.former != nil: // other nodes may be lost too
+		m.plan.step("%s --wait-for %s", statusCommand(), added[0].ID)
+	default:
+		m.plan.step("%s", statusCommand())
+	}
+	return nil
+}
+
+func (m *Membership) addRemovalSteps(added []Node) error {
+	id := m.former.ID
+	remove := fmt.Sprintf("leasehold cluster remove %s --ignore-not-found%s", id, adminFlag())
+	m.plan.step("# Remove %s from the cluster, if it is still a member. This needs a quorum. If it is rejected, stop here.", id)
+	m.plan.step("%s", remove)
+	switch {
+	case len(added) == 0 || !added[0].API.sameHost(m.former.API):
+	case m.cluster.NoPackage:
+		m.plan.step("# If %s is still running, stop it, and wait until it has exited before you start %s.", id, added[0].ID)
+	default:
+		b, err := m.bundles().build(added[0])
+		if err != nil {
+			return err
+		}
+		settings, err := b.Home.Settings(b.Content)
+		if err != nil {
+			return err
+		}
+		data, aside := printable.ShellWord(path.Clean(settings.Value("data-dir"))), packageDataDir+"-"+id
+		m.plan.step("# %s needs an empty data directory. If %s is no longer a member, move its data to %s, which you can delete later.", added[0].ID, id, aside)
+		m.plan.step("%s >/dev/null && %s", remove, m.cluster.on(added[0], fmt.Sprintf(`test -d %s || { sudo systemctl stop leasehold && sudo mkdir -m 700 %[1]s && `+
+			`if sudo test -d %[2]s; then sudo find %[2]s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +; fi; }`, aside, data)))
+	}
+	return nil
+}
+
+// starter adds the steps that install and start nodes.
+type starter struct {
+	*Dir
+	join    bool
+	kubeadm string
+}
+
+func (m *Membership) starter() starter { return starter{&m.Dir, m.Join, m.Kubeadm} }
+
+func (d starter) addStartSteps(kind string, nodes []Node) {
+	if d.cluster.NoPackage {
+		d.plan.step("# Install each bundle. A node keeps its configuration, data and log in the directory that this creates.")
+	} else {
+		d.plan.step("# Each new host needs the leasehold package. Copy and install the bundles, and start the services:")
+	}
+	for _, node := range nodes {
+		if !d.cluster.local(node) {
+			d.plan.step("%s", node.copyCommand(kind))
+		}
+	}
+	if d.cluster.NoPackage {
+		d.addStepsWithoutPackage(kind, nodes)
+	} else {
+		d.addStepsWithPackage(kind, nodes)
+	}
+}
+
+func (d starter) addStepsWithPackage(kind string, nodes []Node) {
+	line, start := d.plan.step, "sudo systemctl enable --now leasehold"
+	switch {
+	case d.kubeadm != "" && d.join: // kube-apiserver needs the proxy to start, and the node needs a certificate that kubeadm join creates
+		start = "sudo mkdir -p " + kubeadmPatches + " && leasehold kubernetes patch probes | sudo tee " + kubeadmPatches + "/kube-apiserver-leasehold.yaml" +
+			" && sudo systemctl enable --now leasehold-etcd-proxy"
+	case d.kubeadm != "":
+		start = copyEtcdClient + " && sudo systemctl enable --now leasehold-etcd-proxy"
+	}
+	if d.startsProxies() {
+		start += " leasehold-proxy"
+	}
+	for _, node := range nodes {
+		line("%s", d.cluster.on(node, d.plan.installCommand(node, kind)+" && "+start))
+	}
+	if d.kubeadm != "" && d.join {
+		line("# Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)
+		for _, node := range nodes {
+			line("%s", d.cluster.on(node, copyEtcdClient+" && sudo systemctl enable --now leasehold"))
+		}
+	}
+	if d.cluster.proxiesBalance() {
+		line("# Each host runs a load balancer on port %d. Point %s at a virtual IP address that fails over between the hosts.", d.cluster.Balancers[0].port, d.cluster.Balancers[0].host)
+	} else if len(d.cluster.Balancers) > 0 {
+		line("# Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", d.cluster.Balancers[0].host)
+	}
+	if len(d.cluster.Balancers) > 0 {
+		line("# Clients of that address need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
+	}
+}
+
+// startsProxies reports whether the nodes' hosts run leasehold-proxy: behind a shared address, or else for their own clients.
+func (d starter) startsProxies() bool {
+	if len(d.cluster.Balancers) > 0 {
+		return d.cluster.proxiesBalance()
+	}
+	return d.kubeadm == "" && !slices.ContainsFunc(d.cluster.Nodes, func(node Node) bool { return node.uses(proxyPort) })
+}
+
+// addStepsWithoutPackage keeps installing and starting apart, so that the user can repeat the start.
+func (d starter) addStepsWithoutPackage(kind string, nodes []Node) {
+	line, s := d.plan.step, d.cluster
+	for _, node := range nodes {
+		line("%s", s.on(node, d.plan.installCommand(node, kind)))
+	}
+	line("# Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
+	for _, node := range nodes {
+		start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))
+		if d.join { // the script may be repeated
+			start = fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || { %s; }`, s.home(node), start)
+		}
+		line("%s", s.on(node, start))
+	}
+	line("# To stop a node later, run its line on its host, in the same directory:")
+	for _, node := range nodes {
+		line("#   kill $(cat %s/pid)", s.home(node))
+	}
+	if len(s.Balancers) > 0 {
+		line("# Run a load balancer on %s, with a copy of %s:", s.Balancers[0].host, proxyKubeconfig)
+		line("#   leasehold proxy --listen %s --kubeconfig %s", printable.ShellWord(s.Balancers[0].listener().String()), s.home(nodes[0]).Name(proxyKubeconfig))
+	}
+}

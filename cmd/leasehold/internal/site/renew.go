@@ -1,0 +1,78 @@
+package site
+
+import (
+	"crypto/x509"
+	"fmt"
+	"path/filepath"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+)
+
+// Renewal is one run of pki renew.
+type Renewal struct {
+	Dir
+	Kubeadm string // kubeadm's directory of certificates, or ""
+}
+
+// Run renews the certificates of all nodes.
+func (r *Renewal) Run() error {
+	if err := r.Place.Validate(); err != nil {
+		return err
+	}
+	if r.cluster == nil {
+		return errNoSite(r.Place.Dir)
+	}
+	r.Kubeadm = r.recallKubeadm(r.Kubeadm)
+	clients, err := r.Place.Clients()
+	if err != nil {
+		return err
+	}
+	peers, err := r.Place.Peers(clients)
+	if err != nil {
+		return err
+	}
+	for _, node := range r.cluster.Nodes {
+		if err := r.renewNode(node, clients, peers); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	r.plan.step("# Renew the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	r.plan.addAdminStep()
+	r.plan.addDeliverySteps(renewedBundle)
+	return r.bundles().addBundles(renewedBundle, r.cluster.Nodes...)
+}
+
+func (r *Renewal) renewNode(node Node, clients, peers *ca.Authority) error {
+	if err := r.renewPair(r.kept(node, "server"), ca.ServerTemplate(node.ID), clients); err != nil {
+		return err
+	}
+	if err := r.renewPair(r.kept(node, "peer"), ca.PeerTemplate(node.ID), peers); err != nil {
+		return err
+	}
+	if r.hasEtcdPort(node) {
+		signer := clients // init uses it if it lacks the key of etcd's CA
+		if !r.Place.Signed(r.kept(node, "etcd/server"), clients) {
+			files := ca.KeyPairAt(filepath.Join(r.Kubeadm, "etcd", "ca"))
+			if !fileset.Exists(files.Key) {
+				return fmt.Errorf("the etcd ports need etcd's CA, but %s does not exist; "+
+					"run this command as root on a control plane host, or specify --kubeadm DIR", files.Key)
+			}
+			var err error
+			if signer, err = ca.OpenAuthority(files); err != nil {
+				return err
+			}
+		}
+		return r.renewPair(r.kept(node, "etcd/server"), ca.ServerTemplate(node.ID), signer)
+	}
+	return nil
+}
+
+// renewPair replaces base.crt and base.key. The CA must be the same, or clients would reject the new certificate.
+func (r *Renewal) renewPair(base string, template x509.Certificate, by *ca.Authority) error {
+	if !r.Place.Signed(base, by) {
+		return fmt.Errorf("%s is missing or was not signed by %s; renew this node with leasehold pki node or, if it was removed, run leasehold init --remove",
+			ca.KeyPairAt(base).Cert, by.Files.Cert)
+	}
+	return r.Place.ReplacePair(&r.Out, base, template, by)
+}

@@ -1,0 +1,55 @@
+package site
+
+import "fmt"
+
+// Bundle adds the bundles of all hosts and the steps that install them, or only the named bundles.
+func Bundle(d *Dir, files []string) error {
+	if err := d.requireSource(); err != nil {
+		return err
+	}
+	if len(files) > 0 {
+		return d.bundles().refresh(files)
+	}
+	return d.plan.deliver(updateBundle)
+}
+
+func (d builder) refresh(files []string) error {
+	add := map[string]func() error{}
+	for _, node := range d.cluster.Nodes {
+		for _, kind := range []string{firstBundle, renewedBundle, updateBundle} {
+			add[node.fileName(kind)] = func() error { return d.addBundles(kind, node) }
+		}
+	}
+	d.Out.Force = true
+	for _, file := range files {
+		if add[file] == nil {
+			return fmt.Errorf("%q is not the bundle of a node in %s, such as %s", file, siteFile, d.cluster.Nodes[0].fileName(updateBundle))
+		}
+		if err := add[file](); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Rebundle adds the first bundle of a node again, and the steps that start it.
+func Rebundle(d *Dir, id string, join bool) error {
+	if d.cluster == nil {
+		return errNoSite(d.Place.Dir)
+	}
+	node, others, err := d.cluster.split(id, d.Place.Dir)
+	if err != nil {
+		return err
+	}
+	if join && len(others) == 0 {
+		return fmt.Errorf("--join: %s is the only node, so there is no cluster to join; omit --join", id)
+	}
+	node.Joined = join || node.Joined
+	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), id)
+	if !d.adopted() {
+		d.note("warning: it has only the default settings and permissions; to get those of the other hosts, run leasehold config adopt instead")
+	}
+	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
+	d.plan.spent = nil
+	return d.bundles().addBundles(firstBundle, node)
+}
