@@ -33,45 +33,32 @@ func (p *plan) addUpdates(kind string, nodes []Node) error {
 
 func (p *plan) addAdoptionSteps(nodes []Node, preferred string) {
 	p.adopts = true
-	p.step("# Copy the settings of each host to this machine, and adopt them.")
-	p.step("find . -maxdepth 1 -name '*%s' -delete", hostExport)
+	p.comment("Copy the settings of each host to this machine, and adopt them.")
+	p.run("find . -maxdepth 1 -name '*%s' -delete", hostExport)
 	for _, node := range nodes {
-		file, export := node.fileName(hostExport), "sudo leasehold config export"
-		if p.cluster.NoPackage {
-			export = "leasehold config export " + string(p.cluster.home(node))
-		}
-		fetch := p.cluster.on(node, fmt.Sprintf("(umask 077 && %s >%s.tmp)", export, file))
-		if p.cluster.local(node) {
-			fetch += fmt.Sprintf(" && mv %s.tmp %[1]s", file)
-		} else {
-			fetch += fmt.Sprintf(" && scp %s%s.tmp %[2]s && %s", node.scpHome(), file, p.cluster.on(node, "rm "+file+".tmp"))
-		}
-		p.step(`%s || echo "skipped %s"`, fetch, node.API.host)
+		p.add(fetchExport{node})
 	}
 	prefer := ""
 	if preferred != "" {
 		prefer = " --prefer " + printable.ShellWord(preferred)
 	}
-	p.step("leasehold config adopt%s%s ./*%s", p.dirFlag(), prefer, hostExport)
-	p.step("rm ./*%s", hostExport)
+	p.run("leasehold config adopt%s%s ./*%s", p.dirFlag(), prefer, hostExport)
+	p.run("rm ./*%s", hostExport)
 }
 
 func (p *plan) addDeliverySteps(kind string) {
 	p.addRetiredCheck(false)
-	p.step("# Install each bundle on its host. The output says if a restart is needed.")
-	p.step("missed=")
+	p.comment("Install each bundle on its host. The output says if a restart is needed.")
+	var all deliverToHosts
 	for _, node := range p.cluster.Nodes {
 		install := p.installCommand(node, kind)
 		if kind == renewedBundle && p.hasEtcdPort(node) {
 			install += " && " + copyEtcdClient
 		}
-		if install = p.cluster.on(node, install); !p.cluster.local(node) {
-			install = node.copyCommand(kind) + " && " + install
-		}
-		p.step(`%s || missed="$missed %s"`, install, node.ID)
+		all = append(all, installation{node, kind, install})
 	}
-	p.step(`test -z "$missed" || { echo "NOT UPDATED:$missed. Fix the errors above, and repeat these steps."; false; }`)
-	p.step("%s", statusCommand())
+	p.add(all)
+	p.run("%s", statusCommand())
 }
 
 // addMemberSteps updates the hosts that stay in the cluster. A host with local edits stops the steps before a new node starts without
@@ -79,14 +66,9 @@ func (p *plan) addDeliverySteps(kind string) {
 func (p *plan) addMemberSteps(members []Node, removes bool) {
 	p.members = true
 	p.addRetiredCheck(removes)
-	p.step("# Update the other hosts. Their nodes and proxies reload the files.")
+	p.comment("Update the other hosts. Their nodes and proxies reload the files.")
 	for _, node := range members {
-		install := p.cluster.on(node, p.installCommand(node, updateBundle))
-		if !p.cluster.local(node) {
-			install = fmt.Sprintf(`if %s; then %s; else echo "NOT UPDATED: %s. Unless it is lost, run leasehold config bundle when it is back."; fi`,
-				node.copyCommand(updateBundle), install, node.ID)
-		}
-		p.step("%s", install)
+		p.add(updateMember{node, updateBundle, p.installCommand(node, updateBundle)})
 	}
 }
 
@@ -129,7 +111,7 @@ func (p *plan) checkAdminStep() error {
 // addAdminStep renews adminFile, if there is one, which also updates its list of nodes.
 func (p *plan) addAdminStep() {
 	if fileset.Exists(adminFile) {
-		p.step("leasehold kubeconfig%s --user admin --force", p.placeFlags())
+		p.run("leasehold kubeconfig%s --user admin --force", p.placeFlags())
 	}
 }
 
@@ -170,7 +152,7 @@ func (p *plan) addScript() {
 	if p.members {
 		start = changesMembers + start
 	}
-	p.Out.Put(p.script(), []byte("#!/bin/sh\n"+start+strings.Join(p.steps, "\n")+"\nrm -f -- "+spent+self), 0o700)
+	p.Out.Put(p.script(), []byte("#!/bin/sh\n"+start+strings.Join(p.lines(), "\n")+"\nrm -f -- "+spent+self), 0o700)
 }
 
 // addRetiredCheck stops the steps if a removal has failed. config install checks that too, but only where the node runs.
@@ -184,7 +166,7 @@ func (p *plan) addRetiredCheck(removes bool) {
 	}
 	members, previous := "leasehold cluster members"+adminFlag(), printable.ShellWord(p.previousSite())
 	if fileset.Exists(p.previousSite()) && !removes { // otherwise a delivery needs no quorum
-		p.step("test ! -e %s || %s >/dev/null || { echo %s; false; }", previous, members, printable.ShellWord(fmt.Sprintf(
+		p.run("test ! -e %s || %s >/dev/null || { echo %s; false; }", previous, members, printable.ShellWord(fmt.Sprintf(
 			"A retired node may still be a member. If the last leasehold init has taken effect, delete %s. If not, rename it to %s and run leasehold config bundle.",
 			p.previousSite(), siteFile)))
 	}
@@ -192,36 +174,10 @@ func (p *plan) addRetiredCheck(removes bool) {
 	for _, entry := range entries {
 		saved := filepath.Join(p.Place.Dir, entry.Name())
 		if match, _ := filepath.Match("members*.sh", entry.Name()); match && !removes {
-			p.step("test ! -e %s || %s >/dev/null || { echo %s; false; }", printable.ShellWord(saved), members,
+			p.run("test ! -e %s || %s >/dev/null || { echo %s; false; }", printable.ShellWord(saved), members,
 				printable.ShellWord("A retired node may still be a member. If the steps in "+saved+" have taken effect, delete that file."))
 		}
 	}
-	p.step(`if %s 2>/dev/null | grep -E %s; then echo "This member is retired in %s. Run leasehold cluster remove for it, or undo leasehold init."; false; fi`,
+	p.run(`if %s 2>/dev/null | grep -E %s; then echo "This member is retired in %s. Run leasehold cluster remove for it, or undo leasehold init."; false; fi`,
 		members, printable.ShellWord("^("+strings.Join(ids, "|")+") "), siteFile)
-}
-
-// on returns the step that runs a command on a node's host.
-func (s *Cluster) on(node Node, command string) string {
-	switch {
-	case s.local(node):
-		return command
-	case s.NoPackage:
-		return fmt.Sprintf("ssh -n %s %s", node.login(node.API.host), printable.ShellWord(command))
-	}
-	return fmt.Sprintf("ssh -t %s %s", node.login(node.API.host), printable.ShellWord(command)) // sudo may ask for a password
-}
-
-// local reports whether a node's steps run in the working directory, without ssh.
-func (s *Cluster) local(node Node) bool { return s.NoPackage && node.API.loopback() }
-
-func (n Node) copyCommand(kind string) string {
-	return "scp " + n.fileName(kind) + " " + n.scpHome()
-}
-
-func (n Node) scpHome() string {
-	host := n.API.host
-	if strings.Contains(host, ":") {
-		host = "[" + host + "]"
-	}
-	return printable.ShellWord(n.login(host) + ":")
 }

@@ -51,8 +51,8 @@ func (d *Dir) Update(stdout, stderr io.Writer, prepare func() error) (err error)
 	for _, note := range d.notes {
 		fmt.Fprintln(stderr, printable.Lines(note))
 	}
-	for _, step := range d.plan.steps {
-		fmt.Fprintln(stdout, step)
+	for _, line := range d.plan.lines() {
+		fmt.Fprintln(stdout, line)
 	}
 	if len(d.plan.spent) > 0 {
 		fmt.Fprintln(stderr, "no host has changed yet; to run these steps: sh", printable.ShellWord(d.script()))

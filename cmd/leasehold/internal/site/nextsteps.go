@@ -19,23 +19,23 @@ const (
 func (m *Membership) addFirstSteps() {
 	m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
 	m.plan.spent = nil // the user chooses among the remaining steps
-	line, dir := m.plan.step, m.placeFlags()
-	line("# Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
+	dir := m.placeFlags()
+	m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
 	if m.Kubeadm != "" {
-		line("# Leasehold is not started yet. Continue with Prepare in docs/migrate/live-migration.md.")
+		m.plan.comment("Leasehold is not started yet. Continue with Prepare in docs/migrate/live-migration.md.")
 		return
 	}
-	line("# Wait until the cluster is healthy:")
-	line("leasehold status --kubeconfig %s --wait 1m", adminFile)
-	line("# Create a kubeconfig for each job. --lock names the only Lease that it may hold, so replace scheduler with the name of your job:")
-	line("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
-	line("# Run the job like this. If it runs on several hosts, create a user for each, so that you can revoke one.")
-	line("#   leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
-	line("# leasehold lock and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
-	line("# This creates the kubeconfig of such a client, and prints how to start its proxy:")
-	line("#   leasehold kubeconfig%s --user app --lock app --local-proxy", dir)
-	line("# To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
-	line(`export KUBECONFIG="$PWD/%s"`, adminFile)
+	m.plan.comment("Wait until the cluster is healthy:")
+	m.plan.run("leasehold status --kubeconfig %s --wait 1m", adminFile)
+	m.plan.comment("Create a kubeconfig for each job. --lock names the only Lease that it may hold, so replace scheduler with the name of your job:")
+	m.plan.run("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
+	m.plan.comment("Run the job like this. If it runs on several hosts, create a user for each, so that you can revoke one.")
+	m.plan.comment("  leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
+	m.plan.comment("leasehold lock and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
+	m.plan.comment("This creates the kubeconfig of such a client, and prints how to start its proxy:")
+	m.plan.comment("  leasehold kubeconfig%s --user app --lock app --local-proxy", dir)
+	m.plan.comment("To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
+	m.plan.run(`export KUBECONFIG="$PWD/%s"`, adminFile)
 }
 
 // addChangeSteps removes the former node, if there is one, and starts the added ones. The steps can be repeated.
@@ -71,18 +71,18 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	if len(added) > 0 {
 		m.starter().addStartSteps(kind, added)
 	}
-	m.plan.step("rm -f %s", printable.ShellWord(m.previousSite()))
-	m.plan.step("# Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
-	m.plan.step("# Add --local-proxy for a client that has its own proxy. Also update any load balancer of your own.")
+	m.plan.run("rm -f %s", printable.ShellWord(m.previousSite()))
+	m.plan.comment("Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	m.plan.comment("Add --local-proxy for a client that has its own proxy. Also update any load balancer of your own.")
 	m.plan.addAdminStep()
 	switch {
 	case len(added) > 0 && m.Kubeadm != "":
 		m.plan.spent = nil // the user runs kubeadm join in between
 		m.Out.Remove(m.script())
 	case len(added) > 0 && m.former != nil: // other nodes may be lost too
-		m.plan.step("%s --wait-for %s", statusCommand(), added[0].ID)
+		m.plan.run("%s --wait-for %s", statusCommand(), added[0].ID)
 	default:
-		m.plan.step("%s", statusCommand())
+		m.plan.run("%s", statusCommand())
 	}
 	return nil
 }
@@ -90,12 +90,12 @@ func (m *Membership) addChangeSteps(added []Node) error {
 func (m *Membership) addRemovalSteps(added []Node) error {
 	id := m.former.ID
 	remove := fmt.Sprintf("leasehold cluster remove %s --ignore-not-found%s", id, adminFlag())
-	m.plan.step("# Remove %s from the cluster, if it is still a member. This needs a quorum. If it is rejected, stop here.", id)
-	m.plan.step("%s", remove)
+	m.plan.comment("Remove %s from the cluster, if it is still a member. This needs a quorum. If it is rejected, stop here.", id)
+	m.plan.run("%s", remove)
 	switch {
 	case len(added) == 0 || !added[0].API.sameHost(m.former.API):
 	case m.cluster.NoPackage:
-		m.plan.step("# If %s is still running, stop it, and wait until it has exited before you start %s.", id, added[0].ID)
+		m.plan.comment("If %s is still running, stop it, and wait until it has exited before you start %s.", id, added[0].ID)
 	default:
 		b, err := m.bundles().build(added[0])
 		if err != nil {
@@ -106,9 +106,9 @@ func (m *Membership) addRemovalSteps(added []Node) error {
 			return err
 		}
 		data, aside := printable.ShellWord(path.Clean(settings.Value("data-dir"))), packageDataDir+"-"+id
-		m.plan.step("# %s needs an empty data directory. If %s is no longer a member, move its data to %s, which you can delete later.", added[0].ID, id, aside)
-		m.plan.step("%s >/dev/null && %s", remove, m.cluster.on(added[0], fmt.Sprintf(`test -d %s || { sudo systemctl stop leasehold && sudo mkdir -m 700 %[1]s && `+
-			`if sudo test -d %[2]s; then sudo find %[2]s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +; fi; }`, aside, data)))
+		m.plan.comment("%s needs an empty data directory. If %s is no longer a member, move its data to %s, which you can delete later.", added[0].ID, id, aside)
+		m.plan.add(onHostAfter{remove, added[0], fmt.Sprintf(`test -d %s || { sudo systemctl stop leasehold && sudo mkdir -m 700 %[1]s && `+
+			`if sudo test -d %[2]s; then sudo find %[2]s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +; fi; }`, aside, data)})
 	}
 	return nil
 }
@@ -124,13 +124,13 @@ func (m *Membership) starter() starter { return starter{&m.Dir, m.Join, m.Kubead
 
 func (d starter) addStartSteps(kind string, nodes []Node) {
 	if d.cluster.NoPackage {
-		d.plan.step("# Install each bundle. A node keeps its configuration, data and log in the directory that this creates.")
+		d.plan.comment("Install each bundle. A node keeps its configuration, data and log in the directory that this creates.")
 	} else {
-		d.plan.step("# Each new host needs the leasehold package. Copy and install the bundles, and start the services:")
+		d.plan.comment("Each new host needs the leasehold package. Copy and install the bundles, and start the services:")
 	}
 	for _, node := range nodes {
 		if !d.cluster.local(node) {
-			d.plan.step("%s", node.copyCommand(kind))
+			d.plan.add(copyToHost{node, kind})
 		}
 	}
 	if d.cluster.NoPackage {
@@ -141,7 +141,7 @@ func (d starter) addStartSteps(kind string, nodes []Node) {
 }
 
 func (d starter) addStepsWithPackage(kind string, nodes []Node) {
-	line, start := d.plan.step, "sudo systemctl enable --now leasehold"
+	start := "sudo systemctl enable --now leasehold"
 	switch {
 	case d.kubeadm != "" && d.join: // kube-apiserver needs the proxy to start, and the node needs a certificate that kubeadm join creates
 		start = "sudo mkdir -p " + kubeadmPatches + " && leasehold kubernetes patch probes | sudo tee " + kubeadmPatches + "/kube-apiserver-leasehold.yaml" +
@@ -153,21 +153,21 @@ func (d starter) addStepsWithPackage(kind string, nodes []Node) {
 		start += " leasehold-proxy"
 	}
 	for _, node := range nodes {
-		line("%s", d.cluster.on(node, d.plan.installCommand(node, kind)+" && "+start))
+		d.plan.add(onHost{node, d.plan.installCommand(node, kind) + " && " + start})
 	}
 	if d.kubeadm != "" && d.join {
-		line("# Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)
+		d.plan.comment("Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)
 		for _, node := range nodes {
-			line("%s", d.cluster.on(node, copyEtcdClient+" && sudo systemctl enable --now leasehold"))
+			d.plan.add(onHost{node, copyEtcdClient + " && sudo systemctl enable --now leasehold"})
 		}
 	}
 	if d.cluster.proxiesBalance() {
-		line("# Each host runs a load balancer on port %d. Point %s at a virtual IP address that fails over between the hosts.", d.cluster.Balancers[0].port, d.cluster.Balancers[0].host)
+		d.plan.comment("Each host runs a load balancer on port %d. Point %s at a virtual IP address that fails over between the hosts.", d.cluster.Balancers[0].port, d.cluster.Balancers[0].host)
 	} else if len(d.cluster.Balancers) > 0 {
-		line("# Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", d.cluster.Balancers[0].host)
+		d.plan.comment("Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", d.cluster.Balancers[0].host)
 	}
 	if len(d.cluster.Balancers) > 0 {
-		line("# Clients of that address need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
+		d.plan.comment("Clients of that address need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
 	}
 }
 
@@ -181,24 +181,24 @@ func (d starter) startsProxies() bool {
 
 // addStepsWithoutPackage keeps installing and starting apart, so that the user can repeat the start.
 func (d starter) addStepsWithoutPackage(kind string, nodes []Node) {
-	line, s := d.plan.step, d.cluster
+	s := d.cluster
 	for _, node := range nodes {
-		line("%s", s.on(node, d.plan.installCommand(node, kind)))
+		d.plan.add(onHost{node, d.plan.installCommand(node, kind)})
 	}
-	line("# Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
+	d.plan.comment("Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
 	for _, node := range nodes {
 		start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))
 		if d.join { // the script may be repeated
 			start = fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || { %s; }`, s.home(node), start)
 		}
-		line("%s", s.on(node, start))
+		d.plan.add(onHost{node, start})
 	}
-	line("# To stop a node later, run its line on its host, in the same directory:")
+	d.plan.comment("To stop a node later, run its line on its host, in the same directory:")
 	for _, node := range nodes {
-		line("#   kill $(cat %s/pid)", s.home(node))
+		d.plan.comment("  kill $(cat %s/pid)", s.home(node))
 	}
 	if len(s.Balancers) > 0 {
-		line("# Run a load balancer on %s, with a copy of %s:", s.Balancers[0].host, proxyKubeconfig)
-		line("#   leasehold proxy --listen %s --kubeconfig %s", printable.ShellWord(s.Balancers[0].listener().String()), s.home(nodes[0]).Name(proxyKubeconfig))
+		d.plan.comment("Run a load balancer on %s, with a copy of %s:", s.Balancers[0].host, proxyKubeconfig)
+		d.plan.comment("  leasehold proxy --listen %s --kubeconfig %s", printable.ShellWord(s.Balancers[0].listener().String()), s.home(nodes[0]).Name(proxyKubeconfig))
 	}
 }

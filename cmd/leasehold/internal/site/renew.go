@@ -37,7 +37,7 @@ func (r *Renewal) Run() error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	r.plan.step("# Renew the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	r.plan.comment("Renew the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
 	r.plan.addAdminStep()
 	r.plan.addDeliverySteps(renewedBundle)
 	return r.bundles().addBundles(renewedBundle, r.cluster.Nodes...)

@@ -62,7 +62,7 @@ func (r *Revocation) Run(targets []string) (err error) {
 		if err := r.plan.checkAdminStep(); err != nil {
 			return err
 		}
-		r.plan.step("# Replace the revoked certificate in %s.", adminFile)
+		r.plan.comment("Replace the revoked certificate in %s.", adminFile)
 		r.plan.addAdminStep()
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
