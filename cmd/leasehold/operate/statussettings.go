@@ -51,7 +51,8 @@ func settingCautions(nodes []admin.Node) (all []caution) {
 		short := fmt.Sprintf("%s different %s for %s than %s",
 			subject(slices.Concat(first.Groups[1:]...), "has", "have"), what, strings.Join(flags, ", "), strings.Join(first.Groups[0], ", "))
 		all = append(all, caution{short,
-			short + effect + ": run `leasehold config bundle` and deliver the bundles; if `leasehold init` did not create the cluster, " + manually})
+			short + effect + ": remove any override for single nodes from pki/config/ID/, " +
+				"run `leasehold config bundle` and deliver the bundles; if `leasehold init` did not create the cluster, " + manually})
 	}
 	return all
 }

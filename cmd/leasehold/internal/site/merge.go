@@ -3,13 +3,13 @@ package site
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
 )
 
 // Adoption is a three-way merge, item by item, of the hosts' edits and the source.
@@ -21,9 +21,6 @@ type Adoption struct {
 	exports   []*export
 	conflicts []string
 }
-
-// accessKey matches the settings that decide who may do what. They, and their files, must be the same on all nodes.
-var accessKey = regexp.MustCompile(`^(rbac-path|token-auth-file|authentication-config|jwks-file|anonymous-auth|client-ca-file|peer-ca-file|requestheader-.*)$`)
 
 func (e *export) edited(item string) bool { return e.host[item] != e.base[item] }
 
@@ -159,16 +156,30 @@ func (a *Adoption) adoptItem(item string) error {
 
 func (a *Adoption) isAccess(item string) bool {
 	if key, isKey := strings.CutPrefix(item, bundle.KeyPrefix); isKey {
-		return accessKey.MatchString(key)
+		return a.isAccessKey(key)
 	}
 	for _, e := range a.exports {
 		for key, file := range e.settings.Paths() {
-			if accessKey.MatchString(key) && (item == file || path.Dir(item) == file) {
+			if a.isAccessKey(key) && (item == file || path.Dir(item) == file) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// isAccessKey reports whether a setting and its files must be adopted for all nodes, or not at all.
+func (a *Adoption) isAccessKey(key string) bool {
+	allHave := func(key string) bool {
+		return !slices.ContainsFunc(a.exports, func(e *export) bool { return e.settings.Value(key) == "" })
+	}
+	switch class := settings.Of(key); {
+	case !class.Access(), key == "revocation-file": // adoptOwn merges the lists
+		return false
+	case class.Presence():
+		return !allHave(key)
+	}
+	return !strings.HasPrefix(key, "etcd-") || allHave("etcd-listen") // a node without that port rejects its settings
 }
 
 // majority returns an export whose edit most hosts share, nil if there is none or the item belongs to one host.
@@ -179,7 +190,7 @@ func (a *Adoption) majority(item string, voters []*export) *export {
 	}
 	for _, e := range voters {
 		same := slices.DeleteFunc(slices.Clone(a.exports), func(other *export) bool { return other.host[item] != e.host[item] })
-		own := slices.Contains(ownKeys, key) || key == "join-as-nonvoter" || key == "bootstrap-marker-file" || len(same) == 1 && strings.HasSuffix(key, "listen")
+		own := settings.Of(key).Local() || len(same) == 1 && settings.Of(key).Listener()
 		own = own || key == "data-dir" && len(same) < len(a.cluster.Nodes) // another node would start without its data
 		if e.edited(item) && 2*len(same) > hosts && !own {
 			return e

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
 )
 
 // configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
@@ -19,9 +20,6 @@ const configDir = "config"
 
 const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Relative paths start in this directory.
 # After a change, run: leasehold config bundle`
-
-// ownKeys cannot have one value for all nodes.
-var ownKeys = []string{"advertise-url", "peer-advertise", "identity"}
 
 // source returns the path of a file in configDir.
 func (d *Dir) source(names ...string) string {
@@ -153,7 +151,7 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 			switch {
 			case key == "id" || key == "revocation-file":
 				return nil, fmt.Errorf("%s: delete the key %s, which bundles set", origin, key)
-			case id == "" && slices.Contains(ownKeys, key):
+			case id == "" && settings.Of(key).PerNode():
 				return nil, fmt.Errorf("%s: %s must differ between nodes; set it in %s", origin, key, d.source(node.ID, bundle.SettingsFile))
 			case layer.Value(key) == "":
 				merged.Delete(key)
@@ -162,7 +160,38 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 			}
 		}
 	}
+	d.warnOfOwnAccess(node, merged, offered)
 	return merged, nil
+}
+
+// warnOfOwnAccess names the files in a node's subdirectory of configDir that make a user's access depend on the node.
+func (d builder) warnOfOwnAccess(node Node, merged *bundle.Settings, offered map[string]string) {
+	const effect = "applies only to %s, so a user's access may depend on the node; move it to %s"
+	own, _ := d.sourceSettings(node.ID) // mergeSettings has read both
+	shared, _ := d.sourceSettings("")
+	for _, key := range own.Keys() {
+		agrees := own.Value(key) == shared.Value(key)
+		if settings.Of(key).Presence() {
+			agrees = !slices.ContainsFunc(d.cluster.Nodes, func(other Node) bool {
+				layer, err := d.sourceSettings(other.ID)
+				if err != nil || !layer.Has(key) {
+					layer = shared
+				}
+				return (layer.Value(key) == "") != (own.Value(key) == "")
+			})
+		}
+		if settings.Of(key).Access() && !agrees {
+			d.note("warning: %s in %s "+effect, key, d.source(node.ID, bundle.SettingsFile), node.ID, d.source(bundle.SettingsFile))
+		}
+	}
+	for key, input := range merged.Paths() {
+		class, input := settings.Of(key), d.cluster.home(node).Relative(input)
+		for name, file := range offered {
+			if class.Access() && !class.Presence() && file != d.source(name) && (name == input || path.Dir(name) == input) {
+				d.note("warning: %s "+effect, file, node.ID, d.source(name))
+			}
+		}
+	}
 }
 
 // provides reports whether a file or a directory of this name is offered.
