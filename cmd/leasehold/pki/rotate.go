@@ -20,7 +20,8 @@ func pkiRotateCommand() *cobra.Command {
   finish   nodes and clients stop trusting the old CAs
 
 Each phase prints the steps that update the hosts, and rewrites the clients' files. Deliver all of them before the next phase, which checks
-the nodes but cannot check the clients. A client keeps its name, groups and expiry date. Revoked certificates are not replaced.
+the nodes. finish also asks them which users still use the old CA. A client keeps its name, groups and expiry date.
+Revoked certificates are not replaced.
 
 To move to your own CAs, give start their files with --ca-cert and --peer-ca-cert. It copies them to --dir.`,
 		Example: `  # Run the first phase
@@ -31,6 +32,6 @@ To move to your own CAs, give start their files with --ca-cert and --peer-ca-cer
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the previous phase")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the previous phase, or a client still uses the old CA")
 	return command
 }

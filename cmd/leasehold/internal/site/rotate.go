@@ -76,7 +76,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 			return err
 		}
 	}
-	if err := errors.Join(r.placeCA(r.clients), r.placeCA(r.peers)); err != nil {
+	if err := errors.Join(r.checkOldUsers(ctx), r.placeCA(r.clients), r.placeCA(r.peers)); err != nil {
 		return err
 	}
 	if err := r.rotateClients(); err != nil {

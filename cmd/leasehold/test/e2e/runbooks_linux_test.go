@@ -14,6 +14,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
 )
 
@@ -181,15 +183,25 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 	o := installed(t)
 	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
 	formerCAs := []string{o.run("cat pki/ca.crt"), o.run("cat pki/peer-ca.crt")}
+	o.run(`leasehold lock other --kubeconfig admin.kubeconfig -- sleep 300 >/dev/null 2>&1 & echo $! >holder.pid`)
 	out, _ := o.try("leasehold pki rotate start; leasehold pki rotate switch")
 	require.Contains(t, out, "n1 does not trust the new CA yet")
+	o.run(`leasehold kubeconfig --user stale --lock stale; mv stale.kubeconfig stale
+		leasehold lock stale --kubeconfig stale -- sleep 300 >/dev/null 2>&1 & echo $! >stale.pid`)
 	for commands := range o.steps("certificates.md", "Rotate the CAs") {
 		o.assertServes(lease, 1, 2, 3)
 		if strings.Contains(commands, "rotate start") {
 			out, _ := o.try("leasehold pki rotate switch; leasehold pki rotate finish")
 			require.Contains(t, out, "n1 does not serve a certificate of the new CA yet")
 		}
+		if strings.Contains(commands, "rotate switch") {
+			out, err := o.try("leasehold pki rotate finish")
+			require.Error(t, err)
+			require.Regexp(t, `user "stale" \(connected\):\s+leasehold kubeconfig --user stale --group`, out)
+			o.run("cp stale.kubeconfig stale.new; mv stale.new stale")
+		}
 	}
+	o.run("kill $(cat holder.pid); kill $(cat stale.pid)") // fails if one has lost its Lease
 
 	everything := o.run(`cat pki/*.crt pki/*/*.crt "$HOSTS"/*/etc/*/*.crt`) + string(o.through(1, "scheduler.kubeconfig").CAData)
 	for _, ca := range formerCAs {
@@ -304,5 +316,10 @@ func (o *operator) configuration() string {
 }
 
 func (o *operator) getLease(config *rest.Config) (*coordinationv1.Lease, error) {
-	return clientset(o.t, config).CoordinationV1().Leases("default").Get(o.t.Context(), "scheduler", metav1.GetOptions{})
+	client, err := rest.HTTPClientFor(config)
+	require.NoError(o.t, err)
+	defer utilnet.CloseIdleConnectionsFor(client.Transport) // a rotation would wait for them
+	leases, err := coordinationclient.NewForConfigAndClient(config, client)
+	require.NoError(o.t, err)
+	return leases.Leases("default").Get(o.t.Context(), "scheduler", metav1.GetOptions{})
 }

@@ -1,0 +1,134 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+)
+
+const (
+	// reloadTime is how long a client may take to notice its new file and reconnect.
+	reloadTime = 8 * time.Second
+	// activeFor is longer than the usual time between renewals. It covers clients that connect for each request.
+	activeFor = 15 * time.Second
+)
+
+// checkOldUsers returns an error if finishing would cut off an active client, and warns about those that have not been seen since.
+func (r *Rotation) checkOldUsers(ctx context.Context) error {
+	for began := time.Now(); r.phase == PhaseFinish; time.Sleep(500 * time.Millisecond) {
+		old, err := r.usersOf(ctx, r.clients.old)
+		next, _ := r.usersOf(ctx, r.clients.next) // without it, no user counts as switched
+		active, idle, stuck := r.describeOldUsers(old, next, time.Now())
+		switch waited := time.Since(began); {
+		case err != nil && !r.Unchecked:
+			return fmt.Errorf("nothing was changed, because the users of the old CA are unknown: %w; fix that, or add --force", err)
+		case active != "" && !r.Unchecked && (waited > reloadTime && stuck || waited > reloadTime+activeFor):
+			return fmt.Errorf("nothing was changed, because these users still use the old CA and would lose their Leases. Copy their new files "+
+				"to all their clients and restart those that do not reload them, or add --force. To issue a missing file:%s", active+idle)
+		case active != "" && !r.Unchecked:
+			continue
+		case err != nil:
+			r.note("warning: failed to check for users of the old CA: %v", err)
+		}
+		if active+idle != "" {
+			r.note("warning: clients of these users may still have certificates of the old CA, and would get 401. To issue a missing file:%s", active+idle)
+		}
+		break
+	}
+	return nil
+}
+
+// describeOldUsers returns lines about the users of the old CA, except those who have switched. stuck reports that one is connected, and
+// has never used the next CA.
+func (d *Dir) describeOldUsers(old, next map[string]admin.User, now time.Time) (active, idle string, stuck bool) {
+	for _, name := range slices.Sorted(maps.Keys(old)) {
+		user, switched := old[name], next[name].FirstUsed
+		seen := "last used at " + user.LastUsed.UTC().Format(time.RFC3339)
+		if user.Connected {
+			seen = "connected"
+		}
+		text := fmt.Sprintf("\n  user %q (%s):\n    %s", name, seen, d.kubeconfigCommand(name, user.Groups))
+		switch {
+		case user.Connected && switched.IsZero():
+			active, stuck = active+text, true
+		case now.Sub(user.LastUsed) < activeFor && (user.Connected || user.LastUsed.After(switched)):
+			active += text
+		case user.Connected, // a client that has switched may have left it open
+			user.LastUsed.Sub(switched) > time.Minute: // the clients of one user do not switch at the same instant
+			idle += text
+		}
+	}
+	return active, idle, stuck
+}
+
+// kubeconfigCommand returns the command that issues a kubeconfig for a user.
+func (d *Dir) kubeconfigCommand(name string, groups []string) string {
+	words := []string{"leasehold kubeconfig" + d.dirFlag(), "--user", printable.ShellWord(name)}
+	for _, group := range groups {
+		words = append(words, "--group", printable.ShellWord(group))
+	}
+	if _, err := (&ca.Person{User: name}).FileName(); err != nil {
+		words = append(words, "--out FILE")
+	}
+	return strings.Join(append(words, "--force"), " ")
+}
+
+// usersOf asks all nodes for the users of a CA, and returns them by name, with times by the local clock. After an error, it still returns
+// those of the other nodes. It only warns if there is no kubeconfig, or a node is too old to tell.
+func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.User, error) {
+	path := ""
+	if fileset.Exists(adminFile) {
+		path = adminFile
+	}
+	config, err := kubeconfig.Load(path)
+	if errors.Is(err, kubeconfig.ErrNone) {
+		d.note("warning: the clients were not checked, because there is no %s and no default kubeconfig", adminFile)
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	at, err := config.Context("")
+	if err != nil {
+		return nil, err
+	}
+	users := map[string]admin.User{}
+	for _, node := range d.cluster.Nodes {
+		at.Name, at.URL = node.ID, node.URL()
+		list, failed := admin.AskUsers(ctx, at, by.Cert.Subject.String())
+		if answer, ok := errors.AsType[*admin.AnswerError](failed); ok && answer.Code == http.StatusNotFound {
+			d.note("warning: the clients of %s were not checked, because its version cannot list them", node.ID)
+			continue
+		}
+		if err = errors.Join(err, failed); list.Incomplete {
+			d.note("warning: %s has too many users to list all of them", node.ID)
+		}
+		behind := time.Since(list.Time)
+		for _, user := range list.Users {
+			users[user.Name] = mergeUse(users[user.Name], user, behind)
+		}
+	}
+	return users, err
+}
+
+// mergeUse adds the report of a node whose clock is behind by so much. The other nodes' reports are in known.
+func mergeUse(known, user admin.User, behind time.Duration) admin.User {
+	if first := user.FirstUsed.Add(behind); !user.FirstUsed.IsZero() && (known.FirstUsed.IsZero() || first.Before(known.FirstUsed)) {
+		known.FirstUsed = first
+	}
+	if last := user.LastUsed.Add(behind); known.Name == "" || last.After(known.LastUsed) {
+		known.Name, known.Groups, known.LastUsed = user.Name, user.Groups, last
+	}
+	known.Connected = known.Connected || user.Connected
+	return known
+}
