@@ -36,7 +36,10 @@ Then run the printed commands. They remove the old member, revoke its certificat
 A majority of the nodes must be running; otherwise see "leasehold recover".
 
 To remove a node and revoke its certificates, run "leasehold init --remove ID". To change settings, see "leasehold config".
-To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, use "leasehold pki init".`,
+To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, use "leasehold pki init".
+
+If pki/ is lost and has no backup, add --adopt to the flags of the first init, and specify the current hosts that are up. The printed commands
+rebuild it from the hosts, without the CA keys. Then replace the CAs with "leasehold pki rotate start --lost-keys".`,
 		Example: `  # Create a cluster on three hosts that have the package
   leasehold init root@host1 root@host2 root@host3
 
@@ -53,6 +56,7 @@ To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, 
 	flags.Lookup("kubeadm").NoOptDefVal = site.KubeadmPKI
 	flags.BoolVar(&i.NoPackage, "no-package", false, "create bundles that run without the package, systemd or root, in any directory")
 	flags.BoolVar(&i.Join, "join", false, "add the hosts to the existing cluster in --dir")
+	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost --dir from the hosts of a running cluster")
 	flags.StringVar(&i.Replace, "replace", "", "ID of the node that HOST replaces; implies --join")
 	flags.StringVar(&i.Remove, "remove", "", "ID of a node to remove; its certificates are revoked")
 	registerAuthorities(&i.Place, flags)

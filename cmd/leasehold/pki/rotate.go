@@ -23,7 +23,10 @@ Each phase prints the steps that update the hosts, and rewrites the clients' fil
 the nodes. finish also asks them which users still use the old CA. A client keeps its name, groups and expiry date.
 Revoked certificates are not replaced.
 
-To move to your own CAs, give start their files with --ca-cert and --peer-ca-cert. It copies them to --dir.`,
+To move to your own CAs, give start their files with --ca-cert and --peer-ca-cert. It copies them to --dir.
+
+If the keys of the current CAs are lost, add --lost-keys to start. The new CA then signs client certificates at once, and you must give each
+client a new kubeconfig before switch. If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
 		Example: `  # Run the first phase
   leasehold pki rotate start
   sh pki/deliver.sh`,
@@ -33,5 +36,6 @@ To move to your own CAs, give start their files with --ca-cert and --peer-ca-cer
 	}
 	registerAuthorities(&r.Place, command.Flags())
 	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the previous phase, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start without the keys of the current CAs; every client needs a new kubeconfig")
 	return command
 }

@@ -16,6 +16,8 @@ import (
 	"math/big"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
 
@@ -41,6 +43,9 @@ type Authority struct {
 // too.
 func OpenAuthority(files KeyPair) (*Authority, error) {
 	pair, certPEM, err := trust.ReadPair(files.Cert, files.Key)
+	if errors.Is(err, fs.ErrNotExist) && fileset.Exists(files.Cert) {
+		return nil, fmt.Errorf("%w; restore the key, or use your own CA; if the key is lost for good, see leasehold pki rotate --help", err)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w; run this command where you ran leasehold init or specify --dir, create a CA with leasehold pki init, or use your own CA", err)
 	}
@@ -49,6 +54,18 @@ func OpenAuthority(files KeyPair) (*Authority, error) {
 	}
 	return AuthorityOf(files, pair, certPEM)
 }
+
+// OpenWithoutKey is like OpenAuthority, but the key may be missing. The result then cannot sign.
+func OpenWithoutKey(files KeyPair) (*Authority, error) {
+	data, _ := smallfile.Read(files.Cert) // OpenAuthority reports an error
+	if all := CertificatesIn(data); len(all) > 0 && !fileset.Exists(files.Key) {
+		return &Authority{Files: files, Cert: all[0], All: all, PEM: Encode(all)}, nil
+	}
+	return OpenAuthority(files)
+}
+
+// CanSign reports whether the authority has its key.
+func (a *Authority) CanSign() bool { return a.key != nil }
 
 // AuthorityOf checks that pair can sign. Errors name files.Cert.
 func AuthorityOf(files KeyPair, pair *tls.Certificate, certPEM []byte) (*Authority, error) {

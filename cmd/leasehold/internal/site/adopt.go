@@ -30,7 +30,9 @@ type export struct {
 // Run merges the exports. Without any, it adds the steps that fetch them.
 func (a *Adoption) Run(exports []string) error {
 	if a.cluster == nil {
-		return errNoSite(a.Place.Dir)
+		if err := a.rebuild(exports); err != nil {
+			return err
+		}
 	}
 	if _, _, err := a.cluster.split(a.Prefer, a.Place.Dir); err != nil && a.Prefer != "" && a.Prefer != configDir {
 		return fmt.Errorf("--prefer: %w", err)
@@ -45,7 +47,7 @@ func (a *Adoption) Run(exports []string) error {
 
 // adopt merges the edits in the exports into --dir, and writes bundles that may replace the edited files.
 func (a *Adoption) adopt(paths []string) error {
-	a.first = !a.adopted()
+	a.first = a.rebuilds || !a.adopted()
 	shared, err := a.sourceSettings("")
 	if err != nil {
 		return err
@@ -60,10 +62,15 @@ func (a *Adoption) adopt(paths []string) error {
 			return errors.New("no host has exported its settings; each host needs this version of leasehold")
 		case err != nil:
 			return fmt.Errorf("%s: %w", path, err)
-		case e == nil || e.node.Adopted == e.State():
+		case e == nil:
 			continue
 		case slices.ContainsFunc(a.exports, func(other *export) bool { return other.node == e.node }):
 			return fmt.Errorf("%s: a second export of node %s", path, e.Node)
+		case e.node.Adopted == e.State():
+			continue
+		}
+		if e.node.Adopted = e.State(); a.rebuilds {
+			e.Installed = nil
 		}
 		a.exports = append(a.exports, e)
 	}
@@ -84,17 +91,17 @@ func (a *Adoption) adopt(paths []string) error {
 			printable.Lines(strings.Join(a.conflicts, "\n  ")), configDir, a.source(), a.dirFlag(), hostExport)
 	}
 	for _, e := range a.exports {
-		e.node.Adopted = e.State()
 		for _, path := range e.DropIns {
 			a.note("warning: %s stays on %s, but bundles do not carry it; copy it to each new host", path, e.Node)
 		}
 	}
 	a.noteFormerNodes()
-	return errors.Join(a.addSite(), a.bundles().addBundles(updateBundle, a.cluster.Nodes...))
+	// A node that was down when the directory was rebuilt has no certificates until the rotation starts.
+	nodes := slices.DeleteFunc(slices.Clone(a.cluster.Nodes), func(node Node) bool { return !a.Out.Has(a.kept(node, "peer.crt")) })
+	return errors.Join(a.addSite(), a.bundles().addBundles(updateBundle, nodes...))
 }
 
-// readExport returns nil for the export of a retired node, whose host may await its replacement.
-func (a *Adoption) readExport(path string) (*export, error) {
+func decodeExport(path string) (*export, error) {
 	data, err := smallfile.ReadUpTo(path, bundle.Limit)
 	if err != nil {
 		return nil, err
@@ -102,6 +109,22 @@ func (a *Adoption) readExport(path string) (*export, error) {
 	e := &export{}
 	if err := json.Unmarshal(data, &e.Host); err != nil || e.Node == "" {
 		return nil, errors.New("not the complete output of leasehold config export")
+	}
+	if e.items, err = e.Home.Items(e.Content); err != nil {
+		return nil, err
+	}
+	if e.settings, err = e.Home.Settings(e.Content); err != nil {
+		return nil, err
+	}
+	e.settings.MapPaths(e.Home.Relative)
+	return e, nil
+}
+
+// readExport returns nil for the export of a retired node, whose host may await its replacement.
+func (a *Adoption) readExport(path string) (*export, error) {
+	e, err := decodeExport(path)
+	if err != nil {
+		return nil, err
 	}
 	if e.node = a.cluster.node(e.Node); e.node == nil {
 		if _, _, err := a.cluster.split(e.Node, a.Place.Dir); !a.cluster.knows(e.Node) {
@@ -121,13 +144,6 @@ func (a *Adoption) readExport(path string) (*export, error) {
 	if peer, ok := e.Content[e.Home.Name("peer.crt")]; ok && !bundle.Trusts(peerCA, peer) {
 		return nil, fmt.Errorf("%s did not sign this node's peer certificate, so it may belong to another cluster", a.kept(*e.node, "peer-ca.crt"))
 	}
-	if e.items, err = e.Home.Items(e.Content); err != nil {
-		return nil, err
-	}
-	if e.settings, err = e.Home.Settings(e.Content); err != nil {
-		return nil, err
-	}
-	e.settings.MapPaths(e.Home.Relative)
 	return e, nil
 }
 

@@ -107,7 +107,7 @@ func ReadCluster(dir string) (*Cluster, error) {
 
 func errNoSite(dir string) error {
 	return fmt.Errorf("%s does not exist: run this command where you ran leasehold init, or specify --dir; "+
-		"for a cluster that init did not create, use leasehold pki node", filepath.Join(dir, siteFile))
+		"for a cluster that init did not create, use leasehold pki node; if the directory is lost, see leasehold init --help", filepath.Join(dir, siteFile))
 }
 
 func (s *Cluster) decode(data []byte) error {

@@ -58,7 +58,7 @@ func (p *plan) addDeliverySteps(kind string) {
 		all = append(all, installation{node, kind, install})
 	}
 	p.add(all)
-	p.run("%s", statusCommand())
+	p.run("%s", p.statusCommand())
 }
 
 // addMemberSteps updates the hosts that stay in the cluster. A host with local edits stops the steps before a new node starts without
@@ -91,10 +91,10 @@ func (p *plan) installCommand(node Node, kind string) string {
 }
 
 // statusCommand uses the default kubeconfig if the administrator has moved adminFile.
-func statusCommand() string { return "leasehold status" + adminFlag() + " --wait 1m" }
+func (p *plan) statusCommand() string { return "leasehold status" + p.adminFlag() + " --wait 1m" }
 
-func adminFlag() string {
-	if fileset.Exists(adminFile) {
+func (p *plan) adminFlag() string {
+	if p.Out.Has(adminFile) {
 		return " --kubeconfig " + adminFile
 	}
 	return ""
@@ -164,7 +164,7 @@ func (p *plan) addRetiredCheck(removes bool) {
 	if len(ids) == 0 {
 		return
 	}
-	members, previous := "leasehold cluster members"+adminFlag(), printable.ShellWord(p.previousSite())
+	members, previous := "leasehold cluster members"+p.adminFlag(), printable.ShellWord(p.previousSite())
 	if fileset.Exists(p.previousSite()) && !removes { // otherwise a delivery needs no quorum
 		p.run("test ! -e %s || %s >/dev/null || { echo %s; false; }", previous, members, printable.ShellWord(fmt.Sprintf(
 			"A retired node may still be a member. If the last leasehold init has taken effect, delete %s. If not, rename it to %s and run leasehold config bundle.",

@@ -26,6 +26,7 @@ type Membership struct {
 	Kubeadm   string // kubeadm's directory of certificates, or ""
 	NoPackage bool
 	Join      bool
+	Adopt     bool
 	Replace   string // ID of a node
 	Remove    string // likewise
 
@@ -39,6 +40,9 @@ func (m *Membership) Run(hosts []string) error {
 	m.Out.Remedy = "init does not overwrite files: use another directory, or delete them if no cluster uses them"
 	if err := m.Place.Validate(); err != nil {
 		return err
+	}
+	if m.Adopt {
+		return m.adoptHosts(hosts)
 	}
 	if m.Place.Given("remove") {
 		return m.removeNode(hosts)
@@ -56,7 +60,7 @@ func (m *Membership) Run(hosts []string) error {
 		}
 	}
 	if !m.Join {
-		if err := errors.Join(m.startSource(), m.addAdmin()); err != nil {
+		if err := errors.Join(m.startSource(), m.addAdmin(m.trusted.Users.By, m.trusted.Users.By.PEM)); err != nil {
 			return err
 		}
 	} else if err := m.inheritSettings(added[0]); err != nil {
@@ -141,14 +145,13 @@ func (m *Membership) addEtcdPort(node Node, server x509.Certificate) error {
 	return m.Place.AddPair(&m.Out, m.kept(node, "etcd/server"), server, by)
 }
 
-func (m *Membership) addAdmin() error {
-	clients := m.trusted.Users.By
-	cert, key, err := clients.Issue(ca.AdminTemplate(), m.Place.Days, time.Now())
+func (d *Dir) addAdmin(by *ca.Authority, trusted []byte) error {
+	cert, key, err := by.Issue(ca.AdminTemplate(), d.Place.Days, time.Now())
 	if err != nil {
 		return err
 	}
-	admin, err := kubeconfig.EncodeCertificate(m.cluster.contexts(m.cluster.url()), clients.PEM, "admin", cert, key)
-	m.Out.Add(adminFile, admin, 0o600)
+	admin, err := kubeconfig.EncodeCertificate(d.cluster.contexts(d.cluster.url()), trusted, "admin", cert, key)
+	d.Out.Add(adminFile, admin, 0o600)
 	return err
 }
 

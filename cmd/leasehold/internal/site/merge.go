@@ -18,6 +18,7 @@ type Adoption struct {
 	Prefer string // ID of the node whose version wins a conflict, or configDir
 
 	first     bool // the source had no settings before
+	rebuilds  bool // the source was lost, so the last bundles are no base for the merge
 	exports   []*export
 	conflicts []string
 }

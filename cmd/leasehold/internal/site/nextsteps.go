@@ -80,16 +80,16 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		m.plan.spent = nil // the user runs kubeadm join in between
 		m.Out.Remove(m.script())
 	case len(added) > 0 && m.former != nil: // other nodes may be lost too
-		m.plan.run("%s --wait-for %s", statusCommand(), added[0].ID)
+		m.plan.run("%s --wait-for %s", m.plan.statusCommand(), added[0].ID)
 	default:
-		m.plan.run("%s", statusCommand())
+		m.plan.run("%s", m.plan.statusCommand())
 	}
 	return nil
 }
 
 func (m *Membership) addRemovalSteps(added []Node) error {
 	id := m.former.ID
-	remove := fmt.Sprintf("leasehold cluster remove %s --ignore-not-found%s", id, adminFlag())
+	remove := fmt.Sprintf("leasehold cluster remove %s --ignore-not-found%s", id, m.plan.adminFlag())
 	m.plan.comment("Remove %s from the cluster, if it is still a member. This needs a quorum. If it is rejected, stop here.", id)
 	m.plan.run("%s", remove)
 	switch {

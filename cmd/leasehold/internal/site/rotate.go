@@ -37,6 +37,7 @@ const (
 type Rotation struct {
 	Dir
 	Unchecked bool // do not check that the nodes have the previous phase
+	LostKeys  bool // start even if a current CA has no key
 
 	phase          string
 	trusted        *ca.Separation
@@ -83,7 +84,26 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 		return err
 	}
 	r.recordPhase()
+	if phase == PhaseStart && !r.clients.old.CanSign() {
+		return r.deliverWithoutOldKey()
+	}
 	return r.plan.deliver(updateBundle)
+}
+
+// deliverWithoutOldKey gives the administrator a certificate of the new CA. It replaces one that is in use only once the nodes trust that CA.
+func (r *Rotation) deliverWithoutOldKey() error {
+	r.note("the clients do not trust the new CA; after the steps, give each a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE --force", r.dirFlag())
+	if !r.Out.Has(adminFile) {
+		r.note("wrote %s, which has all permissions", adminFile)
+		if err := r.addAdmin(r.clients.next, r.retrust(nil, r.clients)); err != nil {
+			return err
+		}
+	}
+	err := r.plan.deliver(updateBundle)
+	if fileset.Exists(adminFile) {
+		r.plan.run("leasehold kubeconfig%s --user admin --group system:masters --force", r.dirFlag())
+	}
+	return err
 }
 
 func (r *Rotation) checkOrder() error {
@@ -107,20 +127,21 @@ func (r *Rotation) open(name string, own ca.KeyPair) (authority rotatedCA, err e
 	authority.name = name
 	old, next := ca.KeyPairAt(r.state("old-"+name)), ca.KeyPairAt(r.state("new-"+name))
 	if fileset.Exists(r.state("phase")) {
-		if authority.old, err = ca.OpenAuthority(old); err == nil {
+		if authority.old, err = ca.OpenWithoutKey(old); err == nil {
 			authority.next, err = ca.OpenAuthority(next)
 		}
 		return authority, err
 	}
 	current := ca.KeyPairAt(filepath.Join(r.Place.Dir, name))
-	if !fileset.Exists(current.Key) {
-		return authority, fmt.Errorf("%s does not exist; copy the cluster's current CA there and to %s", current.Key, current.Cert)
+	if !fileset.Exists(current.Key) && !r.LostKeys {
+		return authority, fmt.Errorf("%s does not exist; copy the cluster's current CA there and to %s or, if its key is lost for good, "+
+			"add --lost-keys; every client then needs a new kubeconfig", current.Key, current.Cert)
 	}
-	if authority.old, err = r.copyCA(current, old); err != nil {
+	if authority.old, err = r.copyCA(current, old, ca.OpenWithoutKey); err != nil {
 		return authority, err
 	}
 	if own.Cert != "" {
-		authority.next, err = r.copyCA(own, next)
+		authority.next, err = r.copyCA(own, next, ca.OpenAuthority)
 	} else { // a name of its own tells it from the old one in a TLS handshake
 		authority.next, err = r.newAuthority(next, "leasehold-"+name+"-"+strings.ToLower(rand.Text()[:8]))
 	}
@@ -133,10 +154,14 @@ func (r *Rotation) open(name string, own ca.KeyPair) (authority rotatedCA, err e
 	return authority, err
 }
 
-func (r *Rotation) copyCA(from, to ca.KeyPair) (*ca.Authority, error) {
-	authority, err := ca.OpenAuthority(from)
+func (r *Rotation) copyCA(from, to ca.KeyPair, open func(ca.KeyPair) (*ca.Authority, error)) (*ca.Authority, error) {
+	authority, err := open(from)
 	if err != nil {
 		return nil, err
+	}
+	if !authority.CanSign() {
+		r.Out.Public(to.Cert, authority.PEM)
+		return authority, nil
 	}
 	key, err := r.Out.Read(from.Key)
 	to.AddTo(&r.Out, ca.Encode(authority.All), key)
@@ -145,7 +170,7 @@ func (r *Rotation) copyCA(from, to ca.KeyPair) (*ca.Authority, error) {
 
 // signer returns the CA that signs in this phase.
 func (r *Rotation) signer(authority rotatedCA) *ca.Authority {
-	if r.phase == PhaseStart {
+	if r.phase == PhaseStart && authority.old.CanSign() {
 		return authority.old
 	}
 	return authority.next
@@ -166,7 +191,23 @@ func (r *Rotation) placeCA(authority rotatedCA) error {
 	return err
 }
 
+// addMissingPairs is for a node that was down when the directory was rebuilt.
+func (r *Rotation) addMissingPairs(node Node) error {
+	names := r.cluster.names(node)
+	server, peer, err := ca.NodeTemplates(node.ID, names, nil)
+	if err != nil {
+		return err
+	}
+	r.clients.next.LeaveOutLoopback(&server, names, time.Now())
+	return errors.Join(r.Place.AddPair(&r.Out, r.kept(node, "server"), server, r.clients.next), r.Place.AddPair(&r.Out, r.kept(node, "peer"), peer, r.peers.next))
+}
+
 func (r *Rotation) rotateNode(node Node) error {
+	if r.phase == PhaseStart && !r.peers.old.CanSign() && !r.Out.Has(r.kept(node, "peer.crt")) {
+		if err := r.addMissingPairs(node); err != nil {
+			return err
+		}
+	}
 	for name, next := range map[string]ca.Role{"ca.crt": r.trusted.Users, "peer-ca.crt": r.trusted.Peers} {
 		current, err := r.Out.Read(r.kept(node, name))
 		if err != nil {
@@ -192,7 +233,8 @@ func (r *Rotation) rotateNode(node Node) error {
 		ca       rotatedCA
 	}{{"server", ca.ServerTemplate(node.ID), r.clients}, {"peer", ca.PeerTemplate(node.ID), r.peers}, {"etcd/server", ca.ServerTemplate(node.ID), r.clients}} {
 		base := r.kept(node, pair.base)
-		if r.phase == PhaseSwitch && (pair.base == "peer" || r.Place.Signed(base, pair.ca.old) || r.Place.Signed(base, pair.ca.next)) {
+		lost := pair.base == "server" && !pair.ca.old.CanSign() // its signer may be the other CA of an unfinished rotation
+		if r.phase == PhaseSwitch && (pair.base == "peer" || lost || r.Place.Signed(base, pair.ca.old) || r.Place.Signed(base, pair.ca.next)) {
 			if err := r.Place.ReplacePair(&r.Out, base, pair.template, pair.ca.next); err != nil {
 				return err
 			}

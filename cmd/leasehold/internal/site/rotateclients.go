@@ -135,7 +135,7 @@ func (c *clientRotation) resign(cert, key *[]byte) (changed bool, err error) {
 		return false, nil
 	}
 	c.present[string(record.Chain[0].RawSubject)] = true
-	if record.Chain[0].CheckSignatureFrom(by.Cert) == nil {
+	if c.phase == PhaseStart && by == c.clients.next || record.Chain[0].CheckSignatureFrom(by.Cert) == nil { // the nodes do not trust next yet
 		return false, nil
 	}
 	*cert, *key, err = by.Reissue(record.Chain[0])

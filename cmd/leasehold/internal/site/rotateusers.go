@@ -24,9 +24,10 @@ const (
 	activeFor = 15 * time.Second
 )
 
-// checkOldUsers returns an error if finishing would cut off an active client, and warns about those that have not been seen since.
+// checkOldUsers returns an error if the phase would cut off an active client, and warns about those that have not been seen since.
 func (r *Rotation) checkOldUsers(ctx context.Context) error {
-	for began := time.Now(); r.phase == PhaseFinish; time.Sleep(500 * time.Millisecond) {
+	cutsOff := r.phase == PhaseFinish || r.phase == PhaseSwitch && !r.clients.old.CanSign() // only a new kubeconfig trusts the new CA
+	for began := time.Now(); cutsOff; time.Sleep(500 * time.Millisecond) {
 		old, err := r.usersOf(ctx, r.clients.old)
 		next, _ := r.usersOf(ctx, r.clients.next) // without it, no user counts as switched
 		active, idle, stuck := r.describeOldUsers(old, next, time.Now())
@@ -42,7 +43,7 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 			r.note("warning: failed to check for users of the old CA: %v", err)
 		}
 		if active+idle != "" {
-			r.note("warning: clients of these users may still have certificates of the old CA, and would get 401. To issue a missing file:%s", active+idle)
+			r.note("warning: clients of these users may still have certificates of the old CA, and would lose access. To issue a missing file:%s", active+idle)
 		}
 		break
 	}

@@ -88,7 +88,9 @@ func render(c *Cluster, steps []step) (lines []string) {
 			line("%s >/dev/null && %s", s.condition, c.on(s.node, s.command))
 		case fetchExport:
 			file, export := s.node.fileName(hostExport), "sudo leasehold config export"
-			if c.NoPackage {
+			if c.NoPackage && s.node.ID == "" { // a replaced node may have left its directory
+				export = fmt.Sprintf(`leasehold config export "$(dirname "$(grep -lwF "%s" $(ls -t leasehold-*/serve.yaml) </dev/null | head -n 1)")"`, s.node.URL())
+			} else if c.NoPackage {
 				export = "leasehold config export " + string(c.home(s.node))
 			}
 			fetch := c.on(s.node, fmt.Sprintf("(umask 077 && %s >%s.tmp)", export, file))
