@@ -133,6 +133,19 @@ func (s *site) hold(name, host string) {
 		create += fmt.Sprintf(" --server https://127.0.0.1:7493; scp %s.kubeconfig %s:", name, host)
 	}
 	s.run(create)
+	s.startLock(name, host)
+}
+
+// holdOn starts a holder on a host that has lost its own. A new Lease saves the wait for the previous one to expire.
+func (s *site) holdOn(host string) {
+	s.t.Helper()
+	s.started++
+	s.hold(fmt.Sprint("on-", host, "-", s.started), host)
+}
+
+// startLock is hold for a kubeconfig that is in place.
+func (s *site) startLock(name, host string) {
+	s.t.Helper()
 	s.holders[name] = host
 	s.run(s.asHolder(name, `(leasehold lock LEASE -- sh -c "echo holding; exec sleep infinity"; echo "exited with $?") >NAME.log 2>&1 &`))
 	s.await(s.asHolder(name, "cat NAME.log"), "(?m)^holding$")

@@ -87,11 +87,7 @@ func (s *site) operate() {
 	s.run("cp admin.kubeconfig old-ca")
 	for _, phase := range []string{"1. Trust the new CAs", "2. Switch to new certificates", "3. Remove the old CAs"} {
 		assert.NotContains(s.t, s.follow("certificates.md", phase), "RESTART")
-		for name, host := range s.holders {
-			if host != workstation {
-				s.run("scp $1 $2:next; ssh $2 mv next $1", name+".kubeconfig", host)
-			}
-		}
+		s.copyKubeconfigs()
 		s.requireHeld()
 	}
 	s.checkRejected("old-ca", threeHosts...)
@@ -108,6 +104,15 @@ func (s *site) operate() {
 	s.run(`ssh host3 'sudo systemctl stop leasehold && sudo rm -r /var/lib/leasehold && sudo systemctl start leasehold'`)
 	s.awaitHealthy()
 	s.requireHeld()
+}
+
+// copyKubeconfigs gives the holders on the hosts their current kubeconfigs.
+func (s *site) copyKubeconfigs() {
+	for name, host := range s.holders {
+		if host != workstation {
+			s.run("scp $1 $2:next; ssh $2 mv next $1", name+".kubeconfig", host)
+		}
+	}
 }
 
 // reuseHosts replaces a node on its own host, and adds and removes one on a retired host.

@@ -17,7 +17,11 @@ import (
 )
 
 // The versions that a site can install. Each has leasehold and leasehold.deb in /in/VERSION.
-const current, former = "current", "v0.4.0"
+const (
+	current   = "current"
+	unchecked = "v0.5.0" // the last one that installs bundles without checking them on the host
+	former    = "v0.4.0" // the last one whose settings are only on the hosts
+)
 
 // site is a workstation and the hosts host1 to host4. Each host has its own root, network namespace and systemd. The workstation is the
 // test's own root. The hosts run OpenSSH and sudo, and their units log to /var/log/units instead of a journal.
@@ -26,6 +30,7 @@ type site struct {
 	roots   map[string]string // by host
 	running map[string]func() // powers off a host
 	holders map[string]string // the host of each Lease's holder
+	started int               // counts the holders of holdOn
 }
 
 // ann is the user ID and the group ID of the operator.
@@ -64,7 +69,7 @@ func onSite(t *testing.T, test func(*site)) {
 	}
 
 	inOwnRoot(t, siteInputs, func() {
-		s := &site{t, map[string]string{}, map[string]func(){}, map[string]string{}}
+		s := &site{t: t, roots: map[string]string{}, running: map[string]func(){}, holders: map[string]string{}}
 		sh(t, prepareMachine+prepareKeys+`mkdir /hosts
 			ip link add lan address 02:00:00:00:01:00 type bridge; ip address add 192.0.2.100/24 dev lan; ip link set lan up`)
 		t.Cleanup(func() {
@@ -157,23 +162,28 @@ var packSite sync.Once
 func siteInputs(t *testing.T) string {
 	need(t, "apt", "git", "ip", "kubectl", "systemctl")
 	needLogin(t)
-	old := filepath.Join(repository, "bin", "leasehold-"+former)
-	if _, err := os.Stat(old); err != nil {
-		old = devtest.Former(t, former)
-	}
 	dir := filepath.Join(devtest.Dir(), "site")
+	released := map[string]string{}
+	for _, version := range []string{former, unchecked} {
+		released[version] = filepath.Join(repository, "bin", "leasehold-"+version)
+		if _, err := os.Stat(released[version]); err != nil {
+			released[version] = devtest.Former(t, version)
+		}
+	}
 	packSite.Do(func() {
 		binary, err := devtest.Server()
 		require.NoError(t, err)
-		sh(t, `mkdir -p "$2/bin" "$2/etc" "$2/current" "$2/$3"; cp -a /etc/alternatives /etc/login.defs "$2/etc"
-			cp "$(command -v kubectl)" "$2/bin"
-			cp -r "$1/docs" "$4" "$2/current"; cp "$5" "$2/$3/leasehold"
-			git -C "$1" archive "$(cat ../testdata/released/$3/COMMIT)" docs | tar -x -C "$2/$3"`, repository, dir, former, binary, old)
+		sh(t, `mkdir -p "$2/bin" "$2/etc" "$2/current"; cp -a /etc/alternatives /etc/login.defs "$2/etc"
+			cp "$(command -v kubectl)" "$2/bin"; cp -r "$1/docs" "$3" "$2/current"`, repository, dir, binary)
+		for version, old := range released {
+			sh(t, `mkdir "$2/$3"; cp "$4" "$2/$3/leasehold"
+				git -C "$1" archive "$(cat ../testdata/released/$3/COMMIT)" docs | tar -x -C "$2/$3"`, repository, dir, version, old)
+		}
 		r, err := newRelease(binary, time.Now(), dir)
 		require.NoError(t, err)
 		contents, err := r.contents(binary)
 		require.NoError(t, err)
-		for name, version := range map[string]string{former: former, current: r.version + "+next"} {
+		for name, version := range map[string]string{former: former, unchecked: unchecked, current: r.version + "+next"} {
 			r.version, r.out = version, filepath.Join(dir, name)
 			require.NoError(t, contents.read("", filepath.Join(r.out, "leasehold")))
 			require.NoError(t, r.writePackagesOf(r.out, host, contents, "deb"))

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// The hosts of v0.5.0 cannot check a bundle.
+func TestProceduresOfMixedVersions(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.use(unchecked)
+		s.installCluster(unchecked + "/install.md")
+		var revoked []string
+		// change prepares a grant and a revocation, and returns the check of their effects.
+		change := func() (check func()) {
+			reader, thief := fmt.Sprint("reader", len(revoked)), fmt.Sprint("thief", len(revoked))
+			revoked = append(revoked, s.lend(thief))
+			s.run(grant(reader, reader, "view") + "leasehold pki revoke --user " + thief)
+			return func() {
+				s.checkAllowed(reader, true, threeHosts...)
+				for _, kubeconfig := range revoked {
+					s.checkRejected(kubeconfig, threeHosts...)
+				}
+				assert.NoFileExists(t, "/home/ann/pki/deliver.sh")
+				s.awaitHealthy()
+				s.requireHeld()
+			}
+		}
+		deliverChange := func() string {
+			defer change()()
+			return s.run(deliver)
+		}
+
+		check := change()
+		s.use(current)
+		s.run(deliver)
+		check()
+
+		before := s.files(threeHosts...)
+		check = change()
+		s.exit(deliver + " --dry-run")
+		s.checkUnchanged(before, threeHosts...)
+		s.askForPassword(true)
+		out, status := s.onTerminal(deliver).finish(sudoPrompt, password, question, "y")
+		s.askForPassword(false)
+		assert.Zero(t, status)
+		assert.Regexp(t, `warning.*n1|n1.*warning`, out)
+		assert.Equal(t, 3, strings.Count(out, "[sudo]"), "one prompt for each host")
+		check()
+
+		s.install("host2") // its node still runs v0.5.0
+		deliverChange()
+		s.run("ssh host2 sudo systemctl restart leasehold leasehold-proxy")
+		s.awaitHealthy()
+		assert.NotRegexp(t, `warning.*n2|n2.*warning`, deliverChange())
+
+		// One host that can check protects the others.
+		before = s.files(threeHosts...)
+		s.fails("cp pki/config/serve.yaml good; echo 'audit-log-path: /var/log/leasehold-audit.log' >>pki/config/serve.yaml; " + bundled)
+		s.checkUnchanged(before, threeHosts...)
+		check = change()
+		s.fails(deliver)
+		s.checkRejected(revoked[len(revoked)-1], threeHosts...)
+		s.run("cp good pki/config/serve.yaml; " + deliver)
+		check()
+
+		s.follow("upgrades.md", "Upgrade a cluster")
+		assert.NotRegexp(t, `warning.*n\d|n\d.*warning`, deliverChange())
+		s.use(unchecked)
+		deliverChange()
+		s.use(current)
+		deliverChange()
+	})
+}
