@@ -50,6 +50,9 @@ func main() {
 		if !errors.Is(err, serve.ErrWouldFail) { // the check has reported it
 			tellFailure(command, os.Args[1:], help.Explain(command, err, synonyms))
 		}
+		if exit, ok := errors.AsType[*process.ExitError](err); ok {
+			os.Exit(exit.Code)
+		}
 		os.Exit(1)
 	}
 }
@@ -64,8 +67,9 @@ func rootCommand() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	config := pki.ConfigCommand(serve.CheckFile)
-	config.AddCommand(hostconfig.InstallCommand(serve.CheckFile), hostconfig.ExportCommand())
+	checks := hostconfig.Checks{Node: serve.CheckFile, NodeOnHost: serve.CheckFileOnHost, Proxy: proxy.Command}
+	config := pki.ConfigCommand(checks.Anywhere)
+	config.AddCommand(hostconfig.InstallCommand(checks), hostconfig.ExportCommand())
 	root.AddCommand(
 		bench.Command(),
 		chart.Command(),

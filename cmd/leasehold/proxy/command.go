@@ -29,6 +29,7 @@ func Command() *cobra.Command {
 		nodes            nodeFile
 		idleChecks       bool
 		untilStdinCloses bool
+		check            bool
 	)
 	command := &cobra.Command{
 		Use:   "proxy (--kubeconfig FILE | --ca-file FILE --backends HOST:PORT,...)",
@@ -55,9 +56,12 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
     --backends host1:7443,host2:7443,host3:7443 --forward-port 7643`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			hangup := process.Hangups()
-			logger := process.NewLogger(cmd.ErrOrStderr(), level, format)
-			process.LogLibraries(logger.Named("library"))
+			var hangup <-chan os.Signal
+			logger := hclog.NewNullLogger()
+			if !check {
+				hangup, logger = process.Hangups(), process.NewLogger(cmd.ErrOrStderr(), level, format)
+				process.LogLibraries(logger.Named("library"))
+			}
 			if err := checkListen("--listen", listen); err != nil {
 				return err
 			}
@@ -79,7 +83,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 			config.MaxConnections = min(cmp.Or(config.MaxConnections, defaultMaxConnections), most)
 			config.Logger = logger.Named("proxy")
 			balancer, err := New(config)
-			if err != nil {
+			if err != nil || check {
 				return err
 			}
 			listener, err := net.Listen("tcp", listen)
@@ -120,6 +124,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	flags.StringVar(&observe, "metrics-listen", "", "host:port to serve /metrics, /livez and /readyz on, over plain HTTP without authentication (default none)")
 	flags.StringVar(&level, "log-level", "info", "log level: trace, debug, info, warn or error")
 	flags.StringVar(&format, "log-format", "text", "log format: text or json")
+	flags.BoolVar(&check, "check", false, "validate the flags and their files, without opening a port; exit with status 1 if they are invalid")
 	process.AddStdinFlag(flags, &untilStdinCloses)
 	return command
 }

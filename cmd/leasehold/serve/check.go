@@ -59,7 +59,7 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 	inUse := r.dataDirectory(config)
 	r.readers(config)
 	r.ports(config, inUse)
-	r.logFiles(config)
+	r.fault(r.logFiles(config))
 	_, err = process.MaxConnections(1)
 	r.fault(err)
 	return r.verdict()
@@ -68,11 +68,8 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 // CheckFile validates a configuration file and the files that it names, on any machine. It ignores the environment, missing files, and
 // everything else that only the node's own host can tell.
 func CheckFile(path string, warnings io.Writer) error {
-	var config Config
-	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
-	config.register(flags)
-	flags.String("config", path, "")
-	if err := setting.Fill(flags, func(string) (string, bool) { return "", false }); err != nil {
+	config, err := readConfig(path)
+	if err != nil {
 		return err
 	}
 	config.BootstrapMarker, config.Identity = "", cmp.Or(config.Identity, "host")
@@ -80,9 +77,41 @@ func CheckFile(path string, warnings io.Writer) error {
 		return err
 	}
 	config.Complete()
-	config.offline, config.Authorization.Kubeconfig = true, ""
-	_, _, err := readFiles(config, (&report{out: warnings, told: map[string]bool{}}).logger())
+	config.Authorization.Kubeconfig = ""
+	_, _, err = readFiles(*config, (&report{out: warnings, told: map[string]bool{}}).logger())
 	return errors.Join(slices.DeleteFunc(faultsOf(err), func(err error) bool { return errors.Is(err, os.ErrNotExist) })...)
+}
+
+// CheckFileOnHost is CheckFile on the node's own host, as its user: every file must be readable, and every output writable. The node may
+// be running, so it leaves the ports and the data alone. The error joins all faults.
+func CheckFileOnHost(path string, warnings io.Writer) error {
+	config, err := readConfig(path)
+	if err != nil {
+		return err
+	}
+	if err := config.Validate(); err != nil {
+		return err
+	}
+	config.Complete()
+	r := &report{out: warnings, told: map[string]bool{}}
+	keeper, _, err := readFiles(*config, r.logger())
+	if keeper != nil {
+		r.hostNames(config, keeper)
+	}
+	all := append(faultsOf(err), r.logFiles(config))
+	if _, err := checkDirectory(config.DataDir); err != nil {
+		all = append(all, &setting.Fault{Flag: "data-dir", Err: err})
+	}
+	return errors.Join(all...)
+}
+
+// readConfig returns the configuration of a file alone, for a check without the network.
+func readConfig(path string) (*Config, error) {
+	config, flags := new(Config), pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	config.register(flags)
+	flags.String("config", path, "")
+	config.offline = true
+	return config, setting.Fill(flags, func(string) (string, bool) { return "", false })
 }
 
 // flagOf returns the flag that an error is about, "" if it is about none.
@@ -191,10 +220,10 @@ func (r *report) dataDirectory(config *Config) (inUse bool) {
 
 // logFiles checks the audit log's file and the backups' directory. The latter is only worth a warning: the node starts without
 // it and retries later.
-func (r *report) logFiles(config *Config) {
+func (r *report) logFiles(config *Config) (fault error) {
 	if path := config.Audit.Path; path != "" && path != "-" {
 		if err := cmp.Or(checkLogFile(path), checkAuditContent(path)); err != nil {
-			r.fault(&setting.Fault{Flag: "audit-log-path", Err: err})
+			fault = &setting.Fault{Flag: "audit-log-path", Err: err}
 		}
 	}
 	if config.BackupDir != "" {
@@ -202,4 +231,5 @@ func (r *report) logFiles(config *Config) {
 			r.warn("--backup-dir: %v", err)
 		}
 	}
+	return fault
 }

@@ -77,6 +77,29 @@ func (p *Policy) Warnings() []string { return p.warnings }
 // Dangling names the bindings of missing roles. They give no right.
 func (p *Policy) Dangling() []string { return p.dangling }
 
+// Subjects returns each user and group that a binding or the Role of a lock names, once for each namespace in which it does, in no
+// particular order. Namespace is "" for a ClusterRoleBinding. A ServiceAccount appears as its user.
+func (p *Policy) Subjects() (all []rbacv1.Subject) {
+	add := func(namespace string, given grants) {
+		for name := range given.users {
+			all = append(all, rbacv1.Subject{Kind: rbacv1.UserKind, Name: name, Namespace: namespace})
+		}
+		for name := range given.groups {
+			all = append(all, rbacv1.Subject{Kind: rbacv1.GroupKind, Name: name, Namespace: namespace})
+		}
+	}
+	add("", p.cluster)
+	for namespace, given := range p.namespaces {
+		add(namespace, given)
+	}
+	for group := range p.lockRoles {
+		if namespace, _, _ := strings.Cut(strings.TrimPrefix(group, LockGroupPrefix), ":"); p.namespaces[namespace].groups[group] == nil {
+			all = append(all, rbacv1.Subject{Kind: rbacv1.GroupKind, Name: group, Namespace: namespace})
+		}
+	}
+	return all
+}
+
 func newGrants() grants {
 	return grants{users: map[string][]*grant{}, groups: map[string][]*grant{}}
 }

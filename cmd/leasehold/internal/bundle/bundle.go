@@ -23,8 +23,16 @@ const Limit = 128 << 20
 
 const (
 	format = 1
+	// formatWithoutKeys is that of a bundle which lacks one of the node's key pairs. v0.5.0 would delete the host's, so it must not read it.
+	formatWithoutKeys = 2
 	// staged is the directory, in a Home, of the settings in an update. Unpacking an update with tar thus replaces only certificates.
 	staged = ".staged"
+)
+
+// The parts of a bundle that can be installed alone.
+const (
+	OnlyRevocations  = "revocations"
+	OnlyCertificates = "certificates"
 )
 
 // Files maps paths below /etc, or below the working directory without the package, to their contents.
@@ -54,6 +62,8 @@ type Manifest struct {
 	Adopted string `json:"adopted,omitempty"`
 	// History has the IDs of all bundles that the source has built for this node, in order. Undoing a change repeats an ID.
 	History []string `json:"history,omitempty"`
+	// Committed is the time of the commit that was checked out, if the source is in git.
+	Committed time.Time `json:"committed,omitzero"`
 }
 
 // ID identifies the content of the bundle.
@@ -64,13 +74,22 @@ func (m *Manifest) Precedes(history []string) bool {
 	return len(m.History) <= len(history) && slices.Equal(m.History, history[:len(m.History)])
 }
 
+// Follows reports whether the source of a bundle knows that of the installed one. In git, where a revert shortens History and a clean
+// checkout has none, it is enough that its commit is not older.
+func (m *Manifest) Follows(installed *Manifest) bool {
+	if m.Committed.IsZero() {
+		return installed.Precedes(m.History)
+	}
+	return !m.Committed.Before(installed.Committed)
+}
+
 // ParseManifest rejects a manifest that names files which are not a node's.
 func ParseManifest(data []byte) (*Manifest, error) {
 	m := &Manifest{}
 	switch err := json.Unmarshal(data, m); {
 	case err != nil:
 		return nil, err
-	case m.Format != format:
+	case m.Format != format && m.Format != formatWithoutKeys:
 		return nil, fmt.Errorf("unknown format %d; upgrade leasehold on this host", m.Format)
 	case m.Home != HomeOf(m.Node, true) && m.Home != HomeOf(m.Node, false):
 		return nil, fmt.Errorf("%q is not the directory of node %q", m.Home, m.Node)
@@ -99,6 +118,32 @@ type Bundle struct {
 func New(node string, home Home, content Files, now time.Time) (*Bundle, error) {
 	items, err := home.Items(content)
 	return &Bundle{Manifest{Format: format, Node: node, Home: home, Created: now.UTC(), Files: content.Digests(), Items: items.Digests()}, content}, err
+}
+
+// Edit replaces files, and deletes those without content.
+func (b *Bundle) Edit(files Files) error {
+	maps.Copy(b.Content, files)
+	maps.DeleteFunc(b.Content, func(_ string, data []byte) bool { return data == nil })
+	items, err := b.Home.Items(b.Content)
+	b.Format, b.Files, b.Items = format, b.Content.Digests(), items.Digests()
+	if len(b.MissingPairs()) > 0 {
+		b.Format = formatWithoutKeys
+	}
+	return err
+}
+
+// MissingPairs returns the names of the node's own certificates and keys that the settings use and the bundle lacks. The host keeps those.
+func (b *Bundle) MissingPairs() (names []string) {
+	settings, err := b.Home.Settings(b.Content)
+	if err != nil {
+		return nil
+	}
+	for _, input := range b.Home.Inputs(settings) {
+		if name := b.Home.Name(input); b.Home.PairOf(name) != "" && b.Content[name] == nil {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // Encode returns a tar archive. Unless it is an update for a configured host, unpacking it with tar installs it too.

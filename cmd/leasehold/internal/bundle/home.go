@@ -1,7 +1,9 @@
 package bundle
 
 import (
+	"cmp"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -145,7 +147,17 @@ var settingsLine = regexp.MustCompile(SettingsFile + `:\d+`)
 
 // Check passes a temporary copy of the bundle's SettingsFile to check, with paths that lead to copies of the other files.
 func (b *Bundle) Check(check Checker) (warnings string, err error) {
-	dir, err := os.MkdirTemp("", "leasehold-bundle")
+	warnings, err = b.CheckIn("", nil, check)
+	if err != nil {
+		err = fmt.Errorf("the configuration of %s is invalid, so nothing was changed:\n%w", b.Node, err)
+	}
+	return warnings, err
+}
+
+// CheckIn is Check with the copies in a new directory below parent. A path of the settings that is a key of actual leads to its value
+// instead, which may name any file of this machine.
+func (b *Bundle) CheckIn(parent string, actual map[string]string, check Checker) (warnings string, err error) {
+	dir, err := os.MkdirTemp(parent, "leasehold-bundle")
 	if err != nil {
 		return "", err
 	}
@@ -155,7 +167,11 @@ func (b *Bundle) Check(check Checker) (warnings string, err error) {
 	if err != nil {
 		return "", err
 	}
-	settings.MapPaths(func(file string) string { return filepath.Join(home, path.Join("/", b.Home.Relative(file))) })
+	copyOf := func(file string) string { return filepath.Join(home, path.Join("/", b.Home.Relative(file))) }
+	for _, created := range append(settings.OutputDirs(), b.Home.Resolve(RightsDir)) {
+		_ = os.MkdirAll(copyOf(created), 0o700) // check reports a directory that it needs
+	}
+	settings.MapPaths(func(file string) string { return cmp.Or(actual[file], copyOf(file)) })
 	for name, data := range b.Content {
 		if name == b.Home.Name(SettingsFile) {
 			data = settings.YAML()
@@ -168,11 +184,11 @@ func (b *Bundle) Check(check Checker) (warnings string, err error) {
 		}
 	}
 	plain := func(text string) string {
-		return strings.TrimSpace(settingsLine.ReplaceAllString(strings.ReplaceAll(text, home+"/", ""), SettingsFile))
+		return strings.TrimSpace(settingsLine.ReplaceAllString(strings.NewReplacer(home+"/", "", dir+"/", "").Replace(text), SettingsFile))
 	}
 	var out strings.Builder
 	if err := check(filepath.Join(home, SettingsFile), &out); err != nil {
-		return "", fmt.Errorf("the configuration of %s is invalid, so nothing was changed:\n%s", b.Node, plain(err.Error()))
+		return "", errors.New(plain(err.Error()))
 	}
 	return plain(out.String()), nil
 }

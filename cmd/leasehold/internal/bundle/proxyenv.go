@@ -5,24 +5,70 @@ import (
 	"strings"
 )
 
+// The syntax of an EnvironmentFile, and the splitting of $PROXY_FLAGS into words; see systemd.exec(5) and systemd.service(5). A quote may
+// stay open, and # starts a comment only at the start of a line. Before systemd 254, a backslash continues a comment.
+const (
+	quotedValue = `[ \t]*(?:'([^']*)'?|"((?:\\.|[^"\\])*)"?)`
+	quotedWord  = `'((?:\\.|[^'\\])*)'?|"((?:\\.|[^"\\])*)"?`
+)
+
 var (
-	// flagsLine matches the assignment in a proxy's EnvironmentFile. See systemd.exec(5).
-	flagsLine = regexp.MustCompile(`(?m)^[ \t]*PROXY_FLAGS[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|((?:\\\n|.)*))[ \t]*$`)
+	// envEntry matches a comment, or a key with its quoted parts and the rest of its value, or a line without an assignment.
+	envEntry = regexp.MustCompile(`(?s)[ \t]*(?:[#;](?:\\.|[^\\\r\n])*|([^\s=][^=\r\n]*)=((?:` + quotedValue + `)*)[ \t]*((?:\\.|[^\\\r\n])*)|[^\r\n]+)`)
+	envQuote = regexp.MustCompile(`(?s)` + quotedValue)
+	word     = regexp.MustCompile(`(?s)(?:` + quotedWord + `|\\.|[^\s'"\\])+`)
+	wordPart = regexp.MustCompile(`(?s)` + quotedWord + `|((?:\\.|[^'"\\])+)`)
+	escaped  = regexp.MustCompile(`(?s)\\\n|\\(.)`)
+	// escapedInQuotes matches the escapes in double quotes. Any other backslash stays.
+	escapedInQuotes = regexp.MustCompile("\\\\\n|\\\\([\"\\\\`$])")
 	// backendFlag matches what bundles derive from the list of nodes.
 	backendFlag = regexp.MustCompile(`--(?:(?:backends|forward-port)[ =]\S+|ca-file[ =]/etc/` + ProxyCA + `|kubeconfig[ =]/etc/` + ProxyKubeconfig + `)(?: |$)`)
 )
 
+// cutProxyFlags returns the last value of PROXY_FLAGS in an EnvironmentFile, and the rest of the file.
+func cutProxyFlags(env string) (flags, others string) {
+	others = envEntry.ReplaceAllStringFunc(env, func(entry string) string {
+		found := envEntry.FindStringSubmatch(entry)
+		if strings.TrimSpace(found[1]) != "PROXY_FLAGS" {
+			return entry
+		}
+		flags = ""
+		for _, part := range envQuote.FindAllStringSubmatch(found[2], -1) {
+			flags += part[1] + escapedInQuotes.ReplaceAllString(part[2], "$1")
+		}
+		flags += escaped.ReplaceAllString(found[5], "$1")
+		return ""
+	})
+	return flags, others
+}
+
+// ProxyArguments returns the arguments that systemd gives a proxy with this EnvironmentFile.
+func ProxyArguments(env []byte) (arguments []string) {
+	flags, _ := cutProxyFlags(string(env))
+	for _, text := range word.FindAllString(flags, -1) {
+		var argument strings.Builder
+		for _, part := range wordPart.FindAllStringSubmatch(text, -1) {
+			argument.WriteString(escaped.ReplaceAllString(part[1]+part[2]+part[3], "$1"))
+		}
+		arguments = append(arguments, argument.String())
+	}
+	return arguments
+}
+
 // EditProxyFlags returns a proxy's EnvironmentFile with other flags.
 func EditProxyFlags(env []byte, edit func(flags string) string) []byte {
-	text, flags := strings.ReplaceAll(string(env), "\r\n", "\n"), ""
-	for _, found := range flagsLine.FindAllStringSubmatch(text, -1) { // the last one counts
-		flags = strings.Join(strings.Fields(strings.ReplaceAll(found[1]+found[2]+found[3], "\\\n", "")), " ")
-	}
-	others := strings.TrimSpace(flagsLine.ReplaceAllString(text, ""))
-	return []byte(strings.TrimSpace(others+"\nPROXY_FLAGS=\""+strings.TrimSpace(edit(flags))+`"`) + "\n")
+	flags, others := cutProxyFlags(strings.ReplaceAll(strings.TrimPrefix(string(env), "\ufeff"), "\r\n", "\n"))
+	flags = strings.TrimSpace(edit(strings.Join(strings.Fields(flags), " ")))
+	flags = strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(flags)
+	return []byte(strings.TrimSpace(strings.TrimSpace(others)+"\nPROXY_FLAGS=\""+flags+`"`) + "\n")
 }
 
 // WithoutBackends returns a proxy's EnvironmentFile without the flags that bundles derive from the list of nodes.
 func WithoutBackends(env []byte) []byte {
 	return EditProxyFlags(env, func(flags string) string { return backendFlag.ReplaceAllString(flags, "") })
+}
+
+// ProxyService returns the name of the systemd service that reads ProxyEnv or EtcdProxyEnv.
+func ProxyService(env string) string {
+	return "leasehold-" + strings.TrimSuffix(strings.TrimPrefix(env, ProxyDir+"/"), ".env")
 }

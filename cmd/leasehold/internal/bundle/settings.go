@@ -230,14 +230,19 @@ func (s *Settings) MapPaths(replace func(file string) string) {
 // OutputDirs returns the directories in which the node writes.
 func (s *Settings) OutputDirs() (dirs []string) {
 	for key, file := range s.Paths() {
-		if !strings.HasSuffix(key, "-dir") {
-			file = path.Dir(file)
-		}
 		if IsOutput(key) {
-			dirs = append(dirs, path.Clean(file))
+			dirs = append(dirs, OutputDir(key, file))
 		}
 	}
 	return dirs
+}
+
+// OutputDir returns the directory in which a node writes for a key and its path.
+func OutputDir(key, file string) string {
+	if strings.HasSuffix(key, "-dir") {
+		return path.Clean(file)
+	}
+	return path.Dir(file)
 }
 
 // IsMembership reports whether bundles derive a key from the list of nodes.

@@ -92,7 +92,9 @@ func TestAdoptionWithoutThePackageKeepsEachNodesPaths(t *testing.T) {
 	s.add("a.json", s.run("config export ./leasehold-n1/"))
 	s.run("config adopt a.json")
 	s.run("init --join b")
-	assert.Contains(t, s.run("config install b.tar"), "cannot start without shared.csv")
+	s.refuses("config install b.tar", "--token-auth-file: open shared.csv")
+	s.add("shared.csv", token)
+	s.run("config install b.tar")
 	assert.Contains(t, s.sh("cat leasehold-n2/serve.yaml"), "backup-dir: leasehold-n2/backups\ntoken-auth-file: shared.csv\n")
 }
 
@@ -186,7 +188,7 @@ func TestOnlyAHostThatMissedARotationIsToldToForce(t *testing.T) {
 func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
 	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0")
-	s.sh(`sed -i.bak 's/ca.crt/&.corp/' ?/etc/*/proxy.env`)
+	s.sh(`sed -i.bak 's/ca.crt/&.corp/' ?/etc/*/proxy.env; for ca in ?/etc/*-proxy/ca.crt; do cp $ca $ca.corp; done`)
 	s.deliver(s.adopt("abc"))
 	assert.Contains(t, s.read("a", "../leasehold-proxy/proxy.env"), ":7493 --ca-file /etc/leasehold-proxy/ca.crt.corp ")
 }

@@ -1,58 +1,69 @@
 // Package hostconfig installs a bundle on a node's host, and exports that host's configuration.
 //
 // It replaces a file that was edited on the host only if the bundle's source has adopted the edit, or if it is forced to, and then keeps a
-// copy. It never restarts a service.
+// copy. It undoes a revocation only if that one is named. It never restarts a service.
 package hostconfig
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 )
 
 const rootUsage = "directory to use in place of / or, without the package, of the working directory"
 
 // InstallCommand returns the command config install.
-func InstallCommand(check bundle.Checker) *cobra.Command {
-	var i installer
+func InstallCommand(checks Checks) *cobra.Command {
+	i := installer{checks: checks}
+	var dryRun bool
+	var format string
 	command := &cobra.Command{
 		Use:   "install BUNDLE",
 		Short: "Install a bundle on its host",
-		Long: `Validate a bundle and install its files on this host, in /etc or, without the package, in the working directory. The commands that
-create bundles print this step for each host. The output says if a service needs a restart.
+		Long: `Validate a bundle and install its files on this host, in /etc or, without the package, in the working directory.
+"leasehold config deliver" runs this command on each host. The output says if a service needs a restart.
 
 Without --force, the command changes nothing if:
 
+  - the node or a proxy could not start with the bundle, as the service's user;
   - a file was edited on this host, and "leasehold config adopt" has not adopted the edit;
   - the bundle is older than the installed one, is from an outdated copy of the directory, or lacks a revocation;
   - the bundle is for another node or cluster;
   - the bundle changes data-dir to a directory without the data;
-  - the bundle revokes a node that is still a member.`,
-		Example: `  # Install the bundle of this host
+  - the bundle revokes a node that is still a member.
+
+The host keeps its revocations even with --force, except those that --unrevoke names.`,
+		Example: `  # Show what the bundle of this host would change
+  sudo leasehold config install --dry-run host1.bundle
+
+  # Install it
   sudo leasehold config install host1.bundle`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			data, err := smallfile.ReadUpTo(args[0], bundle.Limit)
-			if err != nil {
-				return err
+			switch i.out = cmd.OutOrStdout(); {
+			case i.only != "" && i.only != bundle.OnlyRevocations && i.only != bundle.OnlyCertificates:
+				return fmt.Errorf("--only: %q is invalid: must be %s or %s", i.only, bundle.OnlyRevocations, bundle.OnlyCertificates)
+			case format != "" && (format != "json" || !dryRun):
+				return errors.New("--output must be json, and requires --dry-run")
+			case dryRun:
+				return i.dryRun(cmd.Context(), args[0], format == "json")
 			}
-			if i.next, err = bundle.Decode(data); err != nil {
-				return fmt.Errorf("%s: %w", args[0], err)
-			}
-			if _, err := i.next.Check(check); err != nil {
-				return err
-			}
-			i.home, i.out = i.next.Home, cmd.OutOrStdout()
-			return i.run(cmd.Context())
+			return i.run(cmd.Context(), args[0])
 		},
 	}
-	command.Flags().BoolVar(&i.force, "force", false, "install the bundle despite those checks, and keep copies of the edited files")
-	command.Flags().StringVar(&i.root, "root", "", rootUsage)
+	flags := command.Flags()
+	flags.BoolVar(&dryRun, "dry-run", false, "check the bundle and print the changes; exit with 0 if there are none, 3 if there are, and 4 if anyone loses a permission")
+	flags.StringVarP(&format, "output", "o", "", "with --dry-run, json prints the result as one line of JSON")
+	flags.BoolVar(&i.force, "force", false, "install the bundle despite those checks, and keep copies of the edited files")
+	flags.StringVar(&i.only, "only", "", `install only the new "revocations" or the node's "certificates", even if the host has local edits`)
+	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "user, node ID or fingerprint whose revocation the bundle may undo")
+	flags.StringVar(&i.removed, "removed", "", "with --dry-run or --only, ID of a node that counts as removed from the cluster")
+	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }
 

@@ -1,6 +1,7 @@
 package hostconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,37 +15,59 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 )
 
-// guard returns an error if installing the bundle is probably a mistake.
-func (i *installer) guard(ctx context.Context) error {
+// problems returns every reason to reject a valid bundle, so that the user knows all that --force overrides.
+func (i *installer) problems(ctx context.Context) (warnings string, all []error) {
+	warnings, err := i.checkStart(ctx)
+	if err != nil {
+		err = fmt.Errorf("a service of %s could not start with this bundle:\n%w", i.next.Node, err)
+	}
+	all = []error{i.invalid, i.guardIdentity(), err}
+	if i.host.Node == i.next.Node {
+		all = append(all, i.guardAge(), i.guardEdits(), i.revoked.guard(), i.guardMembers(ctx), i.guardData())
+	}
+	return warnings, slices.DeleteFunc(all, func(err error) bool { return err == nil })
+}
+
+// guardIdentity returns an error if the bundle is for another node or cluster.
+func (i *installer) guardIdentity() error {
 	peerCA, installed := i.next.Content[i.home.Name("peer-ca.crt")], i.host.Installed
 	peer, hasPeer := i.current[i.home.Name("peer.crt")]
 	switch {
 	case i.host.Node == "":
 		return nil
-	case i.host.Node != i.next.Node && !i.hasData(i.hostSettings()):
+	case i.host.Node != i.next.Node && (i.host.Node == i.removed || !i.hasData(i.hostSettings())):
 		return nil // a replacement on the same host
 	case i.host.Node != i.next.Node:
 		return fmt.Errorf("the bundle is for node %q, but this host has the data of %q", i.next.Node, i.host.Node)
-	case installed != nil && i.next.Created.Before(installed.Created):
-		return fmt.Errorf("the bundle is older than the installed one, from %s; create a new one with leasehold config bundle, "+
-			"or add --force if that time is wrong", installed.Created.Format(time.RFC3339))
-	case hasPeer && !bundle.Trusts(peerCA, peer) && installed != nil && !slices.Contains(i.next.History, installed.ID()):
+	case !hasPeer || bundle.Trusts(peerCA, peer):
+		return nil
+	case installed != nil && !slices.Contains(i.next.History, installed.ID()):
 		return errors.New("the bundle has another peer CA than this node, and is for another cluster or from a copy of the directory " +
 			"that predates a CA rotation; use the current copy")
-	case hasPeer && !bundle.Trusts(peerCA, peer):
-		return errors.New("the bundle has another peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
 	}
-	if err := i.guardEdits(); err != nil {
-		return err
-	}
-	if err := i.guardRevocations(ctx); err != nil {
-		return err
-	}
-	switch {
-	case installed != nil && !installed.Precedes(i.next.History) && i.next.Adopted != i.host.State():
+	return errors.New("the bundle has another peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
+}
+
+// guardAge returns an error if the bundle may undo changes that its source has never had.
+func (i *installer) guardAge() error {
+	switch installed := i.host.Installed; {
+	case installed == nil:
+	case i.next.Created.Before(installed.Created):
+		return fmt.Errorf("the bundle is older than the installed one, from %s; create a new one with leasehold config bundle, "+
+			"or add --force if that time is wrong", installed.Created.Format(time.RFC3339))
+	case i.next.Follows(installed), i.next.Adopted == i.host.State():
+	case i.next.Committed.IsZero():
 		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
 			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
-	case i.hasData(i.hostSettings()) && !i.hasData(i.settings):
+	default:
+		return fmt.Errorf("the installed bundle is from a later commit than yours, of %s; run git pull, and undo a change with git revert",
+			installed.Committed.Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (i *installer) guardData() error {
+	if i.hasData(i.hostSettings()) && !i.hasData(i.settings) {
 		return fmt.Errorf("the bundle changes data-dir to %q, which has no data; stop the node and move its data there first", i.settings.Value("data-dir"))
 	}
 	return nil
@@ -71,21 +94,12 @@ func (i *installer) guardEdits() error {
 	return fmt.Errorf("%s has local edits in %s; to keep them, %s them", i.next.Node, i.short(inUse), remedy)
 }
 
-// guardRevocations protects against an outdated copy of the source, and against cutting off a voter that the quorum may need.
-func (i *installer) guardRevocations(ctx context.Context) error {
-	name := i.home.Name(bundle.RevokedFile)
-	current, _ := revocation.Parse(i.current[name]) // nil if there is none
-	next, _ := revocation.Parse(i.next.Content[name])
-	for _, entry := range current.Entries() {
-		if !next.Covers(entry) {
-			return fmt.Errorf("the bundle lacks the revocation of %s, so it may be from an outdated copy of the directory; "+
-				"run leasehold config adopt to keep the revocation, or add --force to undo it", entry)
-		}
-	}
+// guardMembers protects against cutting off a voter that the quorum may need.
+func (i *installer) guardMembers(ctx context.Context) error {
 	newlyRevoked := func(entry revocation.Entry) bool {
-		return entry.Kind == revocation.Node && next.Covers(entry) && !current.Covers(entry)
+		return entry.Kind == revocation.Node && entry.Name != i.removed && slices.Contains(i.revoked.added, entry)
 	}
-	if !slices.ContainsFunc(next.Entries(), newlyRevoked) {
+	if !slices.ContainsFunc(i.revoked.added, newlyRevoked) {
 		return nil
 	}
 	for deadline := time.Now().Add(3 * time.Second); ; time.Sleep(100 * time.Millisecond) { // a follower applies a removal after the leader
@@ -106,7 +120,7 @@ func (i *installer) guardRevocations(ctx context.Context) error {
 
 // status returns that of the host's node, nil if it does not respond.
 func (i *installer) status(ctx context.Context) *admin.Node {
-	nodes, _ := admin.AskLocally(ctx, i.resolve(i.hostSettings().Value("data-dir")))
+	nodes, _ := admin.AskLocally(ctx, i.resolve(cmp.Or(i.hostSettings().Value("data-dir"), i.settings.Value("data-dir"))))
 	if k := slices.IndexFunc(nodes, func(node admin.Node) bool { return node.ID == i.host.Node }); k >= 0 {
 		return &nodes[k]
 	}

@@ -1,6 +1,7 @@
 package hostconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,42 +9,92 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // installer is one run of config install.
 type installer struct {
 	place
-	next  *bundle.Bundle
-	force bool
-	out   io.Writer
+	checks   Checks
+	force    bool
+	only     string
+	unrevoke []string
+	removed  string
+	out      io.Writer
 
+	next     *bundle.Bundle
+	locked   *os.File // the node's directory, so that two runs do not drop each other's revocations; nil if it is missing
 	host     *bundle.Host
+	invalid  error            // why the host's settings or manifest cannot be parsed
 	settings *bundle.Settings // of next
 	current  bundle.Files     // those that next replaces, keeps or deletes
 	changed  []string         // names in which current and next differ
 	edited   []string         // those of changed that are not as the last bundle left them
+	revoked  revocations
 }
 
-func (i *installer) run(ctx context.Context) (err error) {
-	if i.host, err = i.read(); err != nil && !(i.force && errors.Is(err, errInvalid)) {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	if err := i.compare(); err != nil {
+// open reads a bundle and the host's files, and adds to the bundle what the host keeps.
+func (i *installer) open(path string) error {
+	data, err := smallfile.ReadUpTo(path, bundle.Limit)
+	if err != nil {
 		return err
 	}
-	if !i.force {
-		if err := i.guard(ctx); err != nil {
-			return fmt.Errorf("nothing was changed: %w", err)
-		}
+	if i.next, err = bundle.Decode(data); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	i.home = i.next.Home
+	if i.locked, err = os.Open(i.path(string(i.home))); err == nil {
+		_ = syscall.Flock(int(i.locked.Fd()), syscall.LOCK_EX) // some network file systems cannot lock a directory
+	}
+	if i.host, i.invalid = i.read(); i.invalid != nil && !errors.Is(i.invalid, errInvalid) {
+		return i.invalid
+	}
+	own, missing := bundle.Files{}, i.next.MissingPairs()
+	if err := i.readInto(own, missing...); err != nil {
+		return err
+	}
+	if len(own) < len(missing) || len(missing) > 0 && i.host.Node != i.next.Node {
+		return fmt.Errorf("neither the bundle nor this host has the keys of %s; create the bundle in the directory that has them", i.next.Node)
+	}
+	if err := errors.Join(i.next.Edit(own), i.compare()); err != nil {
+		return err
+	}
+	return i.keepRevocations()
+}
+
+func (i *installer) run(ctx context.Context, path string) error {
+	defer func() { i.locked.Close() }()
+	if err := i.open(path); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost ssh connection does not leave half of the files
+	if i.only != "" {
+		return i.installPart(ctx)
+	}
+	if _, err := i.next.Check(i.checks.Anywhere); err != nil {
+		return err
+	}
+	_, problems := i.problems(ctx)
+	if err := cmp.Or(ctx.Err(), errors.Join(problems...)); ctx.Err() != nil || err != nil && !i.force {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	for _, problem := range problems {
+		i.say("warning: --force overrides: %v", problem)
+	}
+	for _, entry := range i.revoked.lacking {
+		i.say("kept the revocation of %s, which the bundle lacks", entry)
 	}
 	if err := i.write(); err != nil {
 		return err
@@ -71,7 +122,7 @@ func (i *installer) awaitReload(ctx context.Context) (*admin.Node, error) {
 		problem := "it has not read them"
 		if status.Reloaded.After(written) {
 			k := slices.IndexFunc(status.Unusable, func(file admin.UnusableFile) bool {
-				return len(status.PendingKeys) == 0 || file.Flag == "revocation-file"
+				return file.Flag == "revocation-file" || len(status.PendingKeys) == 0 && (i.only == "" || i.only == bundle.OnlyCertificates && !settings.Of(file.Flag).Access())
 			})
 			if k < 0 { // until a restart, the node may look for files that the new settings no longer name
 				return status, nil
@@ -106,9 +157,12 @@ func (i *installer) compare() (err error) {
 		return err
 	}
 	current := i.current.Digests()
-	i.changed = bundle.Changed(current, i.next.Files)
+	i.changed, i.edited = bundle.Changed(current, i.next.Files), nil
 	for _, name := range i.changed {
 		pair := i.home.PairOf(name)
+		if name == i.home.Name(bundle.RevokedFile) && addsOnlyEntries(i.current[name], i.next.Content[name]) { // keepRevocations merges those
+			continue
+		}
 		if current[name] != installed[name] && (pair == "" || !bundle.Renews(i.next.Content[pair], i.current[pair])) {
 			i.edited = append(i.edited, name)
 		}
@@ -126,15 +180,20 @@ func (i *installer) compare() (err error) {
 	return nil
 }
 
-// write replaces no file before all new ones are on the disk. The manifest comes last, so an interrupted run can be repeated.
+// write installs the bundle. The manifest comes last, so an interrupted run can be repeated.
 func (i *installer) write() error {
 	manifest, content := i.home.Name(bundle.ManifestFile), maps.Clone(i.next.Content)
 	content[manifest] = i.next.JSON()
 	if tokens := i.home.Name(i.home.Relative(i.hostSettings().Value("token-auth-file"))); content[tokens] == nil {
 		content[tokens] = []byte("# No tokens.\n") // if the file were deleted, the node would keep its tokens until a restart
 	}
-	var steps []func() error
-	for _, name := range slices.Concat(i.changed, []string{manifest}) {
+	return i.replace(slices.Concat(i.changed, []string{manifest}), content, i.makeDirs, i.saveEdited)
+}
+
+// replace writes the named files, and deletes those without content. It runs the steps, and replaces a file, only when all new ones are on
+// the disk.
+func (i *installer) replace(names []string, content bundle.Files, steps ...func() error) error {
+	for _, name := range names {
 		data, wanted := content[name]
 		if !wanted {
 			steps = append(steps, func() error { return errors.Join(os.Remove(i.path(name)), durable.Dir(filepath.Dir(i.path(name)))) })
@@ -147,7 +206,7 @@ func (i *installer) write() error {
 		defer file.Discard()
 		steps = append(steps, file.Replace)
 	}
-	for _, step := range slices.Concat([]func() error{i.makeDirs, i.saveEdited}, steps) {
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return fmt.Errorf("%w; fix this and install the bundle again", err)
 		}
@@ -186,7 +245,8 @@ func (i *installer) makeDirs() error {
 func (i *installer) saveEdited() error {
 	edited := bundle.Files{}
 	names := i.edited
-	if installed := i.host.Installed; installed != nil && !installed.Precedes(i.next.History) {
+	if installed := i.host.Installed; installed != nil && !installed.Precedes(i.next.History) &&
+		(installed.Committed.IsZero() || !i.next.Follows(installed)) { // or git has them
 		names = i.changed
 	}
 	for _, name := range names {
@@ -219,17 +279,15 @@ func (i *installer) tell(status *admin.Node) {
 	default:
 		i.say("updated %s", i.short(i.changed))
 	}
-	for key, file := range i.settings.Paths() {
-		if !bundle.IsOutput(key) && !durable.Exists(i.resolve(file)) && !strings.Contains(file, bundle.EtcdClient) {
-			i.say("warning: the node cannot start without %s (%s), which is neither in the bundle nor on this host", file, key)
-		}
+	for _, entry := range i.revoked.undone {
+		i.say("undid the revocation of %s", entry)
 	}
 	if i.host.Node == "" {
 		return
 	}
 	for _, env := range []string{bundle.ProxyEnv, bundle.EtcdProxyEnv} {
 		if slices.Contains(i.changed, env) {
-			i.say("RESTART NEEDED for the proxy's new flags: sudo systemctl try-restart leasehold-%s", strings.TrimSuffix(filepath.Base(env), ".env"))
+			i.say("RESTART NEEDED for the proxy's new flags: sudo systemctl try-restart %s", bundle.ProxyService(env))
 		}
 	}
 	if i.host.Node != i.next.Node {
@@ -239,7 +297,7 @@ func (i *installer) tell(status *admin.Node) {
 	if len(keys) > 0 {
 		i.say("RESTART NEEDED for %s: restart the nodes one at a time, while all others are ready", strings.Join(keys, ", "))
 	}
-	if slices.Contains(keys, "token-auth-file") || slices.Contains(keys, "rbac-path") || slices.Contains(keys, "authentication-config") {
+	if slices.ContainsFunc(keys, func(key string) bool { return settings.Of(key).Access() && key != "revocation-file" }) {
 		i.say("warning: until then, this node uses its previous access settings, and the files that they name")
 	}
 	if slices.Contains(keys, "revocation-file") {

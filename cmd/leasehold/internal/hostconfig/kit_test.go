@@ -16,12 +16,14 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/pki"
+	"github.com/leasehold/leasehold/cmd/leasehold/proxy"
 	"github.com/leasehold/leasehold/cmd/leasehold/serve"
 )
 
 var program = commandtest.Of(pki.Command, pki.InitCommand, pki.KubeconfigCommand, func() *cobra.Command {
-	config := pki.ConfigCommand(serve.CheckFile)
-	config.AddCommand(InstallCommand(serve.CheckFile), ExportCommand())
+	checks := Checks{Node: serve.CheckFile, NodeOnHost: serve.CheckFileOnHost, Proxy: proxy.Command}
+	config := pki.ConfigCommand(checks.Anywhere)
+	config.AddCommand(InstallCommand(checks), ExportCommand())
 	return config
 })
 

@@ -57,7 +57,7 @@ func (p place) read() (*bundle.Host, error) {
 	}
 	if data, ok := own[p.home.Name(bundle.ManifestFile)]; ok {
 		if installed, err := bundle.ParseManifest(data); err != nil {
-			invalid = fmt.Errorf("%s: %w", p.path(p.home.Name(bundle.ManifestFile)), err)
+			host.Node, invalid = settings.Value("id"), fmt.Errorf("%s: %w", p.path(p.home.Name(bundle.ManifestFile)), err)
 		} else {
 			host.Installed, host.Node, names = installed, installed.Node, slices.AppendSeq(names, maps.Keys(installed.Files))
 		}

@@ -55,6 +55,12 @@ func (e Entry) String() string {
 	return fmt.Sprintf("%s %q %s", e.Kind, e.Name, e.Before.UTC().Format(time.RFC3339))
 }
 
+// Names reports whether a text is the entry's user or node, or any spelling of its fingerprint.
+func (e Entry) Names(text string) bool {
+	fingerprint, _ := ParseFingerprint(text)
+	return e.Name == text || e.Kind == Certificate && e.Name == fingerprint
+}
+
 // List is immutable. A nil List revokes nothing.
 type List struct {
 	entries map[subject]Entry // the widest of each subject

@@ -1,0 +1,123 @@
+package hostconfig
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/preview"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+	"github.com/leasehold/leasehold/httpapi/auth/rbac"
+)
+
+// dryRun prints what an installation would change, and fails if that would.
+func (i *installer) dryRun(ctx context.Context, path string, asJSON bool) error {
+	defer func() { i.locked.Close() }()
+	report := &preview.Report{}
+	var problems []error
+	if err := i.open(path); err != nil {
+		problems = []error{err}
+	} else {
+		problems = i.describe(ctx, report)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	for _, problem := range problems {
+		report.Problems = append(report.Problems, problem.Error())
+	}
+	if asJSON {
+		if err := json.NewEncoder(i.out).Encode(report); err != nil {
+			return err
+		}
+	} else {
+		for _, line := range slices.Concat(report.Warnings, report.Changes, report.Losses) {
+			i.say("%s", line)
+		}
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("dry run: %w", errors.Join(problems...))
+	}
+	return preview.Verdict(report)
+}
+
+// describe fills a report, and returns the reasons to reject the bundle.
+func (i *installer) describe(ctx context.Context, r *preview.Report) (problems []error) {
+	r.Node = i.next.Node
+	if i.only != "" {
+		content, err := i.part(ctx)
+		if err != nil {
+			return []error{err}
+		}
+		if len(content) > 0 {
+			r.Changes = []string{"updates only " + i.short(slices.Sorted(maps.Keys(content)))}
+		}
+		return nil
+	}
+	if i.host.Node != i.next.Node {
+		r.Changes = []string{"gets a new configuration"}
+	} else {
+		i.describeChanges(r)
+	}
+	if _, err := i.next.CheckIn("", nil, i.checks.Anywhere); err != nil {
+		return []error{err}
+	}
+	warnings, problems := i.problems(ctx)
+	r.Warnings = strings.FieldsFunc(warnings, func(c rune) bool { return c == '\n' })
+	if i.force {
+		return nil
+	}
+	return problems
+}
+
+func (i *installer) describeChanges(r *preview.Report) {
+	r.Compare(i.config(i.hostSettings(), nil), i.config(i.settings, i.next.Content))
+	for _, entry := range i.revoked.added {
+		r.Changes, r.Revokes = append(r.Changes, "revokes "+entry.String()), true
+	}
+	for _, entry := range i.revoked.undone {
+		r.Changes = append(r.Changes, "undoes the revocation of "+entry.String())
+	}
+	if len(r.Changes)+len(r.Losses) == 0 && len(i.changed) > 0 {
+		r.Changes = []string{"updates " + i.short(i.changed) + ", with the same settings and permissions"}
+	}
+	if installed := i.host.Installed; installed != nil && r.Revokes && len(i.revoked.undone) == 0 {
+		r.OnlyRevokes = slices.Equal(bundle.Changed(installed.Files, i.next.Files), []string{i.home.Name(bundle.RevokedFile)})
+	}
+}
+
+// config returns what a node reads with these settings: now or, with the content of a bundle, after its installation.
+func (i *installer) config(settings *bundle.Settings, content bundle.Files) preview.Config {
+	c := preview.Config{Settings: settings, Inputs: map[string]bundle.Files{}, Files: content}
+	if content == nil {
+		c.Files = i.current
+	}
+	for key, file := range settings.Paths() {
+		if bundle.IsOutput(key) {
+			continue
+		}
+		if c.Inputs[key] == nil {
+			c.Inputs[key] = bundle.Files{}
+		}
+		input := i.home.Name(i.home.Relative(file))
+		paths, _ := rbac.Files(i.resolve(file)) // checkStart reports a file that cannot be read
+		for _, path := range paths {
+			name := filepath.Join(input, strings.TrimPrefix(path, i.resolve(file)))
+			if _, managed := i.current[name]; content == nil || !managed {
+				c.Inputs[key][name], _ = smallfile.ReadUpTo(path, bundle.Limit)
+			}
+		}
+		for name, data := range content {
+			if name == input || filepath.Dir(name) == input {
+				c.Inputs[key][name] = data
+			}
+		}
+	}
+	return c
+}

@@ -1,0 +1,108 @@
+package hostconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
+	"github.com/leasehold/leasehold/httpapi/textfile"
+)
+
+// revocations compares the host's list with the bundle's.
+type revocations struct {
+	valid   []byte             // the valid lines of the host's list
+	added   []revocation.Entry // only in the bundle
+	lacking []revocation.Entry // only on the host, which keeps them
+	undone  []revocation.Entry // only on the host, and named by --unrevoke
+}
+
+// keepRevocations sets revoked, and adds the lacking entries to the bundle.
+func (i *installer) keepRevocations() error {
+	r, name := &i.revoked, i.home.Name(bundle.RevokedFile)
+	own := i.current[name]
+	if file := i.hostSettings().Value("revocation-file"); file != "" && i.home.Relative(file) != bundle.RevokedFile {
+		data, err := smallfile.ReadUpTo(i.resolve(file), bundle.Limit)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		own = slices.Concat(own, []byte("\n"), data)
+	}
+	if text, err := textfile.Text(own); err == nil {
+		own = text
+	}
+	for line := range strings.Lines(string(own)) { // a typo in one line does not undo the others
+		if _, err := revocation.Parse([]byte(line)); err == nil {
+			r.valid = append(r.valid, strings.TrimSuffix(line, "\n")+"\n"...)
+		}
+	}
+	current, _ := revocation.Parse(r.valid) // nil if there is none
+	next, _ := revocation.Parse(i.next.Content[name])
+	r.added = slices.DeleteFunc(next.Entries(), current.Covers)
+	for _, entry := range slices.DeleteFunc(current.Entries(), next.Covers) {
+		if slices.ContainsFunc(i.unrevoke, entry.Names) {
+			r.undone = append(r.undone, entry)
+		} else {
+			r.lacking = append(r.lacking, entry)
+		}
+	}
+	if len(r.lacking) == 0 {
+		return nil
+	}
+	kept := bundle.Files{name: withEntries(i.next.Content[name], r.lacking)}
+	if !i.settings.Has("revocation-file") {
+		i.settings.Set("revocation-file", i.home.Resolve(bundle.RevokedFile))
+		kept[i.home.Name(bundle.SettingsFile)] = i.settings.YAML()
+	}
+	return errors.Join(i.next.Edit(kept), i.compare())
+}
+
+// addsOnlyEntries reports whether each line of a list is either an entry or a line of another list.
+func addsOnlyEntries(list, other []byte) bool {
+	known := map[string]bool{}
+	for line := range strings.Lines(string(other)) {
+		known[line] = true
+	}
+	return !slices.ContainsFunc(slices.Collect(strings.Lines(string(list))), func(line string) bool {
+		parsed, _ := revocation.Parse([]byte(line))
+		return !known[line] && len(parsed.Entries()) == 0 && strings.TrimSpace(line) != ""
+	})
+}
+
+func withEntries(list []byte, entries []revocation.Entry) []byte {
+	list = slices.Clone(list)
+	for _, entry := range entries {
+		list = fmt.Appendln(list, entry)
+	}
+	return list
+}
+
+// guard returns an error if the bundle lacks a revocation, because a new node would not get it.
+func (r revocations) guard() error {
+	var faults []error
+	for _, entry := range r.lacking[:min(len(r.lacking), 20)] {
+		faults = append(faults, fmt.Errorf("the bundle lacks the revocation of %s, so it may be from an outdated copy of the directory; "+
+			"run leasehold config adopt to keep the revocation, or add --unrevoke %s to undo it", entry, printable.ShellWord(entry.Name)))
+	}
+	return errors.Join(faults...)
+}
+
+// addedList returns the host's list with the bundle's new entries. It omits a node unless that is known not to be a member.
+func (i *installer) addedList(ctx context.Context) (list []byte, added []revocation.Entry) {
+	mayBeMember := func(entry revocation.Entry) bool { return entry.Kind == revocation.Node && entry.Name != i.removed }
+	added = slices.Clone(i.revoked.added)
+	if slices.ContainsFunc(added, mayBeMember) {
+		status := i.status(ctx)
+		added = slices.DeleteFunc(added, func(entry revocation.Entry) bool {
+			return mayBeMember(entry) && (status == nil || slices.ContainsFunc(status.Members, func(m cluster.Member) bool { return m.ID == entry.Name }))
+		})
+	}
+	return withEntries(i.revoked.valid, added), added
+}
