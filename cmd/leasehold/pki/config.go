@@ -2,6 +2,7 @@ package pki
 
 import (
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +33,7 @@ To change them, edit the files, run "leasehold config bundle", and run the steps
   sh pki/deliver.sh`,
 		Args: cobra.NoArgs,
 	}
-	command.AddCommand(configBundleCommand(check), configAdoptCommand(check))
+	command.AddCommand(configBundleCommand(check), configDeliverCommand(check), configAdoptCommand(check))
 	return command
 }
 
@@ -44,7 +45,8 @@ func configBundleCommand(check bundle.Checker) *cobra.Command {
 		Long: `Validate the settings in --dir, and write HOST.bundle for each host with its current settings, permissions and certificates. The
 command does not contact the hosts. It prints the steps that install the bundles, and saves them as deliver.sh in --dir.
 
-With the names of bundles, it only writes those again. deliver.sh starts with that, so it delivers the current settings.`,
+With the names of bundles, it only writes those again. deliver.sh does that too, so it delivers the current settings. It passes its
+arguments, such as --dry-run, to "leasehold config deliver".`,
 		Example: `  # Grant the permissions in team.yaml
   cp team.yaml pki/config/rights/
   leasehold config bundle
@@ -52,6 +54,39 @@ With the names of bundles, it only writes those again. deliver.sh starts with th
 		RunE: runE(&i, func(_ *cobra.Command, files []string) error { return site.Bundle(&i, files) }),
 	}
 	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
+	return command
+}
+
+func configDeliverCommand(check bundle.Checker) *cobra.Command {
+	d := site.Delivery{Validate: check}
+	command := &cobra.Command{
+		Use:   "deliver [BUNDLE]...",
+		Short: "Check the bundles on all hosts, and then install them",
+		Long: `Write the bundles again, copy them to their hosts with scp, and check each with "leasehold config install --dry-run" over ssh. Print
+what would change, and then install the bundles one at a time. deliver.sh runs this command with its own arguments.
+
+If a host rejects its bundle, the hosts get only the new revocations. If a host cannot be reached, the others get the whole change. The
+command fails in both cases, and you can repeat it. On a terminal, it asks before anyone loses a permission.`,
+		Example: `  # Show what a delivery would change
+  leasehold config bundle
+  sh pki/deliver.sh --dry-run
+
+  # Undo the revocation of alice, after deleting its lines in pki/revoked.txt
+  leasehold config bundle
+  sh pki/deliver.sh --unrevoke alice`,
+		RunE: func(cmd *cobra.Command, files []string) error {
+			return d.Run(cmd.Context(), files, cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
+		},
+	}
+	flags := command.Flags()
+	flags.StringVar(&d.Place.Dir, "dir", "pki", dirUsage)
+	flags.BoolVar(&d.DryRun, "dry-run", false, "change no host; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
+	flags.BoolVar(&d.Yes, "yes", false, "do not ask before anyone loses a permission")
+	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or fingerprint whose revocation the bundles may undo")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "time to connect to a host; it has 3 times as long for the check, and 12 times for the installation")
+	flags.StringVar(&d.Only, "only", "", `"certificates" installs only the nodes' certificates, on each host that accepts them`)
+	flags.StringVar(&d.Remove, "remove", "", "ID of a retired node to remove from the cluster after the check; set by leasehold init")
+	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install last, and to start; set by leasehold init")
 	return command
 }
 

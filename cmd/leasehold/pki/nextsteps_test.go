@@ -3,9 +3,7 @@ package pki
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -22,13 +20,13 @@ func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
 	}
 	files, _ := unpack(t, "a.tar")
 	assert.NotContains(t, files["leasehold/serve.yaml"]+string(fileData(t, adminFile)), "@")
-	assert.Contains(t, run(t, "init --join ops@fd00::4"), "ssh -t ops@fd00::4 '")
-	assert.Contains(t, run(t, "init --replace n1 a"), "ssh -t root@a '")
-	assert.Regexp(t, `(?s)ssh -t me@corp@b .*ssh -t ops@fd00::4 `, run(t, "pki renew"))
+	run(t, "init --join ops@fd00::4")
+	run(t, "init --replace n1 a")
+	assert.Regexp(t, `(?s)ssh -t .* me@corp@b .*ssh -t .* ops@fd00::4 .*ssh -t .* root@a `, run(t, "config adopt"))
 
 	t.Chdir(t.TempDir())
 	assert.Contains(t, run(t, "init --no-package me@a"), "ssh -n me@a 'nohup ")
-	assert.Contains(t, run(t, "init --join b"), "ssh -n me@a 'leasehold config install ")
+	assert.Contains(t, run(t, "init --join b"), "ssh -n b 'kill -0 ")
 }
 
 func TestPrintedStepStopsANodeWithoutThePackage(t *testing.T) {
@@ -46,35 +44,9 @@ func TestReplacementOnAnotherHostUpdatesLoadBalancersAndKubeconfig(t *testing.T)
 	t.Chdir(t.TempDir())
 	run(t, "init a b c --name lb")
 	steps := run(t, "init --join fd00::4 --replace n3")
-	assert.Regexp(t, `(?s)cluster remove n3 .*ssh -t a .*ssh -t b .*ssh -t fd00::4 .*kubeconfig --user admin --force.*--wait`, steps)
-	assert.NotContains(t, steps, "ssh -t c")
+	assert.Regexp(t, `(?s)config deliver --remove n3 --add n4 a.bundle b.bundle fd00__4.tar\n.*kubeconfig --user admin --force.*--wait`, steps)
 	files, _ := unpack(t, "fd00__4.tar")
 	assert.Subset(t, settingsOf(t, files["leasehold/serve.yaml"]), map[string]any{"id": "n4", "join": "a:7543,b:7543"})
-}
-
-func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
-	t.Chdir(t.TempDir())
-	run(t, "init a b c")
-	steps := run(t, "init --replace n1 a")
-	files, _ := unpack(t, "a.tar")
-	assert.Equal(t, "n4", settingsOf(t, files["leasehold/serve.yaml"])["id"])
-	move := strings.ReplaceAll(regexp.MustCompile(`ssh -t a '(test -d.*)'`).FindStringSubmatch(steps)[1], "/var/lib/leasehold", "data")
-	for _, name := range []string{"former", "next"} {
-		require.NoError(t, os.MkdirAll(filepath.Join("data", name), 0o700))
-		runOnHost(t, move)
-	}
-	assert.DirExists(t, "data-n1/former")
-	assert.DirExists(t, "data/next")
-	assert.Contains(t, steps, "admin.kubeconfig >/dev/null && ssh -t a 'test -d", "a member that could not be removed is not stopped")
-}
-
-// runOnHost runs a step of a host that has the package, in the working directory.
-func runOnHost(t *testing.T, step string) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the package is for Linux")
-	}
-	out, err := exec.Command("sh", "-c", `sudo() { "$@"; }; systemctl() { :; }; `+step).CombinedOutput()
-	require.NoError(t, err, "%s", out)
 }
 
 func TestCurrentContextLeavesAReplacedNode(t *testing.T) {

@@ -1,7 +1,11 @@
 package pki
 
-import "github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
+import (
+	"github.com/spf13/cobra"
 
-var program = commandtest.Of(Command, InitCommand, KubeconfigCommand)
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
+)
+
+var program = commandtest.Of(Command, InitCommand, KubeconfigCommand, func() *cobra.Command { return ConfigCommand(nil) })
 
 const adminFile = "admin.kubeconfig"

@@ -23,8 +23,7 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 		run(t, "init a b c --kubeadm=k --name lb --days 30")
 		before, _ := unpack(t, "b.tar")
 		steps := run(t, "pki renew")
-		assert.Contains(t, steps, "ssh -t b 'sudo leasehold config install b-renewed.tar && rm b-renewed.tar && sudo install -o leasehold -m 600 "+
-			"/etc/kubernetes/pki/apiserver-etcd-client.crt /etc/kubernetes/pki/apiserver-etcd-client.key /etc/leasehold/etcd/'")
+		assert.Contains(t, steps, "config deliver a-renewed.tar b-renewed.tar c-renewed.tar\n")
 		assert.Contains(t, steps, "leasehold kubeconfig --user admin --force\n")
 
 		staged := func(name string) bool { return strings.HasPrefix(name, "leasehold/.staged/") }
@@ -63,7 +62,7 @@ func TestANewControlPlaneHostGetsItsProxyBeforeTheJoinAndItsNodeAfterIt(t *testi
 	t.Chdir(t.TempDir())
 	run(t, "pki init --dir k/etcd")
 	run(t, "init a b c --kubeadm=k")
-	assert.Regexp(t, `(?s)patch probes[^\n]*--now leasehold-etcd-proxy'\n# Now run kubeadm join[^\n]*\n[^\n]*apiserver-etcd-client[^\n]*--now leasehold'\n`, run(t, "init --join d"))
+	assert.Regexp(t, `(?s)config deliver --add n4 [^\n]*d.tar\n# Now run kubeadm join[^\n]*\n[^\n]*apiserver-etcd-client[^\n]*--now leasehold'\n`, run(t, "init --join d"))
 	files, _ := unpack(t, "d.tar")
 	assert.Contains(t, files, "leasehold-proxy/etcd-proxy.env")
 	assert.Contains(t, files, "leasehold/etcd/server.crt")

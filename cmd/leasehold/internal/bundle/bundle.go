@@ -23,8 +23,8 @@ const Limit = 128 << 20
 
 const (
 	format = 1
-	// formatWithoutKeys is that of a bundle which lacks one of the node's key pairs. v0.5.0 would delete the host's, so it must not read it.
-	formatWithoutKeys = 2
+	// FormatWithoutKeys is that of a bundle which lacks one of the node's key pairs. v0.5.0 would delete the host's, so it must not read it.
+	FormatWithoutKeys = 2
 	// staged is the directory, in a Home, of the settings in an update. Unpacking an update with tar thus replaces only certificates.
 	staged = ".staged"
 )
@@ -89,7 +89,7 @@ func ParseManifest(data []byte) (*Manifest, error) {
 	switch err := json.Unmarshal(data, m); {
 	case err != nil:
 		return nil, err
-	case m.Format != format && m.Format != formatWithoutKeys:
+	case m.Format != format && m.Format != FormatWithoutKeys:
 		return nil, fmt.Errorf("unknown format %d; upgrade leasehold on this host", m.Format)
 	case m.Home != HomeOf(m.Node, true) && m.Home != HomeOf(m.Node, false):
 		return nil, fmt.Errorf("%q is not the directory of node %q", m.Home, m.Node)
@@ -120,14 +120,12 @@ func New(node string, home Home, content Files, now time.Time) (*Bundle, error) 
 	return &Bundle{Manifest{Format: format, Node: node, Home: home, Created: now.UTC(), Files: content.Digests(), Items: items.Digests()}, content}, err
 }
 
-// Edit replaces files, and deletes those without content.
+// Edit adds or replaces files.
 func (b *Bundle) Edit(files Files) error {
 	maps.Copy(b.Content, files)
-	maps.DeleteFunc(b.Content, func(_ string, data []byte) bool { return data == nil })
 	items, err := b.Home.Items(b.Content)
-	b.Format, b.Files, b.Items = format, b.Content.Digests(), items.Digests()
-	if len(b.MissingPairs()) > 0 {
-		b.Format = formatWithoutKeys
+	if b.Files, b.Items = b.Content.Digests(), items.Digests(); len(b.MissingPairs()) == 0 {
+		b.Format = format
 	}
 	return err
 }
@@ -135,7 +133,7 @@ func (b *Bundle) Edit(files Files) error {
 // MissingPairs returns the names of the node's own certificates and keys that the settings use and the bundle lacks. The host keeps those.
 func (b *Bundle) MissingPairs() (names []string) {
 	settings, err := b.Home.Settings(b.Content)
-	if err != nil {
+	if err != nil || b.Format != FormatWithoutKeys {
 		return nil
 	}
 	for _, input := range b.Home.Inputs(settings) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/preview"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 )
@@ -63,7 +64,7 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 	if i.host.Node != i.next.Node {
 		r.Changes = []string{"gets a new configuration"}
 	} else {
-		i.describeChanges(r)
+		i.describeChanges(ctx, r)
 	}
 	if _, err := i.next.CheckIn("", nil, i.checks.Anywhere); err != nil {
 		return []error{err}
@@ -76,11 +77,13 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 	return problems
 }
 
-func (i *installer) describeChanges(r *preview.Report) {
+func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
 	r.Compare(i.config(i.hostSettings(), nil), i.config(i.settings, i.next.Content))
 	for _, entry := range i.revoked.added {
-		r.Changes, r.Revokes = append(r.Changes, "revokes "+entry.String()), true
+		r.Changes = append(r.Changes, "revokes "+strings.TrimSpace(i.revoked.lines[entry.String()]))
 	}
+	_, added := i.addedList(ctx)
+	r.Revokes = slices.ContainsFunc(added, func(entry revocation.Entry) bool { return entry.Kind != revocation.Node || entry.Name != i.removed })
 	for _, entry := range i.revoked.undone {
 		r.Changes = append(r.Changes, "undoes the revocation of "+entry.String())
 	}

@@ -75,22 +75,6 @@ func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 	assert.Equal(t, s.read("a", "rbac/team.yaml")+s.read("a", "users.csv"), s.read("a", "rights/team.yaml")+s.read("a", "tokens.csv"))
 }
 
-func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *testing.T) {
-	skipIfShort(t)
-	s := newSite(t)
-	s.run("init --remove n3")
-	s.run("init --join d")
-	steps := s.run("config bundle")
-	s.sh("grep 'cluster remove n3' pki/members.sh; grep 'install d.tar' pki/members-2.sh")
-	const withoutQuorum = `sh -ec 'leasehold() { false; }; ssh() { :; }; scp() { echo copied; }; eval "$0"' "$0" || :`
-	assert.Regexp(t, "^A retired node may still be a member.*\n$", s.sh(withoutQuorum, steps))
-	s.sh("mv pki/cluster.yaml.previous pki/cluster.yaml; rm pki/members-2.sh")
-	steps = s.run("config bundle")
-	assert.Regexp(t, "^A retired node .* pki/members.sh .*\n$", s.sh(withoutQuorum, steps))
-	s.sh("rm pki/members.sh")
-	assert.Equal(t, "copied\ncopied\n", s.sh(withoutQuorum, steps))
-}
-
 func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
 	skipIfShort(t)
 	s := newSite(t)
@@ -100,7 +84,7 @@ func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
 	s.sh(undo)
 	s.run("init --join d")
 	s.run("config bundle")
-	assert.NotContains(t, s.sh("cat pki/members.sh"), "cluster remove n3")
+	assert.NotContains(t, s.sh("cat pki/members.sh"), "--remove n3")
 }
 
 func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
@@ -128,6 +112,13 @@ func TestInvalidSourceGivesNoBundle(t *testing.T) {
 		{"n1/serve.yaml", "revocation-file:", "delete the key"},
 		{"rights/team.yaml", "{apiVersion: rbac.authorization.k8s.io/v1, kind: Rol}", "rights/team.yaml"},
 		{"authentication.yaml", "jwt: 1", "authentication.yaml"},
+		{"proxy.env", `PROXY_FLAGS="--metrics-listn :7494"`, "proxy.env: unknown flag: --metrics-listn"},
+		{"proxy.env", `PROXY_FLAGS="--log-level debug" # verbose`, "put a comment on a line of its own"},
+		{"proxy.env", "PROXY_FLAGS=--metrics-listen 7494", "--metrics-listen: invalid address"},
+		{"proxy.env", "PROXY_FLAGS=--idle-checks false", "would exit at once"},
+		{"proxy.env", "PROXY_FLAGS=--help", "help requested"},
+		{"proxy.env", "PROXY_FLAGS=--context none", "none"},
+		{"n2/proxy.env", `GOGC='50`, "is required"},
 		{"peer.key", "x", "already have"},
 		{"ca.crt", "x", "CA certificates"},
 		{"../revoked.txt", "node n2", "node n2 uses it"},

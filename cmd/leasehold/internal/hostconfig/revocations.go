@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -18,6 +19,7 @@ import (
 
 // revocations compares the host's list with the bundle's.
 type revocations struct {
+	lines   map[string]string  // of both lists, with their comments, by Entry.String
 	valid   []byte             // the valid lines of the host's list
 	added   []revocation.Entry // only in the bundle
 	lacking []revocation.Entry // only on the host, which keeps them
@@ -38,16 +40,17 @@ func (i *installer) keepRevocations() error {
 	if text, err := textfile.Text(own); err == nil {
 		own = text
 	}
-	for line := range strings.Lines(string(own)) { // a typo in one line does not undo the others
-		if _, err := revocation.Parse([]byte(line)); err == nil {
-			r.valid = append(r.valid, strings.TrimSuffix(line, "\n")+"\n"...)
-		}
-	}
+	r.lines = map[string]string{}
+	r.index(i.next.Content[name])
+	r.valid = r.index(own)
 	current, _ := revocation.Parse(r.valid) // nil if there is none
 	next, _ := revocation.Parse(i.next.Content[name])
 	r.added = slices.DeleteFunc(next.Entries(), current.Covers)
 	for _, entry := range slices.DeleteFunc(current.Entries(), next.Covers) {
-		if slices.ContainsFunc(i.unrevoke, entry.Names) {
+		_, comment, _ := strings.Cut(r.lines[entry.String()], "#") // pki revoke names the owner of a fingerprint there
+		if slices.ContainsFunc(i.unrevoke, func(name string) bool {
+			return entry.Names(name) || entry.Kind == revocation.Certificate && strings.HasSuffix(comment, " "+strconv.Quote(name)+"\n")
+		}) {
 			r.undone = append(r.undone, entry)
 		} else {
 			r.lacking = append(r.lacking, entry)
@@ -56,7 +59,7 @@ func (i *installer) keepRevocations() error {
 	if len(r.lacking) == 0 {
 		return nil
 	}
-	kept := bundle.Files{name: withEntries(i.next.Content[name], r.lacking)}
+	kept := bundle.Files{name: r.appendEntries(i.next.Content[name], r.lacking)}
 	if !i.settings.Has("revocation-file") {
 		i.settings.Set("revocation-file", i.home.Resolve(bundle.RevokedFile))
 		kept[i.home.Name(bundle.SettingsFile)] = i.settings.YAML()
@@ -76,10 +79,23 @@ func addsOnlyEntries(list, other []byte) bool {
 	})
 }
 
-func withEntries(list []byte, entries []revocation.Entry) []byte {
+// index adds the entries of a list to lines, and returns its valid lines: a typo in one does not undo the others.
+func (r revocations) index(list []byte) (valid []byte) {
+	for line := range strings.FieldsFuncSeq(string(list), func(c rune) bool { return c == '\r' || c == '\n' }) {
+		if parsed, err := revocation.Parse([]byte(line)); err == nil {
+			valid = fmt.Appendln(valid, line)
+			for _, entry := range parsed.Entries() {
+				r.lines[entry.String()] = line + "\n"
+			}
+		}
+	}
+	return valid
+}
+
+func (r revocations) appendEntries(list []byte, entries []revocation.Entry) []byte {
 	list = slices.Clone(list)
 	for _, entry := range entries {
-		list = fmt.Appendln(list, entry)
+		list = append(list, r.lines[entry.String()]...)
 	}
 	return list
 }
@@ -104,5 +120,5 @@ func (i *installer) addedList(ctx context.Context) (list []byte, added []revocat
 			return mayBeMember(entry) && (status == nil || slices.ContainsFunc(status.Members, func(m cluster.Member) bool { return m.ID == entry.Name }))
 		})
 	}
-	return withEntries(i.revoked.valid, added), added
+	return i.revoked.appendEntries(i.revoked.valid, added), added
 }

@@ -30,7 +30,7 @@ type Report struct {
 	Losses   []string `json:"losses,omitempty"`  // the changes that do, or may, other than revocations
 	// NewSubjects are bound for the first time, and have no static token.
 	NewSubjects []rbacv1.Subject `json:"newSubjects,omitempty"`
-	// Revokes is set if the bundle has a revocation that the host lacks, and OnlyRevokes if the source has changed nothing else.
+	// Revokes is set if --only revocations would add one now, and OnlyRevokes if the source has changed nothing else.
 	Revokes     bool `json:"revokes,omitempty"`
 	OnlyRevokes bool `json:"onlyRevokes,omitempty"`
 }

@@ -154,10 +154,13 @@ func (a *Adoption) compare(e *export) error {
 		return err
 	}
 	e.host, e.source = e.items.Digests(), next.Items
+	for _, name := range next.MissingPairs() {
+		delete(e.host, strings.TrimPrefix(name, string(e.Home)+"/"))
+	}
 	if e.Installed != nil {
 		e.base = e.Installed.Items
-		if built, err := a.bundles().builds(e.Node); err != nil || e.Installed.Precedes(built) {
-			delete(e.base, bundle.RevokedFile) // only config install --force undoes a revocation
+		if next.History, err = a.bundles().builds(e.Node); err != nil || next.Follows(e.Installed) {
+			delete(e.base, bundle.RevokedFile) // only --unrevoke undoes a revocation
 			return err
 		}
 		return a.compareWithoutBase(e)

@@ -62,6 +62,9 @@ func (d builder) addBundles(kind string, nodes ...Node) error {
 		if err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
+		if kind == firstBundle && b.Format == bundle.FormatWithoutKeys {
+			return fmt.Errorf("nothing was changed, because %s lacks the keys of %s; use the directory that has them", d.Place.Dir, node.ID)
+		}
 		if d.Check != nil {
 			warnings, err := b.Check(d.Check)
 			if err != nil {
@@ -144,7 +147,10 @@ func (d builder) build(node Node) (*bundle.Bundle, error) {
 		return nil, err
 	}
 	b, err := bundle.New(node.ID, home, files, time.Now())
-	b.Adopted = node.Adopted
+	b.Adopted, b.Committed = node.Adopted, d.checkout().committed
+	if files[home.Name("server.key")] == nil || files[home.Name("peer.key")] == nil || d.hasEtcdPort(node) && files[home.Name("etcd/server.key")] == nil {
+		b.Format = bundle.FormatWithoutKeys
+	}
 	return b, err
 }
 
@@ -161,6 +167,9 @@ func (d builder) defaults(node Node) (bundle.Files, error) {
 		names = append(names, "etcd/server.key", "etcd/server.crt", "etcd/ca.crt")
 	}
 	for _, name := range names {
+		if home.PairOf(home.Name(name)) != "" && d.leavesToHost(d.kept(node, strings.TrimSuffix(name, path.Ext(name)))) {
+			continue
+		}
 		data, err := d.Out.Read(d.kept(node, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s does not exist; restore it from a backup, or create it with leasehold pki node --force", d.kept(node, name))

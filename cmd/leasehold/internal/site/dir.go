@@ -27,6 +27,7 @@ type Dir struct {
 	cluster *Cluster // nil if init has recorded none
 	notes   []string // for standard error, once the files are written
 	plan    plan
+	git     *checkout // see Dir.checkout
 }
 
 // Update opens the directory, calls prepare, and then writes all files. Only one such command at a time uses --dir.

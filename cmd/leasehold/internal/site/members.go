@@ -86,7 +86,7 @@ func (m *Membership) addHost(text string) error {
 	for _, member := range m.members {
 		if member.API.sameHost(at) && (member.API.port == at.port || !m.cluster.NoPackage) {
 			if fileset.Exists(m.previousSite()) && fileset.Exists(m.script()) && member.Joined {
-				return fmt.Errorf("%s is already node %s, and the last change has not finished: run sh %s, or undo it by renaming %s to %s",
+				return fmt.Errorf("%s is already node %s, and the last change has not finished: run sh %s, or undo it by renaming %s to %s and deleting members.sh",
 					member.API, member.ID, m.script(), m.previousSite(), siteFile)
 			}
 			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+

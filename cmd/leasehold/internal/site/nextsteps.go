@@ -2,7 +2,6 @@ package site
 
 import (
 	"fmt"
-	"path"
 	"path/filepath"
 	"slices"
 
@@ -18,7 +17,6 @@ const (
 // addFirstSteps starts a new cluster.
 func (m *Membership) addFirstSteps() {
 	m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
-	m.plan.spent = nil // the user chooses among the remaining steps
 	dir := m.placeFlags()
 	m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
 	if m.Kubeadm != "" {
@@ -45,10 +43,8 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		return err
 	}
 	m.Out.Put(m.previousSite(), previous, 0o644)
-	saved := m.plan.savedScript("")
-	if m.plan.pendingScript() != nil { // that one gets the first free name
-		saved = m.plan.savedScript(saved)
-	}
+	saved := m.plan.freeMemberScript()
+	m.plan.memberScript = saved
 	m.note("to undo this before the cluster has changed: mv %s %s && rm -f %s %s",
 		printable.ShellWord(m.previousSite()), printable.ShellWord(filepath.Join(m.Place.Dir, siteFile)), printable.ShellWord(m.script()), printable.ShellWord(saved))
 	kind := firstBundle
@@ -62,16 +58,29 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	if err := m.plan.addUpdates(updateBundle, m.members); err != nil {
 		return err
 	}
+	var delivery deliverToHosts
+	m.plan.comment("Check each bundle on its host, and show the changes.")
 	if m.former != nil {
-		if err := m.addRemovalSteps(added); err != nil {
-			return err
+		delivery.remove = m.former.ID
+		m.plan.comment("Then remove %s from the cluster, if it is still a member. This needs a quorum.", m.former.ID)
+	}
+	m.plan.comment("Then update the other hosts. Their nodes and proxies reload the files.")
+	for _, node := range added {
+		delivery.add, delivery.bundles = append(delivery.add, node.ID), append(delivery.bundles, node.fileName(kind))
+		if m.cluster.NoPackage {
+			m.plan.comment("Then install the bundle of %s.", node.ID)
+			continue
 		}
+		if m.former != nil && node.API.sameHost(m.former.API) {
+			m.plan.comment("Then stop %s, and move its data to %s-%[1]s, which you can delete later.", m.former.ID, packageDataDir)
+		}
+		m.plan.comment("Then install the bundle of %s, and start its services. Its host needs the leasehold package.", node.ID)
 	}
-	m.plan.addMemberSteps(m.members, m.former != nil)
+	m.plan.addDelivery(delivery, updateBundle, m.members)
 	if len(added) > 0 {
-		m.starter().addStartSteps(kind, added)
+		m.starter().addStepsAfterInstallation(added)
 	}
-	m.plan.run("rm -f %s", printable.ShellWord(m.previousSite()))
+	m.plan.run("rm -f %s %s", printable.ShellWord(m.previousSite()), printable.ShellWord(saved))
 	m.plan.comment("Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
 	m.plan.comment("Add --local-proxy for a client that has its own proxy. Also update any load balancer of your own.")
 	m.plan.addAdminStep()
@@ -83,32 +92,6 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		m.plan.run("%s --wait-for %s", m.plan.statusCommand(), added[0].ID)
 	default:
 		m.plan.run("%s", m.plan.statusCommand())
-	}
-	return nil
-}
-
-func (m *Membership) addRemovalSteps(added []Node) error {
-	id := m.former.ID
-	remove := fmt.Sprintf("leasehold cluster remove %s --ignore-not-found%s", id, m.plan.adminFlag())
-	m.plan.comment("Remove %s from the cluster, if it is still a member. This needs a quorum. If it is rejected, stop here.", id)
-	m.plan.run("%s", remove)
-	switch {
-	case len(added) == 0 || !added[0].API.sameHost(m.former.API):
-	case m.cluster.NoPackage:
-		m.plan.comment("If %s is still running, stop it, and wait until it has exited before you start %s.", id, added[0].ID)
-	default:
-		b, err := m.bundles().build(added[0])
-		if err != nil {
-			return err
-		}
-		settings, err := b.Home.Settings(b.Content)
-		if err != nil {
-			return err
-		}
-		data, aside := printable.ShellWord(path.Clean(settings.Value("data-dir"))), packageDataDir+"-"+id
-		m.plan.comment("%s needs an empty data directory. If %s is no longer a member, move its data to %s, which you can delete later.", added[0].ID, id, aside)
-		m.plan.add(onHostAfter{remove, added[0], fmt.Sprintf(`test -d %s || { sudo systemctl stop leasehold && sudo mkdir -m 700 %[1]s && `+
-			`if sudo test -d %[2]s; then sudo find %[2]s/ -mindepth 1 -maxdepth 1 -exec mv -t %[1]s {} +; fi; }`, aside, data)})
 	}
 	return nil
 }
@@ -133,14 +116,22 @@ func (d starter) addStartSteps(kind string, nodes []Node) {
 			d.plan.add(copyToHost{node, kind})
 		}
 	}
-	if d.cluster.NoPackage {
-		d.addStepsWithoutPackage(kind, nodes)
-	} else {
-		d.addStepsWithPackage(kind, nodes)
+	for _, node := range nodes {
+		file := node.fileName(kind)
+		install := "leasehold config install " + file
+		if !d.cluster.local(node) {
+			install += " && rm " + file
+		}
+		if !d.cluster.NoPackage {
+			install = "sudo " + install + " && " + d.startCommand()
+		}
+		d.plan.add(onHost{node, install})
 	}
+	d.addStepsAfterInstallation(nodes)
 }
 
-func (d starter) addStepsWithPackage(kind string, nodes []Node) {
+// startCommand returns the command that follows the first installation on a host with the package.
+func (d starter) startCommand() string {
 	start := "sudo systemctl enable --now leasehold"
 	switch {
 	case d.kubeadm != "" && d.join: // kube-apiserver needs the proxy to start, and the node needs a certificate that kubeadm join creates
@@ -152,8 +143,13 @@ func (d starter) addStepsWithPackage(kind string, nodes []Node) {
 	if d.startsProxies() {
 		start += " leasehold-proxy"
 	}
-	for _, node := range nodes {
-		d.plan.add(onHost{node, d.plan.installCommand(node, kind) + " && " + start})
+	return start
+}
+
+func (d starter) addStepsAfterInstallation(nodes []Node) {
+	if d.cluster.NoPackage {
+		d.addStepsWithoutPackage(nodes)
+		return
 	}
 	if d.kubeadm != "" && d.join {
 		d.plan.comment("Now run kubeadm join --control-plane --patches %s on each new host. Then start its node:", kubeadmPatches)
@@ -180,11 +176,8 @@ func (d starter) startsProxies() bool {
 }
 
 // addStepsWithoutPackage keeps installing and starting apart, so that the user can repeat the start.
-func (d starter) addStepsWithoutPackage(kind string, nodes []Node) {
+func (d starter) addStepsWithoutPackage(nodes []Node) {
 	s := d.cluster
-	for _, node := range nodes {
-		d.plan.add(onHost{node, d.plan.installCommand(node, kind)})
-	}
 	d.plan.comment("Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
 	for _, node := range nodes {
 		start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))

@@ -2,6 +2,7 @@ package site
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -10,10 +11,10 @@ import (
 // plan is what remains to do once the files are written.
 type plan struct {
 	*Dir
-	steps   []step   // for standard output
-	spent   []string // bundles that deliver.sh installs and deletes; without any, there is no such script
-	adopts  bool     // the steps create the bundles by an adoption
-	members bool     // the steps add or remove a node
+	steps []step   // for standard output
+	spent []string // bundles that deliver.sh installs and deletes; without any, there is no such script
+	// memberScript is the second copy of the script, if the steps add or remove a node.
+	memberScript string
 }
 
 // step is one of the types below. Only render turns steps into shell.
@@ -34,34 +35,24 @@ type (
 		node    Node
 		command string
 	}
-	// onHostAfter does the same if a local command succeeds.
-	onHostAfter struct {
-		condition string
-		node      Node
-		command   string
-	}
 	// fetchExport copies a host's configuration to the working directory, or skips a host that fails.
 	fetchExport struct{ node Node }
-	// deliverToHosts tries every installation, and then fails if one has failed.
-	deliverToHosts []installation
-	// updateMember skips a host that cannot be reached, and fails if the command does.
-	updateMember installation
+	// deliverToHosts runs config deliver.
+	deliverToHosts struct {
+		dirFlag, only, remove string
+		add, bundles          []string
+	}
+	// previewOnly ends a script with its delivery, if the arguments ask for no change.
+	previewOnly deliverToHosts
 )
-
-// installation copies a node's bundle of a kind to its host, and runs a command there.
-type installation struct {
-	node          Node
-	kind, command string
-}
 
 func (comment) isStep()        {}
 func (localCommand) isStep()   {}
 func (copyToHost) isStep()     {}
 func (onHost) isStep()         {}
-func (onHostAfter) isStep()    {}
 func (fetchExport) isStep()    {}
 func (deliverToHosts) isStep() {}
-func (updateMember) isStep()   {}
+func (previewOnly) isStep()    {}
 
 func (p *plan) add(s step) { p.steps = append(p.steps, s) }
 
@@ -69,10 +60,10 @@ func (p *plan) comment(format string, args ...any) { p.add(comment(fmt.Sprintf(f
 
 func (p *plan) run(format string, args ...any) { p.add(localCommand(fmt.Sprintf(format, args...))) }
 
-func (p *plan) lines() []string { return render(p.cluster, p.steps) }
+func (p *plan) lines() []string { return render(p.cluster, p.steps, "") }
 
-// render returns the steps as lines of a shell script.
-func render(c *Cluster, steps []step) (lines []string) {
+// render returns the steps as lines of a shell script. config deliver gets the further arguments.
+func render(c *Cluster, steps []step, arguments string) (lines []string) {
 	line := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, s := range steps {
 		switch s := s.(type) {
@@ -84,8 +75,6 @@ func render(c *Cluster, steps []step) (lines []string) {
 			line("%s", s.node.copyCommand(s.kind))
 		case onHost:
 			line("%s", c.on(s.node, s.command))
-		case onHostAfter:
-			line("%s >/dev/null && %s", s.condition, c.on(s.node, s.command))
 		case fetchExport:
 			file, export := s.node.fileName(hostExport), "sudo leasehold config export"
 			if c.NoPackage && s.node.ID == "" { // a replaced node may have left its directory
@@ -93,44 +82,49 @@ func render(c *Cluster, steps []step) (lines []string) {
 			} else if c.NoPackage {
 				export = "leasehold config export " + string(c.home(s.node))
 			}
-			fetch := c.on(s.node, fmt.Sprintf("(umask 077 && %s >%s.tmp)", export, file))
+			fetch := fmt.Sprintf("(umask 077 && %s >%s.tmp)", export, file)
 			if c.local(s.node) {
 				fetch += fmt.Sprintf(" && mv %s.tmp %[1]s", file)
-			} else {
-				fetch += fmt.Sprintf(" && scp %s%s.tmp %[2]s && %s", s.node.scpHome(), file, c.on(s.node, "rm "+file+".tmp"))
+			} else { // with ssh -t, Ctrl-C reaches only the host, and ssh would exit with 255 as for a host that is down
+				fetch = c.on(s.node, `trap "exit 130" INT; `+fetch, connectTimeout) +
+					fmt.Sprintf(" && scp %s %s%s.tmp %[3]s && %s", connectTimeout, s.node.scpHome(), file, c.on(s.node, "rm "+file+".tmp", connectTimeout))
 			}
-			line(`%s || echo "skipped %s"`, fetch, s.node.API.host)
+			line(`%s || if test $? = 130; then (exit 130); else echo "skipped %s"; fi`, fetch, s.node.API.host)
 		case deliverToHosts:
-			line("missed=")
-			for _, one := range s {
-				install := c.on(one.node, one.command)
-				if !c.local(one.node) {
-					install = one.node.copyCommand(one.kind) + " && " + install
-				}
-				line(`%s || missed="$missed %s"`, install, one.node.ID)
-			}
-			line(`test -z "$missed" || { echo "NOT UPDATED:$missed. Fix the errors above, and repeat these steps."; false; }`)
-		case updateMember:
-			install := c.on(s.node, s.command)
-			if !c.local(s.node) {
-				install = fmt.Sprintf(`if %s; then %s; else echo "NOT UPDATED: %s. Unless it is lost, run leasehold config bundle when it is back."; fi`,
-					s.node.copyCommand(s.kind), install, s.node.ID)
-			}
-			line("%s", install)
+			line("%s", s.command(arguments))
+		case previewOnly:
+			line(`for argument; do case $argument in --dry-run | --dry-run=[1tT]* | -h | --help*) exec %s;; esac; done`, deliverToHosts(s).command(arguments))
 		}
 	}
 	return lines
 }
 
-// on returns the step that runs a command on a node's host.
-func (s *Cluster) on(node Node, command string) string {
-	switch {
-	case s.local(node):
-		return command
-	case s.NoPackage:
-		return fmt.Sprintf("ssh -n %s %s", node.login(node.API.host), printable.ShellWord(command))
+const connectTimeout = "-o ConnectTimeout=10"
+
+func (s deliverToHosts) command(arguments string) string {
+	command := "leasehold config deliver" + s.dirFlag
+	if s.only != "" {
+		command += " --only " + s.only
 	}
-	return fmt.Sprintf("ssh -t %s %s", node.login(node.API.host), printable.ShellWord(command)) // sudo may ask for a password
+	if s.remove != "" {
+		command += " --remove " + s.remove
+	}
+	for _, id := range s.add {
+		command += " --add " + id
+	}
+	return command + " " + strings.Join(s.bundles, " ") + arguments
+}
+
+// on returns the step that runs a command on a node's host.
+func (s *Cluster) on(node Node, command string, options ...string) string {
+	if s.local(node) {
+		return command
+	}
+	terminal := "-t" // sudo may ask for a password
+	if s.NoPackage {
+		terminal = "-n"
+	}
+	return strings.Join(slices.Concat([]string{"ssh", terminal}, options, []string{node.login(node.API.host), printable.ShellWord(command)}), " ")
 }
 
 // local reports whether a node's steps run in the working directory, without ssh.
@@ -140,10 +134,13 @@ func (n Node) copyCommand(kind string) string {
 	return "scp " + n.fileName(kind) + " " + n.scpHome()
 }
 
-func (n Node) scpHome() string {
+func (n Node) scpHome() string { return printable.ShellWord(n.home()) }
+
+// home returns the home directory on the node's host, as scp takes it.
+func (n Node) home() string {
 	host := n.API.host
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
 	}
-	return printable.ShellWord(n.login(host) + ":")
+	return n.login(host) + ":"
 }

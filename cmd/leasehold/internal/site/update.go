@@ -14,22 +14,29 @@ func Bundle(d *Dir, files []string) error {
 }
 
 func (d builder) refresh(files []string) error {
-	add := map[string]func() error{}
-	for _, node := range d.cluster.Nodes {
-		for _, kind := range []string{firstBundle, renewedBundle, updateBundle} {
-			add[node.fileName(kind)] = func() error { return d.addBundles(kind, node) }
-		}
-	}
 	d.Out.Force = true
 	for _, file := range files {
-		if add[file] == nil {
-			return fmt.Errorf("%q is not the bundle of a node in %s, such as %s", file, siteFile, d.cluster.Nodes[0].fileName(updateBundle))
+		node, kind, err := d.cluster.ownerOf(file)
+		if err == nil {
+			err = d.addBundles(kind, node)
 		}
-		if err := add[file](); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// ownerOf returns the node and the kind of a bundle's file.
+func (s *Cluster) ownerOf(file string) (Node, string, error) {
+	for _, node := range s.Nodes {
+		for _, kind := range []string{firstBundle, renewedBundle, updateBundle} {
+			if node.fileName(kind) == file {
+				return node, kind, nil
+			}
+		}
+	}
+	return Node{}, "", fmt.Errorf("%q is not the bundle of a node in %s, such as %s", file, siteFile, s.Nodes[0].fileName(updateBundle))
 }
 
 // Rebundle adds the first bundle of a node again, and the steps that start it.
@@ -50,6 +57,5 @@ func Rebundle(d *Dir, id string, join bool) error {
 		d.note("warning: it has only the default settings and permissions; to get those of the other hosts, run leasehold config adopt instead")
 	}
 	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
-	d.plan.spent = nil
 	return d.bundles().addBundles(firstBundle, node)
 }

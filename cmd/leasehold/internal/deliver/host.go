@@ -1,0 +1,176 @@
+package deliver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/preview"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+)
+
+// Host is the host of one node.
+type Host struct {
+	ID     string
+	Bundle string // a file in the working directory, whose name needs no quotes
+	Login  string // for ssh; "" if the node runs in the working directory
+	Home   string // its home directory, for scp
+	Sudo   bool
+	New    bool // it joins the cluster
+	Reuses bool // it is the host of the node that is removed
+	// Shell commands that run around the installation, and in its place without a check. Each may be "".
+	Before, After, Instead string
+
+	session   *session
+	report    *preview.Report // nil if the host has not checked its bundle
+	err       error           // of scp, ssh or the commands on the host
+	down      bool            // ssh got no response
+	keeps     bool            // the bundle stays on the host
+	answered  bool
+	installed bool
+}
+
+// The lines that tell a waiting session what to do. Any other ends it.
+const (
+	answerInstall       = "install"
+	answerUnchecked     = "unchecked" // without the flags that older versions lack
+	answerRevoke        = "revoke"
+	answerRevokeRemoved = "revoke-removed"
+)
+
+// The time limits, in multiples of Options.Timeout. On a terminal, ssh may ask for a password during the login.
+const (
+	checkLimit   = 3
+	installLimit = 12
+	loginLimit   = 12
+)
+
+// script returns the commands of a session. It sends an empty frame, then one with the report, and waits for an answer. It leaves the
+// bundle, which contains keys, only on a host that has rejected it, for config install --force.
+func (h *Host) script(o Options) string {
+	install, flags, removed := "leasehold config install", "", ""
+	if h.Sudo {
+		install = "sudo " + install
+	}
+	for _, name := range o.Unrevoke {
+		flags += " --unrevoke=" + printable.ShellWord(name)
+	}
+	if o.Only != "" {
+		flags += " --only " + printable.ShellWord(o.Only)
+	}
+	if o.Remove != "" && (!h.New || h.Reuses) {
+		removed = " --removed " + o.Remove
+	}
+	whole := func(command string) string {
+		if h.Before != "" {
+			command = "{ " + h.Before + "; } && " + command
+		}
+		return strings.TrimSuffix(command+" && "+h.After, " && ")
+	}
+	check, unchecked := install+" --dry-run -o json"+flags+removed+" "+h.Bundle, install+" "+h.Bundle
+	if h.Instead != "" {
+		check, unchecked = "echo "+unknownFlag, h.Instead
+	}
+	script := `trap "exit 130" HUP INT PIPE TERM; stty -echo 2>/dev/null; printf "\036\036"; ` +
+		fmt.Sprintf(`report=$(%s 2>&1); printf "\036%%s\036" "$report"; read -r answer keep; case $answer in `, check) +
+		fmt.Sprintf("%s) %s;; %s) %s;; ", answerInstall, whole(install+flags+" "+h.Bundle), answerUnchecked, whole(unchecked)) +
+		fmt.Sprintf("%s) %s --only revocations %s;; ", answerRevoke, install, h.Bundle) +
+		fmt.Sprintf("%s) %s --only revocations%s %s;; esac", answerRevokeRemoved, install, removed, h.Bundle)
+	if h.Login == "" {
+		return script
+	}
+	return fmt.Sprintf(`keep=; trap "test \$? = 1 || test \"\$keep\" || rm -f %s" EXIT; %s`, h.Bundle, script)
+}
+
+// unknownFlag is in the report of v0.5.0.
+const unknownFlag = "unknown flag: --dry-run"
+
+// noResponse matches the errors of OpenSSH for a host that is off or gone.
+var noResponse = regexp.MustCompile(`connect to host .*(timed out|No route to host|Host is down|Host is unreachable)|Could not resolve hostname`)
+
+// check copies the bundle, and starts the session. It sets report or err, or neither for a host that cannot check a bundle.
+func (h *Host) check(ctx context.Context, d *Delivery) {
+	command, login := []string{"sh", "-c", h.script(d.Options)}, checkLimit*d.Timeout
+	if d.terminal != nil {
+		login = loginLimit * d.Timeout
+	}
+	if h.Login != "" {
+		seconds := max(1, int(d.Timeout.Seconds()))
+		options := []string{"-o", fmt.Sprint("ConnectTimeout=", seconds), "-o", fmt.Sprint("ServerAliveInterval=", max(1, seconds/3)), "-o", "LogLevel=ERROR"}
+		copying := start(ctx, d, append(append([]string{"scp"}, options...), h.Bundle, h.Home)...)
+		if h.err = copying.finish(ctx, login); h.err != nil {
+			h.down = noResponse.MatchString(copying.printed)
+			return
+		}
+		if options = append(options, "-T"); h.Sudo && d.terminal != nil { // sudo may ask for a password
+			options = append(options, "-tt", "-o", "EscapeChar=none")
+		}
+		command = append(append([]string{"ssh"}, options...), h.Login, "sh -c "+printable.ShellWord(command[2])) // whatever the login shell is
+	}
+	h.session = start(ctx, d, command...)
+	if _, h.err = h.session.frame(ctx, login); h.err != nil {
+		return
+	}
+	var text string
+	if text, h.err = h.session.frame(ctx, checkLimit*d.Timeout); h.err != nil || strings.Contains(text, unknownFlag) && d.Only == "" {
+		return
+	}
+	for line := range strings.Lines(text) { // sudo may add warnings
+		if report := new(preview.Report); strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), report) == nil {
+			h.report, h.keeps = report, len(report.Problems) > 0 && !d.DryRun
+			return
+		}
+	}
+	if h.err = errors.New(strings.TrimSpace(text)); strings.Contains(text, unknownFlag) {
+		h.err = errors.New("this version of leasehold has no --only; upgrade it")
+	}
+}
+
+// answer lets the session go on, and waits for its end.
+func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
+	whole := answer == answerInstall
+	if whole && h.unchecked() {
+		answer = answerUnchecked
+	}
+	h.answered = true
+	h.send(answer)
+	if h.err = h.session.finish(ctx, installLimit*d.Timeout); h.err != nil && !h.failed() && !h.interrupted() && ctx.Err() == nil {
+		fmt.Fprintf(d.Out, "%s: %v\n", h.ID, h.err)
+	}
+	h.installed = whole && h.err == nil
+}
+
+func (h *Host) send(answer string) {
+	if h.keeps {
+		answer += " keep"
+	}
+	h.session.send(answer + "\n")
+}
+
+func (h *Host) close() {
+	if h.session != nil {
+		h.send("stop")
+		h.session.close()
+	}
+}
+
+func (h *Host) unchecked() bool     { return h.report == nil && h.err == nil }
+func (h *Host) rejects() bool       { return h.report != nil && len(h.report.Problems) > 0 }
+func (h *Host) reachedMember() bool { return !h.New && h.err == nil }
+
+// interrupted reports whether Ctrl-C has reached only the host.
+func (h *Host) interrupted() bool { return h.exitCode() == 130 }
+
+// failed reports whether a command on the host has failed, rather than the connection, for which ssh exits with 255.
+func (h *Host) failed() bool { return h.exitCode() > 0 && h.exitCode() < 128 }
+
+func (h *Host) exitCode() int {
+	if exit, ok := errors.AsType[*exec.ExitError](h.err); ok {
+		return exit.ExitCode()
+	}
+	return 0
+}

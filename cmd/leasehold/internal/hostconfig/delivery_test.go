@@ -1,0 +1,221 @@
+package hostconfig
+
+import (
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestOneRejectionKeepsTheChangeButNotTheRevocationsFromAllHosts(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.add("pki/config/serve.yaml", "audit-log-path: /srv/audit")
+	s.sh("mkdir -p c/srv/audit")
+	s.run("config bundle")
+	before := s.installed()
+	assert.Regexp(t, `(?s)On n3:\n  REJECTED: .*audit-log-path: .* is not a regular file.*no host was changed`, s.script(1))
+	assert.Equal(t, before, s.installed())
+	assert.Equal(t, "c/c.bundle\n", s.sh("ls ?/*.bundle"), "only the host that may need --force keeps its bundle")
+
+	s.edit("b", "serve.yaml", "log-level: [")
+	s.run("pki revoke --user alice")
+	assert.Contains(t, s.script(1), "only the revocations are installed on n1, n2, n3")
+	for _, host := range []string{"a", "b", "c"} {
+		assert.True(t, s.revokes(host, "alice"), host)
+		assert.NotContains(t, s.read(host, "serve.yaml"), "audit")
+	}
+
+	s.sh("rmdir c/srv/audit; sed '$d' b/etc/leasehold/serve.yaml >fixed; mv fixed b/etc/leasehold/serve.yaml")
+	assert.Contains(t, s.script(0), "n3: RESTART NEEDED for audit-log-path")
+	assert.Empty(t, s.sh("find . -name '*.bundle' -o -name deliver.sh"))
+}
+
+func TestHostThatIsDownOrHangsFailsTheScriptAfterTheOthersHaveTheChange(t *testing.T) {
+	s := newConnectedSite(t)
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.run("config bundle")
+	s.add("a.ssh", poweredOff)
+	s.add("b.sudo", "read -r never")
+	assert.Regexp(t, `(?s)On n2:\n  not checked: ssh: no response.*NOT UPDATED: n1 n2\.`, s.script(1, "--timeout", "1s"))
+	assert.FileExists(t, "c/etc/leasehold/rights/team.yaml")
+	s.sh("rm a.ssh b.sudo")
+	assert.Regexp(t, "(?s)n1: updated .*n2: updated .*n3: up to date", s.script(0))
+}
+
+func TestFailedOrInterruptedInstallationReachesNoFurtherHost(t *testing.T) {
+	s := newConnectedSite(t)
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.run("config bundle")
+	for code, message := range map[int]string{130: "interrupted; the bundle is installed on n1;", 1: "the installation failed on n2"} {
+		s.sh(`echo "case \$* in *--dry-run*) ;; *) exit $0;; esac" >b.sudo`, strconv.Itoa(code))
+		assert.Contains(t, s.script(code), message)
+		assert.NoFileExists(t, "c/etc/leasehold/rights/team.yaml")
+	}
+	s.sh("echo 'exit 130' >b.sudo; rm c.log")
+	s.run("config adopt")
+	s.script(130)
+	assert.NoFileExists(t, "c.log")
+}
+
+func TestDryRunTellsByItsExitCodeAndChangesNothing(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user worker")
+	s.add("pki/config/rights/team.yaml", binding("worker"))
+	s.deliver("config bundle")
+	before := s.installed()
+	assert.Equal(t, "On n1, n2, n3:\n  no changes\n", s.script(0, "--dry-run"))
+	s.add("pki/config/n2/serve.yaml", "log-level: debug")
+	assert.Contains(t, s.script(3, "--dry-run"), "On n2:\n  log-level: (not set) -> debug (needs a restart)\n")
+	s.sh(`echo "$0" >pki/config/rights/team.yaml`, strings.Replace(binding("wroker"), "edit", "editor", 1))
+	assert.Regexp(t, `(?s)user "worker" loses in all namespaces: .*no ClusterRole \\*"editor.*no issued certificate or static token has the user "wroker"`, s.script(4, "--dry-run"))
+	s.add("c.ssh", poweredOff)
+	s.script(1, "--dry-run")
+	s.script(0, "--help")
+	s.script(1, "--dryrun")
+	assert.FileExists(t, "pki/deliver.sh")
+	assert.Equal(t, before, s.installed())
+}
+
+func TestRemovalSucceedsOnlyIfEveryHostThatMayBeRunningRevokesTheNode(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("init --join d --replace n3")
+	s.sh(`echo "$0" | tee a.ssh >b.ssh`, keyRejected)
+	s.script(1)
+	assert.NotContains(t, s.sh("cat cluster.log"), "remove")
+	assert.NoDirExists(t, "d/etc")
+
+	s.sh("rm a.ssh")
+	s.setMembers("n1", "n2?", "n3?")
+	assert.Contains(t, s.script(1), "NOT UPDATED: n2.")
+	assert.Contains(t, s.sh("cat cluster.log d.log"), "cluster remove n3")
+	assert.Contains(t, s.sh("cat d.log"), "systemctl enable --now leasehold leasehold-proxy")
+
+	s.sh(`echo "$0" >b.ssh`, poweredOff)
+	s.setMembers("n1", "n2", "n4")
+	assert.Contains(t, s.script(1), "NOT UPDATED: n2.", "it still responds to the leader")
+	s.setMembers("n1", "n2?", "n4")
+	assert.Contains(t, s.script(0), "NOT UPDATED: n2, which is down")
+	assert.Empty(t, s.sh("find pki -name '*.sh' -o -name '*.previous'"))
+}
+
+func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {
+	s := newConnectedSite(t)
+	before := s.installed()
+	s.run("init --join d --replace n3")
+	s.add("d.ssh", poweredOff)
+	assert.Contains(t, s.script(1), "no host was changed")
+	assert.Equal(t, before, s.installed())
+
+	s.setMembers("n1", "n2", "n3?")
+	s.edit("b", "serve.yaml", "log-level: debug")
+	assert.Contains(t, s.script(1), "n3 is removed from the cluster; only the revocations are installed on n1, n2")
+	assert.Contains(t, s.read("b", "revoked.txt"), `node "n3"`)
+}
+
+func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the package is for Linux")
+	}
+	s := newConnectedSite(t)
+	s.add("a/var/lib/leasehold/former", "")
+	s.sh("mkdir a/var/lib/leasehold-n1; rm members.json") // an interrupted run has created the directory
+	s.run("init --replace n1 a")
+	s.script(1)
+	assert.NotContains(t, s.sh("cat a.log"), "stop", "a member that could not be removed is not stopped")
+	s.setMembers("n2", "n3")
+	s.sh("cp pki/deliver.sh again.sh")
+	s.script(0)
+	s.add("a/var/lib/leasehold/next", "")
+	s.sh("sh again.sh")
+	assert.Equal(t, "leasehold-n1/former\nleasehold/next\n", s.sh("cd a/var/lib; find * -type f | LC_ALL=C sort"))
+}
+
+func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.run("init --remove n3")
+	assert.Contains(t, program.Messages(t, "pki", "revoke", "--user", "alice"), "also run: sh pki/members.sh")
+	assert.Contains(t, s.script(1), "the member n3 is retired")
+	assert.True(t, s.revokes("a", "alice"))
+	s.sh("rm members.json")
+	assert.Contains(t, s.script(1), "a retired node may still be a member")
+	assert.NotContains(t, s.read("a", "revoked.txt"), "n3")
+	s.setMembers("n1", "n2")
+	s.sh("sh pki/members.sh; rm members.json")
+	s.script(0)
+	assert.Contains(t, s.read("a", "revoked.txt"), "n3")
+}
+
+func TestUnfinishedScriptOfAnEarlierVersionIsKept(t *testing.T) {
+	s := newConnectedSite(t)
+	s.sh(`cp pki/cluster.yaml pki/cluster.yaml.previous; printf '#!/bin/sh\n# These steps change the members.\nrm -f -- pki/deliver.sh\n' >pki/deliver.sh`)
+	assert.Contains(t, program.Messages(t, "config", "bundle"), "also run: sh pki/members.sh")
+	assert.Equal(t, "pki/deliver.sh\n", s.sh("sh pki/members.sh; ls pki/*.sh"))
+}
+
+func TestHostThatCannotCheckGetsItsBundleUnlessAnotherRejectsMoreThanARevocation(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.add("a.sudo", olderHost)
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.run("config bundle")
+	assert.Regexp(t, "(?s)On n1:\n  warning: not checked.*n1: updated rights/team.yaml", s.script(0))
+
+	s.edit("b", "serve.yaml", "log-level: debug")
+	s.run("pki revoke --user alice")
+	s.script(1)
+	assert.True(t, s.revokes("a", "alice"))
+	s.sh("rm pki/config/rights/team.yaml")
+	s.script(1)
+	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
+}
+
+func TestFormerInstallationIsRenewedWithTar(t *testing.T) {
+	skipIfShort(t)
+	s := recordedSite(t, "v0.4.0").connected()
+	s.run("pki renew")
+	s.script(0)
+	assert.Equal(t, s.sh("cat pki/n2/peer.crt"), s.read("b", "peer.crt"))
+	assert.NotContains(t, s.sh("cat b.log"), "leasehold")
+}
+
+func TestOnlyCertificatesIgnoresOtherChangesAndLocalEdits(t *testing.T) {
+	s := newConnectedSite(t)
+	s.add("pki/config/rights/draft.yaml", "kind: [")
+	s.edit("b", "serve.yaml", "log-level: debug")
+	s.run("pki renew")
+	s.run("pki node --id n1 --name extra --out a/etc/leasehold --force")
+	assert.Regexp(t, `(?s)does not renew the installed certificate.*NOT UPDATED: n1\.`, s.script(1, "--only", "certificates"))
+	assert.Equal(t, s.sh("cat pki/n2/peer.crt pki/n2/server.key"), s.read("b", "peer.crt")+s.read("b", "server.key"))
+	assert.NoFileExists(t, "b/etc/leasehold/rights/draft.yaml")
+	s.sh("rm pki/config/rights/draft.yaml")
+	s.run("config bundle")
+	assert.Contains(t, s.install(".bundle", "c"), "up to date")
+}
+
+func TestOnlyUnrevokeUndoesARevocation(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.sh("cp -a pki outdated")
+	s.run("pki revoke --user alice")
+	s.run("init --remove n3")
+	s.install(".bundle", "ab")
+	s.edit("a", "serve.yaml", "log-level: debug")
+	s.edit("a", "revoked.txt", "usr typo")
+	s.run("config bundle --dir outdated")
+	s.refuses("config install --root a a.bundle", "has local edits")
+	s.refuses("config install --root a a.bundle", `lacks the revocation of node "n3"`)
+	assert.Contains(t, s.run("config install --force --root a a.bundle"), `kept the revocation of user "alice"`)
+	assert.True(t, s.revokes("a", "alice"))
+	assert.Contains(t, s.read("a", "revoked.txt"), `node "n3"`)
+
+	s.sh("rm pki/revoked.txt")
+	s.run("config bundle")
+	s.refuses("config install --root b b.bundle", "add --unrevoke alice to undo it")
+	s.refuses("config install --unrevoke bob --root b b.bundle", "lacks the revocation")
+	assert.Contains(t, s.run("config install --unrevoke alice --root b b.bundle"), `undid the revocation of user "alice"`)
+	assert.False(t, s.revokes("b", "alice"))
+}

@@ -1,0 +1,86 @@
+package hostconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
+)
+
+// TestMain lets the scripts in testdata/standins run the program.
+func TestMain(m *testing.M) {
+	if os.Getenv("LEASEHOLD_TEST_PROGRAM") == "" {
+		os.Exit(m.Run())
+	}
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("the hosts of a test have no address")
+	}}
+	if err := program().Execute(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		if exit, ok := errors.AsType[*process.ExitError](err); ok {
+			os.Exit(exit.Code)
+		}
+		os.Exit(1)
+	}
+}
+
+var standIns, _ = filepath.Abs("testdata/standins")
+
+// connected lets the scripts of a site reach its hosts, and makes these nodes the members.
+func (s site) connected(members ...string) site {
+	skipIfShort(s.T)
+	self, err := os.Executable()
+	require.NoError(s, err)
+	s.Setenv("TEST_BINARY", self)
+	s.Setenv("PATH", standIns+":"+os.Getenv("PATH"))
+	s.setMembers(members...)
+	return s
+}
+
+func newConnectedSite(t *testing.T) site {
+	skipIfShort(t)
+	return newSite(t).connected("n1", "n2", "n3")
+}
+
+// setMembers takes IDs. One that ends in ? does not respond.
+func (s site) setMembers(members ...string) {
+	for k, id := range members {
+		members[k] = fmt.Sprintf(`{"id": %q, "responding": %t}`, strings.TrimSuffix(id, "?"), !strings.HasSuffix(id, "?"))
+	}
+	require.NoError(s, os.WriteFile("members.json", []byte(`{"members": [`+strings.Join(members, ",")+`]}`), 0o600))
+}
+
+// script runs deliver.sh without a terminal, checks its exit code, and returns its output.
+func (s site) script(code int, arguments ...string) string {
+	s.Helper()
+	command := exec.Command("sh", append([]string{"pki/deliver.sh"}, arguments...)...)
+	out, _ := command.CombinedOutput()
+	require.Equal(s, code, command.ProcessState.ExitCode(), "%s", out)
+	return string(out)
+}
+
+// installed returns a checksum of each file that the hosts have below /etc.
+func (s site) installed() string {
+	return s.sh("find ?/etc -type f -exec cksum {} + | sort")
+}
+
+// revokes reports whether a host rejects the certificate of a user's kubeconfig.
+func (s site) revokes(host, user string) bool {
+	return s.revoked(host).CheckClient(s.chain(user+".kubeconfig")) != nil
+}
+
+// Contents of HOST.ssh and HOST.sudo.
+const (
+	poweredOff  = `echo "ssh: connect to host $host port 22: Connection timed out" >&2; exit 255`
+	keyRejected = `echo "$host: Permission denied (publickey)." >&2; exit 255`
+	olderHost   = `case $* in *--dry-run*) echo 'leasehold: unknown flag: --dry-run; see "leasehold config install --help"' >&2; exit 1;; *' --'*) exit 1;; esac`
+)

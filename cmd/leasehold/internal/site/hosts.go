@@ -1,0 +1,235 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/deliver"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+)
+
+// Delivery is one run of config deliver.
+type Delivery struct {
+	Dir
+	deliver.Options
+	Add      []string // IDs of new nodes
+	Validate bundle.Checker
+
+	invalid error // why Validate has rejected a bundle
+}
+
+// Run builds the named bundles, or else one for each node, and delivers them. It does not lock the directory while it waits for a host or
+// the user.
+func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	run := deliver.Delivery{Options: d.Options, In: stdin, Out: stdout}
+	err := d.Update(stdout, stderr, func() (err error) {
+		if err := d.checkOptions(); err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			for _, node := range d.cluster.Nodes {
+				files = append(files, node.fileName(updateBundle))
+			}
+		}
+		if err := d.bundles().refresh(files); err != nil {
+			return err
+		}
+		for _, file := range files {
+			host, err := d.host(file)
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(run.Hosts, func(other *deliver.Host) bool { return other.ID == host.ID }) {
+				return fmt.Errorf("%s is a second bundle of node %s", file, host.ID)
+			}
+			run.Hosts = append(run.Hosts, host)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	run.Cluster = &runningCluster{Delivery: d, stdout: stdout}
+	return run.Run(ctx)
+}
+
+func (d *Delivery) checkOptions() error {
+	switch {
+	case d.cluster == nil:
+		return errNoSite(d.Place.Dir)
+	case d.Timeout <= 0:
+		return errors.New("--timeout must be positive")
+	case d.Only != "" && (d.Only != bundle.OnlyCertificates || d.Remove != "" || len(d.Add) > 0):
+		return fmt.Errorf("--only must be %s, and cannot be used to add or remove a node", bundle.OnlyCertificates)
+	case d.Remove != "" && d.former() == nil:
+		return fmt.Errorf("--remove: node %q is not retired in %s; if you have undone that change, delete its script", d.Remove, siteFile)
+	}
+	for _, id := range d.Add {
+		if _, _, err := d.cluster.split(id, d.Place.Dir); err != nil {
+			return fmt.Errorf("--add: %w", err)
+		}
+	}
+	return nil
+}
+
+// former returns the node that is removed, or nil.
+func (d *Delivery) former() *Node {
+	if k := slices.IndexFunc(d.cluster.retired, func(node Node) bool { return node.ID == d.Remove }); k >= 0 {
+		return &d.cluster.retired[k]
+	}
+	return nil
+}
+
+// host returns the host of a bundle that has been built, and validates the bundle.
+func (d *Delivery) host(file string) (*deliver.Host, error) {
+	node, kind, err := d.cluster.ownerOf(file)
+	if err != nil {
+		return nil, err
+	}
+	h := &deliver.Host{ID: node.ID, Bundle: file, Sudo: !d.cluster.NoPackage, New: slices.Contains(d.Add, node.ID)}
+	if !d.cluster.local(node) {
+		h.Login, h.Home = node.login(node.API.host), node.home()
+	}
+	if kind == renewedBundle && d.hasEtcdPort(node) {
+		h.After = copyEtcdClient
+	}
+	if kind == renewedBundle && !d.adopted() { // it replaces only certificates, and the host may run v0.4.0
+		if h.Instead = "tar -xf " + file; h.Sudo {
+			h.Instead = "sudo tar -C /etc -xf " + file
+		}
+		return h, nil
+	}
+	if err := d.requireSource(); err != nil {
+		return nil, err
+	}
+	b, err := d.bundles().build(node)
+	if err != nil {
+		return nil, err
+	}
+	if d.Only == "" && d.invalid == nil && d.Validate != nil {
+		if _, err := b.CheckIn("", nil, d.Validate); err != nil {
+			d.invalid = fmt.Errorf("the configuration of %s is invalid: %w", node.ID, err)
+		}
+	}
+	h.Reuses = h.New && d.former() != nil && node.API.sameHost(d.former().API)
+	if h.New && h.Sudo {
+		h.After = starter{&d.Dir, true, d.recallKubeadm("")}.startCommand()
+	}
+	settings, err := b.Home.Settings(b.Content)
+	if h.Reuses && h.Sudo && err == nil { // until the host has the new node's settings, its data is that of the former one
+		h.Before = fmt.Sprintf(`sudo grep -Eqs "^id:[^a-z0-9]*%s\b" %s || { sudo systemctl stop leasehold && sudo mkdir -p -m 700 %[3]s && `+
+			`if sudo test -d %[4]s; then sudo find %[4]s/ -mindepth 1 -maxdepth 1 -exec mv --backup=numbered -t %[3]s {} +; fi; }`,
+			node.ID, b.Home.Resolve(bundle.SettingsFile), packageDataDir+"-"+d.Remove, printable.ShellWord(path.Clean(settings.Value("data-dir"))))
+	}
+	return h, err
+}
+
+// runningCluster implements deliver.Cluster with the commands that an administrator would use.
+type runningCluster struct {
+	*Delivery
+	stdout io.Writer
+	issued map[rbacv1.Subject]bool
+}
+
+// Check stops a delivery if a removal has failed. config install checks that too, but only where the node runs.
+func (c *runningCluster) Check(ctx context.Context) error {
+	if c.invalid != nil || c.Only != "" || len(c.cluster.retired) == 0 {
+		return c.invalid
+	}
+	members, err := c.members(ctx)
+	for _, member := range members {
+		if member.ID != c.Delivery.Remove && c.cluster.knows(member.ID) && c.cluster.node(member.ID) == nil {
+			return fmt.Errorf("the member %s is retired in %s; run leasehold cluster remove for it, or undo leasehold init", member.ID, siteFile)
+		}
+	}
+	unfinished := c.memberScripts()
+	if fileset.Exists(c.previousSite()) {
+		unfinished = append(unfinished, c.previousSite())
+	}
+	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" { // otherwise a delivery needs no quorum
+		return fmt.Errorf("a retired node may still be a member: %w\nif the last leasehold init has taken effect, delete %s; if not, undo it",
+			err, strings.Join(unfinished, " and "))
+	}
+	return nil
+}
+
+func (c *runningCluster) members(ctx context.Context) ([]cluster.MemberStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
+	defer cancel()
+	out, err := c.asAdmin(ctx, "cluster", "members", "-o", "json")
+	var list admin.MemberList
+	if err == nil {
+		err = json.Unmarshal(out, &list)
+	}
+	return list.Members, err
+}
+
+func (c *runningCluster) Remove(ctx context.Context, id string) error {
+	if _, err := c.asAdmin(ctx, "cluster", "remove", id, "--ignore-not-found"); err != nil {
+		return fmt.Errorf("failed to remove %s: %w", id, err)
+	}
+	fmt.Fprintf(c.stdout, "%s: removed from the cluster\n", id)
+	return nil
+}
+
+// Responds counts a node as responding if the leader cannot be asked.
+func (c *runningCluster) Responds(ctx context.Context, id string) bool {
+	members, err := c.members(ctx)
+	if err != nil || slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return m.ID == id && m.Responding }) {
+		return true
+	}
+	conn, err := (&net.Dialer{Timeout: c.Timeout / 3}).DialContext(ctx, "tcp", cmp.Or(c.cluster.node(id), c.former()).API.String())
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+func (c *runningCluster) Issued(subject rbacv1.Subject) bool {
+	if c.issued == nil {
+		c.issued = map[rbacv1.Subject]bool{}
+		records, _ := c.records() // without them there is one more warning
+		_, revoked, _ := c.revocations()
+		for _, r := range records {
+			if r.Kind() != revocation.User || r.Revoked(revoked) || time.Now().After(r.Chain[0].NotAfter) {
+				continue
+			}
+			c.issued[rbacv1.Subject{Kind: rbacv1.UserKind, Name: r.Name()}] = true
+			for _, group := range r.Chain[0].Subject.Organization {
+				c.issued[rbacv1.Subject{Kind: rbacv1.GroupKind, Name: group}] = true
+			}
+		}
+	}
+	return c.issued[subject]
+}
+
+// asAdmin runs leasehold as the other steps do, and returns its output.
+func (c *runningCluster) asAdmin(ctx context.Context, arguments ...string) ([]byte, error) {
+	program, err := exec.LookPath("leasehold")
+	if err != nil {
+		program = os.Args[0]
+	}
+	out, err := exec.CommandContext(ctx, program, append(arguments, strings.Fields(c.plan.adminFlag())...)...).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
+		err = errors.New(strings.TrimPrefix(strings.TrimSpace(string(exit.Stderr)), "leasehold: "))
+	}
+	return out, err
+}
