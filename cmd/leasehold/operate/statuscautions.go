@@ -55,7 +55,7 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 		for _, c := range n.Certificates {
 			if c.Expires.Sub(now) < expiry.Notice(c.NotBefore, c.Expires) {
 				all = append(all, caution{fmt.Sprintf("the %s certificate of %s %s", c.Name, n.ID, ends(c.Expires, now)),
-					fmt.Sprintf("%s: %s %s: replace it with a renewed certificate; no restart is needed", n.ID, c.File, endsAt(c.Expires, now))})
+					fmt.Sprintf("%s: %s %s: %s", n.ID, c.File, endsAt(c.Expires, now), expiry.Remedy(c.Name))})
 			}
 		}
 	}

@@ -29,6 +29,7 @@ Certificates expire after one year by default. To renew them, run these in the d
 
   leasehold pki renew                        all nodes
   leasehold pki node --id ID --force         one node
+  leasehold pki renew --clients              all clients that are due
   leasehold kubeconfig --user NAME --force   one client`,
 		Example: `  # Renew the certificates of all nodes
   leasehold pki renew

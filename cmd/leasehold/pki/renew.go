@@ -1,6 +1,8 @@
 package pki
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
@@ -10,26 +12,44 @@ import (
 
 func pkiRenewCommand() *cobra.Command {
 	i := site.Renewal{Dir: site.Dir{Place: ca.Place{Force: true}, Out: fileset.Set{Force: true}}}
+	var clients, dryRun bool
 	command := &cobra.Command{
 		Use:   "renew",
-		Short: "Renew the certificates of all nodes",
+		Short: "Renew the certificates of all nodes, or of clients",
 		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. Run this command
 where you ran init, and then run the commands that it prints.
 
 It writes HOST-renewed.tar for each host. The certificates have the same names and validity period as before, and the nodes reload them
 without a restart.
 
-To renew one node or change its names, use "leasehold pki node --force". To renew a client, use "leasehold kubeconfig --force".`,
+A certificate is due in the last third of its validity. --clients renews the kubeconfigs and the files of "leasehold pki user" that are due
+or have expired, and names the files to copy. It skips certificates that are revoked or were replaced, and re-creates missing files.
+
+To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes
   leasehold pki renew
 
   # Renew all nodes for 90 days
-  leasehold pki renew --days 90`,
+  leasehold pki renew --days 90
+
+  # List the clients that are due, and renew them
+  leasehold pki renew --clients --dry-run
+  leasehold pki renew --clients`,
 		Args: cobra.NoArgs,
-		RunE: runE(&i.Dir, func(*cobra.Command, []string) error { return i.Run() }),
+		RunE: runE(&i.Dir, func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case clients:
+				return i.RunClients(cmd.OutOrStdout(), dryRun)
+			case dryRun:
+				return errors.New("--dry-run requires --clients")
+			}
+			return i.Run()
+		}),
 	}
 	registerAuthorities(&i.Place, command.Flags())
 	command.Flags().IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
 	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the one that init used)")
+	command.Flags().BoolVar(&clients, "clients", false, "renew the clients' certificates that are due, instead of the nodes'")
+	command.Flags().BoolVar(&dryRun, "dry-run", false, "with --clients, only list the certificates that are due")
 	return command
 }

@@ -38,8 +38,8 @@ func pkiListCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list",
 		Short: "List the issued certificates",
-		Long: `List the client and peer certificates that were issued with --dir and have not expired, oldest first. For v0.4.0 and earlier, which kept
-no record, it lists those in --dir and in the kubeconfigs of the working directory.`,
+		Long: `List the client and peer certificates that were issued with --dir, oldest first. An expired one is listed until it is replaced or revoked.
+For v0.4.0 and earlier, which kept no record, it lists those in --dir and in the kubeconfigs of the working directory.`,
 		Example: `  # List the certificates
   leasehold pki list`,
 		Args: cobra.NoArgs,

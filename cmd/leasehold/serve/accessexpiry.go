@@ -87,10 +87,10 @@ func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.T
 	}
 	fields := []any{"user", name, "expires", leaf.NotAfter.UTC().Format(time.RFC3339), "from", from}
 	if expired {
-		c.logger.Warn("rejected a client certificate that has expired: renew it with `leasehold kubeconfig --user NAME --force`", fields...)
+		c.logger.Warn("rejected a client certificate that has expired: renew it with `leasehold pki renew --clients`", fields...)
 		return
 	}
-	c.logger.Warn("client certificate expires soon: renew it with `leasehold kubeconfig --user NAME --force`", fields...)
+	c.logger.Warn("client certificate expires soon: renew it with `leasehold pki renew --clients`", fields...)
 }
 
 // record stores a use, and reports whether to log it.

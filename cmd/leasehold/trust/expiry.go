@@ -64,10 +64,12 @@ func (k *Keeper) warn(now time.Time) {
 		}
 		k.warned[e.certificate] = now
 		if left <= 0 {
-			k.config.Logger.Error("certificate has expired: replace the file, no restart is needed", "certificate", e.certificate, "file", e.file, "expired", e.at)
+			k.config.Logger.Error("certificate has expired: replace the file, no restart is needed", "certificate", e.certificate, "file", e.file, "expired", e.at,
+				"remedy", expiry.Remedy(e.certificate))
 			continue
 		}
-		k.config.Logger.Warn("certificate expires soon: replace the file, no restart is needed", "certificate", e.certificate, "file", e.file, "expires", e.at, "days", int(left/(24*time.Hour)))
+		k.config.Logger.Warn("certificate expires soon: replace the file, no restart is needed", "certificate", e.certificate, "file", e.file, "expires", e.at, "days", int(left/(24*time.Hour)),
+			"remedy", expiry.Remedy(e.certificate))
 	}
 }
 

@@ -39,7 +39,7 @@ func explainTrust(err error) error {
 			"then create a new kubeconfig with `leasehold kubeconfig --force` where that CA's key is",
 			ErrUntrusted, leaf.Issuer.CommonName)
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
-		return fmt.Errorf("%w: it expired at %s; renew it with `%s` and install it on the node",
+		return fmt.Errorf("%w: it expired at %s; run `leasehold pki renew` and its script, or renew only this one with `%s` and install it on the node",
 			ErrUntrusted, leaf.NotAfter.UTC().Format(time.RFC3339), issueCommand(leaf))
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Errorf("%w: it is not valid until %s: check the clocks of the node and of this host", ErrUntrusted, leaf.NotBefore.UTC().Format(time.RFC3339))

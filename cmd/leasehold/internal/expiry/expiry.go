@@ -28,3 +28,15 @@ func Soon(cert *x509.Certificate, now time.Time) bool {
 	left := cert.NotAfter.Sub(now)
 	return left >= 0 && left < ClientNotice(cert.NotBefore, cert.NotAfter)
 }
+
+// Remedy returns how to renew a node's certificate, which has its name in status and the metrics.
+func Remedy(certificate string) string {
+	const replace = "replace the file, no restart is needed"
+	switch certificate {
+	case "server", "peer", "etcd":
+		return replace + "; if `leasehold init` created the cluster, run `leasehold pki renew` and its script"
+	case "client-ca", "peer-ca":
+		return replace + "; if `leasehold init` created the cluster, rotate the CAs with `leasehold pki rotate`"
+	}
+	return replace
+}

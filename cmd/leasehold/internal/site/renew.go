@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
@@ -13,6 +14,8 @@ import (
 type Renewal struct {
 	Dir
 	Kubeadm string // kubeadm's directory of certificates, or ""
+
+	next time.Time // when the first certificate that is not due will be
 }
 
 // Run renews the certificates of all nodes.
@@ -37,7 +40,7 @@ func (r *Renewal) Run() error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	r.plan.comment("Renew the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	r.plan.comment("Renew the admin kubeconfig. For the other clients, run leasehold pki renew --clients.")
 	r.plan.addAdminStep()
 	r.plan.addDeliverySteps(renewedBundle)
 	return r.bundles().addBundles(renewedBundle, r.cluster.Nodes...)

@@ -214,12 +214,12 @@ func List(d *Dir, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	removed := d.removedCAs()
+	removed, replaced := d.removedCAs(), replacedIn(all)
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "KIND\tNAME\tSTATUS\tISSUED\tEXPIRES\tFINGERPRINT\tGROUPS")
 	for _, c := range all {
 		cert, status := c.Chain[0], c.Status(revoked, removed)
-		if status == "expired" {
+		if status == "expired" && (replaced[c.Fingerprint()] || c.Revoked(revoked)) {
 			continue
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.Kind(), printable.Line(c.Name()), status, c.Time.Format(time.DateOnly),

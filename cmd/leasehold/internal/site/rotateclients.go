@@ -49,7 +49,7 @@ func (r *Rotation) rotateClients() error {
 	for _, record := range slices.Backward(records) {
 		key := [2]string{record.Name(), record.File}
 		if !replaced[key] && !c.present[string(record.Chain[0].RawSubject)] && c.isValid(record) {
-			if err := c.recreate(record); err != nil {
+			if err := c.replaceMissing(record); err != nil {
 				return fmt.Errorf("%s: %w", record.File, err)
 			}
 		}
@@ -142,33 +142,38 @@ func (c *clientRotation) resign(cert, key *[]byte) (changed bool, err error) {
 	return err == nil, err
 }
 
-// recreate writes a client's file again, below the working directory and without replacing another.
-func (c *clientRotation) recreate(record ca.Record) error {
+// replaceMissing issues a recorded certificate again, and writes its file.
+func (c *clientRotation) replaceMissing(record ca.Record) error {
 	cert, key, err := c.signer(c.clients).Reissue(record.Chain[0])
 	if err != nil {
 		return err
 	}
-	path := record.File
-	if !filepath.IsLocal(path) || c.Out.Has(path) {
-		path = record.Fingerprint()[:8] + "-" + filepath.Base(path)
-	}
-	c.note("re-created the missing %s of user %q as %s; if that user is gone, revoke it", record.File, record.Name(), path)
-	if record.Server == "" {
+	path, data, err := c.recreate(record, cert, key, c.clients.next.PEM)
+	if data == nil {
 		c.present[string(record.Chain[0].RawSubject)] = true
-		ca.KeyPairAt(strings.TrimSuffix(path, ".crt")).AddTo(&c.Out, cert, key)
-		return nil
-	}
-	server := record.Server
-	if slices.ContainsFunc(c.cluster.retired, func(node Node) bool { return node.URL() == server }) {
-		server = c.cluster.url()
-	}
-	contexts, err := ChooseServers([]string{server}, nil, c.cluster)
-	if err != nil {
-		return err
-	}
-	data, err := kubeconfig.EncodeCertificateIn(record.Namespace, contexts, c.clients.next.PEM, record.Name(), cert, key)
-	if err != nil {
 		return err
 	}
 	return c.rewriteKubeconfig(path, data)
+}
+
+// recreate chooses a path for a client's missing file, below the working directory and without replacing another. It adds a pair of PEM
+// files there, or returns the content of a kubeconfig.
+func (d *Dir) recreate(record ca.Record, cert, key, cas []byte) (path string, data []byte, err error) {
+	if path = record.File; !filepath.IsLocal(path) || d.Out.Has(path) {
+		path = substitute(record)
+	}
+	d.note("re-created the missing %s of user %q as %s; if that user is gone, revoke it", record.File, record.Name(), path)
+	if record.Server == "" {
+		ca.KeyPairAt(strings.TrimSuffix(path, ".crt")).AddTo(&d.Out, cert, key)
+		return path, nil, nil
+	}
+	server := record.Server
+	if d.cluster != nil && slices.ContainsFunc(d.cluster.retired, func(node Node) bool { return node.URL() == server }) {
+		server = d.cluster.url()
+	}
+	contexts, err := ChooseServers([]string{server}, nil, d.cluster)
+	if err == nil {
+		data, err = kubeconfig.EncodeCertificateIn(record.Namespace, contexts, cas, record.Name(), cert, key)
+	}
+	return path, data, err
 }

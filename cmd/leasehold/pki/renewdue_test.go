@@ -1,0 +1,99 @@
+package pki
+
+import (
+	"crypto/x509"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/site"
+)
+
+// age replaces the certificate in a kubeconfig or PEM file by one of 90 days, of which so many are left, and records it.
+func age(t *testing.T, dir, path string, left int) {
+	by, err := ca.OpenAuthority(ca.KeyPairAt(dir + "/ca"))
+	require.NoError(t, err)
+	former := *certificateAt(t, path)
+	former.NotAfter = time.Now().Add(time.Duration(left) * ca.Day)
+	former.NotBefore = former.NotAfter.Add(-90*ca.Day - ca.Backdated)
+	cert, key, _ := by.Reissue(&former) // it reports an expired one
+	require.NotNil(t, cert)
+	out := fileset.Set{Force: true}
+	if base, ok := strings.CutSuffix(path, ".crt"); ok {
+		ca.KeyPairAt(base).AddTo(&out, cert, key)
+	} else {
+		file, err := clientcmd.Load(fileData(t, path))
+		require.NoError(t, err)
+		for _, user := range file.AuthInfos {
+			user.ClientCertificateData, user.ClientKeyData = cert, key
+		}
+		data, err := clientcmd.Write(*file)
+		require.NoError(t, err)
+		out.Put(path, data, 0o600)
+	}
+	require.NoError(t, site.WriteAndRecord(&out, dir, t.Output()))
+}
+
+func certificateAt(t *testing.T, path string) *x509.Certificate {
+	found := ca.IssuedAt(path)
+	require.Len(t, found, 1, path)
+	return found[0].Chain[0]
+}
+
+func TestRenewClientsRenewsOnlyCurrentCertificatesThatAreDue(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c")
+	run(t, "pki init --dir other")
+	run(t, "kubeconfig --dir other --user foreign --server https://x")
+	run(t, "pki user --user pem --group sre")
+	for _, user := range []string{"due", "expired", "moved", "early", "revoked", "replaced"} {
+		run(t, "kubeconfig --lock prod/job --server https://lb --user "+user)
+		age(t, "pki", user+".kubeconfig", map[string]int{"due": 29, "expired": -1, "early": 31, "moved": 5, "revoked": 5, "replaced": -5}[user])
+	}
+	age(t, "pki", "pki/users/pem.crt", 5)
+	age(t, "other", "foreign.kubeconfig", 5)
+	run(t, "pki revoke --user revoked")
+	run(t, "kubeconfig --user replaced --force")
+	require.NoError(t, os.Rename("moved.kubeconfig", "elsewhere"))
+	assert.Regexp(t, `expired +expired`, run(t, "pki list"))
+	assert.NotRegexp(t, `replaced +expired`, run(t, "pki list"))
+
+	before := filesHere(t)
+	listed := run(t, "pki renew --clients --dry-run")
+	assert.Equal(t, before, filesHere(t))
+	assert.Regexp(t, `^due.kubeconfig: .*\nexpired.kubeconfig: .*\nmoved.kubeconfig: .*\npki/users/pem.crt: .*\n$`, listed)
+
+	subject := certificateAt(t, "due.kubeconfig").Subject
+	messages := program.Messages(t, "pki", "renew", "--clients")
+	for _, path := range []string{"due.kubeconfig", "expired.kubeconfig", "moved.kubeconfig", "pki/users/pem.crt"} {
+		assert.Contains(t, messages, "copy "+path)
+		assert.WithinDuration(t, time.Now().Add(90*ca.Day), certificateAt(t, path).NotAfter, time.Minute, path)
+	}
+	for _, user := range []string{"due", "moved"} {
+		renewed := ca.IssuedAt(user + ".kubeconfig")[0]
+		assert.Equal(t, []any{subject.Organization, "https://lb", "prod"}, []any{renewed.Chain[0].Subject.Organization, renewed.Server, renewed.Namespace})
+	}
+	for _, user := range []string{"admin", "early", "revoked", "replaced", "foreign"} {
+		assert.Equal(t, before[user+".kubeconfig"], string(fileData(t, user+".kubeconfig")), user)
+	}
+	assert.Contains(t, run(t, "pki renew --clients"), "no certificate is due before")
+	assert.NotRegexp(t, `expired +expired`, run(t, "pki list"))
+}
+
+func TestAClientFileOutsideTheDirectoryIsRecreatedOnlyOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a")
+	path := t.TempDir() + "/job.kubeconfig"
+	run(t, "kubeconfig --user job --lock job --out "+path)
+	age(t, "pki", path, 5)
+	require.NoError(t, os.Remove(path))
+	assert.Regexp(t, `copy \w{8}-job.kubeconfig`, program.Messages(t, "pki", "renew", "--clients"))
+	assert.Contains(t, run(t, "pki renew --clients"), "no certificate is due")
+}
