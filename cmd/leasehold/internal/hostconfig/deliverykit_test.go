@@ -16,14 +16,14 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 )
 
-// TestMain lets the scripts in testdata/standins run the program.
+// TestMain lets the scripts in testdata/standins run the program, and keeps it from looking up the hosts, which are only directories.
 func TestMain(m *testing.M) {
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("tests have no DNS")
+	}}
 	if os.Getenv("LEASEHOLD_TEST_PROGRAM") == "" {
 		os.Exit(m.Run())
 	}
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		return nil, errors.New("the hosts of a test have no address")
-	}}
 	if err := program().Execute(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		if exit, ok := errors.AsType[*process.ExitError](err); ok {
