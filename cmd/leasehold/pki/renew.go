@@ -12,7 +12,7 @@ import (
 
 func pkiRenewCommand() *cobra.Command {
 	i := site.Renewal{Dir: site.Dir{Place: ca.Place{Force: true}, Out: fileset.Set{Force: true}}}
-	var clients, dryRun bool
+	var clients, dryRun, ifDue bool
 	command := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificates of all nodes, or of clients",
@@ -25,12 +25,19 @@ without a restart.
 A certificate is due in the last third of its validity. --clients renews the kubeconfigs and the files of "leasehold pki user" that are due
 or have expired, and names the files to copy. It skips certificates that are revoked or were replaced, and re-creates missing files.
 
+--if-due changes nothing until the nodes or admin.kubeconfig are due. Its script, renew.sh, delivers only certificates, and stays until it
+has succeeded.
+
 To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes
   leasehold pki renew
 
   # Renew all nodes for 90 days
   leasehold pki renew --days 90
+
+  # Run this every day
+  leasehold pki renew --if-due
+  test ! -e pki/renew.sh || sh pki/renew.sh
 
   # List the clients that are due, and renew them
   leasehold pki renew --clients --dry-run
@@ -42,6 +49,8 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 				return i.RunClients(cmd.OutOrStdout(), dryRun)
 			case dryRun:
 				return errors.New("--dry-run requires --clients")
+			case ifDue:
+				return i.RunIfDue(cmd.Context(), cmd.OutOrStdout())
 			}
 			return i.Run()
 		}),
@@ -51,5 +60,7 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the one that init used)")
 	command.Flags().BoolVar(&clients, "clients", false, "renew the clients' certificates that are due, instead of the nodes'")
 	command.Flags().BoolVar(&dryRun, "dry-run", false, "with --clients, only list the certificates that are due")
+	command.Flags().BoolVar(&ifDue, "if-due", false, "for a daily job: renew the nodes and admin.kubeconfig only if they are due, and write the steps to renew.sh in --dir")
+	command.MarkFlagsMutuallyExclusive("clients", "if-due")
 	return command
 }

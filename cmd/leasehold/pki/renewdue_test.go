@@ -1,7 +1,9 @@
 package pki
 
 import (
+	"crypto/tls"
 	"crypto/x509"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -96,4 +98,75 @@ func TestAClientFileOutsideTheDirectoryIsRecreatedOnlyOnce(t *testing.T) {
 	require.NoError(t, os.Remove(path))
 	assert.Regexp(t, `copy \w{8}-job.kubeconfig`, program.Messages(t, "pki", "renew", "--clients"))
 	assert.Contains(t, run(t, "pki renew --clients"), "no certificate is due")
+}
+
+// redate gives a certificate in pki another validity, in days from now. It keeps the key.
+func redate(t *testing.T, base, signer string, from, to int) {
+	pair, err := tls.LoadX509KeyPair("pki/"+base+".crt", "pki/"+base+".key")
+	require.NoError(t, err)
+	by, err := tls.LoadX509KeyPair("pki/"+signer+".crt", "pki/"+signer+".key")
+	require.NoError(t, err)
+	next := *pair.Leaf
+	next.NotBefore, next.NotAfter = time.Now().Add(time.Duration(from)*ca.Day), time.Now().Add(time.Duration(to)*ca.Day)
+	der, err := ca.Sign(next, next.PublicKey, by.Leaf, by.PrivateKey, time.Now())
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile("pki/"+base+".crt", ca.Encode([]*x509.Certificate{{Raw: der}}), 0o644))
+}
+
+// siteWithNode runs init for one node. Its stand-in serves the certificate that pki has after prepare.
+func siteWithNode(t *testing.T, prepare func()) {
+	t.Chdir(t.TempDir())
+	node := httptest.NewUnstartedServer(nil)
+	t.Cleanup(node.Close)
+	run(t, "init --no-package "+node.Listener.Addr().String())
+	prepare()
+	pair, err := tls.LoadX509KeyPair("pki/n1/server.crt", "pki/n1/server.key")
+	require.NoError(t, err)
+	node.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+	node.StartTLS()
+}
+
+func TestRenewIfDueIssuesOnceAndKeepsAPendingScript(t *testing.T) {
+	siteWithNode(t, func() { redate(t, "n1/peer", "peer-ca", -59, 31) })
+	require.NoError(t, os.WriteFile("pki/deliver.sh", []byte("pending"), 0o700))
+	before := filesHere(t)
+	assert.Contains(t, run(t, "pki renew --if-due"), "no certificate is due before "+time.Now().UTC().Add(ca.Day).Format("2006-01"))
+	assert.Equal(t, before, filesHere(t))
+
+	age(t, "pki", adminFile, 29)
+	run(t, "pki renew --if-due")
+	assert.WithinDuration(t, time.Now().Add(90*ca.Day), certificateAt(t, adminFile).NotAfter, time.Minute)
+	assert.NoFileExists(t, "pki/renew.sh")
+
+	redate(t, "n1/peer", "peer-ca", -61, 29)
+	run(t, "pki renew --if-due")
+	assert.WithinDuration(t, time.Now().Add(90*ca.Day), certificateAt(t, "pki/n1/peer.crt").NotAfter, time.Minute)
+	renewed := filesHere(t)
+	assert.Contains(t, renewed["pki/renew.sh"], "leasehold config deliver --only certificates ")
+	assert.Equal(t, "pending", renewed["pki/deliver.sh"])
+	assert.Contains(t, run(t, "pki renew --if-due"), "sh pki/renew.sh")
+	assert.Equal(t, renewed, filesHere(t))
+}
+
+func TestRenewIfDueDeliversWhatWasRenewedByHand(t *testing.T) {
+	siteWithNode(t, func() { redate(t, "n1/server", "ca", -80, 10) })
+	run(t, "pki renew")
+	renewed := fileData(t, "pki/n1/server.crt")
+	run(t, "pki renew --if-due")
+	assert.FileExists(t, "pki/renew.sh")
+	assert.Equal(t, renewed, fileData(t, "pki/n1/server.crt"))
+}
+
+func TestRenewIfDueGoesAsFarAsTheCA(t *testing.T) {
+	siteWithNode(t, func() {})
+	redate(t, "peer-ca", "peer-ca", -1000, 40)
+	redate(t, "n1/peer", "peer-ca", -80, 10)
+	assert.Contains(t, program.Messages(t, "pki", "renew", "--if-due"), "shorter validity")
+	assert.WithinDuration(t, time.Now().Add(39*ca.Day), certificateAt(t, "pki/n1/peer.crt").NotAfter, time.Minute)
+
+	redate(t, "n1/peer", "peer-ca", -100, 40)
+	before := filesHere(t)
+	_, err := program.Run(t, "pki", "renew", "--if-due")
+	assert.ErrorContains(t, err, "leasehold pki rotate")
+	assert.Equal(t, before, filesHere(t))
 }

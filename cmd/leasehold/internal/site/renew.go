@@ -3,6 +3,7 @@ package site
 import (
 	"crypto/x509"
 	"fmt"
+	"io"
 	"path/filepath"
 	"time"
 
@@ -15,35 +16,46 @@ type Renewal struct {
 	Dir
 	Kubeadm string // kubeadm's directory of certificates, or ""
 
-	next time.Time // when the first certificate that is not due will be
+	unattended bool      // shorten a certificate that would outlive its CA, instead of failing
+	next       time.Time // when the first certificate that is not due will be
 }
 
 // Run renews the certificates of all nodes.
 func (r *Renewal) Run() error {
-	if err := r.Place.Validate(); err != nil {
-		return err
-	}
-	if r.cluster == nil {
-		return errNoSite(r.Place.Dir)
-	}
-	r.Kubeadm = r.recallKubeadm(r.Kubeadm)
-	clients, err := r.Place.Clients()
+	clients, peers, err := r.open()
 	if err != nil {
 		return err
 	}
-	peers, err := r.Place.Peers(clients)
-	if err != nil {
+	if err := r.renewNodes(clients, peers); err != nil {
 		return err
-	}
-	for _, node := range r.cluster.Nodes {
-		if err := r.renewNode(node, clients, peers); err != nil {
-			return fmt.Errorf("nothing was changed: %w", err)
-		}
 	}
 	r.plan.comment("Renew the admin kubeconfig. For the other clients, run leasehold pki renew --clients.")
 	r.plan.addAdminStep()
 	r.plan.addDeliverySteps(renewedBundle)
 	return r.bundles().addBundles(renewedBundle, r.cluster.Nodes...)
+}
+
+func (r *Renewal) open() (clients, peers *ca.Authority, err error) {
+	if err := r.Place.Validate(); err != nil {
+		return nil, nil, err
+	}
+	if r.cluster == nil {
+		return nil, nil, errNoSite(r.Place.Dir)
+	}
+	r.Kubeadm = r.recallKubeadm(r.Kubeadm)
+	if clients, err = r.Place.Clients(); err == nil {
+		peers, err = r.Place.Peers(clients)
+	}
+	return clients, peers, err
+}
+
+func (r *Renewal) renewNodes(clients, peers *ca.Authority) error {
+	for _, node := range r.cluster.Nodes {
+		if err := r.renewNode(node, clients, peers); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	return nil
 }
 
 func (r *Renewal) renewNode(node Node, clients, peers *ca.Authority) error {
@@ -76,6 +88,11 @@ func (r *Renewal) renewPair(base string, template x509.Certificate, by *ca.Autho
 	if !r.Place.Signed(base, by) {
 		return fmt.Errorf("%s is missing or was not signed by %s; renew this node with leasehold pki node or, if it was removed, run leasehold init --remove",
 			ca.KeyPairAt(base).Cert, by.Files.Cert)
+	}
+	if r.unattended {
+		if err := r.checkAuthority(by, r.Place.Replaced(ca.KeyPairAt(base).Cert, io.Discard)); err != nil {
+			return err
+		}
 	}
 	return r.Place.ReplacePair(&r.Out, base, template, by)
 }

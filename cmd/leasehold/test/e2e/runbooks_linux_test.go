@@ -1,8 +1,12 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -253,6 +257,13 @@ func TestRunbookRenewsCertificates(t *testing.T) {
 	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
 	o.follow("certificates.md", "Renew certificates")
 	o.follow("certificates.md", "Renew one node or change its names")
+	o.run("echo 'log-level: debug' >>pki/config/serve.yaml; leasehold config bundle; cp pki/n1/server.crt former.crt")
+	o.follow("certificates.md", "Renew automatically")
+	o.run("cmp pki/n1/server.crt former.crt")
+	o.makeDue("pki/n2/server")
+	o.follow("certificates.md", "Renew automatically")
+	o.run("test -e pki/deliver.sh; test ! -e pki/renew.sh; if cmp pki/n1/server.crt former.crt; then false; fi")
+	assert.NotContains(t, o.run("cat "+o.path(1, "etc/leasehold/serve.yaml")), "log-level")
 	assert.NotEqual(t, former.CertData, o.through(1, "scheduler.kubeconfig").CertData)
 
 	config, err := rest.TLSConfigFor(former)
@@ -270,6 +281,19 @@ func TestRunbookRenewsCertificates(t *testing.T) {
 		}, patience, 100*time.Millisecond, "host%d serves its new certificate", k)
 	}
 	o.assertServes(lease, 1, 2, 3)
+}
+
+// makeDue signs a certificate of the client CA again, with 10 of 90 days left.
+func (o *operator) makeDue(base string) {
+	base = filepath.Join(o.dir, base)
+	pair, err := tls.LoadX509KeyPair(base+".crt", base+".key")
+	require.NoError(o.t, err)
+	by, err := tls.LoadX509KeyPair(filepath.Join(o.dir, "pki/ca.crt"), filepath.Join(o.dir, "pki/ca.key"))
+	require.NoError(o.t, err)
+	pair.Leaf.NotBefore, pair.Leaf.NotAfter = time.Now().AddDate(0, 0, -80), time.Now().AddDate(0, 0, 10)
+	der, err := x509.CreateCertificate(rand.Reader, pair.Leaf, by.Leaf, pair.Leaf.PublicKey, by.PrivateKey)
+	require.NoError(o.t, err)
+	require.NoError(o.t, os.WriteFile(base+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644))
 }
 
 func TestRunbookCreatesCertificatesWithoutInit(t *testing.T) {

@@ -1,0 +1,94 @@
+package site
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+)
+
+// RunIfDue renews the nodes and adminFile if they are due. While a host lacks its certificates, it keeps a script that delivers only those.
+func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
+	clients, peers, err := r.open()
+	if err != nil {
+		return err
+	}
+	if r.unattended = true; !r.Place.Given("days") {
+		r.Place.Days = 1 // Lifetime then keeps the validity as far as the CA allows
+	}
+	script := filepath.Join(r.Place.Dir, "renew.sh")
+	due, undelivered := false, r.Out.Has(script)
+	for _, node := range r.cluster.Nodes {
+		for _, name := range []string{"server.crt", "peer.crt", "etcd/server.crt"} {
+			if name == "etcd/server.crt" && !r.hasEtcdPort(node) {
+				continue
+			}
+			cert := r.Place.Replaced(r.kept(node, name), io.Discard)
+			if cert == nil {
+				return fmt.Errorf("%s has no certificate; restore it from a backup, or create it with leasehold pki node --force", r.kept(node, name))
+			}
+			due = r.isDue(cert) || due
+			undelivered = undelivered || name == "server.crt" && r.servesOlder(ctx, node, cert)
+		}
+	}
+	if due {
+		err = r.renewNodes(clients, peers)
+	}
+	if err := errors.Join(err, r.renewAdmin(clients)); err != nil {
+		return err
+	}
+	if due || undelivered {
+		p := plan{Dir: &r.Dir}
+		p.addDelivery(deliverToHosts{only: bundle.OnlyCertificates}, renewedBundle, r.cluster.Nodes)
+		p.run("%s", p.statusCommand())
+		r.Out.Put(script, p.scriptAt(script), 0o700)
+		fmt.Fprintln(out, "to deliver the nodes' renewed certificates, run: sh", printable.ShellWord(script))
+	} else if len(r.Out.Files) == 0 {
+		r.tellNext(out)
+	}
+	return nil
+}
+
+// servesOlder reports whether a node serves a certificate that is due, and that kept has replaced.
+func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certificate) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // nothing is sent, and the certificate may have expired
+	conn, err := dialer.DialContext(ctx, "tcp", node.API.String())
+	if err != nil {
+		r.note("warning: failed to check which certificate %s serves: %v", node.ID, err)
+		return false
+	}
+	defer conn.Close()
+	served := conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
+	if !r.isDue(served) {
+		return false
+	}
+	if !bytes.Equal(served.RawIssuer, kept.RawIssuer) {
+		r.note("warning: %s serves a certificate of another CA that is due; if you are rotating the CAs, run leasehold config bundle", node.ID)
+		return false
+	}
+	return kept.NotAfter.After(served.NotAfter)
+}
+
+// renewAdmin renews adminFile if it is due. Other clients need someone to copy their files, so it only warns about them.
+func (r *Renewal) renewAdmin(by *ca.Authority) error {
+	records, err := r.currentClients(by)
+	for _, record := range records {
+		if cert := record.Chain[0]; record.File == adminFile && r.Out.Has(adminFile) && r.isDue(cert) {
+			err = errors.Join(err, r.renewClient(record, by))
+		} else if time.Now().After(dueAt(cert)) {
+			r.note("warning: client certificates are due; to renew them, run: leasehold pki renew --clients%s", r.placeFlags())
+		}
+	}
+	return err
+}
