@@ -62,8 +62,16 @@ type Manifest struct {
 	Adopted string `json:"adopted,omitempty"`
 	// History has the IDs of all bundles that the source has built for this node, in order. Undoing a change repeats an ID.
 	History []string `json:"history,omitempty"`
-	// Committed is the time of the commit that was checked out, if the source is in git.
-	Committed time.Time `json:"committed,omitzero"`
+	Git     *Git     `json:"git,omitempty"` // nil unless the source is in git
+}
+
+// Git is the recent history of a checkout.
+type Git struct {
+	// Commits has a digest for each commit since Start, that of HEAD first. It covers the author, the author's time and the subject, which
+	// survive a rebase.
+	Commits []string  `json:"commits"`
+	Start   time.Time `json:"start"`
+	Head    time.Time `json:"head"` // when HEAD was committed
 }
 
 // ID identifies the content of the bundle.
@@ -74,13 +82,16 @@ func (m *Manifest) Precedes(history []string) bool {
 	return len(m.History) <= len(history) && slices.Equal(m.History, history[:len(m.History)])
 }
 
-// Follows reports whether the source of a bundle knows that of the installed one. In git, where a revert shortens History and a clean
-// checkout has none, it is enough that its commit is not older.
+// Follows reports whether the source of a bundle knows that of the installed one. In git the commits tell that, because a revert shortens
+// History and a clean checkout has none. A shallow clone knows all earlier commits.
 func (m *Manifest) Follows(installed *Manifest) bool {
-	if m.Committed.IsZero() {
+	switch {
+	case m.Git == nil:
 		return installed.Precedes(m.History)
+	case installed.Git == nil || len(installed.Git.Commits) == 0:
+		return true
 	}
-	return !m.Committed.Before(installed.Committed)
+	return slices.Contains(m.Git.Commits, installed.Git.Commits[0]) || installed.Git.Head.Before(m.Git.Start)
 }
 
 // ParseManifest rejects a manifest that names files which are not a node's.

@@ -5,6 +5,7 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,7 +138,7 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 		if h.answer(ctx, d, answerInstall); h.failed() && !older && d.Only == "" {
 			d.blocked = fmt.Errorf("the installation failed on %s", h.ID)
 		}
-	case h.unchecked() && onlyRevokes && d.Remove == "":
+	case onlyRevokes && !h.rejects() && !h.New:
 		h.answer(ctx, d, answerInstall)
 	case h.report == nil || h.New:
 	case d.removed:
@@ -209,7 +210,7 @@ func (d *Delivery) show() {
 			hosts[line] = slices.Compact(append(hosts[line], h.ID))
 		}
 	}
-	slices.SortStableFunc(lines, func(a, b string) int { return slices.Compare(hosts[a], hosts[b]) })
+	slices.SortStableFunc(lines, func(a, b string) int { return cmp.Or(len(hosts[b])-len(hosts[a]), slices.Compare(hosts[a], hosts[b])) })
 	for k, line := range lines {
 		if k == 0 || !slices.Equal(hosts[line], hosts[lines[k-1]]) {
 			fmt.Fprintf(d.Out, "On %s:\n", strings.Join(hosts[line], ", "))

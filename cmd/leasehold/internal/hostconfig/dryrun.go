@@ -70,7 +70,7 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 		return []error{err}
 	}
 	warnings, problems := i.problems(ctx)
-	r.Warnings = strings.FieldsFunc(warnings, func(c rune) bool { return c == '\n' })
+	r.Warnings = strings.FieldsFunc(strings.ReplaceAll(warnings, "="+i.path(string(i.home))+"/", "="), func(c rune) bool { return c == '\n' })
 	if i.force {
 		return nil
 	}
@@ -97,7 +97,9 @@ func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
 
 // config returns what a node reads with these settings: now or, with the content of a bundle, after its installation.
 func (i *installer) config(settings *bundle.Settings, content bundle.Files) preview.Config {
-	c := preview.Config{Settings: settings, Inputs: map[string]bundle.Files{}, Files: content}
+	c := preview.Config{Inputs: map[string]bundle.Files{}, Files: content}
+	c.Settings, _ = bundle.ParseSettings("", settings.YAML()) // a copy, with the paths that the user has written
+	c.Settings.MapPaths(i.home.Relative)
 	if content == nil {
 		c.Files = i.current
 	}

@@ -56,12 +56,12 @@ func (i *installer) guardAge() error {
 		return fmt.Errorf("the bundle is older than the installed one, from %s; create a new one with leasehold config bundle, "+
 			"or add --force if that time is wrong", installed.Created.Format(time.RFC3339))
 	case i.next.Follows(installed), i.next.Adopted == i.host.State():
-	case i.next.Committed.IsZero():
+	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
 			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
 	default:
-		return fmt.Errorf("the installed bundle is from a later commit than yours, of %s; run git pull, and undo a change with git revert",
-			installed.Committed.Format(time.RFC3339))
+		return fmt.Errorf("the installed bundle is from a commit of %s that your checkout lacks; run git pull or, if that commit was discarded, "+
+			"run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))
 	}
 	return nil
 }

@@ -246,7 +246,7 @@ func (i *installer) saveEdited() error {
 	edited := bundle.Files{}
 	names := i.edited
 	if installed := i.host.Installed; installed != nil && !installed.Precedes(i.next.History) &&
-		(installed.Committed.IsZero() || !i.next.Follows(installed)) { // or git has them
+		(installed.Git == nil || !i.next.Follows(installed)) { // or git has them
 		names = i.changed
 	}
 	for _, name := range names {

@@ -147,7 +147,7 @@ func (d builder) build(node Node) (*bundle.Bundle, error) {
 		return nil, err
 	}
 	b, err := bundle.New(node.ID, home, files, time.Now())
-	b.Adopted, b.Committed = node.Adopted, d.checkout().committed
+	b.Adopted, b.Git = node.Adopted, d.git()
 	if files[home.Name("server.key")] == nil || files[home.Name("peer.key")] == nil || d.hasEtcdPort(node) && files[home.Name("etcd/server.key")] == nil {
 		b.Format = bundle.FormatWithoutKeys
 	}

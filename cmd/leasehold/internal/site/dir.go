@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -27,12 +28,12 @@ type Dir struct {
 	cluster *Cluster // nil if init has recorded none
 	notes   []string // for standard error, once the files are written
 	plan    plan
-	git     *checkout // see Dir.checkout
+	git     func() *bundle.Git // see readCheckout
 }
 
 // Update opens the directory, calls prepare, and then writes all files. Only one such command at a time uses --dir.
 func (d *Dir) Update(stdout, stderr io.Writer, prepare func() error) (err error) {
-	d.plan = plan{Dir: d}
+	d.plan, d.git = plan{Dir: d}, sync.OnceValue(d.readCheckout)
 	if dir, err := os.Open(d.Place.Dir + "/."); err == nil {
 		defer dir.Close()
 		_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX) // some network file systems cannot lock a directory

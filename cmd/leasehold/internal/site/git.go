@@ -1,53 +1,58 @@
 package site
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"crypto/tls"
+	"fmt"
 	"os/exec"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
-// checkout is what git knows about the directory.
-type checkout struct {
-	committed time.Time // of HEAD; zero unless git tracks the list of nodes
-	tracked   []string  // relative to the directory
-}
-
-// checkout asks git once, and warns of secrets in the wrong place.
-func (d *Dir) checkout() *checkout {
-	if d.git != nil {
-		return d.git
-	}
-	d.git = &checkout{}
+// readCheckout returns nil unless git tracks the list of nodes. It warns of secrets in the wrong place.
+func (d *Dir) readCheckout() *bundle.Git {
 	git := func(arguments ...string) string {
 		out, _ := exec.Command("git", append([]string{"-C", d.Place.Dir}, arguments...)...).Output() // without git, there is no checkout
-		return strings.TrimSpace(string(out))
+		return string(out)
 	}
-	if d.git.tracked = strings.Split(git("ls-files", "-z"), "\x00"); !slices.Contains(d.git.tracked, siteFile) {
-		return d.git
+	tracked := strings.Split(git("ls-files", "-z"), "\x00")
+	if !slices.Contains(tracked, siteFile) {
+		return nil
 	}
-	if seconds, err := strconv.ParseInt(git("log", "-1", "--no-show-signature", "--format=%ct"), 10, 64); err == nil {
-		d.git.committed = time.Unix(min(seconds, time.Now().Unix()), 0).UTC() // a commit from a fast clock must not block later ones
+	history := &bundle.Git{}
+	for line := range strings.Lines(git("log", "--max-count=500", "--no-show-signature", "--format=%ct %at %ae %s")) {
+		committed, identity, _ := strings.Cut(line, " ")
+		seconds, _ := strconv.ParseInt(committed, 10, 64)
+		history.Start = time.Unix(min(seconds, time.Now().Unix()), 0).UTC() // a commit from a fast clock must not block later ones
+		history.Head = cmp.Or(history.Head, history.Start)
+		history.Commits = append(history.Commits, fmt.Sprintf("%.6x", sha256.Sum256([]byte(identity))))
 	}
-	if slices.ContainsFunc(d.git.tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
+	if history.Commits == nil {
+		return nil
+	}
+	if git("rev-parse", "--is-shallow-repository") == "true\n" { // it may lack earlier commits of the same second
+		history.Start = history.Start.Add(time.Second)
+	}
+	if slices.ContainsFunc(tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
 		d.note("warning: git tracks a CA key in %s; see Deliver from git in docs/operations/settings.md", d.Place.Dir)
 	}
-	shared, _ := d.sourceSettings("") // building a bundle reports an error
-	if tokens := path.Join(configDir, "tokens.csv"); d.Out.Has(d.source("tokens.csv")) && !slices.Contains(d.git.tracked, tokens) && shared != nil && !shared.Has("token-auth-file") {
-		d.note("warning: git does not track %s, so a delivery from another checkout would remove all tokens; "+
-			"to make that an error, add \"token-auth-file: tokens.csv\" to %s", d.source("tokens.csv"), d.source("serve.yaml"))
+	const tokens = "tokens.csv"
+	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {
+		d.note(`warning: git does not track %s, so a delivery from another checkout would remove all tokens; `+
+			`to make that an error, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
 	}
-	return d.git
+	return history
 }
 
 // leavesToHost reports whether bundles omit a node's key pair, because a checkout has its certificate without the matching key.
 func (d *Dir) leavesToHost(base string) bool {
-	if d.checkout().committed.IsZero() {
+	if d.git() == nil {
 		return false
 	}
 	files := ca.KeyPairAt(base)

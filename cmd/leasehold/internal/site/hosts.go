@@ -164,6 +164,9 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	if fileset.Exists(c.previousSite()) {
 		unfinished = append(unfinished, c.previousSite())
 	}
+	if err != nil && c.DryRun && c.Delivery.Remove != "" {
+		return fmt.Errorf("the removal needs a quorum: %w", err)
+	}
 	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" { // otherwise a delivery needs no quorum
 		return fmt.Errorf("a retired node may still be a member: %w\nif the last leasehold init has taken effect, delete %s; if not, undo it",
 			err, strings.Join(unfinished, " and "))

@@ -1,0 +1,104 @@
+package hostconfig
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var settingsPage, _ = filepath.Abs("../../../../docs/operations/settings.md")
+
+// blocksOf returns the commands in a section of settings.md.
+func (s site) blocksOf(heading string) (blocks []string) {
+	page, err := os.ReadFile(settingsPage)
+	require.NoError(s, err)
+	section := regexp.MustCompile("(?s)\n## " + heading + "\n.*?\n## ").Find(page)
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(section, -1) {
+		blocks = append(blocks, string(block[1]))
+	}
+	require.NotEmpty(s, blocks, heading)
+	return blocks
+}
+
+// inGit puts the directory into git, as the manual says.
+func (s site) inGit() site {
+	s.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	for _, name := range []string{"GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"} {
+		s.Setenv(name, "test")
+	}
+	s.sh(s.blocksOf("Deliver from git")[0])
+	return s
+}
+
+func (s site) commit(dir, message string) {
+	s.sh(`git -C "$0" add --all; git -C "$0" commit --quiet --message "$1"`, dir, message)
+}
+
+func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
+	s := newConnectedSite(t).inGit()
+	job := `export REPOSITORY=file://$PWD/pki; rm -rf job; mkdir job; cd job; ln -s ../a ../b ../c .` + "\n" + s.blocksOf("Deliver from git")[1]
+	keys := s.read("a", "peer.key")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.commit("pki", "grant")
+	assert.Contains(t, s.sh(job), "n3: updated rights/team.yaml\n")
+	assert.Empty(t, s.sh("grep -rl 'PRIVATE KEY' job/pki || :"))
+	assert.Equal(t, keys, s.read("a", "peer.key"))
+
+	s.sh("rm pki/config/rights/team.yaml")
+	s.commit("pki", "mistake")
+	s.sh(job)
+	assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
+	s.sh(s.blocksOf("Undo a change")[0])
+	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
+
+	s.run("pki renew")
+	s.install("-renewed.tar", "abc")
+	assert.Contains(t, s.sh(job), "no changes", "the checkout has the previous certificates")
+	assert.Equal(t, s.sh("cat pki/n1/peer.key"), s.read("a", "peer.key"))
+	assert.Empty(t, s.sh("find ?/etc -name 'replaced-*' -newer job/pki/cluster.yaml"))
+}
+
+func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
+	skipIfShort(t)
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet pki colleague")
+	s.add("pki/config/rights/one.yaml", binding("one"))
+	s.commit("pki", "one")
+	s.deliver("config bundle")
+	s.add("colleague/config/rights/two.yaml", binding("two"))
+	s.commit("colleague", "two")
+	s.run("config bundle --dir colleague")
+	s.refuses("config install --root a a.bundle", "run git pull")
+	s.sh("git -C colleague pull --quiet --rebase")
+	s.deliver("config bundle --dir colleague")
+
+	s.sh("git -C colleague reset --quiet --hard HEAD~")
+	s.run("config bundle --dir colleague")
+	s.refuses("config install --root a a.bundle", "config adopt --prefer config")
+	s.deliver(s.adopt("abc") + " --prefer config --dir colleague")
+	assert.Equal(t, "one.yaml\n", s.sh("ls a/etc/leasehold/rights; grep -rl 'PRIVATE KEY' colleague || :"))
+	s.refuses("config install --root new a.bundle", "neither the bundle nor this host has the keys")
+}
+
+func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
+	skipIfShort(t)
+	s := newSite(t).inGit()
+	s.add("pki/config/tokens.csv", token)
+	s.sh("git -C pki add --force ca.key")
+	assert.Regexp(t, "(?s)git tracks a CA key.*would remove all tokens", program.Messages(t, "config", "bundle"))
+	s.add("pki/config/serve.yaml", "token-auth-file: tokens.csv")
+	s.sh("rm pki/config/tokens.csv")
+	s.refuses("config bundle", "tokens.csv\" does not exist")
+}
+
+func TestRecordedBundleWithoutKeysStillWorks(t *testing.T) {
+	s := recordedSite(t, "bundle-format-2")
+	keys := s.read("a", "peer.key")
+	assert.Contains(t, s.install(".bundle", "a"), "updated rights/team.yaml\n")
+	assert.Equal(t, keys, s.read("a", "peer.key"))
+	assert.Regexp(t, `(?s)"format": 1,.*"commits"`, s.read("a", "bundle.json"))
+}
