@@ -46,7 +46,7 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 		RunE: runE(&i.Dir, func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case clients:
-				return i.RunClients(cmd.OutOrStdout(), dryRun)
+				return i.RunClients(cmd.Context(), cmd.OutOrStdout(), dryRun)
 			case dryRun:
 				return errors.New("--dry-run requires --clients")
 			case ifDue:

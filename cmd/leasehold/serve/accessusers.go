@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 )
 
 const (
@@ -86,5 +87,11 @@ func (a *account) tellUsers(r *http.Request) (any, error) {
 	if issuer == "" {
 		return nil, apierrors.NewBadRequest("specify the subject of a CA, as in ?issuer=CN=leasehold-ca")
 	}
-	return a.who.authenticator.clients.usersOf(issuer, a.clients.Certificates(), time.Now()), nil
+	list := a.who.authenticator.clients.usersOf(issuer, a.clients.Certificates(), time.Now())
+	if revoked, ok := a.keeper.ClientRevocations().(interface{ Entries() []revocation.Entry }); ok {
+		for _, entry := range revoked.Entries() {
+			list.Revoked = append(list.Revoked, entry.String())
+		}
+	}
+	return list, nil
 }

@@ -25,6 +25,9 @@ func (r *revocations) Check(chain []*x509.Certificate) error {
 	return r.list.CheckPeer(chain)
 }
 
+// Entries returns the list.
+func (r *revocations) Entries() []revocation.Entry { return r.list.Entries() }
+
 // addRevocations adds the source of the revoked certificates, which is empty if the file has no path.
 func (k *Keeper) addRevocations(file File) *source[revocations] {
 	s := &source[revocations]{name: "revocation", files: []File{file}}

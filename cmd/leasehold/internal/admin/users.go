@@ -17,6 +17,7 @@ type UserList struct {
 	Time       time.Time `json:"time"`  // by the node's clock, like the users' times
 	Users      []User    `json:"users"` // the connected ones first, and then the most recent
 	Incomplete bool      `json:"incomplete,omitempty"`
+	Revoked    []string  `json:"revoked,omitempty"` // the entries of the node's --revocation-file
 }
 
 // User is an entry of a UserList. It covers all clients of that user.

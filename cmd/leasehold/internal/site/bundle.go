@@ -121,6 +121,9 @@ func (d builder) builds(node string) (ids []string, err error) {
 
 // recordBuild adds a bundle to buildsFile, and sets its history.
 func (d builder) recordBuild(b *bundle.Bundle) (err error) {
+	if d.onlyCertificates {
+		return nil
+	}
 	if b.History, err = d.builds(b.Node); err != nil || len(b.History) > 0 && b.History[len(b.History)-1] == b.ID() {
 		return err
 	}
@@ -138,7 +141,7 @@ func (d builder) build(node Node) (*bundle.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !d.adopted() {
+	if !d.adopted() || d.onlyCertificates {
 		files[home.Name(bundle.RightsDir, "operators.yaml")] = firstRights
 	} else if err := d.applySource(node, files); err != nil {
 		return nil, err
@@ -147,7 +150,9 @@ func (d builder) build(node Node) (*bundle.Bundle, error) {
 		return nil, err
 	}
 	b, err := bundle.New(node.ID, home, files, time.Now())
-	b.Adopted, b.Git = node.Adopted, d.git()
+	if !d.onlyCertificates { // without a history, a host rejects the other files
+		b.Adopted, b.Git = node.Adopted, d.git()
+	}
 	if files[home.Name("server.key")] == nil || files[home.Name("peer.key")] == nil || d.hasEtcdPort(node) && files[home.Name("etcd/server.key")] == nil {
 		b.Format = bundle.FormatWithoutKeys
 	}

@@ -28,7 +28,9 @@ type Dir struct {
 	cluster *Cluster // nil if init has recorded none
 	notes   []string // for standard error, once the files are written
 	plan    plan
-	git     func() *bundle.Git // see readCheckout
+	// onlyCertificates makes bundles ignore the settings, which someone may be editing.
+	onlyCertificates bool
+	git              func() *bundle.Git // see readCheckout
 }
 
 // Update opens the directory, calls prepare, and then writes all files. Only one such command at a time uses --dir.

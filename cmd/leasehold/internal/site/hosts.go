@@ -44,6 +44,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 		if err := d.checkOptions(); err != nil {
 			return err
 		}
+		d.onlyCertificates = d.Only != ""
 		if len(files) == 0 {
 			for _, node := range d.cluster.Nodes {
 				files = append(files, node.fileName(updateBundle))

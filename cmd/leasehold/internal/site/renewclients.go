@@ -1,6 +1,7 @@
 package site
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -13,6 +14,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
@@ -24,7 +26,7 @@ func dueAt(cert *x509.Certificate) time.Time {
 }
 
 // RunClients renews the clients' certificates that are due, or with dryRun only lists them.
-func (r *Renewal) RunClients(out io.Writer, dryRun bool) error {
+func (r *Renewal) RunClients(ctx context.Context, out io.Writer, dryRun bool) error {
 	by, err := r.Place.Clients()
 	if err := errors.Join(err, r.Place.Validate()); err != nil {
 		return err
@@ -33,25 +35,38 @@ func (r *Renewal) RunClients(out io.Writer, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	var due []ca.Record
-	for _, record := range records {
-		if cert := record.Chain[0]; r.isDue(cert) {
-			due = append(due, record)
-			fmt.Fprintf(out, "%s: user %q, valid until %s\n", printable.Line(record.File), record.Name(), cert.NotAfter.Format(time.DateOnly))
-		}
-	}
+	due := r.withoutRevoked(ctx, by, slices.DeleteFunc(records, func(record ca.Record) bool { return !r.isDue(record.Chain[0]) }))
 	if len(due) == 0 {
 		r.tellNext(out)
 	}
 	for _, record := range due {
+		fmt.Fprintf(out, "%s: user %q, valid until %s\n", printable.Line(record.File), record.Name(), record.Chain[0].NotAfter.Format(time.DateOnly))
 		if dryRun {
-			break
+			continue
 		}
 		if err := r.renewClient(record, by); err != nil {
 			return fmt.Errorf("nothing was changed: %s: %w", record.File, err)
 		}
 	}
 	return nil
+}
+
+// withoutRevoked omits the certificates that a node has revoked: an outdated copy of the directory would give their users valid ones.
+func (r *Renewal) withoutRevoked(ctx context.Context, by *ca.Authority, records []ca.Record) []ca.Record {
+	if len(records) == 0 || r.cluster == nil {
+		return records
+	}
+	var lines []string
+	if err := askUsers(ctx, &r.Dir, by, func(list admin.UserList) { lines = append(lines, list.Revoked...) }); err != nil {
+		r.note("warning: failed to ask every node for its revocations, so check that %s is current: %v", r.revokedPath(), err)
+	}
+	revoked, _ := revocation.Parse([]byte(strings.Join(lines, "\n"))) // nil if there are none
+	return slices.DeleteFunc(records, func(record ca.Record) bool {
+		if record.Revoked(revoked) {
+			r.note("warning: skipped %s, which the nodes have revoked; %s is outdated", record.File, r.revokedPath())
+		}
+		return record.Revoked(revoked)
+	})
 }
 
 // isDue reports whether a certificate is due, and otherwise remembers when it will be.

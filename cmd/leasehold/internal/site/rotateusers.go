@@ -85,9 +85,20 @@ func (d *Dir) kubeconfigCommand(name string, groups []string) string {
 	return strings.Join(append(words, "--force"), " ")
 }
 
-// usersOf asks all nodes for the users of a CA, and returns them by name, with times by the local clock. After an error, it still returns
-// those of the other nodes. It only warns if there is no kubeconfig, or a node is too old to tell.
+// usersOf returns the users of a CA by name, with times by the local clock. After an error, it still returns those of the other nodes.
 func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.User, error) {
+	users := map[string]admin.User{}
+	err := askUsers(ctx, d, by, func(list admin.UserList) {
+		behind := time.Since(list.Time)
+		for _, user := range list.Users {
+			users[user.Name] = mergeUse(users[user.Name], user, behind)
+		}
+	})
+	return users, err
+}
+
+// askUsers passes the response of each node to use. It only warns if there is no kubeconfig, or a node is too old to tell.
+func askUsers(ctx context.Context, d *Dir, by *ca.Authority, use func(admin.UserList)) error {
 	path := ""
 	if fileset.Exists(adminFile) {
 		path = adminFile
@@ -95,15 +106,14 @@ func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.U
 	config, err := kubeconfig.Load(path)
 	if errors.Is(err, kubeconfig.ErrNone) {
 		d.note("warning: the clients were not checked, because there is no %s and no default kubeconfig", adminFile)
-		return nil, nil
+		return nil
 	} else if err != nil {
-		return nil, err
+		return err
 	}
 	at, err := config.Context("")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	users := map[string]admin.User{}
 	for _, node := range d.cluster.Nodes {
 		at.Name, at.URL = node.ID, node.URL()
 		list, failed := admin.AskUsers(ctx, at, by.Cert.Subject.String())
@@ -114,12 +124,9 @@ func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.U
 		if err = errors.Join(err, failed); list.Incomplete {
 			d.note("warning: %s has too many users to list all of them", node.ID)
 		}
-		behind := time.Since(list.Time)
-		for _, user := range list.Users {
-			users[user.Name] = mergeUse(users[user.Name], user, behind)
-		}
+		use(list)
 	}
-	return users, err
+	return err
 }
 
 // mergeUse adds the report of a node whose clock is behind by so much. The other nodes' reports are in known.
