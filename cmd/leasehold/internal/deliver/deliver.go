@@ -123,7 +123,7 @@ func (d *Delivery) mayRemove(ctx context.Context) bool {
 	if d.Remove == "" || !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) {
 		return false
 	}
-	return d.blocked == nil || !slices.ContainsFunc(d.Hosts, func(h *Host) bool { return h.New }) || !d.Cluster.Responds(ctx, d.Remove)
+	return d.blocked == nil || !d.adds() || !d.Cluster.Responds(ctx, d.Remove)
 }
 
 // install gives a host as much of its bundle as it may have.
@@ -153,7 +153,7 @@ func (d *Delivery) result(ctx context.Context) error {
 	for _, h := range d.Hosts {
 		switch {
 		case h.installed:
-		case d.blocked == nil && d.Remove != "" && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
+		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
 			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless it is lost, run leasehold config bundle when it is back.\n", h.ID)
 		default:
 			missed = append(missed, h.ID)
@@ -262,6 +262,10 @@ func (d *Delivery) confirm(ctx context.Context) bool {
 		question = printable.Lines(strings.Join(slices.Compact(slices.Sorted(slices.Values(losses))), "\n")) + "\n" + question
 	}
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(d.terminal.ask(ctx, question))))
+}
+
+func (d *Delivery) adds() bool {
+	return slices.ContainsFunc(d.Hosts, func(h *Host) bool { return h.New })
 }
 
 func (d *Delivery) reports() (all []*preview.Report) {

@@ -81,6 +81,7 @@ func TestDryRunTellsByItsExitCodeAndChangesNothing(t *testing.T) {
 
 func TestRemovalSucceedsOnlyIfEveryHostThatMayBeRunningRevokesTheNode(t *testing.T) {
 	s := newConnectedSite(t)
+	s.run("config bundle")
 	s.run("init --join d --replace n3")
 	s.sh(`echo "$0" | tee a.ssh >b.ssh`, keyRejected)
 	s.script(1)
@@ -98,7 +99,7 @@ func TestRemovalSucceedsOnlyIfEveryHostThatMayBeRunningRevokesTheNode(t *testing
 	assert.Contains(t, s.script(1), "NOT UPDATED: n2.", "it still responds to the leader")
 	s.setMembers("n1", "n2?", "n4")
 	assert.Contains(t, s.script(0), "NOT UPDATED: n2, which is down")
-	assert.Empty(t, s.sh("find pki -name '*.sh' -o -name '*.previous'"))
+	assert.Empty(t, s.sh("find pki -name '*.sh' -o -name '*.previous'; find . -name '*.bundle' -o -name d.tar"))
 }
 
 func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {

@@ -36,8 +36,8 @@ type Delivery struct {
 	invalid error // why Validate has rejected a bundle
 }
 
-// Run builds the named bundles, or else one for each node, and delivers them. It does not lock the directory while it waits for a host or
-// the user.
+// Run builds the named bundles, or else one for each node, delivers them, and deletes them. It does not lock the directory while it waits
+// for a host or the user.
 func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, stdout, stderr io.Writer) error {
 	run := deliver.Delivery{Options: d.Options, In: stdin, Out: stdout}
 	err := d.Update(stdout, stderr, func() (err error) {
@@ -69,7 +69,16 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 		return err
 	}
 	run.Cluster = &runningCluster{Delivery: d, stdout: stdout}
-	return run.Run(ctx)
+	if err := run.Run(ctx); err != nil || d.DryRun {
+		return err
+	}
+	if former := d.former(); former != nil {
+		files = append(files, former.fileName(updateBundle), former.fileName(renewedBundle))
+	}
+	for _, file := range files {
+		_ = os.Remove(file) // they contain keys; some may not exist
+	}
+	return nil
 }
 
 func (d *Delivery) checkOptions() error {
@@ -190,7 +199,7 @@ func (c *runningCluster) Remove(ctx context.Context, id string) error {
 	if _, err := c.asAdmin(ctx, "cluster", "remove", id, "--ignore-not-found"); err != nil {
 		return fmt.Errorf("failed to remove %s: %w", id, err)
 	}
-	fmt.Fprintf(c.stdout, "%s: removed from the cluster\n", id)
+	fmt.Fprintf(c.stdout, "%s: no longer a member of the cluster\n", id)
 	return nil
 }
 
