@@ -101,7 +101,16 @@ E
     --bootstrap-kubeconfig /etc/kubernetes/bootstrap-kubelet.conf $KUBELET_KUBEADM_ARGS' > "$r/etc/units/kubelet"
   # TRAP: as a privileged Pod, kube-proxy would resize the machine's conntrack table.
   echo 'exec kube-proxy --kubeconfig /shared/admin.conf --cluster-cidr 10.244.0.0/16 --conntrack-max-per-core 0 --oom-score-adj 0' > "$r/etc/units/kube-proxy"
-  power_on "$n"
+  ssh_files "$r"; power_on "$n"
+}
+
+ssh_files() { # ROOT. After `systemctl start sshd` on a host, root can log in to it from the others. One key is that of all hosts and of root.
+  [ -e "$W/ssh-key" ] || "$BIN/ssh-keygen" -q -t ed25519 -N '' -f "$W/ssh-key"
+  mkdir -p "$1"/{etc/ssh,root/.ssh}; cp "$W/ssh-key" "$1/root/.ssh/id_ed25519"; cp "$W/ssh-key.pub" "$1/root/.ssh/authorized_keys"
+  echo "host? $(cat "$W/ssh-key.pub")" > "$1/root/.ssh/known_hosts"
+  echo 'sshd:x:100:65534::/run/sshd:/bin/false' >> "$1/etc/passwd"
+  printf 'HostKey /root/.ssh/id_ed25519\nSubsystem sftp internal-sftp\n' > "$1/etc/ssh/sshd_config"
+  echo 'mkdir -p /run/sshd; exec /usr/sbin/sshd -D -e' > "$1/etc/units/sshd"
 }
 
 power_on() {

@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const installDeb = "dpkg --force-depends -i leasehold.deb"
+// installDeb also starts sshd, through which host1 delivers bundles.
+const installDeb = "dpkg --force-depends -i leasehold.deb; systemctl start sshd"
 
 type steps func(*testing.T, *operator, *witness)
 

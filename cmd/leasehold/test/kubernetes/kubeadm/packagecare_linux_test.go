@@ -1,7 +1,6 @@
 package kubeadm
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -9,17 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sshStep matches a step that leasehold prints for another host.
-var sshStep = regexp.MustCompile(`ssh -t host(\d) '(.*)'`)
+// printedSteps runs a command on host1, and returns its standard output.
+func (o *operator) printedSteps(t *testing.T, command string) string {
+	o.run(t, "exec > steps\n"+command, 1)
+	return o.on(t, 1, "cat steps")
+}
 
-// runPrinted runs the steps that a command on host1 has printed. The hosts share their working directory, so nothing is copied.
+// runPrinted runs steps on host1, and joins host4 where a comment asks for that.
 func (o *operator) runPrinted(t *testing.T, steps string) {
 	for line := range strings.SplitSeq(steps, "\n") {
-		if remote := sshStep.FindStringSubmatch(line); remote != nil {
-			o.run(t, strings.ReplaceAll(remote[2], "sudo ", ""), int(remote[1][0]-'0'))
-		} else if strings.Contains(line, "Now run kubeadm join") {
+		if strings.Contains(line, "Now run kubeadm join") {
 			o.do(t, "join", "4", "--patches", "/etc/kubernetes/patches")
-		} else if strings.HasPrefix(line, "leasehold ") {
+		} else if !strings.HasPrefix(line, "#") {
 			o.run(t, line, 1)
 		}
 	}
@@ -31,7 +31,7 @@ func renewCertificates(t *testing.T, o *operator, w *witness) {
 	l := w.observe(t, o, func() {
 		guide := readPackageGuide(t)
 		o.run(t, guide.renewKubeadm, hosts...)
-		o.runPrinted(t, o.on(t, 1, guide.renewLeasehold))
+		o.runPrinted(t, o.printedSteps(t, guide.renewLeasehold))
 		for _, serial := range before {
 			assert.NotContains(t, o.on(t, 2, serials), serial)
 		}
@@ -50,13 +50,13 @@ func addHost(t *testing.T, o *operator, w *witness) {
 	o.do(t, "add", "4")
 	o.on(t, 4, installDeb)
 	w.endure(t, o, func() {
-		steps := o.on(t, 1, readPackageGuide(t).addHost)
+		steps := o.printedSteps(t, readPackageGuide(t).addHost)
 		require.Contains(t, steps, "Now run kubeadm join")
 		o.runPrinted(t, steps)
 		o.await(t, 1, `[[ $(leasehold status --kubeconfig admin.kubeconfig) = *"all 4 nodes are ready"* ]]`)
 		o.on(t, 4, apiServerReady)
 
-		o.runPrinted(t, o.on(t, 1, "leasehold init --remove n4"))
+		o.runPrinted(t, o.printedSteps(t, "leasehold init --remove n4"))
 		o.on(t, 4, "kubeadm reset --force; systemctl disable --now leasehold leasehold-etcd-proxy")
 		o.on(t, 1, `kubectl delete node host4; kubectl -n kube-system delete lease -l kubernetes.io/hostname=host4`)
 	})

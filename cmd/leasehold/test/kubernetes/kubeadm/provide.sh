@@ -14,7 +14,7 @@ ETCD=3.6.5; ETCD_PREVIOUS=3.5.36 # the minor versions that those releases of kub
 # These are installed, as program:package. They start no service.
 INSTALLED="ip:iproute2 jq:jq openssl:openssl curl:curl pgrep:procps buildah:buildah"
 # These are only unpacked, since Debian would start them on this machine.
-UNPACKED="containerd runc containernetworking-plugins busybox-static haproxy iptables"
+UNPACKED="containerd runc containernetworking-plugins busybox-static haproxy iptables openssh-server openssh-client"
 
 check() {
   local lacks=() c
