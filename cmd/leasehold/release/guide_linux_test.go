@@ -128,12 +128,20 @@ const workstation = ""
 // directory, and connects only to that host's proxy.
 func (s *site) hold(name, host string) {
 	s.t.Helper()
-	create := fmt.Sprintf("leasehold kubeconfig --user %[1]s --lock %[1]s", name)
+	s.run(issue(name, host))
 	if host != workstation {
-		create += fmt.Sprintf(" --server https://127.0.0.1:7493; scp %s.kubeconfig %s:", name, host)
+		s.run("scp $1.kubeconfig $2:", name, host)
 	}
-	s.run(create)
 	s.startLock(name, host)
+}
+
+// issue returns the command that writes a holder's kubeconfig.
+func issue(name, host string) string {
+	command := fmt.Sprintf("leasehold kubeconfig --user %[1]s --lock %[1]s", name)
+	if host != workstation {
+		command += " --server https://127.0.0.1:7493"
+	}
+	return command
 }
 
 // holdOn starts a holder on a host that has lost its own. A new Lease saves the wait for the previous one to expire.

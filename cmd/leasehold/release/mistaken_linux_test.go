@@ -15,6 +15,7 @@ func TestProceduresOfAMistakenChange(t *testing.T) {
 		s.startLock("worker", workstation) // only its binding lets it hold the Lease
 		for _, mistake := range []func(){
 			s.typePasswords, s.deliverBadSettings, s.misspellSubject, s.revokeDespiteEdit, s.forceOutdatedCopy, s.removeWithoutKey,
+			s.renewAutomatically, s.losePKI,
 		} {
 			mistake()
 			s.awaitHealthy()
