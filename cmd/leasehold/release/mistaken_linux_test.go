@@ -11,11 +11,11 @@ import (
 func TestProceduresOfAMistakenChange(t *testing.T) {
 	onSite(t, func(s *site) {
 		s.installCluster("install.md")
-		s.run(grant("team", "worker", "leasehold:elector") + bundled + "; leasehold kubeconfig --user worker")
+		s.run(grant("team", "worker", "edit") + bundled + "; leasehold kubeconfig --user worker")
 		s.startLock("worker", workstation) // only its binding lets it hold the Lease
 		for _, mistake := range []func(){
 			s.typePasswords, s.deliverBadSettings, s.misspellSubject, s.revokeDespiteEdit, s.forceOutdatedCopy, s.removeWithoutKey,
-			s.renewAutomatically, s.losePKI,
+			s.renewAutomatically, s.workWithGit, s.losePKI,
 		} {
 			mistake()
 			s.awaitHealthy()
@@ -115,7 +115,7 @@ func (s *site) misspellSubject() {
 	dryRun(0)
 	s.run(grant("bob", "bob", "view"))
 	dryRun(3)
-	s.run("rm pki/config/rights/bob.yaml; " + grant("team", "wroker", "leasehold:elector"))
+	s.run("rm pki/config/rights/bob.yaml; " + grant("team", "wroker", "edit"))
 	dryRun(4)
 	for _, reply := range []string{"n", ""} {
 		out, status := s.onTerminal(deliver).finish(question, reply)
@@ -128,7 +128,7 @@ func (s *site) misspellSubject() {
 	terminal.press(ctrlC)
 	_, status := terminal.finish()
 	assert.Equal(s.t, 130, status)
-	s.run(grant("team", "worker", "leasehold:elector"))
+	s.run(grant("team", "worker", "edit"))
 	dryRun(0)
 	defer s.rejectKey("host3")()
 	dryRun(1)

@@ -110,7 +110,7 @@ func (t *terminal) press(keys string) {
 }
 
 const (
-	sudoPrompt = `\[sudo\] password for ann: `
+	sudoPrompt = `\[sudo\] password for ann[^:\n]*: `
 	question   = `Continue\? \[y/N\]`
 	exitLine   = `\[exit \d+\]\n`
 )

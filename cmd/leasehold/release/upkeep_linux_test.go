@@ -75,3 +75,42 @@ func (s *site) losePKI() {
 	s.checkRejected("admin.lost", threeHosts...)
 	s.checkAllowed("worker", true, threeHosts...)
 }
+
+// workWithGit delivers from clean checkouts and from the directory with the keys, and undoes a change and a revocation.
+func (s *site) workWithGit() {
+	const page = "settings.md"
+	s.run("git config --global user.name Ann; git config --global user.email ann@example.org; git init --quiet --bare origin.git")
+	steps := s.blocks(page, "Deliver from git")
+	s.run(steps[0].text + "git -C pki remote add origin ~/origin.git; git -C pki push --set-upstream origin HEAD")
+	assert.Empty(s.t, s.run("git -C pki grep -l -e 'PRIVATE KEY' -e client-key-data || test $? = 1"))
+	job := "export REPOSITORY=file://$HOME/origin.git KUBECONFIG=~/admin.kubeconfig; cd $(mktemp -d)\n" + steps[1].text
+	const push = "git -C pki add --all; git -C pki commit --message change; git -C pki push\n"
+
+	s.follow(page, "Preview a change")
+	s.run(job)
+	s.run("git clone origin.git stale/pki; " + grant("judy", "judy", "view") + push)
+	before := s.files(threeHosts...)
+	_, status := s.exit(s.blocks(page, "Preview a change")[0].text)
+	assert.Equal(s.t, 3, status)
+	s.checkUnchanged(before, threeHosts...)
+	s.run(job)
+	s.checkAllowed("judy", true, threeHosts...)
+	before = s.files(threeHosts...)
+	s.fails("export KUBECONFIG=~/admin.kubeconfig; cd stale; " + bundled)
+	s.checkUnchanged(before, threeHosts...)
+
+	s.follow(page, "Undo a change")
+	s.checkAllowed("judy", false, threeHosts...)
+
+	laptop := s.lend("karl")
+	s.run(push + "leasehold pki revoke --user karl; " + push)
+	s.run(job)
+	s.checkRejected(laptop, threeHosts...)
+	s.fails(s.blocks(page, "Undo a change")[0].text)
+	s.checkRejected(laptop, threeHosts...)
+	s.run(bundled + " --unrevoke karl; git -C pki push")
+	for _, host := range threeHosts {
+		s.run("kubectl --kubeconfig $1 --server https://$2:7443 get leases", laptop, host)
+	}
+	s.run(job)
+}
