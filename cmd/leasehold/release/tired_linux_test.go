@@ -88,7 +88,6 @@ func (s *site) stumbleThrough(p procedure) {
 	if _, status := s.exit(`sh -ec "$1"`, steps); status != 0 {
 		s.checkUnchanged(before, p.hosts...)
 	}
-	s.run("rm -f host?.bundle host?.tar") // only the script deletes them
 	if _, status := s.exit(p.command); status == 0 {
 		s.run("test ! -e pki/deliver.sh || " + deliver)
 	}
