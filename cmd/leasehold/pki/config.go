@@ -127,7 +127,7 @@ example because the host was reinstalled, use "leasehold init --join HOST --repl
 		Example: `  # Re-create the bundle of n2
   leasehold pki bundle n2`,
 		Args: cobra.ExactArgs(1),
-		RunE: runE(&i, func(_ *cobra.Command, args []string) error { return site.Rebundle(&i, args[0], join) }),
+		RunE: runE(&i, func(cmd *cobra.Command, args []string) error { return site.Rebundle(cmd.Context(), &i, args[0], join) }),
 	}
 	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
 	command.Flags().BoolVar(&join, "join", false, "configure the node to join the running cluster instead of bootstrapping it; the default for a node from init --join")

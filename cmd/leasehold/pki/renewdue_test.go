@@ -51,7 +51,7 @@ func certificateAt(t *testing.T, path string) *x509.Certificate {
 
 func TestRenewClientsRenewsOnlyCurrentCertificatesThatAreDue(t *testing.T) {
 	t.Chdir(t.TempDir())
-	run(t, "init 127.0.0.1:1") // nothing listens there
+	run(t, "init a b c")
 	run(t, "pki init --dir other")
 	run(t, "kubeconfig --dir other --user foreign --server https://x")
 	run(t, "pki user --user pem --group sre")

@@ -14,7 +14,6 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
@@ -35,7 +34,7 @@ func (r *Renewal) RunClients(ctx context.Context, out io.Writer, dryRun bool) er
 	if err != nil {
 		return err
 	}
-	due := r.withoutRevoked(ctx, by, slices.DeleteFunc(records, func(record ca.Record) bool { return !r.isDue(record.Chain[0]) }))
+	due := r.withoutRevoked(ctx, slices.DeleteFunc(records, func(record ca.Record) bool { return !r.isDue(record.Chain[0]) }))
 	if len(due) == 0 {
 		r.tellNext(out)
 	}
@@ -52,15 +51,14 @@ func (r *Renewal) RunClients(ctx context.Context, out io.Writer, dryRun bool) er
 }
 
 // withoutRevoked omits the certificates that a node has revoked: an outdated copy of the directory would give their users valid ones.
-func (r *Renewal) withoutRevoked(ctx context.Context, by *ca.Authority, records []ca.Record) []ca.Record {
+func (r *Renewal) withoutRevoked(ctx context.Context, records []ca.Record) []ca.Record {
 	if len(records) == 0 || r.cluster == nil {
 		return records
 	}
-	var lines []string
-	if err := askUsers(ctx, &r.Dir, by, func(list admin.UserList) { lines = append(lines, list.Revoked...) }); err != nil {
+	revoked, err := askRevocations(ctx, &r.Dir)
+	if err != nil {
 		r.note("warning: failed to ask every node for its revocations, so check that %s is current: %v", r.revokedPath(), err)
 	}
-	revoked, _ := revocation.Parse([]byte(strings.Join(lines, "\n"))) // nil if there are none
 	return slices.DeleteFunc(records, func(record ca.Record) bool {
 		if record.Revoked(revoked) {
 			r.note("warning: skipped %s, which the nodes have revoked; %s is outdated", record.File, r.revokedPath())

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -88,7 +89,7 @@ func (d *Dir) kubeconfigCommand(name string, groups []string) string {
 // usersOf returns the users of a CA by name, with times by the local clock. After an error, it still returns those of the other nodes.
 func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.User, error) {
 	users := map[string]admin.User{}
-	err := askUsers(ctx, d, by, func(list admin.UserList) {
+	err := askUsers(ctx, d, by.Cert.Subject.String(), func(list admin.UserList) {
 		behind := time.Since(list.Time)
 		for _, user := range list.Users {
 			users[user.Name] = mergeUse(users[user.Name], user, behind)
@@ -98,7 +99,7 @@ func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.U
 }
 
 // askUsers passes the response of each node to use. It only warns if there is no kubeconfig, or a node is too old to tell.
-func askUsers(ctx context.Context, d *Dir, by *ca.Authority, use func(admin.UserList)) error {
+func askUsers(ctx context.Context, d *Dir, issuer string, use func(admin.UserList)) error {
 	path := ""
 	if fileset.Exists(adminFile) {
 		path = adminFile
@@ -116,7 +117,7 @@ func askUsers(ctx context.Context, d *Dir, by *ca.Authority, use func(admin.User
 	}
 	for _, node := range d.cluster.Nodes {
 		at.Name, at.URL = node.ID, node.URL()
-		list, failed := admin.AskUsers(ctx, at, by.Cert.Subject.String())
+		list, failed := admin.AskUsers(ctx, at, issuer)
 		if answer, ok := errors.AsType[*admin.AnswerError](failed); ok && answer.Code == http.StatusNotFound {
 			d.note("warning: the clients of %s were not checked, because its version cannot list them", node.ID)
 			continue
@@ -127,6 +128,14 @@ func askUsers(ctx context.Context, d *Dir, by *ca.Authority, use func(admin.User
 		use(list)
 	}
 	return err
+}
+
+// askRevocations returns those of all nodes that respond, nil if they have none.
+func askRevocations(ctx context.Context, d *Dir) (*revocation.List, error) {
+	var lines []string
+	err := askUsers(ctx, d, "none", func(list admin.UserList) { lines = append(lines, list.Revoked...) })
+	revoked, _ := revocation.Parse([]byte(strings.Join(lines, "\n")))
+	return revoked, err
 }
 
 // mergeUse adds the report of a node whose clock is behind by so much. The other nodes' reports are in known.

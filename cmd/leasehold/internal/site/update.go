@@ -1,6 +1,11 @@
 package site
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
 
 // Bundle adds the bundles of all hosts and the steps that install them, or only the named bundles.
 func Bundle(d *Dir, files []string) error {
@@ -40,7 +45,7 @@ func (s *Cluster) ownerOf(file string) (Node, string, error) {
 }
 
 // Rebundle adds the first bundle of a node again, and the steps that start it.
-func Rebundle(d *Dir, id string, join bool) error {
+func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	if d.cluster == nil {
 		return errNoSite(d.Place.Dir)
 	}
@@ -51,6 +56,9 @@ func Rebundle(d *Dir, id string, join bool) error {
 	if join && len(others) == 0 {
 		return fmt.Errorf("--join: %s is the only node, so there is no cluster to join; omit --join", id)
 	}
+	if err := checkNotOutdated(ctx, *d, others); err != nil {
+		return err
+	}
 	node.Joined = join || node.Joined
 	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), id)
 	if !d.adopted() {
@@ -58,4 +66,21 @@ func Rebundle(d *Dir, id string, join bool) error {
 	}
 	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
 	return d.bundles().addBundles(firstBundle, node)
+}
+
+// checkNotOutdated returns an error if a node has a revocation that the directory lacks. A host without a configuration cannot tell that.
+// The nodes need not be running.
+func checkNotOutdated(ctx context.Context, d Dir, nodes []Node) error {
+	_, own, err := d.revocations()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	d.cluster = &Cluster{Nodes: nodes}
+	theirs, _ := askRevocations(ctx, &d)
+	if lacking := slices.DeleteFunc(theirs.Entries(), own.Covers); len(lacking) > 0 {
+		return fmt.Errorf("nothing was changed, because %s lacks the revocation of %s; use the current copy, or run leasehold config adopt", d.Place.Dir, lacking[0])
+	}
+	return nil
 }
