@@ -63,6 +63,10 @@ type Manifest struct {
 	// History has the IDs of all bundles that the source has built for this node, in order. Undoing a change repeats an ID.
 	History []string `json:"history,omitempty"`
 	Git     *Git     `json:"git,omitempty"` // nil unless the source is in git
+	// FormerCAs has the fingerprints of the CAs that rotations have removed. A host keeps those of earlier bundles too.
+	FormerCAs []string `json:"formerCAs,omitempty"`
+	// Overridden is, on a host, the reason why a service could not start that config install --force has overridden.
+	Overridden string `json:"overridden,omitempty"`
 }
 
 // Git is the recent history of a checkout.
@@ -71,7 +75,8 @@ type Git struct {
 	// survive a rebase.
 	Commits []string  `json:"commits"`
 	Start   time.Time `json:"start"`
-	Head    time.Time `json:"head"` // when HEAD was committed
+	Head    time.Time `json:"head"`            // when HEAD was committed
+	Dirty   bool      `json:"dirty,omitempty"` // the bundle has changes that were not committed
 }
 
 // ID identifies the content of the bundle.
@@ -91,7 +96,13 @@ func (m *Manifest) Follows(installed *Manifest) bool {
 	case installed.Git == nil || len(installed.Git.Commits) == 0:
 		return true
 	}
-	return slices.Contains(m.Git.Commits, installed.Git.Commits[0]) || installed.Git.Head.Before(m.Git.Start)
+	switch slices.Index(m.Git.Commits, installed.Git.Commits[0]) {
+	case -1:
+		return installed.Git.Head.Before(m.Git.Start)
+	case 0: // only the checkout that had the uncommitted changes may undo them
+		return !installed.Git.Dirty || installed.Precedes(m.History) || installed.ID() == m.ID()
+	}
+	return true
 }
 
 // ParseManifest rejects a manifest that names files which are not a node's.

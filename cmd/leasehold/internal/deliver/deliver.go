@@ -21,6 +21,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 )
 
+var errDeclined = errors.New("the change was declined")
+
 // Options are the user's choices.
 type Options struct {
 	DryRun, Yes bool
@@ -85,7 +87,7 @@ func (d *Delivery) Run(ctx context.Context) error {
 		return preview.Verdict(d.reports()...)
 	}
 	if d.blocked == nil && !d.confirm(ctx) {
-		d.blocked = errors.New("the change was declined")
+		d.blocked = errDeclined
 	} else if d.mayRemove(ctx) {
 		err := d.Cluster.Remove(ctx, d.Remove)
 		d.removed, d.blocked = err == nil, errors.Join(d.blocked, err)
@@ -138,9 +140,13 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 		if h.answer(ctx, d, answerInstall); h.failed() && !older && d.Only == "" {
 			d.blocked = fmt.Errorf("the installation failed on %s", h.ID)
 		}
-	case onlyRevokes && !h.rejects() && !h.New:
+	case onlyRevokes && !h.rejects() && !h.New && !errors.Is(d.blocked, errDeclined):
 		h.answer(ctx, d, answerInstall)
-	case h.report == nil || h.New:
+	case h.New:
+	case h.unchecked():
+		if d.removed || slices.ContainsFunc(reports, func(r *preview.Report) bool { return r.Revokes }) {
+			fmt.Fprintf(d.Out, "%s: warning: it may still accept the revoked certificates, because its version installs only whole bundles\n", h.ID)
+		}
 	case d.removed:
 		h.answer(ctx, d, answerRevokeRemoved)
 	case h.report.Revokes:
@@ -162,7 +168,11 @@ func (d *Delivery) result(ctx context.Context) error {
 	if len(missed) == 0 {
 		return d.blocked
 	}
-	fmt.Fprintf(d.Out, "NOT UPDATED: %s. Fix the errors above, and repeat these steps.\n", strings.Join(missed, " "))
+	remedy := "Fix the errors above, and repeat these steps."
+	if errors.Is(d.blocked, errDeclined) {
+		remedy = "Correct the change, and repeat these steps."
+	}
+	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
 	if d.blocked != nil {
 		return fmt.Errorf("%w; %s", d.blocked, d.progress())
 	}

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/preview"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -15,14 +17,15 @@ import (
 
 // Host is the host of one node.
 type Host struct {
-	ID     string
-	Bundle string // a file in the working directory, whose name needs no quotes
-	Login  string // for ssh; "" if the node runs in the working directory
-	Home   string // its home directory, for scp
-	Sudo   bool
-	New    bool // it joins the cluster
-	Reuses bool // it is the host of the node that is removed
-	// Shell commands that run around the installation, and in its place without a check. Each may be "".
+	ID      string
+	Bundle  string    // a file in the working directory, whose name needs no quotes
+	Created time.Time // of the bundle
+	Login   string    // for ssh; "" if the node runs in the working directory
+	Home    string    // its home directory, for scp
+	Sudo    bool
+	New     bool // it joins the cluster
+	Reuses  bool // it is the host of the node that is removed
+	// Shell commands that run around the installation, and in its place, without a check and with the bundle as an argument. Each may be "".
 	Before, After, Instead string
 
 	session   *session
@@ -49,8 +52,8 @@ const (
 	loginLimit   = 12
 )
 
-// script returns the commands of a session. It sends an empty frame, then one with the report, and waits for an answer. It leaves the
-// bundle, which contains keys, only on a host that has rejected it, for config install --force.
+// script returns the commands of a session. It takes the bundle out of the way of other deliveries, sends an empty frame and one with the
+// report, and waits for an answer. It leaves the bundle, which contains keys, only on a host that has rejected it, for config install --force.
 func (h *Host) script(o Options) string {
 	install, flags, removed := "leasehold config install", "", ""
 	if h.Sudo {
@@ -71,19 +74,25 @@ func (h *Host) script(o Options) string {
 		}
 		return strings.TrimSuffix(command+" && "+h.After, " && ")
 	}
-	check, unchecked := install+" --dry-run -o json"+flags+removed+" "+h.Bundle, install+" "+h.Bundle
+	check, unchecked, revoke := install+" --dry-run -o json"+flags+removed+" $b", install+" $b", install+" --only revocations $b"
 	if h.Instead != "" {
-		check, unchecked = "echo "+unknownFlag, h.Instead
+		check, unchecked = "echo "+unknownFlag, h.Instead+" $b"
 	}
-	script := `trap "exit 130" HUP INT PIPE TERM; stty -echo 2>/dev/null; printf "\036\036"; ` +
-		fmt.Sprintf(`report=$(%s 2>&1); printf "\036%%s\036" "$report"; read -r answer keep; case $answer in `, check) +
-		fmt.Sprintf("%s) %s;; %s) %s;; ", answerInstall, whole(install+flags+" "+h.Bundle), answerUnchecked, whole(unchecked)) +
-		fmt.Sprintf("%s) %s --only revocations %s;; ", answerRevoke, install, h.Bundle) +
-		fmt.Sprintf("%s) %s --only revocations%s %s;; esac", answerRevokeRemoved, install, removed, h.Bundle)
+	checked := whole(install + flags + " $b")
+	if !h.New && o.Only == "" { // the host may have been edited since the check
+		checked += " || { code=$?; test $code != 1 || " + revoke + "; exit $code; }"
+	}
+	take := "mv"
 	if h.Login == "" {
-		return script
+		take = "cp"
 	}
-	return fmt.Sprintf(`keep=; trap "test \$? = 1 || test \"\$keep\" || rm -f %s" EXIT; %s`, h.Bundle, script)
+	return strings.Join([]string{
+		fmt.Sprintf(`keep= b=%s.$$; trap "test \$? = 1 || test \"\$keep\" && mv $b %[1]s 2>/dev/null; rm -f $b" EXIT`, h.Bundle),
+		fmt.Sprintf(`trap "exit 130" HUP INT PIPE TERM; %s %s $b; stty -echo 2>/dev/null; printf "\036\036"`, take, h.Bundle),
+		fmt.Sprintf(`report=$(%s 2>&1); printf "\036%%s\036" "$report"; read -r answer keep`, check),
+		fmt.Sprintf("case $answer in %s) %s;; %s) %s;; %s) %s;; %s) %s;; esac",
+			answerInstall, checked, answerUnchecked, whole(unchecked), answerRevoke, revoke, answerRevokeRemoved, revoke+removed),
+	}, "; ")
 }
 
 // unknownFlag is in the report of v0.5.0.
@@ -97,6 +106,7 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	command, login := []string{"sh", "-c", h.script(d.Options)}, checkLimit*d.Timeout
 	if d.terminal != nil {
 		login = loginLimit * d.Timeout
+		fmt.Fprintln(d.terminal.out, "checking", h.ID, "on", cmp.Or(h.Login, "this machine")) // a password prompt does not name its host
 	}
 	if h.Login != "" {
 		seconds := max(1, int(d.Timeout.Seconds()))
@@ -122,6 +132,9 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	for line := range strings.Lines(text) { // sudo may add warnings
 		if report := new(preview.Report); strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), report) == nil {
 			h.report, h.keeps = report, len(report.Problems) > 0 && !d.DryRun
+			if !report.Created.IsZero() && !report.Created.Equal(h.Created) {
+				h.report, h.keeps = &preview.Report{Problems: []string{"another delivery has replaced the bundle; repeat this one"}}, false
+			}
 			return
 		}
 	}

@@ -27,6 +27,9 @@ func TestBundleWithWhichAServiceCannotStartIsRejected(t *testing.T) {
 		s.refuses("config install --root a a.bundle", c[2])
 		s.sh("rm -r pki/config/n1")
 	}
+	s.add("pki/config/serve.yaml", "token-auth-file: /srv/mounted-by-the-unit")
+	s.run("config bundle")
+	s.run("config install --force --root a a.bundle")
 	s.add("pki/config/serve.yaml", "audit-log-path: /srv/new/audit.log")
 	s.run("config bundle")
 	s.refuses("config install --dry-run --root a a.bundle", "the changes are valid")

@@ -167,11 +167,38 @@ func TestHostThatCannotCheckGetsItsBundleUnlessAnotherRejectsMoreThanARevocation
 
 	s.edit("b", "serve.yaml", "log-level: debug")
 	s.run("pki revoke --user alice")
+	s.sh("mv pki/config/rights/team.yaml .")
+	assert.Contains(t, s.script(1), "n1: warning: it may still accept the revoked certificates")
+	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
+	s.sh("mv team.yaml pki/config/rights")
 	s.script(1)
 	assert.True(t, s.revokes("a", "alice"))
-	s.sh("rm pki/config/rights/team.yaml")
+}
+
+func TestRevocationReachesAHostWithAnUnreadableFileOrALateEdit(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.run("pki revoke --user alice")
+	s.add("c.ssh", "echo '# after the check' >>b/etc/leasehold/serve.yaml")
+	s.sh("ln -s missing a/etc/leasehold/rights/link.yaml")
 	s.script(1)
-	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
+	for _, host := range []string{"a", "b", "c"} {
+		assert.True(t, s.revokes(host, "alice"), host)
+	}
+}
+
+func TestDeliveryInstallsOnlyTheBundleThatItHasCheckedOnAllMembers(t *testing.T) {
+	s := newConnectedSite(t)
+	s.add("pki/config/rights/draft.yaml", binding("draft"))
+	s.run("config bundle")
+	s.sh("cp a.bundle other; rm pki/config/rights/draft.yaml")
+	s.add("a.ssh", "[ ${0##*/} = scp ] || cp other a/a.bundle")
+	assert.Contains(t, s.script(1), "another delivery has replaced the bundle")
+	s.sh("rm a.ssh")
+	s.add("b.ssh", "cp other a/a.bundle")
+	s.setMembers("n1", "n2", "n3", "n4")
+	assert.Contains(t, s.script(1), "the member n4 is not in cluster.yaml")
+	assert.NoFileExists(t, "a/etc/leasehold/rights/draft.yaml")
 }
 
 func TestFormerInstallationIsRenewedWithTar(t *testing.T) {

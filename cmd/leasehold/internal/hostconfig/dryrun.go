@@ -50,7 +50,7 @@ func (i *installer) dryRun(ctx context.Context, path string, asJSON bool) error 
 
 // describe fills a report, and returns the reasons to reject the bundle.
 func (i *installer) describe(ctx context.Context, r *preview.Report) (problems []error) {
-	r.Node = i.next.Node
+	r.Node, r.Created = i.next.Node, i.next.Created
 	if i.only != "" {
 		content, err := i.part(ctx)
 		if err != nil {
@@ -66,7 +66,7 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 	} else {
 		i.describeChanges(ctx, r)
 	}
-	if _, err := i.next.CheckIn("", nil, i.checks.Anywhere); err != nil {
+	if err := i.validate(); err != nil {
 		return []error{err}
 	}
 	warnings, problems := i.problems(ctx)
@@ -80,7 +80,11 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
 	r.Compare(i.config(i.hostSettings(), nil), i.config(i.settings, i.next.Content))
 	for _, entry := range i.revoked.added {
-		r.Changes = append(r.Changes, "revokes "+strings.TrimSpace(i.revoked.lines[entry.String()]))
+		what := strings.TrimSpace(i.revoked.lines[entry.String()]) // the comment names the owner of a fingerprint
+		if entry.Kind != revocation.Certificate {
+			what = fmt.Sprintf("certificates of %s %q", entry.Kind, entry.Name)
+		}
+		r.Changes = append(r.Changes, "revokes "+what)
 	}
 	_, added := i.addedList(ctx)
 	r.Revokes = slices.ContainsFunc(added, func(entry revocation.Entry) bool { return entry.Kind != revocation.Node || entry.Name != i.removed })
@@ -90,8 +94,10 @@ func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
 	if len(r.Changes)+len(r.Losses) == 0 && len(i.changed) > 0 {
 		r.Changes = []string{"updates " + i.short(i.changed) + ", with the same settings and permissions"}
 	}
-	if installed := i.host.Installed; installed != nil && r.Revokes && len(i.revoked.undone) == 0 {
-		r.OnlyRevokes = slices.Equal(bundle.Changed(installed.Files, i.next.Files), []string{i.home.Name(bundle.RevokedFile)})
+	if installed := i.host.Installed; installed != nil && len(i.revoked.undone) == 0 {
+		isOther := func(name string) bool { return name != i.home.Name(bundle.RevokedFile) }
+		r.OnlyRevokes = !slices.ContainsFunc(bundle.Changed(installed.Files, i.next.Files), isOther) &&
+			(!slices.ContainsFunc(i.changed, isOther) || i.guardEdits() != nil) // or the bundle would discard adopted edits
 	}
 }
 

@@ -84,6 +84,32 @@ func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
 	s.refuses("config install --root new a.bundle", "neither the bundle nor this host has the keys")
 }
 
+func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
+	skipIfShort(t)
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet pki job")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.deliver("config bundle")
+	s.run("config bundle --dir job")
+	s.refuses("config install --root a a.bundle", "changes that were not committed")
+	s.sh("rm pki/config/rights/team.yaml")
+	s.deliver("config bundle")
+	s.deliver("config bundle --dir job")
+}
+
+func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
+	skipIfShort(t)
+	s := newSite(t).inGit()
+	for _, phase := range []string{"start", "switch", "finish"} {
+		s.run("pki rotate --force " + phase)
+		s.commit("pki", phase)
+		s.install(".bundle", "a")
+	}
+	s.sh("git -C pki revert --no-edit HEAD")
+	s.run("config bundle")
+	s.refuses("config install --force --root a a.bundle", "predates a CA rotation")
+}
+
 func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
 	skipIfShort(t)
 	s := newSite(t).inGit()

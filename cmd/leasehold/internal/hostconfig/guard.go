@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
@@ -18,8 +20,12 @@ import (
 // problems returns every reason to reject a valid bundle, so that the user knows all that --force overrides.
 func (i *installer) problems(ctx context.Context) (warnings string, all []error) {
 	warnings, err := i.checkStart(ctx)
-	if err != nil {
+	if i.next.Overridden = ""; err != nil {
+		i.next.Overridden = err.Error()
 		err = fmt.Errorf("a service of %s could not start with this bundle:\n%w", i.next.Node, err)
+	}
+	if err != nil && i.host.Installed != nil && i.host.Installed.Overridden == i.next.Overridden { // the unit may have a setting that the check lacks
+		warnings, err = warnings+"\nwarning: --force has overridden that "+strings.ReplaceAll(err.Error(), "\n", " "), nil
 	}
 	all = []error{i.invalid, i.guardIdentity(), err}
 	if i.host.Node == i.next.Node {
@@ -48,6 +54,24 @@ func (i *installer) guardIdentity() error {
 	return errors.New("the bundle has another peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
 }
 
+// keepFormerCAs returns an error if the bundle trusts a CA again without knowing that a rotation has removed it.
+func (i *installer) keepFormerCAs() error {
+	if i.host.Installed == nil {
+		return nil
+	}
+	unknown := slices.DeleteFunc(slices.Clone(i.host.Installed.FormerCAs), func(former string) bool { return slices.Contains(i.next.FormerCAs, former) })
+	i.next.FormerCAs = append(i.next.FormerCAs, unknown...)
+	for _, name := range []string{i.home.Name("ca.crt"), i.home.Name("peer-ca.crt")} {
+		for _, ca := range bundle.Certificates(i.next.Content[name]) {
+			if slices.Contains(unknown, revocation.Fingerprint(ca)) && !slices.ContainsFunc(bundle.Certificates(i.current[name]), ca.Equal) {
+				return fmt.Errorf("the bundle trusts the CA %q again, so its directory predates a CA rotation; use the current copy, "+
+					"and add that CA to its config/%s if you still need it", ca.Subject, filepath.Base(name))
+			}
+		}
+	}
+	return nil
+}
+
 // guardAge returns an error if the bundle may undo changes that its source has never had.
 func (i *installer) guardAge() error {
 	switch installed := i.host.Installed; {
@@ -59,6 +83,9 @@ func (i *installer) guardAge() error {
 	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
 			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
+	case installed.Git.Dirty:
+		return errors.New("the installed bundle has changes that were not committed; commit them where they were made and run git pull or, " +
+			"to discard them, run leasehold config adopt --prefer config")
 	default:
 		return fmt.Errorf("the installed bundle is from a commit of %s that your checkout lacks; run git pull or, if that commit was discarded, "+
 			"run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))

@@ -54,7 +54,7 @@ func (i *installer) open(path string) error {
 	if i.next, err = bundle.Decode(data); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	i.home = i.next.Home
+	i.home, i.unreadable = i.next.Home, new([]error) // they must not keep revocations from this host
 	if i.locked, err = os.Open(i.path(string(i.home))); err == nil {
 		_ = syscall.Flock(int(i.locked.Fd()), syscall.LOCK_EX) // some network file systems cannot lock a directory
 	}
@@ -74,6 +74,12 @@ func (i *installer) open(path string) error {
 	return i.keepRevocations()
 }
 
+// validate returns the errors that --force does not override.
+func (i *installer) validate() error {
+	_, err := i.next.CheckIn("", nil, i.checks.Anywhere)
+	return cmp.Or(i.keepFormerCAs(), cmp.Or(*i.unreadable...), err)
+}
+
 func (i *installer) run(ctx context.Context, path string) error {
 	defer func() { i.locked.Close() }()
 	if err := i.open(path); err != nil {
@@ -83,8 +89,8 @@ func (i *installer) run(ctx context.Context, path string) error {
 	if i.only != "" {
 		return i.installPart(ctx)
 	}
-	if _, err := i.next.Check(i.checks.Anywhere); err != nil {
-		return err
+	if err := i.validate(); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	_, problems := i.problems(ctx)
 	if err := cmp.Or(ctx.Err(), errors.Join(problems...)); ctx.Err() != nil || err != nil && !i.force {
@@ -246,7 +252,7 @@ func (i *installer) saveEdited() error {
 	edited := bundle.Files{}
 	names := i.edited
 	if installed := i.host.Installed; installed != nil && !installed.Precedes(i.next.History) &&
-		(installed.Git == nil || !i.next.Follows(installed)) { // or git has them
+		(installed.Git == nil || installed.Git.Dirty || !i.next.Follows(installed)) { // or git has them
 		names = i.changed
 	}
 	for _, name := range names {

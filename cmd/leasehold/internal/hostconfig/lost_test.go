@@ -47,7 +47,7 @@ func TestRebuiltDirectoryChangesNothingOnTheHosts(t *testing.T) {
 	assert.Equal(t, before, s.sh(files))
 	assert.Equal(t, revoked, s.revoked("a").Entries())
 	assert.Contains(t, s.sh("cat pki/config/ca.crt"), string(cert), "a rotation keeps this CA")
-	assert.Contains(t, s.run("config bundle"), "ops@b")
+	assert.Contains(t, s.run("config adopt"), "ops@b")
 	s.refuses("init --remove n2", "already retired")
 }
 

@@ -22,6 +22,8 @@ import (
 type place struct {
 	root string
 	home bundle.Home
+	// unreadable, unless it is nil, collects the errors about single files, which then count as missing.
+	unreadable *[]error
 }
 
 // path returns the path for a name in bundle.Files.
@@ -90,7 +92,15 @@ func (p place) list(input string) (names []string, err error) {
 	for _, file := range files {
 		names = append(names, p.home.Name(input, filepath.Base(file)))
 	}
-	return names, err
+	return names, p.skip(err)
+}
+
+func (p place) skip(err error) error {
+	if err == nil || p.unreadable == nil {
+		return err
+	}
+	*p.unreadable = append(*p.unreadable, err)
+	return nil
 }
 
 // readInto adds those of the files that exist.
@@ -101,7 +111,7 @@ func (p place) readInto(files bundle.Files, names ...string) error {
 			files[name] = data
 		case errors.Is(err, fs.ErrPermission) && p.home.Packaged():
 			return fmt.Errorf("%w; run this command with sudo", err)
-		case !errors.Is(err, fs.ErrNotExist):
+		case !errors.Is(err, fs.ErrNotExist) && p.skip(err) != nil:
 			return err
 		}
 	}

@@ -29,20 +29,22 @@ type revocations struct {
 // keepRevocations sets revoked, and adds the lacking entries to the bundle.
 func (i *installer) keepRevocations() error {
 	r, name := &i.revoked, i.home.Name(bundle.RevokedFile)
-	own := i.current[name]
+	r.lines = map[string]string{}
+	r.index(i.next.Content[name])
+	paths := []string{i.path(name)}
 	if file := i.hostSettings().Value("revocation-file"); file != "" && i.home.Relative(file) != bundle.RevokedFile {
-		data, err := smallfile.ReadUpTo(i.resolve(file), bundle.Limit)
+		paths = append(paths, i.resolve(file))
+	}
+	for _, path := range paths {
+		own, err := smallfile.ReadUpTo(path, bundle.Limit)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		own = slices.Concat(own, []byte("\n"), data)
+		if text, err := textfile.Text(own); err == nil {
+			own = text
+		}
+		r.valid = append(r.valid, r.index(own)...)
 	}
-	if text, err := textfile.Text(own); err == nil {
-		own = text
-	}
-	r.lines = map[string]string{}
-	r.index(i.next.Content[name])
-	r.valid = r.index(own)
 	current, _ := revocation.Parse(r.valid) // nil if there is none
 	next, _ := revocation.Parse(i.next.Content[name])
 	r.added = slices.DeleteFunc(next.Entries(), current.Covers)

@@ -29,7 +29,7 @@ func (p place) service(ctx context.Context, unit, user string) service {
 	}
 	s.user, s.properties = user, map[string]string{}
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", unit+".service", // without systemd there is no sandbox
-		"--property=User,DynamicUser,SupplementaryGroups,AmbientCapabilities,ProtectHome,PrivateTmp,MainPID").Output()
+		"--property=User,DynamicUser,Group,SupplementaryGroups,AmbientCapabilities,ProtectHome,PrivateTmp,MainPID").Output()
 	for line := range strings.Lines(string(out)) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		s.properties[key] = value
@@ -45,7 +45,7 @@ func (s service) run(f func() error) error {
 	if s.user == "" {
 		return f()
 	}
-	return asUser(s.user, strings.Fields(s.properties["SupplementaryGroups"]), f)
+	return asUser(s.user, strings.Fields(s.properties["Group"]+" "+s.properties["SupplementaryGroups"]), f)
 }
 
 func (s service) access(path string, mode uint32) error {

@@ -74,6 +74,12 @@ func onlyIn(one, other *rbac.Policy, subject rbacv1.Subject) string {
 	if subject.Name != "system:anonymous" && subject.Name != "system:unauthenticated" {
 		user.Groups = append(user.Groups, authenticated)
 	}
+	kept := map[string]bool{} // rules that need no search
+	same, _ := other.Rules(user, subject.Namespace)
+	for _, rule := range same {
+		kept[fmt.Sprintf("%q", rule)] = true
+	}
+	resources = slices.DeleteFunc(resources, func(rule auth.ResourceRule) bool { return kept[fmt.Sprintf("%q", rule)] })
 	verbs := map[string][]string{} // by object
 	try := func(object string, action auth.Action, listed []string) {
 		for _, action.Verb = range listed {

@@ -23,14 +23,15 @@ import (
 // Report is the output of config install --dry-run -o json. The workstation and the host may run different versions, so fields are only
 // ever added.
 type Report struct {
-	Node     string   `json:"node"`
-	Problems []string `json:"problems,omitempty"` // why the host rejects the bundle
-	Warnings []string `json:"warnings,omitempty"`
-	Changes  []string `json:"changes,omitempty"` // that take no permission away
-	Losses   []string `json:"losses,omitempty"`  // the changes that do, or may, other than revocations
+	Node     string    `json:"node"`
+	Created  time.Time `json:"created,omitzero"`   // of the bundle
+	Problems []string  `json:"problems,omitempty"` // why the host rejects the bundle
+	Warnings []string  `json:"warnings,omitempty"`
+	Changes  []string  `json:"changes,omitempty"` // that take no permission away
+	Losses   []string  `json:"losses,omitempty"`  // the changes that do, or may, other than revocations
 	// NewSubjects are bound for the first time, and have no static token.
 	NewSubjects []rbacv1.Subject `json:"newSubjects,omitempty"`
-	// Revokes is set if --only revocations would add one now, and OnlyRevokes if the source has changed nothing else.
+	// Revokes is set if --only revocations would add one now, and OnlyRevokes if the source has changed at most revocations.
 	Revokes     bool `json:"revokes,omitempty"`
 	OnlyRevokes bool `json:"onlyRevokes,omitempty"`
 }

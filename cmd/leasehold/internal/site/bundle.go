@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -152,6 +153,9 @@ func (d builder) build(node Node) (*bundle.Bundle, error) {
 	b, err := bundle.New(node.ID, home, files, time.Now())
 	if !d.onlyCertificates { // without a history, a host rejects the other files
 		b.Adopted, b.Git = node.Adopted, d.git()
+	}
+	for _, former := range ca.CertificatesIn(d.removedCAs()) {
+		b.FormerCAs = append(b.FormerCAs, revocation.Fingerprint(former))
 	}
 	if files[home.Name("server.key")] == nil || files[home.Name("peer.key")] == nil || d.hasEtcdPort(node) && files[home.Name("etcd/server.key")] == nil {
 		b.Format = bundle.FormatWithoutKeys

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 	"github.com/leasehold/leasehold/httpapi/textfile"
@@ -150,6 +151,10 @@ func (s *Cluster) add(user string, api Address, joined bool, dir string) {
 // split returns the node of an ID, and all others.
 func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
 	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
+	if previous := filepath.Join(dir, siteFile+".previous"); i < 0 && s.knows(id) && fileset.Exists(previous) {
+		return node, nil, fmt.Errorf("node %q is already retired, and the last leasehold init has not finished; run its script, members.sh in %s, "+
+			"or undo it and start again: mv %s %s, and delete that script", id, dir, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
+	}
 	if i < 0 && s.knows(id) {
 		return node, nil, fmt.Errorf("node %q is already retired in %s; run leasehold cluster remove %[1]s --ignore-not-found "+
 			"or, to keep it, delete its line \"retired: true\" and the entry of any replacement; only then run leasehold config bundle", id, filepath.Join(dir, siteFile))

@@ -25,7 +25,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	if !slices.Contains(tracked, siteFile) {
 		return nil
 	}
-	history := &bundle.Git{}
+	history := &bundle.Git{Dirty: git("status", "--porcelain", "--", configDir, siteFile, bundle.RevokedFile, "*ca.crt") != ""}
 	for line := range strings.Lines(git("log", "--max-count=500", "--no-show-signature", "--format=%ct %at %ae %s")) {
 		committed, identity, _ := strings.Cut(line, " ")
 		seconds, _ := strconv.ParseInt(committed, 10, 64)

@@ -44,7 +44,9 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 		if err := d.checkOptions(); err != nil {
 			return err
 		}
-		d.onlyCertificates = d.Only != ""
+		if d.onlyCertificates = d.Only != ""; d.git() != nil && d.git().Dirty && d.Only == "" && !d.DryRun {
+			d.note("warning: %s has uncommitted changes; commit and push them, or a delivery from a later commit will undo them", d.Place.Dir)
+		}
 		if len(files) == 0 {
 			for _, node := range d.cluster.Nodes {
 				files = append(files, node.fileName(updateBundle))
@@ -68,9 +70,16 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	if err != nil {
 		return err
 	}
-	run.Cluster = &runningCluster{Delivery: d, stdout: stdout}
+	running := &runningCluster{Delivery: d, stdout: stdout}
+	run.Cluster = running
 	if err := run.Run(ctx); err != nil || d.DryRun {
 		return err
+	}
+	members, _ := running.members(ctx) // a delivery needs no quorum
+	for _, member := range members {
+		if !d.cluster.knows(member.ID) && member.Role != "awaited" {
+			return fmt.Errorf("the member %s is not in %s, so it was NOT UPDATED; use the current copy of the directory, or add the node there", member.ID, siteFile)
+		}
 	}
 	if former := d.former(); former != nil {
 		files = append(files, former.fileName(updateBundle), former.fileName(renewedBundle))
@@ -93,8 +102,8 @@ func (d *Delivery) checkOptions() error {
 		return fmt.Errorf("--remove: node %q is not retired in %s; if you have undone that change, delete its script", d.Remove, siteFile)
 	}
 	for _, id := range d.Add {
-		if _, _, err := d.cluster.split(id, d.Place.Dir); err != nil {
-			return fmt.Errorf("--add: %w", err)
+		if d.cluster.node(id) == nil {
+			return fmt.Errorf("--add: node %q is retired or not in %s; if you have undone that change or replaced that node, delete its script", id, siteFile)
 		}
 	}
 	return nil
@@ -122,18 +131,20 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 		h.After = copyEtcdClient
 	}
 	if kind == renewedBundle && !d.adopted() { // it replaces only certificates, and the host may run v0.4.0
-		if h.Instead = "tar -xf " + file; h.Sudo {
-			h.Instead = "sudo tar -C /etc -xf " + file
+		if h.Instead = "tar -xf"; h.Sudo {
+			h.Instead = "sudo tar -C /etc -xf"
 		}
 		return h, nil
 	}
 	if err := d.requireSource(); err != nil {
 		return nil, err
 	}
-	b, err := d.bundles().build(node)
+	data, _ := d.Out.Read(file) // it was just added
+	b, err := bundle.Decode(data)
 	if err != nil {
 		return nil, err
 	}
+	h.Created = b.Created
 	if d.Only == "" && d.invalid == nil && d.Validate != nil {
 		if _, err := b.CheckIn("", nil, d.Validate); err != nil {
 			d.invalid = fmt.Errorf("the configuration of %s is invalid: %w", node.ID, err)
@@ -167,7 +178,7 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	members, err := c.members(ctx)
 	for _, member := range members {
 		if member.ID != c.Delivery.Remove && c.cluster.knows(member.ID) && c.cluster.node(member.ID) == nil {
-			return fmt.Errorf("the member %s is retired in %s; run leasehold cluster remove for it, or undo leasehold init", member.ID, siteFile)
+			return fmt.Errorf("the member %s is retired in %s, so it gets neither bundles nor revocations; run leasehold cluster remove for it, or undo leasehold init", member.ID, siteFile)
 		}
 	}
 	unfinished := c.memberScripts()

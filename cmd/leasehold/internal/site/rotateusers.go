@@ -30,6 +30,7 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 	cutsOff := r.phase == PhaseFinish || r.phase == PhaseSwitch && !r.clients.old.CanSign() // only a new kubeconfig trusts the new CA
 	for began := time.Now(); cutsOff; time.Sleep(500 * time.Millisecond) {
 		old, err := r.usersOf(ctx, r.clients.old)
+		r.dropRevoked(old)
 		next, _ := r.usersOf(ctx, r.clients.next) // without it, no user counts as switched
 		active, idle, stuck := r.describeOldUsers(old, next, time.Now())
 		switch waited := time.Since(began); {
@@ -49,6 +50,20 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 		break
 	}
 	return nil
+}
+
+// dropRevoked deletes the users who were revoked after their last request, so that nobody is told to issue them a certificate.
+func (r *Rotation) dropRevoked(users map[string]admin.User) {
+	records, _ := r.records() // rotating the clients reports an error
+	_, revoked, _ := r.revocations()
+	allRevoked := map[string]bool{}
+	for _, record := range records {
+		others, known := allRevoked[record.Name()]
+		allRevoked[record.Name()] = record.Revoked(revoked) && (others || !known)
+	}
+	maps.DeleteFunc(users, func(name string, user admin.User) bool {
+		return allRevoked[name] || revoked.Covers(revocation.Entry{Kind: revocation.User, Name: name, Before: user.LastUsed.Add(-ca.Backdated)})
+	})
 }
 
 // describeOldUsers returns lines about the users of the old CA, except those who have switched. stuck reports that one is connected, and

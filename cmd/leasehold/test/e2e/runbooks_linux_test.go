@@ -188,6 +188,7 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
 	formerCAs := []string{o.run("cat pki/ca.crt"), o.run("cat pki/peer-ca.crt")}
 	o.run(`leasehold lock other --kubeconfig admin.kubeconfig -- sleep 300 >/dev/null 2>&1 & echo $! >holder.pid`)
+	o.run("leasehold kubeconfig --user gone --lock gone; leasehold lock gone --kubeconfig gone.kubeconfig -- true; leasehold pki revoke --user gone")
 	out, _ := o.try("leasehold pki rotate start; leasehold pki rotate switch")
 	require.Contains(t, out, "n1 does not trust the new CA yet")
 	o.run(`leasehold kubeconfig --user stale --lock stale; mv stale.kubeconfig stale
@@ -202,6 +203,7 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 			out, err := o.try("leasehold pki rotate finish")
 			require.Error(t, err)
 			require.Regexp(t, `user "stale" \(connected\):\s+leasehold kubeconfig --user stale --group`, out)
+			assert.NotContains(t, out, "--user gone")
 			o.run("cp stale.kubeconfig stale.new; mv stale.new stale")
 		}
 	}
