@@ -74,6 +74,7 @@ COSTLY  := $(addprefix cluster/,absence accidents earlier election former former
 COSTLY  += $(addprefix httpapi/,answercost attacks attacks_proxy cbor clientgo costlybodies lenienttimes requesttimeout script)
 COSTLY  += $(addprefix httpapi/conformance/,check corpus lies)
 COSTLY  += $(addprefix cmd/leasehold/,check help inputs interface page* kubeconfig/* pki/*)
+COSTLY  += $(addprefix cmd/leasehold/internal/hostconfig/,a* c* delivery git install lost)
 # $(call packages-with,REGEXP,DIRECTORIES) lists this module's packages below the directories in which a Go file matches.
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $$($(GO) list -e -find -f '.{{slice .ImportPath (len .Module.Path)}}/*.go' $(2:%=./%/...)))))
 # A package without goroutines, channels or locks meets the race detector in the tests of the packages that use it.

@@ -18,7 +18,7 @@ func stepsFor(dir string) string {
 }
 
 func TestThePrintedKubeconfigWorksInAnyDirectory(t *testing.T) {
-	for _, dir := range []string{".leasehold", "Bob's $HOME files"} {
+	for _, dir := range []string{".leasehold", "Bob's $HOME files", "a\x1b\u009b"} {
 		export := regexp.MustCompile(`export KUBECONFIG=.*`).FindString(stepsFor(dir))
 		got, err := exec.Command("sh", "-c", export+`; printf %s "$KUBECONFIG"`).Output()
 		require.NoError(t, err)
@@ -30,5 +30,5 @@ func TestThePrintedKubeconfigWorksInAnyDirectory(t *testing.T) {
 }
 
 func TestDevEscapesControlCharacters(t *testing.T) {
-	assert.Contains(t, stepsFor("a\x1b\u009b"), `a\x1b\u009b/kubeconfig`)
+	assert.NotRegexp(t, "[\x1b\u009b]", stepsFor("a\x1b\u009b"))
 }

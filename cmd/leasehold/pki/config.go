@@ -72,8 +72,7 @@ command fails in both cases, and you can repeat it. On a terminal, it asks befor
   sh pki/deliver.sh --dry-run
 
   # Undo the revocation of alice, after deleting its lines in pki/revoked.txt
-  leasehold config bundle
-  sh pki/deliver.sh --unrevoke alice`,
+  leasehold config deliver --unrevoke alice`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			return d.Run(cmd.Context(), files, cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},

@@ -140,7 +140,7 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 		if h.answer(ctx, d, answerInstall); h.failed() && !older && d.Only == "" {
 			d.blocked = fmt.Errorf("the installation failed on %s", h.ID)
 		}
-	case onlyRevokes && !h.rejects() && !h.New && !errors.Is(d.blocked, errDeclined):
+	case onlyRevokes && !h.rejects() && !h.New && !(h.unchecked() && h.Differs) && !errors.Is(d.blocked, errDeclined):
 		h.answer(ctx, d, answerInstall)
 	case h.New:
 	case h.unchecked():

@@ -25,6 +25,7 @@ type Host struct {
 	Sudo    bool
 	New     bool // it joins the cluster
 	Reuses  bool // it is the host of the node that is removed
+	Differs bool // it has settings of its own, so the reports of other hosts do not describe its bundle
 	// Shell commands that run around the installation, and in its place, without a check and with the bundle as an argument. Each may be "".
 	Before, After, Instead string
 
@@ -126,7 +127,7 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 		return
 	}
 	var text string
-	if text, h.err = h.session.frame(ctx, checkLimit*d.Timeout); h.err != nil || strings.Contains(text, unknownFlag) && d.Only == "" {
+	if text, h.err = h.session.frame(ctx, checkLimit*d.Timeout); h.err != nil || strings.Contains(text, unknownFlag) && (d.Only == "" || h.Instead != "") {
 		return
 	}
 	for line := range strings.Lines(text) { // sudo may add warnings

@@ -171,6 +171,10 @@ func TestHostThatCannotCheckGetsItsBundleUnlessAnotherRejectsMoreThanARevocation
 	assert.Contains(t, s.script(1), "n1: warning: it may still accept the revoked certificates")
 	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
 	s.sh("mv team.yaml pki/config/rights")
+	s.add("pki/config/n1/serve.yaml", "log-level: warn")
+	s.script(1)
+	assert.NotContains(t, s.read("a", "serve.yaml"), "log-level")
+	s.sh("rm -r pki/config/n1")
 	s.script(1)
 	assert.True(t, s.revokes("a", "alice"))
 }
@@ -204,9 +208,11 @@ func TestDeliveryInstallsOnlyTheBundleThatItHasCheckedOnAllMembers(t *testing.T)
 func TestFormerInstallationIsRenewedWithTar(t *testing.T) {
 	skipIfShort(t)
 	s := recordedSite(t, "v0.4.0").connected()
-	s.run("pki renew")
-	s.script(0)
-	assert.Equal(t, s.sh("cat pki/n2/peer.crt"), s.read("b", "peer.crt"))
+	for _, arguments := range [][]string{nil, {"--only", "certificates"}} {
+		s.run("pki renew")
+		s.script(0, arguments...)
+		assert.Equal(t, s.sh("cat pki/n2/peer.crt"), s.read("b", "peer.crt"))
+	}
 	assert.NotContains(t, s.sh("cat b.log"), "leasehold")
 }
 

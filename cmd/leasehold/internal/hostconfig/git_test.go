@@ -108,6 +108,8 @@ func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
 	s.sh("git -C pki revert --no-edit HEAD")
 	s.run("config bundle")
 	s.refuses("config install --force --root a a.bundle", "predates a CA rotation")
+	s.sh("git -C pki checkout HEAD~ -- issued")
+	s.refuses("config bundle", "has a CA that a rotation has removed")
 }
 
 func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {

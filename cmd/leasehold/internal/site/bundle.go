@@ -186,7 +186,13 @@ func (d builder) defaults(node Node) (bundle.Files, error) {
 		if err != nil {
 			return nil, err
 		}
-		files[home.Name(name)] = data
+		if files[home.Name(name)] = data; isCAFile(name) {
+			wanted, _ := d.Out.Read(d.source(name)) // it is usually missing
+			if removed := ca.WithoutCAs(d.removedCAs(), wanted); len(ca.WithoutCAs(data, removed)) < len(ca.WithoutCAs(data, nil)) {
+				return nil, fmt.Errorf("%s has a CA that a rotation has removed; restore its current version or, to trust that CA again, add it to %s",
+					d.kept(node, name), d.source(name))
+			}
+		}
 	}
 	if home.Packaged() {
 		files[bundle.ProxyCA] = files[serverCA]

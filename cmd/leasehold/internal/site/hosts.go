@@ -124,6 +124,7 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 		return nil, err
 	}
 	h := &deliver.Host{ID: node.ID, Bundle: file, Sudo: !d.cluster.NoPackage, New: slices.Contains(d.Add, node.ID)}
+	h.Differs = fileset.Exists(d.source(node.ID))
 	if !d.cluster.local(node) {
 		h.Login, h.Home = node.login(node.API.host), node.home()
 	}

@@ -43,7 +43,7 @@ func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
 	if due {
 		err = r.renewNodes(clients, peers)
 	}
-	if err := errors.Join(err, r.renewAdmin(clients)); err != nil {
+	if err := errors.Join(err, r.renewAdmin(ctx, clients)); err != nil {
 		return err
 	}
 	if due || undelivered {
@@ -81,11 +81,13 @@ func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certifi
 }
 
 // renewAdmin renews adminFile if it is due. Other clients need someone to copy their files, so it only warns about them.
-func (r *Renewal) renewAdmin(by *ca.Authority) error {
+func (r *Renewal) renewAdmin(ctx context.Context, by *ca.Authority) error {
 	records, err := r.currentClients(by)
 	for _, record := range records {
 		if cert := record.Chain[0]; record.File == adminFile && r.Out.Has(adminFile) && r.isDue(cert) {
-			err = errors.Join(err, r.renewClient(record, by))
+			for _, valid := range r.withoutRevoked(ctx, []ca.Record{record}) {
+				err = errors.Join(err, r.renewClient(valid, by))
+			}
 		} else if time.Now().After(dueAt(cert)) {
 			r.note("warning: client certificates are due; to renew them, run: leasehold pki renew --clients%s", r.placeFlags())
 		}

@@ -59,6 +59,9 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	if err := errors.Join(r.Place.Validate(), r.requireSource(), r.checkOrder()); err != nil {
 		return err
 	}
+	if err := checkNotOutdated(ctx, r.Dir, r.cluster.Nodes); err != nil { // it would replace a revoked certificate by a valid one
+		return err
+	}
 	if r.clients, err = r.open("ca", r.Place.CA); err != nil {
 		return err
 	}

@@ -68,8 +68,7 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	return d.bundles().addBundles(firstBundle, node)
 }
 
-// checkNotOutdated returns an error if a node has a revocation that the directory lacks. A host without a configuration cannot tell that.
-// The nodes need not be running.
+// checkNotOutdated returns an error if a node has a revocation that the directory lacks. The nodes need not be running.
 func checkNotOutdated(ctx context.Context, d Dir, nodes []Node) error {
 	_, own, err := d.revocations()
 	if err != nil {

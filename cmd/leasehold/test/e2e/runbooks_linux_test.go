@@ -241,8 +241,10 @@ func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) 
 	o.makeDue("pki/users/alice")
 	o.run("cp -a pki outdated; rm -r outdated/issued")
 	o.follow("access.md", "Revoke a certificate")
-	out, _ = o.try("leasehold pki bundle n2 --dir outdated")
-	assert.Contains(t, out, "outdated lacks the revocation of")
+	for _, command := range []string{"bundle n2", "rotate start"} {
+		out, _ = o.try("leasehold pki " + command + " --dir outdated")
+		assert.Contains(t, out, "outdated lacks the revocation of")
+	}
 	assert.Contains(t, o.run("leasehold pki renew --clients --dir outdated; rm -r outdated"), "skipped outdated/users/alice.crt, which the nodes have revoked")
 	o.assertRejects(alice)
 	o.assertServes(lease, 1, 2, 3)
