@@ -13,6 +13,7 @@ func TestProceduresOfMixedVersions(t *testing.T) {
 	onSite(t, func(s *site) {
 		s.use(unchecked)
 		s.installCluster(unchecked + "/install.md")
+		const notChecked = "\n  warning: not checked"
 		var revoked []string
 		// change prepares a grant and a revocation, and returns the check of their effects.
 		change := func() (check func()) {
@@ -47,7 +48,7 @@ func TestProceduresOfMixedVersions(t *testing.T) {
 		out, status := s.onTerminal(deliver).finish(sudoPrompt, password, question, "y")
 		s.askForPassword(false)
 		assert.Zero(t, status)
-		assert.Regexp(t, `warning.*n1|n1.*warning`, out)
+		assert.Contains(t, out, "On n1, n2, n3:"+notChecked)
 		assert.Equal(t, 3, strings.Count(out, "[sudo]"), "one prompt for each host")
 		check()
 
@@ -55,20 +56,21 @@ func TestProceduresOfMixedVersions(t *testing.T) {
 		deliverChange()
 		s.run("ssh host2 sudo systemctl restart leasehold leasehold-proxy")
 		s.awaitHealthy()
-		assert.NotRegexp(t, `warning.*n2|n2.*warning`, deliverChange())
+		assert.Contains(t, deliverChange(), "On n1, n3:"+notChecked)
 
 		// One host that can check protects the others.
 		before = s.files(threeHosts...)
 		s.fails("cp pki/config/serve.yaml good; echo 'audit-log-path: /var/log/leasehold-audit.log' >>pki/config/serve.yaml; " + bundled)
 		s.checkUnchanged(before, threeHosts...)
 		check = change()
-		s.fails(deliver)
-		s.checkRejected(revoked[len(revoked)-1], threeHosts...)
+		assert.Contains(t, s.fails(deliver), "only the revocations are installed on n2")
+		s.checkRejected(revoked[len(revoked)-1], "host2")
+		s.checkUnchanged(before, "host1", "host3") // v0.5.0 cannot install a revocation without the bad setting
 		s.run("cp good pki/config/serve.yaml; " + deliver)
 		check()
 
 		s.follow("upgrades.md", "Upgrade a cluster")
-		assert.NotRegexp(t, `warning.*n\d|n\d.*warning`, deliverChange())
+		assert.NotContains(t, deliverChange(), notChecked)
 		s.use(unchecked)
 		deliverChange()
 		s.use(current)
