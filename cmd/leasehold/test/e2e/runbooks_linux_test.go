@@ -188,7 +188,7 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
 	formerCAs := []string{o.run("cat pki/ca.crt"), o.run("cat pki/peer-ca.crt")}
 	o.run(`leasehold lock other --kubeconfig admin.kubeconfig -- sleep 300 >/dev/null 2>&1 & echo $! >holder.pid`)
-	o.run("leasehold kubeconfig --user gone --lock gone; leasehold lock gone --kubeconfig gone.kubeconfig -- true; leasehold pki revoke --user gone")
+	o.run("leasehold kubeconfig --user zoe --lock zoe; leasehold lock zoe --kubeconfig zoe.kubeconfig -- true; leasehold pki revoke --user zoe")
 	out, _ := o.try("leasehold pki rotate start; leasehold pki rotate switch")
 	require.Contains(t, out, "n1 does not trust the new CA yet")
 	o.run(`leasehold kubeconfig --user stale --lock stale; mv stale.kubeconfig stale
@@ -203,7 +203,7 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 			out, err := o.try("leasehold pki rotate finish")
 			require.Error(t, err)
 			require.Regexp(t, `user "stale" \(connected\):\s+leasehold kubeconfig --user stale --group`, out)
-			assert.NotContains(t, out, "--user gone")
+			assert.NotContains(t, out, "--user zoe")
 			o.run("cp stale.kubeconfig stale.new; mv stale.new stale")
 		}
 	}
@@ -230,7 +230,7 @@ func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) 
 	o.run(`ssh -t host2 'echo "user mallory" >>../etc/leasehold/revoked.txt'; leasehold config bundle`)
 	out, err := o.try("sh pki/deliver.sh")
 	require.Error(t, err)
-	assert.Regexp(t, `(?s)On n2:.*lacks the revocation of user "mallory".*no host was changed`, out)
+	assert.Regexp(t, `(?s)On n2:.*lacks the revocation of user "mallory".*n3: up to date.*NOT UPDATED: n2\.`, out)
 	o.follow("settings.md", "Adopt edits from the hosts")
 	o.run("grep mallory " + o.path(3, "etc/leasehold/revoked.txt") + "; leasehold kubeconfig --user alice --lock scheduler")
 
