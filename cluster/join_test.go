@@ -25,7 +25,8 @@ func (v *village) join(id string, port net.Listener, at string, change ...func(*
 	v.open(id, port, nil, append(change, func(c *cluster.Config) { c.Join = []string{at} })...)
 }
 
-// await waits until the node asked reports that member id has a role; "" means that there is no such member.
+// await waits until the node asked reports that member id has a role; "" means that there is no such member. The leader lists a change
+// before it is committed, so await also waits for that. Only then does a barrier bring the change to another node.
 func (v *village) await(asked, id, role string) {
 	v.t.Helper()
 	require.EventuallyWithT(v.t, func(t *assert.CollectT) {
@@ -39,6 +40,14 @@ func (v *village) await(asked, id, role string) {
 		}
 		assert.Empty(t, role, "no member %s", id)
 	}, clustertest.Patience, 20*time.Millisecond)
+	require.Eventually(v.t, func() bool {
+		leader := v.nodes[v.nodes[asked].Summary().Leader]
+		if leader == nil {
+			return false
+		}
+		s := leader.Summary()
+		return s.Role == "leader" && s.CommitIndex == s.LastIndex
+	}, clustertest.Patience, time.Millisecond, "the change is committed")
 }
 
 func (v *village) awaitRemoved(id string, as error) {
