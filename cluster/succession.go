@@ -113,6 +113,28 @@ func (o origin) outdatedBy(other response, address string) bool {
 	return !o.Forced && (other.led() && !o.stray(other, address) || newer)
 }
 
+// firstStart is the state of a node until its restored state has become a cluster. docs/reference/node-states.md describes all states.
+type firstStart int
+
+const (
+	withMembers firstStart = iota // it has no restored state, or forms its cluster with Config.Initial
+	pending                       // it begins alone once its probes have found no claimant
+	yielded                       // it has a claimant, and never begins
+	expired                       // it was prepared too long ago, and never begins
+)
+
+func (p *peers) firstStart() firstStart {
+	switch {
+	case !p.seed.Alone:
+		return withMembers
+	case p.Record().Claimant != "":
+		return yielded
+	case p.seed.expired():
+		return expired
+	}
+	return pending
+}
+
 // awaitPrecedence returns nil if this restored node may start a cluster alone.
 func (n *Node) awaitPrecedence(ctx context.Context) error {
 	seed := n.peers.seed
@@ -154,7 +176,7 @@ func generationOf(cluster string, state *fsm.State) trust.Generation {
 // generation describes this node's cluster, or the one that it is about to start alone.
 func (p *peers) generation() trust.Generation {
 	g := generationOf(p.clusterID(), p.node.State())
-	if g.Since == 0 && p.seed.Alone && !p.seed.expired() && p.Record().Claimant == "" {
+	if g.Since == 0 && p.firstStart() == pending {
 		g.Replaces = p.seed.Replaces
 	}
 	return g
@@ -173,18 +195,36 @@ func (p *peers) noteSuccessor(found response) {
 // regrowsWithin is how long after a recovery the missing members are expected back. The cluster may stay smaller on purpose.
 const regrowsWithin = 30 * 24 * time.Hour
 
+// growth is the state of a running node with regard to the hosts of the cluster that its own has replaced.
+type growth int
+
+const (
+	settled   growth = iota // there was no recovery within regrowsWithin
+	regrowing               // the cluster has no more members than there are former addresses
+	regrown                 // it has more
+	drill                   // the node is a known copy, so the former addresses are production's
+)
+
+func (n *Node) growth(o origin, size int, members []string) growth {
+	switch {
+	case n.addresses.placement.Cloned() || o.drill(members...):
+		return drill
+	case time.Since(time.UnixMicro(o.Started)) >= regrowsWithin:
+		return settled
+	case size <= len(o.Others):
+		return regrowing
+	}
+	return regrown
+}
+
 // probeFormerMembers probes the former members' addresses until a recovered cluster has its size again. Its clients still use those hosts.
 // The operator may have recovered there while this node was down, and the first node of a grown cluster bootstraps if its volume is lost.
 func (p *prober) probeFormerMembers(ctx context.Context) {
 	n := p.node
-	o, size := originOf(n.State()), len(n.servers())
-	regrowing := size <= len(o.Others) && time.Since(time.UnixMicro(o.Started)) < regrowsWithin
-	if size != 1 && !regrowing || n.admission.Load() != 0 {
+	o, size, members := originOf(n.State()), len(n.servers()), slices.Collect(maps.Values(n.addresses.known()))
+	state := n.growth(o, size, members)
+	if state == drill || size != 1 && state != regrowing || n.admission.Load() != 0 {
 		return
-	}
-	members := slices.Collect(maps.Values(n.addresses.known()))
-	if n.addresses.placement.Cloned() || o.drill(members...) {
-		return // these are production's addresses
 	}
 	var probes sync.WaitGroup
 	probes.Go(func() {
@@ -205,7 +245,7 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 				if found.untrusted != nil { // it only decides what that node is told
 					found = *found.untrusted
 				}
-				if regrowing && found.ID != "" && n.peers.generation().Claims(found.generation(), o.standing(members...)) {
+				if state == regrowing && found.ID != "" && n.peers.generation().Claims(found.generation(), o.standing(members...)) {
 					question.Peer, question.Directory = found.ID, trust.Unidentified
 					p.locate(ctx, found.ID, found.Incarnation, []string{address}, question)
 				}
