@@ -33,7 +33,7 @@ To replace a failed node, on a new host or on the same one, find its ID with "le
   leasehold init --join HOST --replace ID
 
 Then run the printed commands. They remove the old member, revoke its certificates, update all hosts, and start a node with a new ID.
-A majority of the nodes must be running; otherwise see "leasehold recover".
+A majority of the nodes must be running; otherwise see "leasehold recover". If the failed node was the only one, they restore a backup instead.
 
 To remove a node and revoke its certificates, run "leasehold init --remove ID". To change settings, see "leasehold config".
 To re-create a lost bundle, use "leasehold pki bundle". To create only the CAs, use "leasehold pki init".

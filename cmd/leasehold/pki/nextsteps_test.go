@@ -63,9 +63,10 @@ func TestCurrentContextLeavesAReplacedNode(t *testing.T) {
 	assert.Equal(t, map[string]string{"cluster": "b:7443", "node-2": "b:7443", "node-3": "c:7443", "node-4": "d:7443"}, servers)
 }
 
-func TestOnlyNodeCannotBeReplacedOrJoin(t *testing.T) {
+func TestOnlyNodeCannotJoinOrBeReplacedWithKubeadm(t *testing.T) {
 	t.Chdir(t.TempDir())
-	run(t, "init a")
+	run(t, "pki init --dir k/etcd")
+	run(t, "init --kubeadm=k a")
 	require.NoError(t, os.Remove("a.tar"))
 	before := filesHere(t)
 	for _, line := range []string{"init --replace n1 b", "pki bundle n1 --join"} {
@@ -73,4 +74,39 @@ func TestOnlyNodeCannotBeReplacedOrJoin(t *testing.T) {
 		assert.ErrorContains(t, err, "n1 is the only node")
 	}
 	assert.Equal(t, before, filesHere(t))
+}
+
+func TestStepsRestoreABackupOnTheReplacementOfTheOnlyNode(t *testing.T) {
+	commands := func(line string) string { return regexp.MustCompile("(?m)^#.*\n").ReplaceAllString(run(t, line), "") }
+	t.Chdir(t.TempDir())
+	run(t, "init a b --name lb")
+	run(t, "init --remove n2") // its scripts are still there
+	assert.Equal(t, `scp leases.backup ops@c:
+scp c.tar ops@c:
+ssh -t ops@c 'sudo leasehold config install c.tar && rm c.tar'
+ssh -t ops@c 'sudo leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml --former-members a:7543`+
+		` && sudo systemctl enable --now leasehold leasehold-proxy'
+leasehold kubeconfig --user admin --force
+leasehold status --kubeconfig admin.kubeconfig --wait 1m && rm -f cluster.yaml.before-n3
+`, commands("init --join ops@c --replace n1"))
+	files, _ := unpack(t, "c.tar")
+	assert.Subset(t, settingsOf(t, files["leasehold/serve.yaml"]), map[string]any{"id": "n3", "join": "c:7543"}, "it never bootstraps")
+	for _, stale := range []string{"pki/deliver.sh", "pki/members.sh", "pki/cluster.yaml.previous"} {
+		assert.NoFileExists(t, stale)
+	}
+
+	before := filesHere(t)
+	_, err := program.Run(t, "init", "--join", "ops@c", "--replace", "n1")
+	assert.ErrorContains(t, err, "if that host is lost too, use --replace n3")
+	assert.Equal(t, before, filesHere(t))
+	assert.Contains(t, commands("init --replace n3 c"), "--former-members c:7543 ", "the host was reinstalled")
+	run(t, "kubeconfig --user admin --force")
+	servers, _, _ := viewOf(t, "admin")
+	assert.Equal(t, map[string]string{"cluster": "lb:7493", "node-4": "c:7443"}, servers)
+
+	t.Chdir(t.TempDir())
+	run(t, "init --no-package 127.0.0.1")
+	assert.Regexp(t, `^leasehold config install 127.0.0.1_7444.tar
+leasehold snapshot restore leases.backup --config leasehold-n2/serve.yaml --former-members 127.0.0.1:7543
+kill -0 .* leasehold serve `, commands("init --replace n1 127.0.0.1:7444"))
 }

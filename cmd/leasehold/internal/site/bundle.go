@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -313,8 +314,8 @@ func (s *Cluster) setMembers(settings *bundle.Settings, node Node) {
 		}
 	}
 	settings.Set("initial-cluster", all)
-	if node.Joined && len(others) > 0 {
-		settings.Set("join", strings.Join(others, ","))
+	if node.Joined { // the only node gets its own address: with join, it never bootstraps from an empty directory
+		settings.Set("join", cmp.Or(strings.Join(others, ","), all[node.ID]))
 	}
 }
 

@@ -70,6 +70,9 @@ func (m *Membership) Run(hosts []string) error {
 	if err := errors.Join(m.bundles().addBundles(firstBundle, added...), m.addSite()); err != nil {
 		return err
 	}
+	if m.Join && len(m.members) == 0 {
+		return m.addRestoreSteps(added[0])
+	}
 	if m.Join {
 		return m.addChangeSteps(added)
 	}
@@ -166,7 +169,7 @@ func (m *Membership) tell(added []Node) {
 	if m.former != nil {
 		m.note("retired %s in %s; the bundles revoke its certificates", m.former.ID, filepath.Join(m.Place.Dir, siteFile))
 	}
-	if len(m.members) == 0 {
+	if !m.Join {
 		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys; keep it secret, and keep it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
 	}
 	switch count := len(m.cluster.Nodes); {

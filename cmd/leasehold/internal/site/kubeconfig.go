@@ -28,7 +28,8 @@ func ChooseServers(given []string, former []kubeconfig.Server, noted *Cluster) (
 	}
 	// A former file may list a node that was removed since. Contexts of other names were added by hand, and stay.
 	byHand := func(s kubeconfig.Server) bool { return s.Name != "cluster" && !strings.HasPrefix(s.Name, "node-") }
-	ours := slices.ContainsFunc(chosen, noted.hasNode) || len(chosen) == 1 && noted.serves(chosen[0])
+	known := Cluster{Nodes: slices.Concat(noted.Nodes, noted.retired)} // all nodes of the file may have been replaced
+	ours := len(chosen) > 1 && slices.ContainsFunc(chosen, known.hasNode) || len(chosen) == 1 && noted.serves(chosen[0])
 	if i := slices.IndexFunc(chosen, func(s kubeconfig.Server) bool { return s.Name == "cluster" }); i >= 0 && ours && !slices.ContainsFunc(chosen, byHand) {
 		if noted.hasLost(chosen[i], chosen) {
 			return noted.contexts(noted.url()), nil

@@ -58,11 +58,16 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 	}
 	if replacing {
 		former, others, err := m.cluster.split(m.Replace, m.Place.Dir)
+		if err != nil && m.cluster.knows(m.Replace) && len(m.members) == 1 && len(m.memberScripts()) == 0 {
+			return fmt.Errorf("--replace: %s is already retired, and the only node is %s at %s; continue with the other commands of "+
+				"\"Restore on a new host\" in docs/operations/backups.md or, if that host is lost too, use --replace %[2]s", m.Replace, m.members[0].ID, m.members[0].API)
+		}
 		if err != nil {
 			return fmt.Errorf("--replace: %w", err)
 		}
-		if len(others) == 0 {
-			return fmt.Errorf("--replace: %s is the only node, so there is no cluster to join; see leasehold snapshot restore", former.ID)
+		if len(others) == 0 && m.Kubeadm != "" {
+			return fmt.Errorf("--replace: %s is the only node, which cannot be replaced with --kubeadm; give the new host the same name and address, "+
+				"install the bundle from leasehold pki bundle %[1]s, and run leasehold snapshot restore before you start the node", former.ID)
 		}
 		m.former, m.members = &former, others
 		m.retireFormer()

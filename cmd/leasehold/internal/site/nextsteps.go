@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
 )
@@ -96,6 +97,35 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	return nil
 }
 
+// addRestoreSteps starts the replacement of the only node from a backup. There is no quorum for a delivery, so it saves no script.
+func (m *Membership) addRestoreSteps(node Node) error {
+	current, saved := filepath.Join(m.Place.Dir, siteFile), siteFile+".before-"+node.ID // previousSite would stand for an unfinished script
+	previous, err := smallfile.Read(current)
+	m.Out.Put(saved, previous, 0o644)
+	for _, stale := range append(m.memberScripts(), m.script(), m.previousSite()) {
+		m.Out.Remove(stale)
+	}
+	if !m.adopted() {
+		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
+	}
+	m.note("note: if %s still works, undo this, and move it without a loss: add the new host with --join alone, then use --remove %[1]s", m.former.ID)
+	undo := "mv " + saved + " " + printable.ShellWord(current)
+	if before := (Cluster{Nodes: []Node{*m.former}, Balancers: m.cluster.Balancers}); m.Out.Has(adminFile) { // it may list only the new node by then
+		undo += " && leasehold kubeconfig" + m.placeFlags() + " --user admin --force --server " + printable.ShellWord(before.url())
+	}
+	m.note("to undo this before the cluster has changed: %s", undo)
+	m.plan.comment("%s was the only node, so these steps restore the file leases.backup. All writes since that backup are lost.", m.former.ID)
+	if !m.cluster.local(node) {
+		m.plan.run("scp leases.backup %s", node.scpHome())
+	}
+	m.starter().addStartSteps(firstBundle, []Node{node}, fmt.Sprintf("leasehold snapshot restore leases.backup --config %s --former-members %s",
+		m.cluster.home(node).Resolve(bundle.SettingsFile), printable.ShellWord(m.former.peer().String())))
+	m.plan.comment("Update the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
+	m.plan.addAdminStep()
+	m.plan.run("%s && rm -f %s", m.plan.statusCommand(), saved)
+	return err
+}
+
 // starter adds the steps that install and start nodes.
 type starter struct {
 	*Dir
@@ -105,7 +135,8 @@ type starter struct {
 
 func (m *Membership) starter() starter { return starter{&m.Dir, m.Join, m.Kubeadm} }
 
-func (d starter) addStartSteps(kind string, nodes []Node) {
+// addStartSteps runs the commands beforeStart on each host, as steps of their own, so that the user can repeat one that has failed.
+func (d starter) addStartSteps(kind string, nodes []Node, beforeStart ...string) {
 	if d.cluster.NoPackage {
 		d.plan.comment("Install each bundle. A node keeps its configuration, data and log in the directory that this creates.")
 	} else {
@@ -122,10 +153,14 @@ func (d starter) addStartSteps(kind string, nodes []Node) {
 		if !d.cluster.local(node) {
 			install += " && rm " + file
 		}
+		sudo, commands := "", append([]string{install}, beforeStart...)
 		if !d.cluster.NoPackage {
-			install = "sudo " + install + " && " + d.startCommand()
+			sudo = "sudo "
+			commands[len(commands)-1] += " && " + d.startCommand()
 		}
-		d.plan.add(onHost{node, install})
+		for _, command := range commands {
+			d.plan.add(onHost{node, sudo + command})
+		}
 	}
 	d.addStepsAfterInstallation(nodes)
 }
