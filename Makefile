@@ -70,7 +70,7 @@ SERIAL  := ExitCodesOfEveryReleaseStay|LargeValidBodiesAreAccepted|SoManyEntries
 SERIAL  := $(SERIAL)|CostlyBodiesAreRefusedOnEveryRoute|ADamagedLogIsRefusedByNameOrReadAsItWas|ALogThatIsWholeIsNeverRefused
 SERIAL  := $(SERIAL)|AFollowerCatchesUpOverANarrowLink|SlowDisksElectALeader
 # The same goes for the tests in these files: long scenarios whose code other tests mostly reach, checks of input, and tests of test tools.
-COSTLY  := $(addprefix cluster/,absence accidents earlier election former formermembers halfreplicated join lagging lossyleader recovery snapshotloop)
+COSTLY  := $(addprefix cluster/,abandon absence accidents earlier election former formermembers halfreplicated join lagging lossyleader recovery snapshotloop)
 COSTLY  += $(addprefix httpapi/,answercost attacks attacks_proxy cbor clientgo costlybodies lenienttimes requesttimeout script)
 COSTLY  += $(addprefix httpapi/conformance/,check corpus lies)
 COSTLY  += $(addprefix cmd/leasehold/,check help inputs interface page* kubeconfig/* pki/*)
@@ -86,7 +86,7 @@ HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig intern
 LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
 # It also leaves out these tests of the packages LONG_IN, including all scenarios of disaster recovery.
 LONG    := $(SERIAL)|GoAPIOfEveryReleaseCompiles|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
-LONG    := $(LONG)|$(call tests-in,cluster/accidents cluster/formermembers cluster/recovery)
+LONG    := $(LONG)|$(call tests-in,cluster/abandon cluster/accidents cluster/formermembers cluster/recovery)
 LONG_IN := ./cluster ./cmd/leasehold ./cluster/internal/raftstore ./httpapi
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold

@@ -19,8 +19,9 @@ import (
 type prober struct {
 	node *Node
 
-	mu     sync.Mutex       // guards rivals
+	mu     sync.Mutex       // guards what follows
 	rivals map[string]query // the probes that have suspended this node, by ID
+	former []string         // written by watchFormerHosts
 }
 
 // announceEvery is the pause between two rounds of calls to the members.

@@ -18,14 +18,19 @@ import (
 
 // Recovery prepares the data directory of a stopped node for a new cluster that continues from another one's state.
 type Recovery struct {
-	// Node needs ID, Dir, Initial and Logger. InPlace and Rejoin also use Join, Revoked, DialPeer, Certificate and Roots.
+	// Node needs ID, Dir, Initial and Logger. Join adds addresses of former members. InPlace and Rejoin also use Revoked, DialPeer, Certificate and Roots.
 	Node Directory
 	// InPlace moves the node's data aside, and makes it start alone. Otherwise the conditions of Restore apply.
 	InPlace bool
-	// Force continues although the other members' responses advise against it.
+	// Force continues although the other members' responses advise against it. Without InPlace, it turns off the checks at the first start.
 	Force bool
 	// RevisionBump is added to the state's revision. With 0, the cluster begins at the Unix time of its first start, in microseconds.
 	RevisionBump uint64
+	// Abandon lets Rejoin give up a restored or recovered cluster for the one that it was to replace. That cluster may still list the node
+	// as a member, and must then remove it before it can join.
+	Abandon bool
+	// Check makes Rejoin change nothing. The node may then be running, in which case only Node supplies addresses.
+	Check bool
 }
 
 // RecoveryResult says what a Recovery has done.
@@ -46,13 +51,25 @@ func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Mani
 	if err != nil {
 		return RecoveryResult{}, err
 	}
-	return r.inNewDirectory(data.State, origin{Replaces: trust.Ancestry(generationIn(data))}, manifest)
+	o := origin{Replaces: trust.Ancestry(generationIn(data))}
+	if r.checksFirstStart() {
+		o.Alone, o.LogEnd, o.Place, o.Others = true, data.LogEnd, placeIn(data, r.Node.ID), otherAddresses(r.Node, data)
+		o.Others = slices.DeleteFunc(nonEmpty(append(o.Others, o.Place)...), func(at string) bool { return at == r.Node.Initial[r.Node.ID] })
+	}
+	return r.inNewDirectory(data.State, o, manifest)
 }
 
-// FromBackup continues from a backup. Only with InPlace does the new cluster replace any other. Errors are as for FromData.
+// checksFirstStart reports whether the node of a new directory begins as after a Recovery in place.
+func (r Recovery) checksFirstStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
+
+// FromBackup continues from a backup. Only with InPlace or Node.Join does the new cluster replace any other. Errors are as for FromData.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
-		return r.inNewDirectory(state, origin{}, manifest)
+		var o origin
+		if len(r.Node.Join) > 0 && r.checksFirstStart() {
+			o = origin{Alone: true, Others: nonEmpty(r.Node.Join...), Replaces: strings.Split(cmp.Or(manifest.Ancestry, trust.Unidentified), ",")}
+		}
+		return r.inNewDirectory(state, o, manifest)
 	}
 	if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
 		return RecoveryResult{}, err
@@ -65,7 +82,9 @@ func (r Recovery) inNewDirectory(state *fsm.State, o origin, manifest backup.Man
 	if err := cmp.Or(checkFirstMember(r.Node.ID, r.Node.Initial), err); err != nil {
 		return result, err
 	}
-	o.Clock = r.RevisionBump == 0
+	if o.Clock = r.RevisionBump == 0; o.Alone {
+		o.Prepared = time.Now().UTC()
+	}
 	return result, datadir.Restore(r.Node.Dir, o.stamp(state, result.Revision), result.Revision, manifest)
 }
 
@@ -177,17 +196,20 @@ func (r Recovery) plan(state *fsm.State, highest uint64, saved, now time.Time) (
 
 // Rejoin prepares a node to join the cluster that has replaced its own, and moves its data aside. It also does so for a directory that is
 // corrupt or, with dataLost, empty. An error wraps ErrRefused if no such cluster confirms with a quorum that the node is not its member.
+// It also wraps ErrSound if the node's own cluster is the replacement, and then says what a start would do.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err error) {
-	if dataLost {
+	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
 			return "", err
 		}
 	}
-	dir, err := datadir.BeginReplacement(r.Node.Dir, r.Node.Logger)
-	if err != nil {
-		return "", err
+	dir := &datadir.Replacement{Rejoining: true} // for a check that cannot read the directory
+	if running, _ := datadir.InUse(r.Node.Dir); !r.Check || !running && durable.Exists(r.Node.Dir) {
+		if dir, err = datadir.BeginReplacement(r.Node.Dir, r.Node.Logger); err != nil {
+			return "", err
+		}
+		defer dir.Close()
 	}
-	defer dir.Close()
 	if dir.State == nil && dir.Unreadable == nil && !dir.Rejoining && !dataLost {
 		return "", fmt.Errorf("%s contains no data; check that it is the right directory and is mounted, and add --data-is-lost if the data is lost", r.Node.Dir)
 	}
@@ -196,7 +218,11 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 		return "", err
 	}
 	next := datadir.Rejoin{ID: r.Node.ID, Nonvoter: dir.Members[r.Node.ID].Nonvoter, Members: make(datadir.Members)}
-	for _, other := range others.joinable(dir.Contents) {
+	working := others.joinable(dir.Contents)
+	if r.Abandon && len(working) == 0 {
+		working = others.rivalOf(dir)
+	}
+	for _, other := range working {
 		if other.Revoked != "" {
 			err = other.rejection()
 			continue
@@ -207,7 +233,14 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 		return "", err
 	}
 	if len(next.Join) == 0 {
-		return "", refusal{fmt.Sprintf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(others.addresses, " ")), ErrRefused}
+		if err := others.startReplaces(r.Node.ID, dir.Contents); err != nil {
+			return "", refusal{err.Error(), errors.Join(ErrRefused, ErrSound)}
+		}
+		err := fmt.Errorf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(others.addresses, " "))
+		return "", refusal{errors.Join(append(others.unusable, err)...).Error(), ErrRefused}
+	}
+	if r.Check {
+		return "", nil
 	}
 	return dir.Rejoin(next, time.Now())
 }

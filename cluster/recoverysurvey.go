@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,7 @@ type memberSurvey struct {
 	failures  []string   // why the other addresses did not respond
 	sameID    []surveyed // responses with the stopped node's own ID
 	revoked   []string   // addresses at which a node with a revoked certificate reports a leader
+	unusable  []error    // of addresses at which something runs that sent no valid response, as after a TLS error
 }
 
 // surveyed is the response of one process.
@@ -36,9 +38,8 @@ type surveyed struct {
 	admits bool // and its cluster has no data directory on record for the stopped node
 }
 
-// surveyMembers asks at every address that a stopped node knows. At own, the addresses that the node itself may have had, it only looks
-// for its original. The only error is that of ctx.
-func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own ...string) (s memberSurvey, err error) {
+// otherAddresses returns the peer addresses of the other members that a stopped node knows.
+func otherAddresses(d Directory, data datadir.Contents) []string {
 	places := slices.Clone(d.Join)
 	if len(data.Servers) <= 1 {
 		places = append(places, originOf(data.State).Others...)
@@ -51,9 +52,39 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 		}
 	}
 	slices.Sort(places)
-	s.addresses = nonEmpty(places...)
+	return nonEmpty(places...)
+}
 
-	port := peerport.Listen(peerport.Config{ID: d.ID, Certificate: d.Certificate, Roots: d.Roots, Dial: d.DialPeer, Logger: d.Logger})
+// heardConn calls heard when it receives data. An accepted connection alone may only be that of a TCP proxy.
+type heardConn struct {
+	net.Conn
+	heard func()
+}
+
+func (c heardConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.heard()
+	}
+	return n, err
+}
+
+// surveyMembers asks at every address that a stopped node knows. At own, the addresses that the node itself may have had, it only looks
+// for its original. The only error is that of ctx.
+func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own ...string) (s memberSurvey, err error) {
+	s.addresses = otherAddresses(d, data)
+	if d.DialPeer == nil {
+		d.DialPeer = new(net.Dialer).DialContext
+	}
+	var heard sync.Map // by address
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := d.DialPeer(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return heardConn{conn, func() { heard.Store(address, true) }}, nil
+	}
+	port := peerport.Listen(peerport.Config{ID: d.ID, Certificate: d.Certificate, Roots: d.Roots, Dial: dial, Logger: d.Logger})
 	defer port.Close()
 	asking, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
@@ -79,6 +110,10 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 			}
 			continue
 		}
+		if _, running := heard.Load(address); running && answers[i].ID == "" {
+			s.unusable = append(s.unusable, fmt.Errorf("something runs at %s, but the query failed: %w", address, errs[i]))
+			continue
+		}
 		if answers[i].ID == "" {
 			s.failures = append(s.failures, fmt.Sprintf("%s did not respond: %v", address, errs[i]))
 			continue
@@ -101,16 +136,19 @@ func (s memberSurvey) original(clusters []string) string {
 	return ""
 }
 
-// serving returns an error if a cluster still works at one of the addresses.
+// serving returns an error if a cluster still works, or may do so, at one of the addresses.
 func (s memberSurvey) serving() error {
 	for _, other := range s.responses {
 		if other.quorum || other.led() {
-			return fmt.Errorf("%s at %s belongs to a cluster that has a leader: to keep that cluster, start this node or run `leasehold repair`; "+
+			return fmt.Errorf("%s at %s belongs to a cluster that has a leader: to keep that cluster, run `leasehold repair --config` instead; "+
 				"to replace it, stop its nodes first", other.ID, other.at)
 		}
 	}
 	if len(s.revoked) > 0 { // only the operator can tell whether that is true, and the node's start ignores it
 		return fmt.Errorf("the node at %s has a revoked certificate, but reports a leader and may still serve clients: stop it first", s.revoked[0])
+	}
+	if len(s.unusable) > 0 {
+		return fmt.Errorf("%w\nthat may be a working cluster: check the peer certificates, their CA and the clocks, or stop what runs there", errors.Join(s.unusable...))
 	}
 	return nil
 }
@@ -159,4 +197,39 @@ func (s memberSurvey) joinable(data datadir.Contents) []surveyed {
 		}
 	}
 	return working
+}
+
+// rivalOf returns the nodes with a quorum, if they all belong to one cluster other than the restored one in dir.
+func (s memberSurvey) rivalOf(dir *datadir.Replacement) []surveyed {
+	working := slices.DeleteFunc(slices.Clone(s.responses), func(other surveyed) bool { return !other.quorum })
+	restored := dir.Prepared || generationIn(dir.Contents).Since != 0
+	if !restored || slices.ContainsFunc(working, func(other surveyed) bool { return other.Cluster == dir.Cluster || other.Cluster != working[0].Cluster }) {
+		return nil
+	}
+	return working
+}
+
+// startReplaces returns an error if starting node id with its data would bring back a restored cluster that may have been abandoned.
+func (s memberSurvey) startReplaces(id string, data datadir.Contents) error {
+	own := generationIn(data)
+	if own.Since == 0 || data.LogEnd.Index == 0 || data.ReplacedBy != "" {
+		return nil
+	}
+	var serving []string
+	for _, other := range s.responses {
+		if other.generation().Succeeds(own) || other.led() && other.Cluster == own.Cluster {
+			return nil
+		} else if other.led() {
+			serving = append(serving, other.ID+" at "+other.at)
+		}
+	}
+	switch {
+	case len(serving) > 0:
+		return fmt.Errorf("%s holds a recovered or restored cluster, but another one serves (%s): a start of %[1]s would stop that cluster permanently, "+
+			"so that clients lose its newer writes, or else serve beside it", id, strings.Join(serving, ", "))
+	case len(data.Servers) == 1 && len(own.Replaces) > 0:
+		return fmt.Errorf("%s is the only member of a recovered or restored cluster, and no other cluster was found serving: "+
+			"a start of %[1]s would continue that cluster, and permanently stop every old node that reaches it", id)
+	}
+	return nil
 }

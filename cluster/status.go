@@ -44,6 +44,10 @@ type Status struct {
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
 	Reverted   bool     `json:"reverted,omitempty"`   // it has lost entries as the leader, and does not vote until it has caught up
+
+	// FormerServing lists the peer addresses, from before a recovery or restore, at which a node of another cluster has recently had a
+	// leader. Versions up to v0.5.0 do not report it.
+	FormerServing []string `json:"formerServing,omitempty"`
 }
 
 // LogEnd is the last entry of a log, committed or not. The newer of two logs has the higher term, or else the higher index.
@@ -112,7 +116,7 @@ func (n *Node) Summary() Status {
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
 	end, reverted := n.peers.reportedLogEnd()
-	s.ReplacedBy, s.Reverted = n.peers.Record().ReplacedBy, reverted
+	s.ReplacedBy, s.Reverted, s.FormerServing = n.peers.Record().ReplacedBy, reverted, n.prober.formerServing()
 	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflicts()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {

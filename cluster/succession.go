@@ -25,7 +25,7 @@ import (
 type origin struct {
 	Replaces []string `json:"replaces,omitempty"` // see trust.Generation
 	Started  int64    `json:"started,omitempty"`  // likewise
-	Others   []string `json:"others,omitempty"`   // after a Recovery in place: the former members' peer addresses
+	Others   []string `json:"others,omitempty"`   // with Alone: the former members' peer addresses
 	Place    string   `json:"place,omitempty"`    // and the node's own, if its old data has both that and a cluster ID
 	First    string   `json:"first,omitempty"`    // the address at which it started the cluster; a clone has another
 	Original string   `json:"original,omitempty"` // if its old data was a copy: where the Recovery found the original serving
@@ -239,7 +239,7 @@ func (p *prober) probeFormerMembers(ctx context.Context) {
 		probes.Go(func() { // a silent host must not delay the others
 			question := n.newQuery(toProbe)
 			for _, found := range p.askAll(ctx, []string{address}, question) {
-				if size == 1 && found.Started != 0 { // only a Recovery in place has checked that this node was not serving
+				if size == 1 && found.Started != 0 { // only a node that began alone has checked that this node was not serving
 					n.peers.noteSuccessor(found)
 				}
 				if found.untrusted != nil { // it only decides what that node is told

@@ -102,7 +102,8 @@ func (t *trial) recoverTwice(voters []*instance) {
 		t.await(time.Now().Add(patience), i.name+" after a recovery", func() error { return t.call(i.name, time.Second, t.continues) })
 	}
 	t.rolledBack.Store(true)
-	for _, i := range t.instancesWith((*instance).up) {
+	old := t.instancesWith((*instance).up)
+	for _, i := range old {
 		t.hold(i)
 	}
 	for range 1 + t.rand.IntN(2) { // it may move again after its first start
@@ -112,6 +113,10 @@ func (t *trial) recoverTwice(voters []*instance) {
 		first.moveTo(t.newAddress())
 		first.release()
 		serves(first)
+	}
+	if !isDrill && t.rand.IntN(3) == 0 {
+		t.returnBeside(old, first)
+		return
 	}
 	if t.rand.IntN(2) == 0 {
 		t.reach(revokedReturned)
@@ -127,6 +132,26 @@ func (t *trial) recoverTwice(voters []*instance) {
 		t.fail(fmt.Errorf("%s serves without the writes of %s", second.name, first.name))
 	}
 	serves(first)
+}
+
+// returnBeside starts the old nodes, which do not know their successor's address. It must report them all, and go on serving.
+func (t *trial) returnBeside(old []*instance, successor *instance) {
+	t.reach(formerServes)
+	if t.rand.IntN(2) == 0 {
+		revoke(old, []*instance{successor})
+	}
+	for _, i := range old {
+		i.release()
+	}
+	t.await(time.Now().Add(2*patience), "beside the old cluster", func() error {
+		return t.call(successor.name, time.Second, func(ctx context.Context, p *process) error {
+			reported := p.node.Summary().FormerServing
+			if i := slices.IndexFunc(old, func(i *instance) bool { return !slices.Contains(reported, i.address()) }); i >= 0 {
+				return fmt.Errorf("%s reports %v, and not %s", successor.name, reported, old[i].name)
+			}
+			return t.continues(ctx, p)
+		})
+	})
 }
 
 // returnEmpty starts a lost member without its volume, and with flags that name only itself. It must not serve beside the successor.

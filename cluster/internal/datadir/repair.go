@@ -103,7 +103,8 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 			r.fault, r.known = fmt.Errorf("the restored state was not used, because %s was already running", claimant), r.recall()
 			return nil
 		}
-		return fmt.Errorf("%s exists: the directory was prepared for a new cluster; to rejoin the existing cluster instead, move the directory aside and repair an empty one", seed)
+		return fmt.Errorf("%s exists: the directory was prepared for a new cluster, which the node's next start would begin; "+
+			"to rejoin the existing cluster instead, use --config and --abandon-recovery, or move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {
 		r.owner = raftstore.OwnerOf(r.dir)

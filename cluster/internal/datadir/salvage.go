@@ -26,8 +26,8 @@ type Contents struct {
 	State      *fsm.State
 	LogEnd     lineage.Point // zero if nothing was ever written
 	Cluster    string
-	ReplacedBy string // see trust.Record; only a Replacement reads it
-	Reverted   bool   // likewise: trust.Record.Abstains
+	ReplacedBy string // see trust.Record
+	Reverted   bool   // see trust.Record.Abstains
 	Servers    []raft.Server
 	Members    map[string]fsm.Member
 	Addresses  map[string]string // the last known of each member
@@ -36,10 +36,15 @@ type Contents struct {
 // Salvage returns what is in the data directory of a node that does not run: its newest snapshot and all entries of its log after that.
 // The last entries may hold changes that no majority ever had. Salvage changes nothing in the directory that the node needs. Errors name
 // the file that is damaged or missing.
-func Salvage(dir string, logger hclog.Logger) (Contents, error) {
+func Salvage(dir string, logger hclog.Logger) (data Contents, err error) {
 	if _, err := os.Stat(filepath.Join(dir, raftstore.BoltFile)); err != nil {
 		return Contents{}, err
 	}
+	defer func() {
+		if err == nil {
+			data.readPeers(dir)
+		}
+	}()
 	unlock, err := lock(dir)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
 		return salvageCopy(dir, logger)

@@ -7,7 +7,7 @@ type Generation struct {
 	Cluster  string   // its cluster ID; "" until it has formed
 	Since    uint64   // the revision at which it began with another cluster's state; 0 if it began empty, or has not begun
 	Replaces []string // IDs of the clusters that it was created to replace, the latest first
-	Started  int64    // its first start in Unix microseconds, if it was restored or recovered in place; otherwise 0
+	Started  int64    // its first start in Unix microseconds, if a restored or recovered node began it alone; otherwise 0
 	BackupID string   // by which a backup of a version up to v0.4.0 names it; a node knows only its own
 }
 

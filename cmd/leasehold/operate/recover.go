@@ -57,8 +57,9 @@ To recover, on the survivor that "leasehold status" names:
 
 ` + replacementHelp + `
 
-Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. This form only reads --from, and asks
-no other node. Start the other members with empty data directories, and give all the same --initial-cluster.`,
+Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. This form only reads --from. If
+--initial-cluster names only this node, it checks the former members when it first starts, which must be within an hour. Otherwise start
+the other members with empty data directories, and give all the same --initial-cluster.`,
 		Example: `  # Make this host's stopped node a new cluster
   leasehold recover --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,
@@ -104,8 +105,8 @@ To restore:
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
 those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
 
-Without a configuration file, use --data-dir, --id and --initial-cluster. This form asks no other node, and stops none. Start the other
-members with empty data directories, and give all the same --initial-cluster.`,
+Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories,
+and give all the same --initial-cluster. This form asks no other node, and stops none, unless you add --former-members.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -145,9 +146,9 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags.StringVar(&f.dir, dir, "", "without --config: data directory to prepare, which must be new or empty")
 	flags.StringVar(&f.id, "id", "", "without --config: ID of this node, which must be the lowest in --initial-cluster")
 	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
-	setting.List(flags, &f.former, "former-members", "with --config: peer addresses (host:port) of old members that neither the file nor the data directory lists")
+	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members that neither the file nor the data directory lists")
 	flags.Uint64Var(&f.bump, "revision-bump", 0, "begin at the data's revision plus this amount (default: begin at the Unix time in microseconds)")
-	flags.BoolVar(&f.force, "force", false, "with --config: continue even if other nodes have a leader or newer data, which is then lost")
+	flags.BoolVar(&f.force, "force", false, "continue even if other nodes have a leader or newer data, which is then lost")
 }
 
 func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err error) {
@@ -156,8 +157,8 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 		return r, errors.New("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
 	}
 	for _, at := range f.former {
-		if !r.InPlace {
-			return r, errors.New("--former-members needs --config")
+		if !r.InPlace && (len(f.initial) != 1 || f.force) {
+			return r, errors.New("--former-members needs --config, or else an --initial-cluster that names only this node and no --force")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)
@@ -177,7 +178,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 				"If %[1]s was removed or replaced, list the current members instead, here and in every serve.yaml", lowest)
 		}
 	}
-	r.Node.Config = cluster.Config{ID: f.id, Dir: f.dir, Initial: f.initial, Logger: hclog.NewNullLogger()}
+	r.Node.Config = cluster.Config{ID: f.id, Dir: f.dir, Initial: f.initial, Join: f.former, Logger: hclog.NewNullLogger()}
 	return r, nil
 }
 
@@ -204,6 +205,9 @@ func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.Recov
 		fmt.Fprintf(out, "%s now starts by itself, and the other Pods join it\n", id)
 	} else if r.InPlace {
 		fmt.Fprintf(out, "now start %s as usual: it serves alone until you repair or replace the other nodes\n", id)
+	} else if len(r.Node.Initial) == 1 {
+		fmt.Fprintf(out, "now start %s with --data-dir %s and the same --initial-cluster, and then any other nodes with empty data directories and --join\n",
+			id, printable.ShellWord(dir))
 	} else {
 		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n",
 			id, printable.ShellWord(dir))

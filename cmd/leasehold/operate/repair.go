@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ type repairing struct {
 	config, dir, id string
 	join            []string // from --join; nil: use the addresses that the cluster reports
 	dataLost        bool
+	abandon, check  bool
 	out             io.Writer
 }
 
@@ -57,7 +59,11 @@ at its next start. It deletes nothing. It changes nothing if the data is intact,
 If it fails, run it again.
 
 After a recovery or a restore, the command also adds an old node to the new cluster. That needs --config but no kubeconfig, and the old
-files go to replaced-TIME/.`,
+files go to replaced-TIME/. To give up the new cluster instead, stop its node, start the old ones, and run this command on the new node's
+host with --abandon-recovery and a kubeconfig.
+
+With --check, the command changes nothing, and exits with 0 only if it has something to repair. The node may still be running, so a script
+can use this before it stops the node.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
@@ -79,6 +85,9 @@ files go to replaced-TIME/.`,
 		if r.config != "" {
 			return r.runWithConfig(cmd)
 		}
+		if r.abandon {
+			return errors.New("--abandon-recovery needs --config")
+		}
 		defer giveBack(process.Borrow(r.dir), cmd)
 		return r.run(cmd.Context())
 	})
@@ -87,6 +96,8 @@ files go to replaced-TIME/.`,
 	flags.StringVar(&r.id, "id", "", "the node's ID, as for serve")
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
 	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
+	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: give up the cluster that was recovered or restored on this node, and rejoin the old one")
+	flags.BoolVar(&r.check, "check", false, "change nothing, and exit with 0 only if the node needs a repair and can get one")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
 	configOr(command, &r.config, "data-dir", "id")
 	return command
@@ -94,7 +105,11 @@ files go to replaced-TIME/.`,
 
 // runWithConfig first looks for a cluster that has replaced the node's own, and therefore has no member to remove.
 func (r *repairing) runWithConfig(cmd *cobra.Command) error {
-	node, err := stoppedNode(cmd, r.config)
+	ctx, load := cmd.Context(), stoppedNode
+	if r.check {
+		load = configuredNode
+	}
+	node, err := load(cmd, r.config)
 	if err != nil {
 		return err
 	}
@@ -103,27 +118,83 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return fmt.Errorf("the data directory %s does not exist: check that its volume is mounted, and add --data-is-lost if the data is lost", r.dir)
 	}
 	defer giveBack(process.Borrow(r.dir), cmd)
-	kept, err := cluster.Recovery{Node: node}.Rejoin(cmd.Context(), r.dataLost)
-	if errors.Is(err, cluster.ErrRefused) {
-		if failed := r.run(cmd.Context()); failed != nil {
-			return fmt.Errorf("%w\nalso %v; if there is one, wait until it is ready, or give its peer address with --join", failed, err)
+	if running, _ := cluster.InUse(r.dir); running && r.check {
+		return r.checkRunning(ctx, node)
+	}
+	if r.abandon { // a wrong kubeconfig must not leave the work half done
+		if _, err := r.members(ctx); err != nil {
+			return fmt.Errorf("nothing was done: %w; see %s", err, abandonPage)
+		}
+	}
+	kept, err := cluster.Recovery{Node: node, Abandon: r.abandon, Check: r.check}.Rejoin(ctx, r.dataLost)
+	switch {
+	case errors.Is(err, cluster.ErrSound):
+		return fmt.Errorf("nothing was done: %w\nto keep the old cluster instead, leave %s stopped, and run this command with --abandon-recovery and --kubeconfig "+
+			"while that cluster has a quorum; see %s", err, r.id, abandonPage)
+	case errors.Is(err, cluster.ErrRefused):
+		if failed := r.run(ctx); failed != nil {
+			return fmt.Errorf("%w\nalso %v; %s", failed, err, ifNewCluster)
 		}
 		return nil
+	case err != nil:
+		return err
+	case r.check:
+		r.say(canRepair, r.id)
+		return nil
+	case kept != "":
+		r.say("moved the old data to %s; any writes that the other cluster lacks are only there", kept)
 	}
-	if err != nil {
+	if !r.abandon {
+		r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
+	} else if err := r.run(ctx); err != nil { // the old cluster still lists the node's former directory
+		return fmt.Errorf("%s has given up its cluster, but cannot join yet: %s; fix that and run the same command again",
+			r.id, strings.TrimPrefix(err.Error(), "nothing was done: "))
+	}
+	return nil
+}
+
+const (
+	abandonPage  = `"Abandon a recovery" in ` + recoveryPage
+	canRepair    = "%s needs a repair, and can get one; nothing was changed"
+	ifNewCluster = "if there is one, wait until it is ready, or give its peer address with --join"
+)
+
+// checkRunning returns nil if a running node does not serve, and a cluster that has replaced its own would accept it.
+func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) error {
+	idle := func() error {
+		nodes, err := admin.AskLocally(ctx, r.dir)
+		for _, n := range nodes {
+			if n.ID == r.id && n.Ready {
+				return fmt.Errorf("%s needs no repair: it is running, and its cluster is serving", r.id)
+			} else if n.ID == r.id {
+				for _, member := range n.Members {
+					node.Join = append(node.Join, member.Address)
+				}
+			}
+		}
 		return err
 	}
-	if kept != "" {
-		r.say("moved the old data to %s", kept)
+	if err := idle(); err != nil {
+		return err
 	}
-	r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
+	if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, r.dataLost); errors.Is(err, cluster.ErrRefused) {
+		return fmt.Errorf("%s is running: %w; %s", r.id, err, ifNewCluster)
+	} else if err := cmp.Or(err, idle()); err != nil { // it may have joined while a silent host delayed the check
+		return err
+	}
+	r.say(canRepair, r.id)
 	return nil
 }
 
 func (r *repairing) run(ctx context.Context) error {
 	held, err := cluster.BeginRepair(r.dir, r.id, hclog.NewNullLogger())
 	if errors.Is(err, cluster.ErrSound) {
-		return fmt.Errorf("nothing was done: --data-dir: %w; %s", err, r.ofSound(ctx))
+		advice, member := r.ofSound(ctx)
+		if member && r.abandon && !r.check { // a repeated procedure goes on to start the node
+			r.say("%s has already rejoined: %s", r.id, advice)
+			return nil
+		}
+		return fmt.Errorf("nothing was done: --data-dir: %w; %s", err, advice)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was done: --data-dir: %w", err)
@@ -162,6 +233,10 @@ func (r *repairing) run(ctx context.Context) error {
 		return errors.New("nothing was done: --join is required, because the cluster reports no address for any other member")
 	}
 
+	if r.check {
+		r.say(canRepair, r.id)
+		return nil
+	}
 	if err := r.remove(ctx, members); err != nil {
 		return err
 	}
@@ -178,27 +253,28 @@ func (r *repairing) run(ctx context.Context) error {
 }
 
 // ofSound returns what to do about a directory whose data are sound. They may belong to another cluster, or be from before a restore.
-func (r *repairing) ofSound(ctx context.Context) string {
+// member is true if the cluster confirms that they are its member's.
+func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	start := fmt.Sprintf("start %s with `leasehold serve`", r.id)
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("%s (if its log then reports another data directory or a restore, the data is from another cluster: %s; "+
-			"failed to check this with the cluster: %v)", start, away, err)
+		return fmt.Sprintf("unless you have abandoned a recovery or restore on this host, %s (if its log then reports another data directory or a restore, "+
+			"the data is from another cluster: %s; failed to check this with the cluster: %v)", start, away, err), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)
 	i := memberIndex(members, r.id)
 	switch {
 	case err != nil:
-		return err.Error()
+		return err.Error(), false
 	case i < 0:
 		return fmt.Sprintf("but %s is not a member of the cluster of %s: to add it, %s and start the node with `leasehold serve --join %s`",
-			r.id, memberIDs(members), away, printable.ShellWord(strings.Join(peerAddresses(members, r.id), ",")))
+			r.id, memberIDs(members), away, printable.ShellWord(strings.Join(peerAddresses(members, r.id), ","))), false
 	case members[i].Incarnation == own:
-		return start
+		return start, true
 	}
 	return fmt.Sprintf("but the cluster of %s has another data directory on record for %s, so this data is from another cluster or from before a restore: "+
-		"start %s with the other directory; if that is lost, %s and run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away)
+		"start %s with the other directory; if that is lost, %s and run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
 }
 
 func (r *repairing) say(format string, args ...any) {

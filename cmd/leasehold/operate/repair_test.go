@@ -103,6 +103,15 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	assert.Len(t, c.asked, 3)
 }
 
+func TestRepairWithCheckChangesNothing(t *testing.T) {
+	c, dir := newClusterOfThree(), damagedDir(t)
+	said, err := c.repair(t, "--check", "--data-dir", dir, "--id", "n2")
+	require.NoError(t, err)
+	assert.Contains(t, said, "n2 needs a repair")
+	assert.Equal(t, []string{"GET " + admin.MembersPath}, c.asked)
+	assert.FileExists(t, filepath.Join(dir, "raft.db"))
+}
+
 func TestRepairByRootLeavesTheDirectoryToItsUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")

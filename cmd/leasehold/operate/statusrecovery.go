@@ -18,7 +18,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	survivors := slices.DeleteFunc(current, func(n admin.Node) bool { return n.LastIndex == 0 && n.LogEnd.Index == 0 })
 	if len(replaced) > 0 && len(clusterIDs(answered(nodes))) == 1 {
 		return "", fmt.Sprintf("No node of the new cluster responded. If all of them are lost, restore a backup, or repeat the recovery with --force on %s,\n"+
-			"which has the newest log of the replaced cluster.", slices.MaxFunc(replaced, compareLogs).ID)
+			"which has the newest log of the replaced cluster. Either way, clients lose the writes that only the new cluster has.", slices.MaxFunc(replaced, compareLogs).ID)
 	}
 	if len(survivors) == 0 || anyReady(survivors) || len(clusterIDs(survivors)) > 1 || len(logConflicts(survivors)) > 0 {
 		return "", ""

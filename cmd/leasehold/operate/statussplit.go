@@ -14,13 +14,16 @@ const recoveryPage = "docs/operations/backups.md"
 // split returns a verdict and its remedy if the nodes do not share one current cluster and one log, and otherwise empty strings.
 func split(nodes []admin.Node) (sentence, remedy string) {
 	const splitBrain = "If clients can reach more than one of these clusters, a Lease can have two holders. Check that the kubeconfig lists the right nodes.\n" +
-		"Then stop the nodes of the cluster that you do not want to keep, and see \"Bring back the other hosts\" in " + recoveryPage + "."
+		"Then stop the nodes of the cluster that you do not want to keep. Clients lose the writes that only that cluster has.\n" +
+		"To keep the newer cluster, see \"Bring back the other hosts\", and otherwise " + abandonPage + "."
 	current, replaced := partitionReplaced(nodes)
 	remedy = splitBrain
 	if len(replaced) > 0 && len(clusterIDs(current)) <= 1 {
 		remedy = rejoinAdvice(replaced)
 	}
-	switch ids := clusterIDs(nodes); {
+	switch ids, former := clusterIDs(nodes), formerServing(nodes); {
+	case former != "":
+		return "DIFFERENT CLUSTERS: " + describeClusters(nodes) + "; another cluster serves on former hosts, at " + former, splitBrain
 	case len(ids) > 1:
 		return "DIFFERENT CLUSTERS: " + describeClusters(nodes), remedy
 	case len(replaced) > 0:
@@ -35,6 +38,16 @@ func split(nodes []admin.Node) (sentence, remedy string) {
 				"Keep all data directories, and see \"After a rollback\" in " + recoveryPage + "."
 	}
 	return "", ""
+}
+
+// formerServing lists the addresses at which the nodes have found a cluster that they were to replace.
+func formerServing(nodes []admin.Node) string {
+	var all []string
+	for _, n := range nodes {
+		all = append(all, n.FormerServing...)
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ", ")
 }
 
 // clusterIDs returns the distinct cluster IDs in the order of the nodes. Versions up to v0.4.0 report none.
@@ -95,7 +108,8 @@ func rejoinAdvice(replaced []admin.Node) string {
 		}
 		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}
-	return advice
+	return advice + fmt.Sprintf("\nThis drops the writes that only the replaced cluster has, such as those since the backup or the recovery. To keep those and drop\n"+
+		"the new cluster's instead, stop its nodes, and repeat the recovery with --force on %s; see %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
 }
 
 // unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the

@@ -42,8 +42,17 @@ func configOr(command *cobra.Command, config *string, others ...string) {
 	}
 }
 
-// stoppedNode reads a node's settings from its YAML file and the environment, with the flags of the program's serve command.
-func stoppedNode(cmd *cobra.Command, config string) (node cluster.Directory, err error) {
+// stoppedNode is configuredNode, and also stops the node if the command runs in its Pod.
+func stoppedNode(cmd *cobra.Command, config string) (cluster.Directory, error) {
+	node, err := configuredNode(cmd, config)
+	if err == nil && inPod() {
+		err = pod.Pause(cmd.Context(), node.Dir, node.ID)
+	}
+	return node, err
+}
+
+// configuredNode reads a node's settings from its YAML file and the environment, with the flags of the program's serve command.
+func configuredNode(cmd *cobra.Command, config string) (node cluster.Directory, err error) {
 	serve, _, err := cmd.Root().Find([]string{"serve"})
 	if err != nil || serve.Name() != "serve" {
 		return node, errors.New("--config: this program has no serve command")
@@ -84,9 +93,6 @@ func stoppedNode(cmd *cobra.Command, config string) (node cluster.Directory, err
 		if value("shared-ca") == "true" {
 			node.Revoked = func(chain []*x509.Certificate) error { return cmp.Or(list.CheckPeer(chain), list.CheckClient(chain)) }
 		}
-	}
-	if inPod() {
-		return node, pod.Pause(cmd.Context(), node.Dir, node.ID)
 	}
 	return node, nil
 }

@@ -59,12 +59,14 @@ groups:
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdmembermissing
 
       - alert: LeaseholdDifferentClusters
-        expr: count by (cluster, namespace) (count by (cluster, namespace, cluster_id) (leasehold_cluster_info{job="leasehold"})) > 1
+        expr: |
+          count by (cluster, namespace) (count by (cluster, namespace, cluster_id) (leasehold_cluster_info{job="leasehold"})) > 1
+          or max by (cluster, namespace, address) (leasehold_former_member_serving{job="leasehold"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: The nodes belong to different clusters.
-          description: 'The nodes of cluster {{ $labels.cluster }} report {{ $value }} cluster IDs. A Lease may have two holders.'
+          description: 'The nodes of cluster {{ $labels.cluster }} report {{ with $labels.address }}another cluster at the former member {{ . }}{{ else }}{{ $value }} cluster IDs{{ end }}. A Lease may have two holders.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholddifferentclusters
 
       - alert: LeaseholdLogConflict

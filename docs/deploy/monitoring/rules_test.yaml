@@ -73,6 +73,23 @@ tests:
         eval_time: 11m
         exp_samples: []
 
+  - name: LeaseholdDifferentClusters names a former host that serves and is not scraped
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_former_member_serving{job="leasehold", cluster="a", instance="a4", address="host1:7543"}', values: '_x5 1x4 stale'}
+      - {series: 'leasehold_former_member_serving{job="leasehold", cluster="a", instance="a5", address="host1:7543"}', values: '_x5 1x4 stale'}
+    alert_rule_test:
+      - alertname: LeaseholdDifferentClusters
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {cluster: a, address: 'host1:7543', severity: critical}
+            exp_annotations:
+              summary: The nodes belong to different clusters.
+              description: The nodes of cluster a report another cluster at the former member host1:7543. A Lease may have two holders.
+              runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholddifferentclusters
+      - alertname: LeaseholdDifferentClusters
+        eval_time: 11m
+
   - name: LeaseholdLogConflict fires even if only one side reports it
     interval: 1m
     input_series:

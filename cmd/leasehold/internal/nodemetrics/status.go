@@ -76,9 +76,15 @@ func clusterInfo() *prometheus.Desc {
 	return prometheus.NewDesc("leasehold_cluster_info", "Always 1; the label is the ID of this node's cluster. Absent until the node knows it.", []string{"cluster_id"}, nil)
 }
 
+func formerServing() *prometheus.Desc {
+	return prometheus.NewDesc("leasehold_former_member_serving",
+		"Always 1; the label is a peer address from before a recovery or restore at which another cluster serves. Normally absent.", []string{"address"}, nil)
+}
+
 // Describe implements prometheus.Collector.
 func (m Status) Describe(descs chan<- *prometheus.Desc) {
 	descs <- clusterInfo()
+	descs <- formerServing()
 	for _, gauge := range nodeGauges() {
 		descs <- gauge.desc()
 	}
@@ -89,6 +95,9 @@ func (m Status) Collect(metrics chan<- prometheus.Metric) {
 	status := m.Node.Summary()
 	if status.Cluster != "" {
 		metrics <- prometheus.MustNewConstMetric(clusterInfo(), prometheus.GaugeValue, 1, status.Cluster)
+	}
+	for _, address := range status.FormerServing {
+		metrics <- prometheus.MustNewConstMetric(formerServing(), prometheus.GaugeValue, 1, address)
 	}
 	for _, gauge := range nodeGauges() {
 		metrics <- prometheus.MustNewConstMetric(gauge.desc(), prometheus.GaugeValue, gauge.value(&status))

@@ -1,6 +1,7 @@
 package nodemetrics
 
 import (
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -50,6 +51,14 @@ func TestMetricsCountMembersAndVoters(t *testing.T) {
 		values := families(t, Status{fixedStatus{ID: id, Members: members}})
 		assert.Equal(t, []float64{3, 2, votes}, []float64{values["leasehold_members"], values["leasehold_voters"], values["leasehold_is_voter"]}, id)
 	}
+}
+
+func TestMetricsNameAFormerMemberThatServes(t *testing.T) {
+	registry := prometheus.NewPedanticRegistry()
+	require.NoError(t, registry.Register(Status{fixedStatus{FormerServing: []string{"h1:7543"}}}))
+	all, err := registry.Gather()
+	require.NoError(t, err)
+	assert.Regexp(t, `leasehold_former_member_serving[^{]*{label:{name:"address"\s+value:"h1:7543"}`, fmt.Sprint(all))
 }
 
 func TestMetricsReportConflictsAndAKnownClusterID(t *testing.T) {

@@ -1,0 +1,195 @@
+package cluster_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/internal/certtest"
+	"github.com/leasehold/leasehold/fsm/backup"
+)
+
+func TestAnAbandonedRecoveryRejoinsTheOldCluster(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	for name, started := range map[string]bool{"prepared": false, "started": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			v, addresses := withWrite(t)
+			v.close("a", "b", "c")
+			require.NoError(t, v.recoverFrom("c", addresses, false))
+			repair := v.recovery("c", addresses)
+			if started {
+				v.reopen(addresses, "c")
+				v.put("c", "abandoned")
+				v.close("c")
+				_, err := repair.Rejoin(patient(t), false)
+				assert.ErrorIs(t, err, cluster.ErrSound)
+				assert.ErrorContains(t, err, "permanently stop every old node")
+			}
+			repair.Abandon = true
+			_, err := repair.Rejoin(patient(t), false)
+			require.ErrorIs(t, err, cluster.ErrRefused, "the old cluster has no quorum")
+
+			v.reopen(addresses, "a", "b")
+			v.put("a", "newer")
+			_, err = v.recovery("c", addresses).Rejoin(patient(t), true)
+			require.ErrorIs(t, err, cluster.ErrRefused)
+			if started {
+				assert.ErrorContains(t, err, "a start of c would stop that cluster permanently")
+				assert.ErrorContains(t, err, addresses["a"])
+			}
+			assert.NotContains(t, v.recoverFrom("c", addresses, false).Error(), "start this node")
+
+			kept, err := repair.Rejoin(patient(t), false)
+			require.NoError(t, err)
+			require.DirExists(t, kept)
+			require.NoError(t, v.belongs("c", v.members("a")), "repair may remove the former member")
+			_, err = v.nodes["a"].RemoveMember(patient(t), "c", false)
+			require.NoError(t, err)
+			v.reopen(addresses, "c")
+			v.await("a", "c", "voter")
+			assert.True(t, v.has("c", "newer"))
+			assert.False(t, v.has("c", "abandoned"))
+		})
+	}
+}
+
+func TestACheckPassesOnlyForANodeThatHasNotJoinedItsSuccessor(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "c")
+	v.awaitReady("c")
+	check := v.recovery("a", addresses)
+	check.Check = true
+	_, err := check.Rejoin(patient(t), false)
+	require.NoError(t, err, "stopped")
+	v.reopen(addresses, "a")
+	v.awaitNotReady("a", "replaced by cluster")
+	_, err = check.Rejoin(patient(t), false)
+	require.NoError(t, err, "running")
+
+	v.rejoin("a", addresses)
+	v.await("c", "a", "voter")
+	_, err = check.Rejoin(patient(t), true)
+	assert.ErrorIs(t, err, cluster.ErrRefused, "a running member")
+	v.close("a")
+	check.Check, check.Abandon = false, true
+	_, err = check.Rejoin(patient(t), false)
+	assert.ErrorIs(t, err, cluster.ErrRefused, "there is no other cluster to go back to")
+	assert.NotErrorIs(t, err, cluster.ErrSound, "its start stops nothing")
+}
+
+func TestRecoveryTakesOnlySilenceForALostHost(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state := v.nodes["a"].State()
+	v.close("c")
+	other := certtest.New(t)
+	rejected, untrusting := v.recovery("c", addresses), v.recovery("c", addresses)
+	rejected.Node.Certificate = func() *tls.Certificate { return new(other.Issue(t, "c")) }
+	untrusting.Node.Roots = func() *x509.CertPool { return other.Roots }
+	for cause, r := range map[string]cluster.Recovery{"remote error: tls|reset by peer|broken pipe": rejected, "unknown authority": untrusting} {
+		_, recovered := r.FromData(patient(t), "", backup.Manifest{})
+		_, restored := r.FromBackup(patient(t), state, backup.Manifest{})
+		_, repaired := r.Rejoin(patient(t), false)
+		for _, err := range []error{recovered, restored, repaired} {
+			require.ErrorIs(t, err, cluster.ErrRefused)
+			assert.Regexp(t, addresses["a"]+".*("+cause+")", err.Error())
+		}
+	}
+	forced := v.images("c").recovery("c", addresses)
+	forced.Node.Roots, forced.Force = untrusting.Node.Roots, true
+	_, err := forced.FromData(patient(t), "", backup.Manifest{})
+	assert.NoError(t, err)
+
+	v.close("a", "b")
+	proxy := listenAt(t, addresses["a"]) // like a TCP proxy without a backend
+	defer proxy.Close()
+	go func() {
+		for conn, err := proxy.Accept(); err == nil; conn, err = proxy.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	assert.NoError(t, v.recoverFrom("c", addresses, false))
+}
+
+func TestANewDirectoryYieldsToAMajorityThatHasReturned(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	v, addresses := withWrite(t)
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a", "b", "c")
+	old, alone := v.dirs["c"], map[string]string{"c": addresses["c"]}
+	into := func() cluster.Recovery {
+		v.close("c")
+		v.dirs["c"] = t.TempDir()
+		r := v.recovery("c", alone)
+		r.InPlace = false
+		return r
+	}
+	_, err := into().FromData(patient(t), old, backup.Manifest{})
+	require.NoError(t, err)
+	v.reopen(addresses, "a", "b")
+	v.put("a", "newer")
+	v.reopen(alone, "c")
+	v.awaitNotReady("c", "has a leader again")
+
+	restore := into()
+	restore.Node.Join = []string{addresses["a"], addresses["b"]}
+	_, err = restore.FromBackup(patient(t), state, manifest)
+	require.NoError(t, err)
+	v.reopen(alone, "c")
+	v.awaitNotReady("c", "has a leader again")
+	assert.True(t, v.has("b", "newer"))
+
+	forced := into()
+	forced.Force = true
+	_, err = forced.FromData(patient(t), old, backup.Manifest{})
+	require.NoError(t, err)
+	v.reopen(alone, "c")
+	v.awaitReady("c")
+}
+
+// The new cluster has grown beyond the number of former addresses, and has revoked the old node.
+func TestARestoredClusterReportsTheOldOneThatServesBesideIt(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	v := newVillage(t, "a", "b", "c")
+	old := v.alone()
+	state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+	v.close("a")
+	_, err := v.recovery("b", old).FromBackup(patient(t), state, manifest)
+	require.NoError(t, err)
+	at := v.openElsewhere("b")
+	log := &sighting{text: "address=" + old["a"]}
+	v.join("c", listenAt(t, "127.0.0.1:0"), at, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: log}) })
+	v.await("b", "c", "voter")
+	v.revoke("a", "b", "c")
+	reports := func(addresses ...string) {
+		t.Helper()
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			assert.ElementsMatch(t, addresses, v.nodes["b"].Summary().FormerServing)
+			assert.ElementsMatch(t, addresses, v.nodes["c"].Summary().FormerServing)
+		}, clustertest.Patience, 10*time.Millisecond)
+	}
+
+	v.reopen(old, "a")
+	reports(old["a"])
+	assert.True(t, log.seen.Load())
+	v.put("a", "old")
+	v.put("b", "new")
+	v.close("a")
+	reports()
+}
