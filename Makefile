@@ -93,7 +93,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -126,7 +126,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-extended light heavy long conformance race e2e chart-test install-test procedures newest nightly-race nightly-e2e
+WITH_SERVER := test test-extended light heavy long conformance race e2e chart-test install-test procedures runbooks newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
@@ -207,6 +207,9 @@ install-test: ## Install from Git and, as root, from the .deb and .rpm in an iso
 
 procedures: ## Follow the operations guides with the .deb on four hosts with systemd (as root; needs apt, sshd and sudo; SETUPS: NewInstallation|FormerInstallation|SkippedAdoption|TiredOperator|MistakenChange|MixedVersions)
 	cd $(RELEASE) && $(GOTEST) -v -count=1 -timeout 60m -run '^TestProceduresOfA?($(SETUPS))$$' .
+
+runbooks: ## Repeat, interrupt and abandon each procedure for backups, members and upgrades (PARTS: headings, such as Repair_a_node)
+	cd $(E2E) && LEASEHOLD_E2E_RUNBOOKS=1 $(GOTEST) -count=1 -parallel 6 -timeout 60m -run '^TestRunbooksSurviveRepetitionAndAbandonment$$/$(PARTS)' .
 
 chart-test: ## Render the Helm chart and validate it; as root, run its pods as processes
 	cd $(CHART) && $(GOTEST) -v -count=1 -parallel 8 .
@@ -331,7 +334,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers and procedures; continues after a failure
+nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures and runbooks; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.

@@ -22,6 +22,7 @@ jobs:
           - host-loss
           - handovers
           - procedures
+          - runbooks
           - vulncheck
     uses: ./.github/workflows/steps.yaml
     with:

@@ -91,7 +91,19 @@ func TestRunbookRecoversFromALostQuorumAndTheLostHostsReturn(t *testing.T) {
 	require.Error(t, err)
 	jobs.awaitRuns()
 
-	jobs.follow("Bring back the other hosts")
+	// host2 misses the first run. The second must not stop n1, which the quorum then needs.
+	loop := stepsOf(t, "backups.md", "Bring back the other hosts")[0]
+	o.powerOff(2)
+	out, _ = o.paste(loop)
+	require.Contains(t, out, "now start n1")
+	o.run("leasehold status --kubeconfig admin.kubeconfig --wait 1m --wait-for n1")
+	n1 := o.run("cat " + o.path(1, "run/leasehold.pid"))
+	o.powerOn(2)
+	out, err = o.paste(loop)
+	require.NoError(t, err, out)
+	o.run("leasehold status --kubeconfig admin.kubeconfig --wait 1m")
+	assert.Equal(t, n1, o.run("cat "+o.path(1, "run/leasehold.pid")), "n1 was restarted")
+	jobs.awaitRuns()
 	o.follow("members.md", "List the members")
 	o.assertServes(lease, 1, 2, 3)
 	assert.Equal(t, files, o.configuration())

@@ -1,0 +1,233 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+)
+
+// procedure is a section of a page. A step is a top-level command of its sh blocks. stops and rewinds select steps by a part of their text.
+type procedure struct {
+	page, heading, variant string
+
+	given   func(*rehearsal) // leads from three healthy nodes to the starting situation
+	stops   string           // the page says that this step stops the cluster
+	rewinds string           // the page says that this step discards the writes since the backup
+	verdict string           // of status after the last step, if it is not threeHealthy
+	then    func(*rehearsal) // checks the rest of the result
+	undo    func(*rehearsal) // returns to the old cluster after any step
+}
+
+const (
+	threeHealthy = "healthy: all 3 nodes"
+	oneServes    = "SERVING: the only member is ready"
+)
+
+var procedures = []procedure{
+	{page: "backups.md", heading: "Save a backup"},
+	{page: "backups.md", heading: "Scheduled backups"},
+	{page: "backups.md", heading: "Recover from a lost quorum", given: lost(1, 2), stops: "systemctl stop", verdict: oneServes, undo: abandon},
+	{page: "backups.md", heading: "Restore a backup", given: lost(), stops: "systemctl stop", rewinds: "snapshot restore", verdict: oneServes, undo: abandon},
+	{page: "backups.md", heading: "Restore on a new host", given: lost(1, 2, 3), rewinds: "snapshot restore", verdict: oneServes, undo: abandonHost4},
+	{page: "backups.md", heading: "Bring back the other hosts", given: replaced},
+	{page: "backups.md", heading: "Abandon a recovery", given: restored, stops: "disable --now"},
+	{page: "members.md", heading: "List the members"},
+	{page: "members.md", heading: "Replace a dead node", given: lost(3)},
+	{page: "members.md", heading: "Repair a node", given: corrupted},
+	{page: "members.md", heading: "Add a node", verdict: "all 4 nodes are ready"},
+	{page: "members.md", heading: "Remove a node", given: func(r *rehearsal) { r.runPrinted("leasehold init --join host4") }},
+	{page: "members.md", heading: "Transfer leadership"},
+	{page: "members.md", heading: "Reboot the hosts", then: restarted},
+	{page: "settings.md", heading: "Restart the nodes", then: restarted},
+	{page: "upgrades.md", heading: "Upgrade a cluster", given: upgradable, then: runsThePackage},
+	{page: "upgrades.md", heading: "Upgrade a cluster", variant: " to downgrade", given: downgradable, then: runsThePackage},
+}
+
+func TestRunbookTableHasEveryProcedure(t *testing.T) {
+	for _, page := range []string{"backups.md", "members.md", "upgrades.md"} {
+		text, err := os.ReadFile(manual + page)
+		require.NoError(t, err)
+		for _, part := range strings.Split(string(text), "\n## ") {
+			heading, _, _ := strings.Cut(part, "\n")
+			listed := slices.ContainsFunc(procedures, func(p procedure) bool { return p.page == page && p.heading == heading })
+			assert.True(t, listed || !anyShBlock.MatchString(part), "add %q of %s to procedures, and run make runbooks", heading, page)
+		}
+	}
+	for _, p := range procedures {
+		text := section(t, manual+p.page, "\n## "+p.heading)
+		assert.Regexp(t, anyShBlock, text, p.heading)
+		assert.Contains(t, text, p.stops, p.heading)
+		assert.Contains(t, text, p.rewinds, p.heading)
+	}
+}
+
+// A rehearsal checks the cluster after every step, so each run also abandons its procedure after each step.
+func TestRunbooksSurviveRepetitionAndAbandonment(t *testing.T) {
+	if os.Getenv("LEASEHOLD_E2E_RUNBOOKS") == "" {
+		t.Skip("run make runbooks")
+	}
+	for _, p := range procedures {
+		play := func(name string, script func(*rehearsal)) {
+			t.Run(p.heading+p.variant+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				script(rehearse(t, p))
+			})
+		}
+		steps := stepsOf(t, p.page, p.heading)
+		play("twice", func(r *rehearsal) {
+			r.complete(steps...)
+			r.complete(steps...)
+			if len(r.serving) >= 3 { // a needless stop of one node then takes the quorum away
+				r.withHost2Down(steps...)
+			}
+		})
+		if len(steps) > 1 {
+			play("each step twice", func(r *rehearsal) {
+				var doubled []string
+				for _, step := range steps {
+					doubled = append(doubled, step, step)
+				}
+				r.complete(doubled...)
+			})
+		}
+		for i, step := range steps {
+			before, through := steps[:i], steps[:i+1]
+			if changesNothing.MatchString(step) {
+				continue // for the nodes, the same as stopping a step earlier
+			}
+			if i < len(steps)-1 {
+				play(fmt.Sprint("from the top after step ", i+1), func(r *rehearsal) { r.do(through...); r.complete(steps...) })
+			}
+			if p.undo != nil {
+				play(fmt.Sprint("undone after step ", i+1), func(r *rehearsal) { r.do(through...); p.undo(r) })
+			}
+			if !hostList.MatchString(step) {
+				continue
+			}
+			play(fmt.Sprint("only the first host in step ", i+1), func(r *rehearsal) {
+				r.do(before...)
+				r.do(hostList.ReplaceAllString(step, "$1;"))
+				r.complete(steps...)
+			})
+			play(fmt.Sprint("host2 down in step ", i+1), func(r *rehearsal) {
+				r.do(before...)
+				r.withHost2Down(step, step)
+				r.complete(steps...)
+			})
+		}
+	}
+	t.Run("Abandon a recovery/too late", func(t *testing.T) {
+		t.Parallel()
+		abandonTooLate(rehearse(t, procedure{given: restored, stops: "disable --now"}))
+	})
+}
+
+var (
+	anyShBlock     = regexp.MustCompile("(?ms)^ *```sh\n(.*?)^ *```$")
+	changesNothing = regexp.MustCompile(`^(leasehold (status|cluster members|snapshot inspect)|gunzip|scp) .*$`)
+	hostList       = regexp.MustCompile(`(for host in \w+) [\w ]+;`)
+)
+
+// stepsOf splits the blocks of a section wherever an interactive shell would run what it has read.
+func stepsOf(t *testing.T, page, heading string) (steps []string) {
+	for _, block := range anyShBlock.FindAllStringSubmatch(section(t, manual+page, "\n## "+heading), -1) {
+		step := ""
+		for line := range strings.Lines(block[1]) {
+			if step += line; !strings.HasSuffix(line, "\\\n") && exec.Command("bash", "-nc", step).Run() == nil {
+				steps, step = append(steps, strings.TrimSpace(step)), ""
+			}
+		}
+		require.Empty(t, step, "an incomplete command in %s", heading)
+	}
+	return steps
+}
+
+// lost saves a backup, writes something newer, and powers hosts off.
+func lost(hosts ...int) func(*rehearsal) {
+	return func(r *rehearsal) {
+		r.run("leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig")
+		r.backedUp = slices.Clone(r.written)
+		r.observe()
+		r.old = slices.Clone(r.written)
+		r.powerOff(hosts...)
+	}
+}
+
+func corrupted(r *rehearsal) {
+	r.run("ssh -t host3 sudo systemctl stop leasehold")
+	r.corrupt(3)
+}
+
+// restored leaves n3 serving a backup that lacks the newest writes of n1 and n2.
+func restored(r *rehearsal) {
+	lost()(r)
+	r.follow("backups.md", "Restore a backup")
+	r.serving, r.written = []int{3}, slices.Clone(r.backedUp)
+	r.abandoning = true
+}
+
+// replaced leaves n3 recovered, after n1 and n2 have returned and found it.
+func replaced(r *rehearsal) {
+	lost(1, 2)(r)
+	r.follow("backups.md", "Recover from a lost quorum")
+	r.serving = []int{3}
+	r.powerOn(1, 2)
+}
+
+// abandon follows "Abandon a recovery". Lost hosts have returned, but their nodes do not run yet.
+func abandon(r *rehearsal) {
+	r.run(`rm -f "$HOSTS"/*/run/down`)
+	r.stops, r.abandoning = "disable --now", true
+	r.do(stepsOf(r.t, "backups.md", "Abandon a recovery")...)
+	r.requireVerdict(threeHealthy)
+}
+
+func abandonHost4(r *rehearsal) {
+	r.stops, r.abandoning = "disable --now", true
+	r.do("ssh -t host4 sudo systemctl disable --now leasehold")
+	r.powerOn(1, 2, 3)
+	r.observe()
+	require.Equal(r.t, []int{1, 2, 3}, r.serving)
+}
+
+// abandonTooLate returns to the old cluster's data after its nodes have found the restored one.
+func abandonTooLate(r *rehearsal) {
+	r.run("for host in host1 host2; do ssh -t $host sudo systemctl start leasehold; done")
+	r.observe()
+	r.do(stepsOf(r.t, "backups.md", "Abandon a recovery")[0])
+	named := regexp.MustCompile(`(?s)^REPLACED.*--force on n([12])`).FindStringSubmatch(r.status)
+	require.NotNil(r.t, named, r.status)
+	forced := strings.NewReplacer("host3", "host"+named[1], "n3", "n"+named[1], "leasehold recover", "leasehold recover --force")
+	for _, step := range stepsOf(r.t, "backups.md", "Recover from a lost quorum") {
+		r.do(forced.Replace(step))
+	}
+	for _, step := range stepsOf(r.t, "backups.md", "Bring back the other hosts") {
+		r.do(hostList.ReplaceAllString(step, "$1 host2 host3;"))
+	}
+	r.requireVerdict(threeHealthy)
+}
+
+func upgradable(r *rehearsal) {
+	downgradable(r)
+	r.do(stepsOf(r.t, r.page, r.heading)...)
+	r.run("echo " + leasehold + " >leasehold.deb")
+}
+
+func downgradable(r *rehearsal) { r.run("echo " + devtest.Former(r.t, "v0.5.0") + " >leasehold.deb") }
+
+func runsThePackage(r *rehearsal) {
+	r.run(`for pid in "$HOSTS"/*/run/*.pid; do test /proc/$(cat $pid)/exe -ef $(cat leasehold.deb); done`)
+}
+
+func restarted(r *rehearsal) {
+	r.run(`for pid in "$HOSTS"/*/run/*.pid; do test $pid -nt begun; done`)
+}
