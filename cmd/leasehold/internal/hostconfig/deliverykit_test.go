@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 		return nil, errors.New("tests have no DNS")
 	}}
 	if os.Getenv("LEASEHOLD_TEST_PROGRAM") == "" {
-		os.Exit(m.Run())
+		os.Exit(runInMemory(m))
 	}
 	if err := program().Execute(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -31,6 +31,16 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(1)
 	}
+}
+
+// runInMemory keeps the temporary files in memory, if the system has a place for that. The commands sync every file that they write, which
+// is slow on a busy disk, and the tests cannot wait in parallel because they change the working directory.
+func runInMemory(m *testing.M) int {
+	if dir, err := os.MkdirTemp("/dev/shm", "hostconfig"); err == nil {
+		defer os.RemoveAll(dir)
+		os.Setenv("TMPDIR", dir)
+	}
+	return m.Run()
 }
 
 var standIns, _ = filepath.Abs("testdata/standins")
