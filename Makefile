@@ -85,9 +85,12 @@ TAGGED   = $(call packages-with,^//go:build.*jepsenbugs,fsm cluster httpapi cmd 
 HEAVY   := $(addprefix ./cmd/leasehold/,internal/lock internal/hostconfig internal/skipcheck internal/typecheck leaseholdtest) ./jepsen ./cmd/jepsen
 LIGHT    = $(filter-out $(HEAVY) $(HEAVY:=/%),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find ./cluster ./httpapi ./...)))
 # It also leaves out these tests of the packages LONG_IN, including all scenarios of disaster recovery.
-LONG    := $(SERIAL)|GoAPIOfEveryReleaseCompiles|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
-LONG    := $(LONG)|$(call tests-in,cluster/abandon cluster/accidents cluster/formermembers cluster/recovery)
+LONG    := $(SERIAL)|$(call tests-in,cluster/abandon cluster/accidents cluster/formermembers cluster/recovery)
 LONG_IN := ./cluster ./cmd/leasehold ./cluster/internal/raftstore ./httpapi
+# So it does with these tests of cmd/leasehold. Like the packages UNTIMED of HEAVY, they only compute, and have no real timeouts.
+BUILDS  := GoAPIOfEveryReleaseCompiles|Releases(HoldNothingOfTheSeededFaults|ExecuteNoTemplate)
+UNTIMED := ./cmd/leasehold/internal/skipcheck ./cmd/leasehold/internal/typecheck ./jepsen/sim
+TIMED    = $(filter-out $(UNTIMED),$(subst github.com/leasehold/leasehold,.,$(shell $(GO) list -e -find $(HEAVY:=/...))))
 # The server that tests with real processes share, so that it is linked once.
 SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
@@ -126,37 +129,44 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-extended light heavy long conformance race e2e chart-test install-test procedures runbooks newest nightly-race nightly-e2e
+WITH_SERVER := test test-timed light heavy long conformance race e2e chart-test install-test procedures runbooks newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
 # Property tests run the same cases each time. make nightly runs more, with new seeds.
-light heavy long race: export RAPID_SEED ?= 1
-light heavy long race: export RAPID_CHECKS ?= 30
+light heavy long test-untimed race: export RAPID_SEED ?= 1
+light heavy long test-untimed race: export RAPID_CHECKS ?= 30
 # The compiler, the linker and the tests then spend less time on garbage collection.
-test test-extended race seeded: export GOGC = 400
+test test-timed test-untimed race seeded: export GOGC = 400
 
 # go list compiles the libraries first, because concurrent go commands would each compile them.
 test: ## Test the server and the commands; needs no root and no installation
 	@echo "compiling the tests"; $(GO) list -export -deps -test $(LIGHT) >/dev/null
 	$(MAKE) -j 2 --no-print-directory light conformance
 
-test-extended: ## Run the expensive tests that make test leaves out; needs no root and no installation
-	@echo "compiling the tests"; $(GO) list -export -deps -test $(HEAVY:=/...) >/dev/null
+test-extended: test-timed test-untimed ## Run the expensive tests that make test leaves out; needs no root and no installation
+
+test-timed: ## Run the part of make test-extended that has real timeouts
+	@echo "compiling the tests"; $(GO) list -export -deps -test $(TIMED) >/dev/null
 	$(MAKE) -j 3 --no-print-directory heavy long leaselock
 
-packages: light heavy long ## Run the tests of the main module, except the conformance tests
+test-untimed: ## Run the part of make test-extended that only computes
+	$(GOTEST) -timeout 30m $(UNTIMED)
+	$(GOTEST) -timeout 30m -run '^Test($(BUILDS))$$' ./cmd/leasehold
+
+packages: light heavy long test-untimed ## Run the tests of the main module, except the conformance tests
 
 # Many tests wait for real time, so more of them run at once than a small machine has cores. With still more, the clusters in one
 # process starve each other on a busy machine.
 light:
-	@$(GOTEST) -p 4 -parallel 4 -timeout 20m -skip '^Test($(HELD)|$(LONG))$$' $(LIGHT)
+	@$(GOTEST) -p 4 -parallel 4 -timeout 20m -skip '^Test($(HELD)|$(LONG)|$(BUILDS))$$' $(LIGHT)
 
 heavy:
-	$(GOTEST) -p 3 -timeout 20m $(HEAVY:=/...)
+	$(GOTEST) -p 3 -timeout 20m $(TIMED)
 
+# A scenario of disaster recovery computes for less than a tenth of its time.
 long:
-	@$(GOTEST) -parallel 4 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
+	@$(GOTEST) -parallel 8 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test$(HELD)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance

@@ -24,7 +24,7 @@ func TestMakeTestLeavesNothingOut(t *testing.T) {
 	}
 	ci, err := os.ReadFile(filepath.Join(repository, ".ci/run"))
 	require.NoError(t, err)
-	assert.Contains(t, string(ci), "\nsteps=(test test-extended ")
+	assert.Regexp(t, `(?s)\nsteps=\(test test-timed .*\nbeside=\([^)]*test-untimed`, string(ci), "both parts of test-extended")
 
 	runs, tests := makeTest(t), testsByPackage(t)
 	require.Contains(t, tests["./cmd/leasehold"], t.Name())
