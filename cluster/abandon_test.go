@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -50,6 +52,9 @@ func TestAnAbandonedRecoveryRejoinsTheOldCluster(t *testing.T) {
 
 			kept, err := repair.Rejoin(patient(t), false)
 			require.NoError(t, err)
+			require.NoError(t, os.Rename(kept, filepath.Join(v.dirs["c"], "replacing")))
+			kept, err = repair.Rejoin(patient(t), false)
+			require.NoError(t, err, "after an interruption")
 			require.DirExists(t, kept)
 			require.NoError(t, v.belongs("c", v.members("a")), "repair may remove the former member")
 			_, err = v.nodes["a"].RemoveMember(patient(t), "c", false)
@@ -62,7 +67,7 @@ func TestAnAbandonedRecoveryRejoinsTheOldCluster(t *testing.T) {
 	}
 }
 
-func TestACheckPassesOnlyForANodeThatHasNotJoinedItsSuccessor(t *testing.T) {
+func TestCheckAndAbandonTellOldNodesFromMembersOfTheNewCluster(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	v, addresses := withWrite(t)
@@ -74,6 +79,13 @@ func TestACheckPassesOnlyForANodeThatHasNotJoinedItsSuccessor(t *testing.T) {
 	check.Check = true
 	_, err := check.Rejoin(patient(t), false)
 	require.NoError(t, err, "stopped")
+	abandon := func(id string) error {
+		r := v.recovery(id, addresses)
+		r.Abandon = true
+		_, err := r.Rejoin(patient(t), false)
+		return err
+	}
+	assert.ErrorContains(t, abandon("a"), "holds the replaced cluster")
 	v.reopen(addresses, "a")
 	v.awaitNotReady("a", "replaced by cluster")
 	_, err = check.Rejoin(patient(t), false)
@@ -84,10 +96,10 @@ func TestACheckPassesOnlyForANodeThatHasNotJoinedItsSuccessor(t *testing.T) {
 	_, err = check.Rejoin(patient(t), true)
 	assert.ErrorIs(t, err, cluster.ErrRefused, "a running member")
 	v.close("a")
-	check.Check, check.Abandon = false, true
-	_, err = check.Rejoin(patient(t), false)
-	assert.ErrorIs(t, err, cluster.ErrRefused, "there is no other cluster to go back to")
-	assert.NotErrorIs(t, err, cluster.ErrSound, "its start stops nothing")
+	assert.ErrorIs(t, abandon("a"), cluster.ErrRefused, "there is no other cluster to go back to")
+	assert.NotErrorIs(t, abandon("a"), cluster.ErrSound, "its start stops nothing")
+	v.close("c")
+	assert.ErrorContains(t, abandon("c"), "still holds the new cluster")
 }
 
 func TestRecoveryTakesOnlySilenceForALostHost(t *testing.T) {
@@ -136,27 +148,35 @@ func TestANewDirectoryYieldsToAMajorityThatHasReturned(t *testing.T) {
 		v.close("c")
 		v.dirs["c"] = t.TempDir()
 		r := v.recovery("c", alone)
-		r.InPlace = false
+		r.InPlace, r.Node.Certificate, r.Node.Roots = false, nil, nil
 		return r
 	}
-	_, err := into().FromData(patient(t), old, backup.Manifest{})
-	require.NoError(t, err)
-	v.reopen(addresses, "a", "b")
-	v.put("a", "newer")
-	v.reopen(alone, "c")
-	v.awaitNotReady("c", "has a leader again")
+	for name, prepare := range map[string]func(cluster.Recovery) (cluster.RecoveryResult, error){
+		"recovered": func(r cluster.Recovery) (cluster.RecoveryResult, error) {
+			return r.FromData(patient(t), old, backup.Manifest{})
+		},
+		"restored": func(r cluster.Recovery) (cluster.RecoveryResult, error) {
+			r.Node.Join = []string{addresses["a"], addresses["b"]}
+			return r.FromBackup(patient(t), state, manifest)
+		},
+	} {
+		v.close("a", "b")
+		_, err := prepare(into())
+		require.NoError(t, err)
+		v.reopen(addresses, "a", "b")
+		v.put("a", name)
+		v.reopen(alone, "c")
+		v.awaitNotReady("c", "has a leader again")
+		assert.True(t, v.has("b", name))
 
-	restore := into()
-	restore.Node.Join = []string{addresses["a"], addresses["b"]}
-	_, err = restore.FromBackup(patient(t), state, manifest)
-	require.NoError(t, err)
-	v.reopen(alone, "c")
-	v.awaitNotReady("c", "has a leader again")
-	assert.True(t, v.has("b", "newer"))
+		_, err = prepare(into())
+		require.ErrorIs(t, err, cluster.ErrRefused)
+		assert.ErrorContains(t, err, addresses["a"])
+	}
 
 	forced := into()
 	forced.Force = true
-	_, err = forced.FromData(patient(t), old, backup.Manifest{})
+	_, err := forced.FromData(patient(t), old, backup.Manifest{})
 	require.NoError(t, err)
 	v.reopen(alone, "c")
 	v.awaitReady("c")

@@ -22,7 +22,7 @@ type Recovery struct {
 	Node Directory
 	// InPlace moves the node's data aside, and makes it start alone. Otherwise the conditions of Restore apply.
 	InPlace bool
-	// Force continues although the other members' responses advise against it. Without InPlace, it turns off the checks at the first start.
+	// Force continues although the other members' responses advise against it. Without InPlace, it turns off all checks of the former members.
 	Force bool
 	// RevisionBump is added to the state's revision. With 0, the cluster begins at the Unix time of its first start, in microseconds.
 	RevisionBump uint64
@@ -56,7 +56,7 @@ func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Mani
 		o.Alone, o.LogEnd, o.Place, o.Others = true, data.LogEnd, placeIn(data, r.Node.ID), otherAddresses(r.Node, data)
 		o.Others = slices.DeleteFunc(nonEmpty(append(o.Others, o.Place)...), func(at string) bool { return at == r.Node.Initial[r.Node.ID] })
 	}
-	return r.inNewDirectory(data.State, o, manifest)
+	return r.inNewDirectory(ctx, data.State, o, manifest)
 }
 
 // checksFirstStart reports whether the node of a new directory begins as after a Recovery in place.
@@ -67,9 +67,12 @@ func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest bac
 	if !r.InPlace {
 		var o origin
 		if len(r.Node.Join) > 0 && r.checksFirstStart() {
-			o = origin{Alone: true, Others: nonEmpty(r.Node.Join...), Replaces: strings.Split(cmp.Or(manifest.Ancestry, trust.Unidentified), ",")}
+			o = origin{Alone: true, Others: nonEmpty(r.Node.Join...), Replaces: nonEmpty(strings.Split(manifest.Ancestry, ",")...)}
+			if manifest.Ancestry == "" { // a backup of a version up to v0.4.0
+				o.Replaces = nonEmpty(manifest.Cluster, trust.Unidentified)
+			}
 		}
-		return r.inNewDirectory(state, o, manifest)
+		return r.inNewDirectory(ctx, state, o, manifest)
 	}
 	if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
 		return RecoveryResult{}, err
@@ -77,7 +80,7 @@ func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest bac
 	return r.inPlace(ctx, state, manifest)
 }
 
-func (r Recovery) inNewDirectory(state *fsm.State, o origin, manifest backup.Manifest) (RecoveryResult, error) {
+func (r Recovery) inNewDirectory(ctx context.Context, state *fsm.State, o origin, manifest backup.Manifest) (RecoveryResult, error) {
 	result, err := r.plan(state, 0, manifest.Saved, time.Now())
 	if err := cmp.Or(checkFirstMember(r.Node.ID, r.Node.Initial), err); err != nil {
 		return result, err
@@ -85,8 +88,16 @@ func (r Recovery) inNewDirectory(state *fsm.State, o origin, manifest backup.Man
 	if o.Clock = r.RevisionBump == 0; o.Alone {
 		o.Prepared = time.Now().UTC()
 	}
+	if err := noneRuns(ctx, r.Node, o.Others); err != nil {
+		return result, err
+	}
+	if slices.Equal(o.Replaces, []string{trust.Unidentified}) {
+		result.Notes = append(result.Notes, unidentifiedNote)
+	}
 	return result, datadir.Restore(r.Node.Dir, o.stamp(state, result.Revision), result.Revision, manifest)
 }
+
+const unidentifiedNote = "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them"
 
 // inPlace continues from the directory's own data if state is nil.
 func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
@@ -126,7 +137,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(names, ","), func(id string) bool { return slices.Contains(own, id) })
 		identified = manifest.Ancestry != "" || !o.Blind && dir.Cluster != ""
 		if names == "" && dir.Cluster == "" {
-			notes = append(notes, "neither the backup nor the data directory identifies the old cluster, so its nodes will not stop by themselves: repair them before you start them")
+			notes = append(notes, unidentifiedNote)
 		}
 		replaced = append(replaced, trust.Generation{Replaces: strings.Split(names, ",")})
 	}
@@ -196,7 +207,7 @@ func (r Recovery) plan(state *fsm.State, highest uint64, saved, now time.Time) (
 
 // Rejoin prepares a node to join the cluster that has replaced its own, and moves its data aside. It also does so for a directory that is
 // corrupt or, with dataLost, empty. An error wraps ErrRefused if no such cluster confirms with a quorum that the node is not its member.
-// It also wraps ErrSound if the node's own cluster is the replacement, and then says what a start would do.
+// It also wraps ErrSound if the node's own cluster is the replacement, or cannot be abandoned. An ordinary repair cannot help then.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err error) {
 	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
@@ -219,8 +230,10 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 	}
 	next := datadir.Rejoin{ID: r.Node.ID, Nonvoter: dir.Members[r.Node.ID].Nonvoter, Members: make(datadir.Members)}
 	working := others.joinable(dir.Contents)
-	if r.Abandon && len(working) == 0 {
-		working = others.rivalOf(dir)
+	if r.Abandon {
+		if working, err = others.abandonFor(r.Node.ID, dir); err != nil {
+			return "", refusal{err.Error(), errors.Join(ErrRefused, ErrSound)}
+		}
 	}
 	for _, other := range working {
 		if other.Revoked != "" {

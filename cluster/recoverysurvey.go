@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -27,7 +29,8 @@ type memberSurvey struct {
 	failures  []string   // why the other addresses did not respond
 	sameID    []surveyed // responses with the stopped node's own ID
 	revoked   []string   // addresses at which a node with a revoked certificate reports a leader
-	unusable  []error    // of addresses at which something runs that sent no valid response, as after a TLS error
+	heard     []string   // addresses at which something runs that sent no valid response, as after a TLS error
+	unusable  []error    // their errors
 }
 
 // surveyed is the response of one process.
@@ -111,6 +114,7 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 			continue
 		}
 		if _, running := heard.Load(address); running && answers[i].ID == "" {
+			s.heard = append(s.heard, address)
 			s.unusable = append(s.unusable, fmt.Errorf("something runs at %s, but the query failed: %w", address, errs[i]))
 			continue
 		}
@@ -122,6 +126,16 @@ func surveyMembers(ctx context.Context, d Directory, data datadir.Contents, own 
 		s.responses = append(s.responses, surveyed{answers[i], address, admits || errors.Is(errs[i], ErrWiped), admits})
 	}
 	return s, ctx.Err()
+}
+
+// noneRuns returns an error if anything responds at the addresses. It needs no certificate, so it cannot tell more.
+func noneRuns(ctx context.Context, d Directory, addresses []string) error {
+	d.Initial, d.Join, d.Certificate, d.Roots = nil, addresses, func() *tls.Certificate { return new(tls.Certificate) }, x509.NewCertPool
+	s, err := surveyMembers(ctx, d, datadir.Contents{})
+	if err == nil && len(s.unusable) > 0 {
+		err = refusal{"something runs at " + strings.Join(s.heard, ", ") + ", which may be a working cluster: stop all old nodes first", ErrRefused}
+	}
+	return err
 }
 
 // original returns the address at which the stopped node's ID is serving in one of these clusters or in a successor, or "".
@@ -144,6 +158,11 @@ func (s memberSurvey) serving() error {
 				"to replace it, stop its nodes first", other.ID, other.at)
 		}
 	}
+	return s.unverified()
+}
+
+// unverified returns an error if a cluster may work where no trusted node has responded.
+func (s memberSurvey) unverified() error {
 	if len(s.revoked) > 0 { // only the operator can tell whether that is true, and the node's start ignores it
 		return fmt.Errorf("the node at %s has a revoked certificate, but reports a leader and may still serve clients: stop it first", s.revoked[0])
 	}
@@ -199,14 +218,25 @@ func (s memberSurvey) joinable(data datadir.Contents) []surveyed {
 	return working
 }
 
-// rivalOf returns the nodes with a quorum, if they all belong to one cluster other than the restored one in dir.
-func (s memberSurvey) rivalOf(dir *datadir.Replacement) []surveyed {
-	working := slices.DeleteFunc(slices.Clone(s.responses), func(other surveyed) bool { return !other.quorum })
-	restored := dir.Prepared || generationIn(dir.Contents).Since != 0
-	if !restored || slices.ContainsFunc(working, func(other surveyed) bool { return other.Cluster == dir.Cluster || other.Cluster != working[0].Cluster }) {
-		return nil
+// abandonFor returns the nodes with a quorum, if they all belong to one cluster other than the restored one that node id gives up. It
+// returns neither nodes nor an error if the node has not begun or prepared a cluster.
+func (s memberSurvey) abandonFor(id string, dir *datadir.Replacement) ([]surveyed, error) {
+	own := generationIn(dir.Contents)
+	if dir.ReplacedBy != "" || slices.ContainsFunc(s.responses, func(other surveyed) bool { return other.generation().Succeeds(own) }) && dir.State != nil {
+		return nil, fmt.Errorf("%s holds the replaced cluster, not the new one: to keep its data, stop the new cluster's nodes and recover from it; "+
+			"to add it to the new cluster, omit --abandon-recovery", id)
 	}
-	return working
+	working := slices.DeleteFunc(slices.Clone(s.responses), func(other surveyed) bool { return !other.quorum })
+	mixed := slices.ContainsFunc(working, func(other surveyed) bool { return other.Cluster == dir.Cluster || other.Cluster != working[0].Cluster })
+	switch interrupted := dir.Rejoining && dir.State == nil; {
+	case len(working) > 0 && !mixed && (dir.Prepared || own.Since != 0 || interrupted):
+		return working, nil
+	case dir.Prepared || own.Since != 0 && dir.Founder:
+		err := fmt.Errorf("%s still holds the new cluster, and can give it up only while that is stopped and the old one has a quorum at [%s]",
+			id, strings.Join(s.addresses, " "))
+		return nil, errors.Join(err, s.unverified())
+	}
+	return nil, nil
 }
 
 // startReplaces returns an error if starting node id with its data would bring back a restored cluster that may have been abandoned.
@@ -215,7 +245,7 @@ func (s memberSurvey) startReplaces(id string, data datadir.Contents) error {
 	if own.Since == 0 || data.LogEnd.Index == 0 || data.ReplacedBy != "" {
 		return nil
 	}
-	var serving []string
+	serving := slices.Clone(s.revoked)
 	for _, other := range s.responses {
 		if other.generation().Succeeds(own) || other.led() && other.Cluster == own.Cluster {
 			return nil
@@ -228,8 +258,8 @@ func (s memberSurvey) startReplaces(id string, data datadir.Contents) error {
 		return fmt.Errorf("%s holds a recovered or restored cluster, but another one serves (%s): a start of %[1]s would stop that cluster permanently, "+
 			"so that clients lose its newer writes, or else serve beside it", id, strings.Join(serving, ", "))
 	case len(data.Servers) == 1 && len(own.Replaces) > 0:
-		return fmt.Errorf("%s is the only member of a recovered or restored cluster, and no other cluster was found serving: "+
-			"a start of %[1]s would continue that cluster, and permanently stop every old node that reaches it", id)
+		return errors.Join(fmt.Errorf("%s is the only member of a recovered or restored cluster: "+
+			"a start of %[1]s would continue that cluster, and permanently stop every old node that reaches it", id), s.unverified())
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ type Contents struct {
 	Cluster    string
 	ReplacedBy string // see trust.Record
 	Reverted   bool   // see trust.Record.Abstains
+	Founder    bool   // the node has bootstrapped its cluster
 	Servers    []raft.Server
 	Members    map[string]fsm.Member
 	Addresses  map[string]string // the last known of each member
@@ -131,6 +132,7 @@ func (c *Contents) readPeers(dir string) {
 	for key, into := range map[string]any{raftstore.KeyAddresses: &c.Addresses, raftstore.KeyPeers: &peers} {
 		_ = json.Unmarshal([]byte(raftstore.Peek(dir, key)), into)
 	}
+	c.Founder = raftstore.Peek(dir, raftstore.KeyForming) != ""
 	c.Cluster, c.ReplacedBy, c.Reverted = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy, peers.Abstains(c.LogEnd)
 }
 

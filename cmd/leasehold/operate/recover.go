@@ -58,8 +58,9 @@ To recover, on the survivor that "leasehold status" names:
 ` + replacementHelp + `
 
 Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. This form only reads --from. If
---initial-cluster names only this node, it checks the former members when it first starts, which must be within an hour. Otherwise start
-the other members with empty data directories, and give all the same --initial-cluster.`,
+--initial-cluster names only this node, the command refuses while any former member runs, and the node checks them again when it first
+starts, which must be within an hour. Otherwise nothing is checked: start the other members with empty data directories, and give all the
+same --initial-cluster.`,
 		Example: `  # Make this host's stopped node a new cluster
   leasehold recover --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,

@@ -62,8 +62,8 @@ After a recovery or a restore, the command also adds an old node to the new clus
 files go to replaced-TIME/. To give up the new cluster instead, stop its node, start the old ones, and run this command on the new node's
 host with --abandon-recovery and a kubeconfig.
 
-With --check, the command changes nothing, and exits with 0 only if it has something to repair. The node may still be running, so a script
-can use this before it stops the node.`,
+With --check, the command changes nothing, and exits with 0 only if it has something to repair. With --config, the node may still be
+running. The check then only looks for a cluster that has replaced the node's own, so a script can use it before it stops the node.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
@@ -128,6 +128,8 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	}
 	kept, err := cluster.Recovery{Node: node, Abandon: r.abandon, Check: r.check}.Rejoin(ctx, r.dataLost)
 	switch {
+	case errors.Is(err, cluster.ErrSound) && r.abandon:
+		return fmt.Errorf("nothing was done: %w\nsee %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrSound):
 		return fmt.Errorf("nothing was done: %w\nto keep the old cluster instead, leave %s stopped, and run this command with --abandon-recovery and --kubeconfig "+
 			"while that cluster has a quorum; see %s", err, r.id, abandonPage)
@@ -178,7 +180,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		return err
 	}
 	if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, r.dataLost); errors.Is(err, cluster.ErrRefused) {
-		return fmt.Errorf("%s is running: %w; %s", r.id, err, ifNewCluster)
+		return fmt.Errorf("%s is running: %w; %s; to check for any other repair, stop it first", r.id, err, ifNewCluster)
 	} else if err := cmp.Or(err, idle()); err != nil { // it may have joined while a silent host delayed the check
 		return err
 	}
@@ -191,7 +193,7 @@ func (r *repairing) run(ctx context.Context) error {
 	if errors.Is(err, cluster.ErrSound) {
 		advice, member := r.ofSound(ctx)
 		if member && r.abandon && !r.check { // a repeated procedure goes on to start the node
-			r.say("%s has already rejoined: %s", r.id, advice)
+			r.say("nothing to abandon: %s is a member of the cluster that serves, and has not recovered or restored it; %s", r.id, advice)
 			return nil
 		}
 		return fmt.Errorf("nothing was done: --data-dir: %w; %s", err, advice)
