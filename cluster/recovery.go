@@ -125,7 +125,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	if state == nil {
 		if dir.Prepared {
 			dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
-			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared")
+			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared; to use the node's own data instead, add --from with its replaced-TIME directory")
 		}
 		state, o.LogEnd, identified = dir.State, dir.LogEnd, dir.Cluster != ""
 		objection = errors.Join(objection, others.betterThan(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
@@ -242,7 +242,7 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 		}
 		next.Join, next.Members[other.ID] = append(next.Join, other.at), other.Incarnation
 	}
-	if len(next.Join) == 0 && err != nil {
+	if err != nil { // a member that lacks the revocation would accept the node
 		return "", err
 	}
 	if len(next.Join) == 0 {

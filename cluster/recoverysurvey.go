@@ -230,6 +230,9 @@ func (s memberSurvey) abandonFor(id string, dir *datadir.Replacement) ([]surveye
 	mixed := slices.ContainsFunc(working, func(other surveyed) bool { return other.Cluster == dir.Cluster || other.Cluster != working[0].Cluster })
 	switch interrupted := dir.Rejoining && dir.State == nil; {
 	case len(working) > 0 && !mixed && (dir.Prepared || own.Since != 0 || interrupted):
+		if working[0].admits && !interrupted {
+			return nil, fmt.Errorf("%s is not a member of the old cluster, so it has nothing to rejoin: keep it stopped, and wipe its data directory", id)
+		}
 		return working, nil
 	case dir.Prepared || own.Since != 0 && dir.Founder:
 		err := fmt.Errorf("%s still holds the new cluster, and can give it up only while that is stopped and the old one has a quorum at [%s]",

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -69,20 +70,32 @@ same --initial-cluster.`,
 			if err != nil {
 				return err
 			}
+			if !recovery.InPlace && from == "" {
+				return errors.New("--from is required without --config")
+			}
 			if !recovery.InPlace && !lost {
 				return errors.New("nothing was done: add --the-others-are-lost to confirm that the quorum cannot be restored and that no old member is running")
 			}
 			former := process.Borrow(from)
 			defer giveBack(former, cmd)
 			defer giveBack(cmp.Or(process.Borrow(recovery.Node.Dir), former.Beside(recovery.Node.Dir, "")), cmd)
-			result, err := recovery.FromData(cmd.Context(), from, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: recovery.Node.ID})
+			manifest := backup.Manifest{Version: version.Number, Saved: time.Now(), Node: recovery.Node.ID}
+			if !recovery.InPlace || from == "" {
+				result, err := recovery.FromData(cmd.Context(), from, manifest)
+				return reportRecovery(cmd, recovery, result, err)
+			}
+			state, err := cluster.Salvage(from, recovery.Node.Logger)
+			if err != nil {
+				return fmt.Errorf("--from: %w", err)
+			}
+			result, err := recovery.FromBackup(cmd.Context(), state, manifest)
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "without --config: data directory of the surviving node, which must be stopped")
+	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped; with --config, one to restore like a backup, such as replaced-TIME")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
-	configOr(command, &f.config, "from", "to", "id", "initial-cluster")
+	configOr(command, &f.config, "to", "id", "initial-cluster")
 	return command
 }
 
@@ -187,6 +200,9 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.RecoveryResult, err error) error {
 	if errors.Is(err, cluster.ErrRefused) {
 		return fmt.Errorf("nothing was done: %w\n--force overrides all of the above", err)
+	}
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted; nothing was done")
 	}
 	if err != nil {
 		return err

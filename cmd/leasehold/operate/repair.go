@@ -63,7 +63,8 @@ files go to replaced-TIME/. To give up the new cluster instead, stop its node, s
 host with --abandon-recovery and a kubeconfig.
 
 With --check, the command changes nothing, and exits with 0 only if it has something to repair. With --config, the node may still be
-running. The check then only looks for a cluster that has replaced the node's own, so a script can use it before it stops the node.`,
+running. The check then only looks for a cluster that has replaced the node's own, so a script can use it before it stops the node. With
+--abandon-recovery, it only checks that the node is stopped or has no other members.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
@@ -118,7 +119,9 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return fmt.Errorf("the data directory %s does not exist: check that its volume is mounted, and add --data-is-lost if the data is lost", r.dir)
 	}
 	defer giveBack(process.Borrow(r.dir), cmd)
-	if running, _ := cluster.InUse(r.dir); running && r.check {
+	if running, _ := cluster.InUse(r.dir); r.check && r.abandon {
+		return r.checkAlone(ctx, running)
+	} else if r.check && running {
 		return r.checkRunning(ctx, node)
 	}
 	if r.abandon { // a wrong kubeconfig must not leave the work half done
@@ -161,13 +164,28 @@ const (
 	ifNewCluster = "if there is one, wait until it is ready, or give its peer address with --join"
 )
 
+// checkAlone returns nil if stopping the node takes a voter from no other member.
+func (r *repairing) checkAlone(ctx context.Context, running bool) error {
+	if running {
+		nodes, err := admin.AskLocally(ctx, r.dir)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 1 }) {
+			return fmt.Errorf("the cluster of %s has other members, so either the node has rejoined, or the new cluster has grown; see %s", r.id, abandonPage)
+		}
+	}
+	r.say("%s is stopped, or has no other members; nothing was changed", r.id)
+	return nil
+}
+
 // checkRunning returns nil if a running node does not serve, and a cluster that has replaced its own would accept it.
 func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) error {
 	idle := func() error {
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		for _, n := range nodes {
 			if n.ID == r.id && n.Ready {
-				return fmt.Errorf("%s needs no repair: it is running, and its cluster is serving", r.id)
+				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair; if that is an old cluster beside a new one, stop all its nodes first", r.id)
 			} else if n.ID == r.id {
 				for _, member := range n.Members {
 					node.Join = append(node.Join, member.Address)
@@ -205,6 +223,7 @@ func (r *repairing) run(ctx context.Context) error {
 	switch {
 	case held.Fault() != nil:
 		r.say("found: %v", held.Fault())
+	case held.Begun() && r.abandon: // runWithConfig has reported that
 	case held.Begun():
 		r.say("found: %s was emptied by an earlier repair", r.dir)
 	case r.dataLost:
@@ -261,7 +280,7 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("unless you have abandoned a recovery or restore on this host, %s (if its log then reports another data directory or a restore, "+
+		return fmt.Sprintf("unless you are completing or abandoning a recovery or restore, %s (if its log then reports another data directory or a restore, "+
 			"the data is from another cluster: %s; failed to check this with the cluster: %v)", start, away, err), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)

@@ -43,7 +43,11 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 				return nodes, err
 			}
 		} else if left <= 0 {
-			fmt.Fprintf(messages, "leasehold: timed out after %s waiting for %s to be ready\n", limit, cmp.Or(printable.Line(only), "all nodes"))
+			awaited := cmp.Or(printable.Line(only), "all nodes") + " to be ready"
+			if sentence, _ := split(nodes); sentence != "" { // they may be ready
+				awaited = "the nodes to belong to one cluster"
+			}
+			fmt.Fprintf(messages, "leasehold: timed out after %s waiting for %s\n", limit, awaited)
 			return nodes, err
 		}
 		select {

@@ -91,7 +91,7 @@ func (r *rehearsal) do(steps ...string) {
 		for ; len(ended) == 0 || r.rebooting(); time.Sleep(10 * time.Millisecond) {
 			kept = kept && r.majorityRuns()
 		}
-		announced := r.stops != "" && strings.Contains(step, r.stops)
+		announced := r.stops != "" && strings.Contains(step, r.stops) && (r.abandoning || r.stops != "disable --now")
 		require.True(r.t, len(r.serving) == 0 || kept && r.majorityRuns() || announced, "this step took the quorum of hosts %v away:\n%s", r.serving, step)
 		if <-ended == nil && r.rewinds != "" && strings.Contains(step, r.rewinds) {
 			r.written = slices.Clone(r.backedUp)

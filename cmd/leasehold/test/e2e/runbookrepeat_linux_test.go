@@ -125,6 +125,19 @@ func TestRunbooksSurviveRepetitionAndAbandonment(t *testing.T) {
 			})
 		}
 	}
+	t.Run("Abandon a recovery/after all hosts were brought back", func(t *testing.T) {
+		t.Parallel()
+		r := rehearse(t, procedure{given: restored})
+		bringBack := stepsOf(t, "backups.md", "Bring back the other hosts")
+		r.complete(bringBack...)
+		r.do(stepsOf(t, "backups.md", "Abandon a recovery")...)
+		require.Equal(t, []int{1, 2, 3}, r.serving, "the procedure refuses")
+		r.stops, r.written = "systemctl stop", slices.Clone(r.old)
+		r.do("for host in host1 host2 host3; do ssh -t $host sudo systemctl stop leasehold; done")
+		r.run("ssh -t host3 'sudo leasehold recover --config /etc/leasehold/serve.yaml --from /var/lib/leasehold/replaced-*'")
+		r.do("ssh -t host3 sudo systemctl start leasehold")
+		r.complete(bringBack...)
+	})
 	t.Run("Abandon a recovery/too late", func(t *testing.T) {
 		t.Parallel()
 		abandonTooLate(rehearse(t, procedure{given: restored, stops: "disable --now"}))
@@ -197,6 +210,11 @@ func abandonHost4(r *rehearsal) {
 	r.powerOn(1, 2, 3)
 	r.observe()
 	require.Equal(r.t, []int{1, 2, 3}, r.serving)
+	out, err := r.try("ssh -t host4 sudo leasehold repair --abandon-recovery --config /etc/leasehold/serve.yaml --kubeconfig $PWD/admin.kubeconfig")
+	require.Error(r.t, err, "n4 must not become a fourth voter:\n%s", out)
+	r.run(`mv pki/cluster.yaml.previous pki/cluster.yaml && rm -f pki/deliver.sh pki/members.sh; leasehold kubeconfig --user admin --force
+		leasehold config bundle; sh pki/deliver.sh`)
+	r.requireVerdict(threeHealthy)
 }
 
 // abandonTooLate returns to the old cluster's data after its nodes have found the restored one.
