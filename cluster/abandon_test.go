@@ -95,6 +95,9 @@ func TestCheckAndAbandonTellOldNodesFromMembersOfTheNewCluster(t *testing.T) {
 	v.await("c", "a", "voter")
 	_, err = check.Rejoin(patient(t), true)
 	assert.ErrorIs(t, err, cluster.ErrRefused, "a running member")
+	v.revoke("b", "c")
+	_, err = v.recovery("b", addresses).Rejoin(patient(t), false)
+	assert.ErrorContains(t, err, "c rejects this node", "although a would accept it")
 	v.close("a")
 	assert.ErrorIs(t, abandon("a"), cluster.ErrRefused, "there is no other cluster to go back to")
 	assert.NotErrorIs(t, abandon("a"), cluster.ErrSound, "its start stops nothing")
@@ -212,4 +215,15 @@ func TestARestoredClusterReportsTheOldOneThatServesBesideIt(t *testing.T) {
 	v.put("b", "new")
 	v.close("a")
 	reports()
+
+	v.close("b", "c")
+	v.reopen(old, "a")
+	v.awaitReady("a")
+	abandon := v.recovery("b", old)
+	abandon.Abandon = true
+	_, err = abandon.Rejoin(patient(t), false)
+	assert.ErrorContains(t, err, old["a"]+" has a revoked certificate")
+	abandon.Node.Revoked = nil
+	_, err = abandon.Rejoin(patient(t), false)
+	assert.ErrorContains(t, err, "nothing to rejoin")
 }
