@@ -185,6 +185,38 @@ func TestANewDirectoryYieldsToAMajorityThatHasReturned(t *testing.T) {
 	v.awaitReady("c")
 }
 
+func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	v, addresses := withWrite(t)
+	v.close("c")
+	v.put("a", "newer")
+	require.True(t, v.has("b", "newer"))
+	v.close("a", "b")
+	from := func(id, source string) error {
+		r := v.recovery(id, nil)
+		r.Source = source
+		_, err := r.FromData(patient(t), "", backup.Manifest{})
+		return err
+	}
+	older, newer := v.dirs["c"], v.images("b").dirs["b"]
+	assert.ErrorContains(t, from("b", older), "own data has a newer log")
+	v.reopen(addresses, "a")
+	v.dirs["c"] = t.TempDir()
+	assert.ErrorContains(t, from("c", older), "recover from a instead")
+
+	v.close("a")
+	require.NoError(t, from("c", newer))
+	v.reopen(addresses, "c")
+	assert.True(t, v.has("c", "newer"))
+	v.reopen(addresses, "a")
+	v.awaitNotReady("a", "replaced by cluster")
+	v.close("a", "c")
+	_, err := v.recovery("a", addresses).Rejoin(patient(t), false)
+	assert.ErrorIs(t, err, cluster.ErrSound)
+	assert.ErrorContains(t, err, "a start does not help")
+}
+
 // The new cluster has grown beyond the number of former addresses, and has revoked the old node.
 func TestARestoredClusterReportsTheOldOneThatServesBesideIt(t *testing.T) {
 	skipIfShort(t)

@@ -26,6 +26,8 @@ type Recovery struct {
 	Force bool
 	// RevisionBump is added to the state's revision. With 0, the cluster begins at the Unix time of its first start, in microseconds.
 	RevisionBump uint64
+	// Source is, with InPlace, a data directory from which FromData continues instead of the node's own.
+	Source string
 	// Abandon lets Rejoin give up a restored or recovered cluster for the one that it was to replace. That cluster may still list the node
 	// as a member, and must then remove it before it can join.
 	Abandon bool
@@ -41,7 +43,7 @@ type RecoveryResult struct {
 	Notes    []string // for the operator
 }
 
-// FromData continues from a survivor's data directory, and replaces its cluster. With InPlace, dir is ignored in favor of the node's own.
+// FromData continues from a survivor's data directory, and replaces its cluster. With InPlace, dir is ignored in favor of Source or the node's own.
 // An error wraps ErrRefused if Force would override it.
 func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Manifest) (RecoveryResult, error) {
 	if r.InPlace {
@@ -101,15 +103,22 @@ const unidentifiedNote = "neither the backup nor the data directory identifies t
 
 // inPlace continues from the directory's own data if state is nil.
 func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
+	var source datadir.Contents
+	if state == nil && r.Source != "" {
+		if source, err = datadir.Salvage(r.Source, r.Node.Logger); err != nil {
+			return result, fmt.Errorf("--from: %w", err)
+		}
+		r.Node.Join = otherAddresses(r.Node, source)
+	}
 	dir, err := datadir.BeginReplacement(r.Node.Dir, r.Node.Logger)
 	if err != nil {
 		return result, err
 	}
 	defer dir.Close()
-	if state == nil && dir.State == nil {
+	if cmp.Or(state, source.State, dir.State) == nil {
 		return result, cmp.Or(dir.Unreadable, fmt.Errorf("%s contains no data: check that its volume is mounted, or use another survivor or a backup", r.Node.Dir))
 	}
-	earlier, place := originOf(dir.State), placeIn(dir.Contents, r.Node.ID)
+	earlier, place := originOf(dir.State), cmp.Or(placeIn(dir.Contents, r.Node.ID), placeIn(source, r.Node.ID))
 	others, err := surveyMembers(ctx, r.Node, dir.Contents, place, dir.Addresses[r.Node.ID], earlier.First, earlier.Original)
 	if err != nil {
 		return result, err
@@ -122,7 +131,14 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		highest = dir.State.Revision()
 	}
 	var identified bool // the ID of the state's cluster is known
-	if state == nil {
+	if source.State != nil {
+		state, o.LogEnd, identified = source.State, source.LogEnd, source.Cluster != ""
+		replaced = slices.Insert(replaced, 0, generationIn(source))
+		objection = errors.Join(objection, others.betterThan(r.Node.ID, source), datadir.NotDiffering(r.Source))
+		if source.Cluster == dir.Cluster && source.LogEnd.Before(dir.LogEnd) {
+			objection = errors.Join(objection, errors.New("this node's own data has a newer log: omit --from"))
+		}
+	} else if state == nil {
 		if dir.Prepared {
 			dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
 			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared; to use the node's own data instead, add --from with its replaced-TIME directory")
@@ -207,7 +223,7 @@ func (r Recovery) plan(state *fsm.State, highest uint64, saved, now time.Time) (
 
 // Rejoin prepares a node to join the cluster that has replaced its own, and moves its data aside. It also does so for a directory that is
 // corrupt or, with dataLost, empty. An error wraps ErrRefused if no such cluster confirms with a quorum that the node is not its member.
-// It also wraps ErrSound if the node's own cluster is the replacement, or cannot be abandoned. An ordinary repair cannot help then.
+// It also wraps ErrSound if the node's own cluster was replaced, is the replacement, or cannot be abandoned. An ordinary repair cannot help then.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err error) {
 	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
@@ -247,10 +263,16 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 	}
 	if len(next.Join) == 0 {
 		if err := others.startReplaces(r.Node.ID, dir.Contents); err != nil {
-			return "", refusal{err.Error(), errors.Join(ErrRefused, ErrSound)}
+			advice := "\nto keep the old cluster instead, leave this node stopped, and add --abandon-recovery and --kubeconfig while that cluster has a quorum"
+			return "", refusal{err.Error() + advice, errors.Join(ErrRefused, ErrSound)}
 		}
 		err := fmt.Errorf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(others.addresses, " "))
-		return "", refusal{errors.Join(append(others.unusable, err)...).Error(), ErrRefused}
+		kind := ErrRefused
+		if dir.State != nil && dir.ReplacedBy != "" {
+			kind = errors.Join(ErrRefused, ErrSound)
+			err = fmt.Errorf("%w, and a start does not help, because cluster %s has replaced its own: wait until that is ready, or give its peer address with --join", err, dir.ReplacedBy)
+		}
+		return "", refusal{errors.Join(append(others.unusable, err)...).Error(), kind}
 	}
 	if r.Check {
 		return "", nil

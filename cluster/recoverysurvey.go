@@ -223,7 +223,7 @@ func (s memberSurvey) joinable(data datadir.Contents) []surveyed {
 func (s memberSurvey) abandonFor(id string, dir *datadir.Replacement) ([]surveyed, error) {
 	own := generationIn(dir.Contents)
 	if dir.ReplacedBy != "" || slices.ContainsFunc(s.responses, func(other surveyed) bool { return other.generation().Succeeds(own) }) && dir.State != nil {
-		return nil, fmt.Errorf("%s holds the replaced cluster, not the new one: to keep its data, stop the new cluster's nodes and recover from it; "+
+		return nil, fmt.Errorf("%s holds the replaced cluster, not the new one: to keep that, stop the new cluster's nodes, and recover on the node that `leasehold status` names; "+
 			"to add it to the new cluster, omit --abandon-recovery", id)
 	}
 	working := slices.DeleteFunc(slices.Clone(s.responses), func(other surveyed) bool { return !other.quorum })

@@ -79,20 +79,12 @@ same --initial-cluster.`,
 			former := process.Borrow(from)
 			defer giveBack(former, cmd)
 			defer giveBack(cmp.Or(process.Borrow(recovery.Node.Dir), former.Beside(recovery.Node.Dir, "")), cmd)
-			manifest := backup.Manifest{Version: version.Number, Saved: time.Now(), Node: recovery.Node.ID}
-			if !recovery.InPlace || from == "" {
-				result, err := recovery.FromData(cmd.Context(), from, manifest)
-				return reportRecovery(cmd, recovery, result, err)
-			}
-			state, err := cluster.Salvage(from, recovery.Node.Logger)
-			if err != nil {
-				return fmt.Errorf("--from: %w", err)
-			}
-			result, err := recovery.FromBackup(cmd.Context(), state, manifest)
+			recovery.Source = from
+			result, err := recovery.FromData(cmd.Context(), from, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: recovery.Node.ID})
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped; with --config, one to restore like a backup, such as replaced-TIME")
+	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped; with --config, one to use instead of the node's own, such as its replaced-TIME")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")

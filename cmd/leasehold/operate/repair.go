@@ -124,18 +124,15 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	} else if r.check && running {
 		return r.checkRunning(ctx, node)
 	}
-	if r.abandon { // a wrong kubeconfig must not leave the work half done
+	if r.abandon { // so that a missing kubeconfig or quorum changes nothing
 		if _, err := r.members(ctx); err != nil {
 			return fmt.Errorf("nothing was done: %w; see %s", err, abandonPage)
 		}
 	}
 	kept, err := cluster.Recovery{Node: node, Abandon: r.abandon, Check: r.check}.Rejoin(ctx, r.dataLost)
 	switch {
-	case errors.Is(err, cluster.ErrSound) && r.abandon:
-		return fmt.Errorf("nothing was done: %w\nsee %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrSound):
-		return fmt.Errorf("nothing was done: %w\nto keep the old cluster instead, leave %s stopped, and run this command with --abandon-recovery and --kubeconfig "+
-			"while that cluster has a quorum; see %s", err, r.id, abandonPage)
+		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrRefused):
 		if failed := r.run(ctx); failed != nil {
 			return fmt.Errorf("%w\nalso %v; %s", failed, err, ifNewCluster)

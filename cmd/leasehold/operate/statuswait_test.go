@@ -56,6 +56,15 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 	}
 }
 
+func TestWaitDoesNotBlameAReadyNodeForTwoClusters(t *testing.T) {
+	nodes := readyNodes("n1", "n2")
+	nodes[0].Cluster, nodes[1].Cluster = "a", "b"
+	var messages strings.Builder
+	_, err := awaitStatus(t.Context(), &messages, func(context.Context) ([]admin.Node, error) { return nodes, nil }, time.Nanosecond, "n1")
+	require.NoError(t, err)
+	assert.Contains(t, messages.String(), "waiting for the nodes to belong to one cluster")
+}
+
 func TestWaitGivesANonvoterTimeForItsPromotion(t *testing.T) {
 	promoted, joined := readyNodes("n1", "n2", "n3"), readyNodes("n1", "n2", "n3")
 	joined[0].Members[2].Voter = false // the nodes share the list

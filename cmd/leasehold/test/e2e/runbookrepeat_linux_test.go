@@ -134,7 +134,7 @@ func TestRunbooksSurviveRepetitionAndAbandonment(t *testing.T) {
 		require.Equal(t, []int{1, 2, 3}, r.serving, "the procedure refuses")
 		r.stops, r.written = "systemctl stop", slices.Clone(r.old)
 		r.do("for host in host1 host2 host3; do ssh -t $host sudo systemctl stop leasehold; done")
-		r.run("ssh -t host3 'sudo leasehold recover --config /etc/leasehold/serve.yaml --from /var/lib/leasehold/replaced-*'")
+		r.run("ssh -t host3 'sudo leasehold recover --force --config /etc/leasehold/serve.yaml --from /var/lib/leasehold/replaced-*'")
 		r.do("ssh -t host3 sudo systemctl start leasehold")
 		r.complete(bringBack...)
 	})
