@@ -200,18 +200,27 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 		return err
 	}
 	older, newer := v.dirs["c"], v.images("b").dirs["b"]
-	assert.ErrorContains(t, from("b", older), "own data has a newer log")
+	assert.ErrorContains(t, from("b", older), "own data is newer")
 	v.reopen(addresses, "a")
 	v.dirs["c"] = t.TempDir()
 	assert.ErrorContains(t, from("c", older), "recover from a instead")
+	assert.NotContains(t, from("c", older).Error(), "start this node")
+	unformed := newVillage(t, "a", "b", "c")
+	ports, initial := unformed.ports("a", "b")
+	require.NoError(t, ports["b"].Close())
+	unformed.open("a", ports["a"], initial)
+	unformed.close("a")
+	assert.ErrorContains(t, from("c", unformed.dirs["a"]), "contains no data")
 
 	v.close("a")
 	require.NoError(t, from("c", newer))
+	assert.ErrorContains(t, from("c", older), "own data is newer", "prepared")
 	v.reopen(addresses, "c")
 	assert.True(t, v.has("c", "newer"))
 	v.reopen(addresses, "a")
 	v.awaitNotReady("a", "replaced by cluster")
 	v.close("a", "c")
+	assert.ErrorContains(t, from("c", newer), "own data is newer", "begun")
 	_, err := v.recovery("a", addresses).Rejoin(patient(t), false)
 	assert.ErrorIs(t, err, cluster.ErrSound)
 	assert.ErrorContains(t, err, "a start does not help")

@@ -49,7 +49,7 @@ func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Mani
 	if r.InPlace {
 		return r.inPlace(ctx, nil, manifest)
 	}
-	data, err := datadir.Salvage(dir, r.Node.Logger)
+	data, err := r.salvage(dir)
 	if err != nil {
 		return RecoveryResult{}, err
 	}
@@ -59,6 +59,15 @@ func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Mani
 		o.Others = slices.DeleteFunc(nonEmpty(append(o.Others, o.Place)...), func(at string) bool { return at == r.Node.Initial[r.Node.ID] })
 	}
 	return r.inNewDirectory(ctx, data.State, o, manifest)
+}
+
+// salvage rejects the directory of a node that never got a log, which would yield an empty cluster.
+func (r Recovery) salvage(dir string) (datadir.Contents, error) {
+	data, err := datadir.Salvage(dir, r.Node.Logger)
+	if err == nil && data.LogEnd.Index == 0 {
+		err = fmt.Errorf("%s contains no data", dir)
+	}
+	return data, err
 }
 
 // checksFirstStart reports whether the node of a new directory begins as after a Recovery in place.
@@ -105,7 +114,7 @@ const unidentifiedNote = "neither the backup nor the data directory identifies t
 func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
 	var source datadir.Contents
 	if state == nil && r.Source != "" {
-		if source, err = datadir.Salvage(r.Source, r.Node.Logger); err != nil {
+		if source, err = r.salvage(r.Source); err != nil {
 			return result, fmt.Errorf("--from: %w", err)
 		}
 		r.Node.Join = otherAddresses(r.Node, source)
@@ -131,16 +140,22 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		highest = dir.State.Revision()
 	}
 	var identified bool // the ID of the state's cluster is known
+	if state == nil && dir.Prepared {
+		dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
+	}
 	if source.State != nil {
 		state, o.LogEnd, identified = source.State, source.LogEnd, source.Cluster != ""
 		replaced = slices.Insert(replaced, 0, generationIn(source))
-		objection = errors.Join(objection, others.betterThan(r.Node.ID, source), datadir.NotDiffering(r.Source))
-		if source.Cluster == dir.Cluster && source.LogEnd.Before(dir.LogEnd) {
-			objection = errors.Join(objection, errors.New("this node's own data has a newer log: omit --from"))
+		voter := "" // a start helps the source's cluster only if the node still has data of it
+		if dir.State != nil && !dir.Prepared && dir.Cluster == source.Cluster {
+			voter = r.Node.ID
+		}
+		objection = errors.Join(objection, others.betterThan(voter, source), datadir.NotDiffering(r.Source))
+		if source.Cluster == dir.Cluster && source.LogEnd.Before(dir.LogEnd) || replaced[1].Succeeds(replaced[0]) {
+			objection = errors.Join(objection, errors.New("this node's own data is newer than that of --from, and clients would lose its writes"))
 		}
 	} else if state == nil {
 		if dir.Prepared {
-			dir.Cluster, dir.LogEnd = cmp.Or(earlier.Replaces...), earlier.LogEnd
 			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared; to use the node's own data instead, add --from with its replaced-TIME directory")
 		}
 		state, o.LogEnd, identified = dir.State, dir.LogEnd, dir.Cluster != ""
@@ -270,7 +285,8 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 		kind := ErrRefused
 		if dir.State != nil && dir.ReplacedBy != "" {
 			kind = errors.Join(ErrRefused, ErrSound)
-			err = fmt.Errorf("%w, and a start does not help, because cluster %s has replaced its own: wait until that is ready, or give its peer address with --join", err, dir.ReplacedBy)
+			err = fmt.Errorf("%w, and a start does not help, because cluster %s has replaced its own: wait until that is ready, or give its peer address with --join; "+
+				"if it already has another %s, disable this host and wipe it", err, dir.ReplacedBy, r.Node.ID)
 		}
 		return "", refusal{errors.Join(append(others.unusable, err)...).Error(), kind}
 	}
