@@ -221,6 +221,8 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	v.awaitNotReady("a", "replaced by cluster")
 	v.close("a", "c")
 	assert.ErrorContains(t, from("c", newer), "own data is newer", "begun")
+	require.NoError(t, from("c", ""))
+	assert.ErrorContains(t, from("c", newer), "own data is newer", "begun, and prepared again")
 	_, err := v.recovery("a", addresses).Rejoin(patient(t), false)
 	assert.ErrorIs(t, err, cluster.ErrSound)
 	assert.ErrorContains(t, err, "a start does not help")

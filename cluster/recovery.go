@@ -151,7 +151,9 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 			voter = r.Node.ID
 		}
 		objection = errors.Join(objection, others.betterThan(voter, source), datadir.NotDiffering(r.Source))
-		if source.Cluster == dir.Cluster && source.LogEnd.Before(dir.LogEnd) || replaced[1].Succeeds(replaced[0]) {
+		same := cmp.Or(source.Cluster, trust.Unidentified) == cmp.Or(dir.Cluster, trust.Unidentified)
+		descends := dir.Prepared && dir.LogEnd.Index > 0 && !same && slices.Contains(earlier.Replaces, source.Cluster)
+		if same && source.LogEnd.Before(dir.LogEnd) || descends || replaced[1].Succeeds(replaced[0]) {
 			objection = errors.Join(objection, errors.New("this node's own data is newer than that of --from, and clients would lose its writes"))
 		}
 	} else if state == nil {
