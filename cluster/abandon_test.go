@@ -1,9 +1,12 @@
 package cluster_test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -50,6 +53,13 @@ func TestAnAbandonedRecoveryRejoinsTheOldCluster(t *testing.T) {
 			}
 			assert.NotContains(t, v.recoverFrom("c", addresses, false).Error(), "start this node")
 
+			foreign := newVillage(t, "a")
+			foreign.alone()
+			repair.Members = foreign.members("a")
+			_, err = repair.Rejoin(patient(t), false)
+			require.ErrorContains(t, err, "for another cluster")
+
+			repair.Members = v.members("a")
 			kept, err := repair.Rejoin(patient(t), false)
 			require.NoError(t, err)
 			require.NoError(t, os.Rename(kept, filepath.Join(v.dirs["c"], "replacing")))
@@ -226,6 +236,48 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	_, err := v.recovery("a", addresses).Rejoin(patient(t), false)
 	assert.ErrorIs(t, err, cluster.ErrSound)
 	assert.ErrorContains(t, err, "a start does not help")
+}
+
+func TestARecoveryInPlaceTakesASourceOfAnotherClusterOnlyIfItIsTheSuccessor(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	released := t.TempDir() // data without a cluster ID
+	require.NoError(t, exec.Command("tar", "xzf", "../cmd/leasehold/testdata/released/v0.3.1/data.tar.gz", "-C", released).Run())
+	unidentified := filepath.Join(released, "node-1", "data")
+	v, foreign := newVillage(t, "a"), newVillage(t, "a")
+	foreign.alone()
+	foreign.put("a", "foreign")
+	foreign.close("a")
+	from := func(source string) error {
+		r := v.recovery("a", nil)
+		r.Source, r.Node.DialPeer = source, func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+		_, err := r.FromData(patient(t), "", backup.Manifest{})
+		return err
+	}
+	write := func(name string) {
+		v.open("a", listenAt(t, "127.0.0.1:0"), nil, func(c *cluster.Config) {
+			c.Simulation.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+		})
+		v.awaitReady("a")
+		v.put("a", name)
+		v.close("a")
+	}
+
+	v.dirs["a"] = t.TempDir()
+	require.NoError(t, from(unidentified))
+	require.NoError(t, from(unidentified), "repeated")
+	assert.ErrorIs(t, from(foreign.dirs["a"]), cluster.ErrRefused, "prepared")
+	write("first")
+	assert.ErrorIs(t, from(foreign.dirs["a"]), cluster.ErrRefused, "begun")
+	assert.ErrorContains(t, from(unidentified), "own data is newer", "begun")
+	predecessor := v.images("a").dirs["a"]
+	require.NoError(t, from(""))
+	assert.ErrorContains(t, from(unidentified), "own data is newer", "begun, and prepared again")
+
+	write("second")
+	successor := v.dirs["a"]
+	v.dirs["a"] = predecessor
+	assert.NoError(t, from(successor))
 }
 
 // The new cluster has grown beyond the number of former addresses, and has revoked the old node.

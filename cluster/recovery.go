@@ -31,6 +31,8 @@ type Recovery struct {
 	// Abandon lets Rejoin give up a restored or recovered cluster for the one that it was to replace. That cluster may still list the node
 	// as a member, and must then remove it before it can join.
 	Abandon bool
+	// Members are, with Abandon, those of the cluster that the caller will ask for that removal. If set, Rejoin accepts no other cluster.
+	Members []MemberStatus
 	// Check makes Rejoin change nothing. The node may then be running, in which case only Node supplies addresses.
 	Check bool
 }
@@ -146,16 +148,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	if source.State != nil {
 		state, o.LogEnd, identified = source.State, source.LogEnd, source.Cluster != ""
 		replaced = slices.Insert(replaced, 0, generationIn(source))
-		voter := "" // a start helps the source's cluster only if the node still has data of it
-		if dir.State != nil && !dir.Prepared && dir.Cluster == source.Cluster {
-			voter = r.Node.ID
-		}
-		objection = errors.Join(objection, others.betterThan(voter, source), datadir.NotDiffering(r.Source))
-		same := cmp.Or(source.Cluster, trust.Unidentified) == cmp.Or(dir.Cluster, trust.Unidentified)
-		descends := dir.Prepared && dir.LogEnd.Index > 0 && !same && slices.Contains(earlier.Replaces, source.Cluster)
-		if same && source.LogEnd.Before(dir.LogEnd) || descends || replaced[1].Succeeds(replaced[0]) {
-			objection = errors.Join(objection, errors.New("this node's own data is newer than that of --from, and clients would lose its writes"))
-		}
+		objection = errors.Join(objection, r.objectToSource(source, dir, others))
 	} else if state == nil {
 		if dir.Prepared {
 			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared; to use the node's own data instead, add --from with its replaced-TIME directory")
@@ -205,6 +198,24 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		return result, fmt.Errorf("%w; fix the cause and run the same command again", err)
 	}
 	return result, nil
+}
+
+// objectToSource returns each reason why continuing from source would lose writes, of other nodes or of dir. For a prepared directory,
+// dir.Cluster and dir.LogEnd must be those of the data that it was recovered from.
+func (r Recovery) objectToSource(source datadir.Contents, dir *datadir.Replacement, others memberSurvey) error {
+	same := cmp.Or(source.Cluster, trust.Unidentified) == cmp.Or(dir.Cluster, trust.Unidentified)
+	voter := "" // a start helps the source's cluster only if the node still has data of it
+	if same && dir.State != nil && !dir.Prepared {
+		voter = r.Node.ID
+	}
+	err := errors.Join(others.betterThan(voter, source), datadir.NotDiffering(r.Source))
+	switch {
+	case dir.LogEnd.Index == 0, same && !source.LogEnd.Before(dir.LogEnd):
+		return err
+	case !same && generationIn(source).Succeeds(generationIn(dir.Contents)):
+		return err
+	}
+	return errors.Join(err, errors.New("this node's own data is newer than that of --from or belongs to another cluster, and clients would lose its writes"))
 }
 
 const (
@@ -266,6 +277,11 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (kept string, err e
 	if r.Abandon {
 		if working, err = others.abandonFor(r.Node.ID, dir); err != nil {
 			return "", refusal{err.Error(), errors.Join(ErrRefused, ErrSound)}
+		}
+		listed := incarnations(r.Members)
+		if len(listed) > 0 && len(working) > 0 && !slices.ContainsFunc(working, func(other surveyed) bool { return listed[other.ID] == other.Incarnation }) {
+			reason := fmt.Sprintf("--kubeconfig is for another cluster than the old one, in which %s serves at %s", working[0].ID, working[0].at)
+			return "", refusal{reason, errors.Join(ErrRefused, ErrSound)}
 		}
 	}
 	for _, other := range working {

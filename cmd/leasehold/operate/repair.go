@@ -124,12 +124,13 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	} else if r.check && running {
 		return r.checkRunning(ctx, node)
 	}
-	if r.abandon { // so that a missing kubeconfig or quorum changes nothing
-		if _, err := r.members(ctx); err != nil {
+	recovery := cluster.Recovery{Node: node, Abandon: r.abandon, Check: r.check}
+	if r.abandon { // so that a missing or wrong kubeconfig changes nothing
+		if recovery.Members, err = r.members(ctx); err != nil {
 			return fmt.Errorf("nothing was done: %w; see %s", err, abandonPage)
 		}
 	}
-	kept, err := cluster.Recovery{Node: node, Abandon: r.abandon, Check: r.check}.Rejoin(ctx, r.dataLost)
+	kept, err := recovery.Rejoin(ctx, r.dataLost)
 	switch {
 	case errors.Is(err, cluster.ErrSound):
 		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
