@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/internal/certtest"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
@@ -204,7 +205,7 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	require.True(t, v.has("b", "newer"))
 	v.close("a", "b")
 	from := func(id, source string) error {
-		r := v.recovery(id, nil)
+		r := v.recovery(id, map[string]string{id: addresses[id]}) // the source supplies the other addresses
 		r.Source = source
 		_, err := r.FromData(patient(t), "", backup.Manifest{})
 		return err
@@ -221,8 +222,19 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	unformed.open("a", ports["a"], initial)
 	unformed.close("a")
 	assert.ErrorContains(t, from("c", unformed.dirs["a"]), "contains no data")
+	elsewhere := v.recovery("c", initial)
+	elsewhere.Source = newer
+	_, err := elsewhere.FromData(patient(t), "", backup.Manifest{})
+	assert.ErrorContains(t, err, "may be the data of another cluster")
 
 	v.close("a")
+	restore := v.images("b").recovery("b", nil)
+	_, err = restore.FromBackup(patient(t), fsm.New(fsm.Options{}).State(), backup.Manifest{})
+	require.NoError(t, err)
+	restore.Source = older
+	_, err = restore.FromData(patient(t), "", backup.Manifest{})
+	assert.ErrorContains(t, err, "prepared to restore a backup")
+
 	require.NoError(t, from("c", newer))
 	assert.ErrorContains(t, from("c", older), "own data is newer", "prepared")
 	v.reopen(addresses, "c")
@@ -230,15 +242,16 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	v.reopen(addresses, "a")
 	v.awaitNotReady("a", "replaced by cluster")
 	v.close("a", "c")
-	assert.ErrorContains(t, from("c", newer), "own data is newer", "begun")
+	assert.ErrorContains(t, from("a", newer), "already replaced", "only the node's own data records that")
+	assert.ErrorContains(t, from("c", newer), "another cluster", "begun")
 	require.NoError(t, from("c", ""))
-	assert.ErrorContains(t, from("c", newer), "own data is newer", "begun, and prepared again")
-	_, err := v.recovery("a", addresses).Rejoin(patient(t), false)
+	assert.ErrorContains(t, from("c", newer), "another cluster", "begun, and prepared again")
+	_, err = v.recovery("a", addresses).Rejoin(patient(t), false)
 	assert.ErrorIs(t, err, cluster.ErrSound)
 	assert.ErrorContains(t, err, "a start does not help")
 }
 
-func TestARecoveryInPlaceTakesASourceOfAnotherClusterOnlyIfItIsTheSuccessor(t *testing.T) {
+func TestARecoveryInPlaceRefusesASourceOfAnotherCluster(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	released := t.TempDir() // data without a cluster ID
@@ -269,15 +282,15 @@ func TestARecoveryInPlaceTakesASourceOfAnotherClusterOnlyIfItIsTheSuccessor(t *t
 	assert.ErrorIs(t, from(foreign.dirs["a"]), cluster.ErrRefused, "prepared")
 	write("first")
 	assert.ErrorIs(t, from(foreign.dirs["a"]), cluster.ErrRefused, "begun")
-	assert.ErrorContains(t, from(unidentified), "own data is newer", "begun")
+	assert.ErrorContains(t, from(unidentified), "another cluster", "begun")
 	predecessor := v.images("a").dirs["a"]
 	require.NoError(t, from(""))
-	assert.ErrorContains(t, from(unidentified), "own data is newer", "begun, and prepared again")
+	assert.ErrorContains(t, from(unidentified), "another cluster", "begun, and prepared again")
 
 	write("second")
 	successor := v.dirs["a"]
 	v.dirs["a"] = predecessor
-	assert.NoError(t, from(successor))
+	assert.ErrorContains(t, from(successor), "another cluster", "it may have been abandoned")
 }
 
 // The new cluster has grown beyond the number of former addresses, and has revoked the old node.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -114,12 +115,12 @@ const unidentifiedNote = "neither the backup nor the data directory identifies t
 
 // inPlace continues from the directory's own data if state is nil.
 func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
-	var source datadir.Contents
+	source, node := datadir.Contents{}, r.Node
 	if state == nil && r.Source != "" {
 		if source, err = r.salvage(r.Source); err != nil {
 			return result, fmt.Errorf("--from: %w", err)
 		}
-		r.Node.Join = otherAddresses(r.Node, source)
+		node.Join = otherAddresses(r.Node, source)
 	}
 	dir, err := datadir.BeginReplacement(r.Node.Dir, r.Node.Logger)
 	if err != nil {
@@ -130,7 +131,7 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 		return result, cmp.Or(dir.Unreadable, fmt.Errorf("%s contains no data: check that its volume is mounted, or use another survivor or a backup", r.Node.Dir))
 	}
 	earlier, place := originOf(dir.State), cmp.Or(placeIn(dir.Contents, r.Node.ID), placeIn(source, r.Node.ID))
-	others, err := surveyMembers(ctx, r.Node, dir.Contents, place, dir.Addresses[r.Node.ID], earlier.First, earlier.Original)
+	others, err := surveyMembers(ctx, node, dir.Contents, place, dir.Addresses[r.Node.ID], earlier.First, earlier.Original)
 	if err != nil {
 		return result, err
 	}
@@ -200,22 +201,37 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 	return result, nil
 }
 
-// objectToSource returns each reason why continuing from source would lose writes, of other nodes or of dir. For a prepared directory,
-// dir.Cluster and dir.LogEnd must be those of the data that it was recovered from.
+// objectToSource returns each reason why continuing from source could lose writes, of other nodes or of dir. For a prepared directory,
+// dir.Cluster and dir.LogEnd must be those of the data that it was recovered from; a restored one has no LogEnd. Logs of different
+// clusters cannot be compared: even a successor may have been abandoned.
 func (r Recovery) objectToSource(source datadir.Contents, dir *datadir.Replacement, others memberSurvey) error {
 	same := cmp.Or(source.Cluster, trust.Unidentified) == cmp.Or(dir.Cluster, trust.Unidentified)
+	if same {
+		source.ReplacedBy = cmp.Or(source.ReplacedBy, dir.ReplacedBy)
+	}
 	voter := "" // a start helps the source's cluster only if the node still has data of it
 	if same && dir.State != nil && !dir.Prepared {
 		voter = r.Node.ID
 	}
-	err := errors.Join(others.betterThan(voter, source), datadir.NotDiffering(r.Source))
+	var own error
 	switch {
-	case dir.LogEnd.Index == 0, same && !source.LogEnd.Before(dir.LogEnd):
-		return err
-	case !same && generationIn(source).Succeeds(generationIn(dir.Contents)):
-		return err
+	case dir.Prepared && dir.LogEnd.Index == 0:
+		own = errors.New("this node is prepared to restore a backup, which may have writes that --from lacks")
+	case !same && (dir.State != nil || dir.Cluster != ""):
+		own = errors.New("this node's own data belongs to another cluster than --from, and clients would lose its writes")
+	case dir.State == nil && dir.Cluster == "" && !r.knowsMemberOf(source):
+		own = errors.New("no member of --from has an address that this node is configured with, so it may be the data of another cluster")
+	case source.LogEnd.Before(dir.LogEnd):
+		own = errors.New("this node's own data is newer than that of --from, and clients would lose its writes")
 	}
-	return errors.Join(err, errors.New("this node's own data is newer than that of --from or belongs to another cluster, and clients would lose its writes"))
+	return errors.Join(others.betterThan(voter, source), datadir.NotDiffering(r.Source), own)
+}
+
+// knowsMemberOf reports whether the node's settings have an address in common with data. It is true if either has none.
+func (r Recovery) knowsMemberOf(data datadir.Contents) bool {
+	configured := slices.AppendSeq(slices.Clone(r.Node.Join), maps.Values(r.Node.Initial))
+	recorded := slices.Collect(maps.Values(data.Addresses))
+	return len(configured) == 0 || len(recorded) == 0 || slices.ContainsFunc(recorded, func(at string) bool { return slices.Contains(configured, at) })
 }
 
 const (

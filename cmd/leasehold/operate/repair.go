@@ -308,7 +308,9 @@ const (
 
 func (r *repairing) members(ctx context.Context) ([]cluster.MemberStatus, error) {
 	var list admin.MemberList
-	if err := r.ask.do(ctx, http.MethodGet, admin.MembersPath, nil, &list); err != nil {
+	if err := r.ask.do(ctx, http.MethodGet, admin.MembersPath, nil, &list); errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("failed to list the members: %w; repair needs a quorum without %s; "+
 			"if the quorum is permanently lost, use `leasehold recover` or `leasehold snapshot restore`", err, r.id)
 	}

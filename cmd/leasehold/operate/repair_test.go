@@ -149,6 +149,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 			says: "--data-is-lost",
 		},
 		"an address is none": {args: []string{"--join", "h1"}, says: `--join: "h1" is not host:port`},
+		"a mistyped port":    {args: []string{"--join", "h1:7543x"}, says: `--join: "h1:7543x" is not host:port: invalid port`},
 		"nobody tells an address": {
 			change: func(c *clusterOfThree, _ string) {
 				for i := range c.members {

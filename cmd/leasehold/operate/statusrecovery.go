@@ -39,8 +39,13 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	}
 	advice += fmt.Sprintf("If that is impossible, recover from %s, which has the newest log of the nodes that responded (term %d, index %d).\n",
 		newest.ID, newest.LogEnd.Term, newest.LogEnd.Index)
-	if unheard := unheardMembers(newest.Members, answered(nodes)); len(unheard) > 0 {
+	unheard, silent := unheardMembers(newest.Members, survivors), unheardMembers(newest.Members, answered(nodes))
+	if len(unheard) > 0 {
 		advice += fmt.Sprintf("Writes that reached only %s would be lost, so first start any node that still has its data, and check again.\n", strings.Join(unheard, ", "))
+	}
+	if empty := slices.DeleteFunc(unheard, func(id string) bool { return slices.Contains(silent, id) }); len(empty) > 0 {
+		advice += fmt.Sprintf("%s responded without a log of this cluster. If a repair has moved that to replaced-TIME, it may be newer: see %s.\n",
+			strings.Join(empty, ", "), abandonPage)
 	}
 	if newest.Reverted && newest.ConfigFile != "" {
 		advice += fmt.Sprintf("%s is known to have lost log entries, so add --force to the command.\n", newest.ID)

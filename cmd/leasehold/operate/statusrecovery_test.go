@@ -49,6 +49,7 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"later term":               {func(n []admin.Node) { n[4].LogEnd.Term = 3 }, "n5", "term 3, index 12"},
 		"non-voter":                {func(n []admin.Node) { third(n); n[3].Members[3].Voter = false }, "n4", ""},
 		"nodes without data":       {func(n []admin.Node) { empty(&n[0]); empty(&n[4]) }, "n4", "^NOT SERVING: 0 of 5"},
+		"their writes are lost":    {func(n []admin.Node) { empty(&n[4]) }, "n4", "(?s)only n1, n2, n3, n5 would.*\nn5 responded without a log.*replaced-TIME"},
 		"no node has data":         {func(n []admin.Node) { empty(&n[3]); empty(&n[4]) }, "", ""},
 		"a quorum responds":        {third, "", ""},
 		"a reverted leader":        {func(n []admin.Node) { third(n); n[0].Reverted = true }, "n4", ""},

@@ -87,7 +87,7 @@ ssh -t ops@c 'sudo leasehold config install c.tar && rm c.tar'
 ssh -t ops@c 'sudo leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml --former-members a:7543`+
 		` && sudo systemctl enable --now leasehold leasehold-proxy'
 leasehold kubeconfig --user admin --force
-leasehold status --kubeconfig admin.kubeconfig --wait 1m && rm -f cluster.yaml.before-n3
+leasehold status --kubeconfig admin.kubeconfig --wait 1m
 `, commands("init --join ops@c --replace n1"))
 	files, _ := unpack(t, "c.tar")
 	assert.Subset(t, settingsOf(t, files["leasehold/serve.yaml"]), map[string]any{"id": "n3", "join": "c:7543"}, "it never bootstraps")

@@ -24,8 +24,12 @@ func CheckAddress(text string) error {
 	if err := CheckName(text); err != nil {
 		return err
 	}
-	if _, _, err := net.SplitHostPort(text); err != nil {
+	_, port, err := net.SplitHostPort(text)
+	if err != nil {
 		return fmt.Errorf("%q is not host:port: %w", text, err)
+	}
+	if number, _ := net.LookupPort("tcp", port); number == 0 {
+		return fmt.Errorf("%q is not host:port: invalid port", text)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 	if before := (Cluster{Nodes: []Node{*m.former}, Balancers: m.cluster.Balancers}); m.Out.Has(adminFile) { // it may list only the new node by then
 		undo += " && leasehold kubeconfig" + m.placeFlags() + " --user admin --force --server " + printable.ShellWord(before.url())
 	}
-	m.note("to undo this before the cluster has changed: %s", undo)
+	m.note("to undo this while %s still has its data: %s", m.former.ID, undo)
 	m.plan.comment("%s was the only node, so these steps restore the file leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {
 		m.plan.run("scp leases.backup %s", node.scpHome())
@@ -122,7 +122,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 		m.cluster.home(node).Resolve(bundle.SettingsFile), printable.ShellWord(m.former.peer().String())))
 	m.plan.comment("Update the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
 	m.plan.addAdminStep()
-	m.plan.run("%s && rm -f %s", m.plan.statusCommand(), saved)
+	m.plan.run("%s", m.plan.statusCommand())
 	return err
 }
 
