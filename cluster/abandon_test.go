@@ -213,6 +213,10 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	older, newer := v.dirs["c"], v.images("b").dirs["b"]
 	assert.ErrorContains(t, from("b", older), "own data is newer")
 	v.reopen(addresses, "a")
+	v.dirs["c"] = v.images("c").dirs["c"]
+	assert.ErrorContains(t, from("c", newer), "start this node instead")
+	require.NoError(t, os.WriteFile(filepath.Join(v.dirs["c"], "differs"), []byte("why\n"), 0o600))
+	assert.NotContains(t, from("c", older).Error(), "start this node", "it cannot start")
 	v.dirs["c"] = t.TempDir()
 	assert.ErrorContains(t, from("c", older), "recover from a instead")
 	assert.NotContains(t, from("c", older).Error(), "start this node")
@@ -241,7 +245,12 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	assert.True(t, v.has("c", "newer"))
 	v.reopen(addresses, "a")
 	v.awaitNotReady("a", "replaced by cluster")
+	rejoining := v.images("b")
+	kept, err := rejoining.recovery("b", addresses).Rejoin(patient(t), false)
+	require.NoError(t, err)
 	v.close("a", "c")
+	v.dirs["b"] = rejoining.dirs["b"]
+	assert.ErrorContains(t, from("b", kept), "prepared this node to join")
 	assert.ErrorContains(t, from("a", newer), "already replaced", "only the node's own data records that")
 	assert.ErrorContains(t, from("c", newer), "another cluster", "begun")
 	require.NoError(t, from("c", ""))
@@ -278,7 +287,7 @@ func TestARecoveryInPlaceRefusesASourceOfAnotherCluster(t *testing.T) {
 
 	v.dirs["a"] = t.TempDir()
 	require.NoError(t, from(unidentified))
-	require.NoError(t, from(unidentified), "repeated")
+	assert.ErrorContains(t, from(unidentified), "may belong to another cluster", "without IDs, that is unknown")
 	assert.ErrorIs(t, from(foreign.dirs["a"]), cluster.ErrRefused, "prepared")
 	write("first")
 	assert.ErrorIs(t, from(foreign.dirs["a"]), cluster.ErrRefused, "begun")

@@ -205,21 +205,24 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 // dir.Cluster and dir.LogEnd must be those of the data that it was recovered from; a restored one has no LogEnd. Logs of different
 // clusters cannot be compared: even a successor may have been abandoned.
 func (r Recovery) objectToSource(source datadir.Contents, dir *datadir.Replacement, others memberSurvey) error {
-	same := cmp.Or(source.Cluster, trust.Unidentified) == cmp.Or(dir.Cluster, trust.Unidentified)
+	same, empty := source.Cluster != "" && source.Cluster == dir.Cluster, dir.State == nil && dir.Cluster == ""
 	if same {
 		source.ReplacedBy = cmp.Or(source.ReplacedBy, dir.ReplacedBy)
+		source.Reverted = source.Reverted || dir.Reverted && source.LogEnd.Term <= dir.LogEnd.Term
 	}
-	voter := "" // a start helps the source's cluster only if the node still has data of it
-	if same && dir.State != nil && !dir.Prepared {
+	voter := "" // a start helps the source's cluster only if the node can still vote in it
+	if same && dir.State != nil && !dir.Prepared && !dir.Reverted && datadir.NotDiffering(r.Node.Dir) == nil {
 		voter = r.Node.ID
 	}
 	var own error
 	switch {
 	case dir.Prepared && dir.LogEnd.Index == 0:
 		own = errors.New("this node is prepared to restore a backup, which may have writes that --from lacks")
-	case !same && (dir.State != nil || dir.Cluster != ""):
-		own = errors.New("this node's own data belongs to another cluster than --from, and clients would lose its writes")
-	case dir.State == nil && dir.Cluster == "" && !r.knowsMemberOf(source):
+	case dir.Rejoining && dir.State == nil:
+		own = errors.New("a repair has prepared this node to join a cluster, which may have writes that --from lacks")
+	case !same && !empty:
+		own = errors.New("this node's own data may belong to another cluster than --from, and clients would lose its writes")
+	case empty && !r.knowsMemberOf(source):
 		own = errors.New("no member of --from has an address that this node is configured with, so it may be the data of another cluster")
 	case source.LogEnd.Before(dir.LogEnd):
 		own = errors.New("this node's own data is newer than that of --from, and clients would lose its writes")
@@ -230,7 +233,7 @@ func (r Recovery) objectToSource(source datadir.Contents, dir *datadir.Replaceme
 // knowsMemberOf reports whether the node's settings have an address in common with data. It is true if either has none.
 func (r Recovery) knowsMemberOf(data datadir.Contents) bool {
 	configured := slices.AppendSeq(slices.Clone(r.Node.Join), maps.Values(r.Node.Initial))
-	recorded := slices.Collect(maps.Values(data.Addresses))
+	recorded := nonEmpty(slices.Collect(maps.Values(data.Addresses))...)
 	return len(configured) == 0 || len(recorded) == 0 || slices.ContainsFunc(recorded, func(at string) bool { return slices.Contains(configured, at) })
 }
 

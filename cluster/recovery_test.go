@@ -140,6 +140,10 @@ func TestRecoveryPassesOverARevertedLeaderWithTheLongestLog(t *testing.T) {
 	require.NoError(t, v.nodes["a"].NoteReverted("b"))
 	v.close("a")
 	assert.ErrorContains(t, v.recoverFrom("a", addresses, false), "has lost log entries")
+	behind := v.recovery("a", addresses)
+	behind.Source = v.dirs["c"]
+	_, err := behind.FromData(patient(t), "", backup.Manifest{})
+	assert.ErrorContains(t, err, "has lost log entries", "the source does not record that")
 	v.reopen(addresses, "a")
 	status := v.nodes["a"].Status()
 	assert.True(t, status.Reverted)
