@@ -251,6 +251,9 @@ func TestARecoveryInPlaceChecksAndReplacesTheClusterOfItsSource(t *testing.T) {
 	v.close("a", "c")
 	v.dirs["b"] = rejoining.dirs["b"]
 	assert.ErrorContains(t, from("b", kept), "prepared this node to join")
+	require.NoError(t, os.Remove(filepath.Join(kept, "lock")))
+	require.NoError(t, os.CopyFS(v.dirs["b"], os.DirFS(kept)))
+	assert.ErrorContains(t, from("b", kept), "prepared this node to join", "interrupted before it moved the data")
 	assert.ErrorContains(t, from("a", newer), "already replaced", "only the node's own data records that")
 	assert.ErrorContains(t, from("c", newer), "another cluster", "begun")
 	require.NoError(t, from("c", ""))

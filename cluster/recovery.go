@@ -205,10 +205,11 @@ func (r Recovery) inPlace(ctx context.Context, state *fsm.State, manifest backup
 // dir.Cluster and dir.LogEnd must be those of the data that it was recovered from; a restored one has no LogEnd. Logs of different
 // clusters cannot be compared: even a successor may have been abandoned.
 func (r Recovery) objectToSource(source datadir.Contents, dir *datadir.Replacement, others memberSurvey) error {
-	same, empty := source.Cluster != "" && source.Cluster == dir.Cluster, dir.State == nil && dir.Cluster == ""
+	guessed := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified) // dir.Cluster may be an ancestor
+	same, empty := source.Cluster != "" && source.Cluster == dir.Cluster && !guessed, dir.State == nil && dir.Cluster == ""
 	if same {
 		source.ReplacedBy = cmp.Or(source.ReplacedBy, dir.ReplacedBy)
-		source.Reverted = source.Reverted || dir.Reverted && source.LogEnd.Term <= dir.LogEnd.Term
+		source.Reverted = source.Reverted || dir.Reverted && (dir.State == nil || source.LogEnd.Term <= dir.LogEnd.Term)
 	}
 	voter := "" // a start helps the source's cluster only if the node can still vote in it
 	if same && dir.State != nil && !dir.Prepared && !dir.Reverted && datadir.NotDiffering(r.Node.Dir) == nil {
@@ -218,7 +219,7 @@ func (r Recovery) objectToSource(source datadir.Contents, dir *datadir.Replaceme
 	switch {
 	case dir.Prepared && dir.LogEnd.Index == 0:
 		own = errors.New("this node is prepared to restore a backup, which may have writes that --from lacks")
-	case dir.Rejoining && dir.State == nil:
+	case dir.Rejoining:
 		own = errors.New("a repair has prepared this node to join a cluster, which may have writes that --from lacks")
 	case !same && !empty:
 		own = errors.New("this node's own data may belong to another cluster than --from, and clients would lose its writes")
