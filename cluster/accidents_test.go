@@ -274,18 +274,27 @@ func TestRolledBackVotersThatReachOnlyANonvoterSaySo(t *testing.T) {
 func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	v, older, addresses := rolledBack(t)
-	warning := &sighting{text: "started from an older copy of its data directory, or its disk lost writes"}
-	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: warning}) })
-	v.reopen(addresses, "a", "b")
-	v.awaitReady("a", "b", "c")
-	v.lead("c")
-	v.put("a", "latest", "very latest")
-	require.False(t, warning.seen.Load())
-	v.close("a")
-	older.reopen(addresses, "a")
-	assert.True(t, older.has("a", "latest"))
-	assert.True(t, warning.seen.Load())
+	for range 3 { // only the leader that the follower has responded to can notice, so an election spoils an attempt
+		v, older, addresses := rolledBack(t)
+		warning := &sighting{text: "started from an older copy of its data directory, or its disk lost writes"}
+		v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: warning}) })
+		v.reopen(addresses, "a", "b")
+		v.awaitReady("a", "b", "c")
+		v.lead("c")
+		before := v.nodes["c"].Summary()
+		v.put("a", "latest", "very latest")
+		require.False(t, warning.seen.Load())
+		v.close("a")
+		older.reopen(addresses, "a")
+		assert.True(t, older.has("a", "latest"))
+		if before.Leader == "c" && v.nodes["c"].Summary().Term == before.Term {
+			assert.True(t, warning.seen.Load())
+			return
+		}
+		v.close("b", "c")
+		older.close("a")
+	}
+	t.Fatal("the leader changed in every attempt")
 }
 
 func TestANodeRolledBackToBeforeTheGrowthStopsServing(t *testing.T) {
@@ -349,7 +358,11 @@ func TestClonesDoNotDialTheOriginal(t *testing.T) {
 				drill["c"] = addresses["c"]
 			}
 			for _, name := range []string{"drill", "after a restart"} {
-				clones.reopen(drill, "a", "b")
+				for _, id := range []string{"a", "b"} { // without c's address, a start fails if the original responds too late
+					require.EventuallyWithT(t, func(c *assert.CollectT) {
+						assert.NoError(c, clones.start(id, listenAt(t, drill[id]), drill))
+					}, clustertest.Patience, 10*time.Millisecond)
+				}
 				clones.put("a", name)
 				for id, address := range addresses {
 					assert.NotContains(t, clones.nodes["a"].AddressesOf(id), address)

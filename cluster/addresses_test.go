@@ -92,6 +92,10 @@ func (v *village) ports(ids ...string) (listeners map[string]net.Listener, addre
 // open starts a node with these initial members.
 func (v *village) open(id string, port net.Listener, initial map[string]string, change ...func(*cluster.Config)) {
 	v.t.Helper()
+	require.NoError(v.t, v.start(id, port, initial, change...))
+}
+
+func (v *village) start(id string, port net.Listener, initial map[string]string, change ...func(*cluster.Config)) error {
 	config := cluster.Config{
 		ID: id, Initial: initial, Dir: v.dirs[id], Advertise: port.Addr().String(), Revoked: v.revoked.of(id),
 		Exit:   func(err error) { v.t.Errorf("%s: %v", id, err) },
@@ -106,8 +110,12 @@ func (v *village) open(id string, port net.Listener, initial map[string]string, 
 		Certificate: func() *tls.Certificate { return &certificate },
 		Roots:       func() *x509.CertPool { return v.roots },
 	})
-	require.NoError(v.t, err)
+	if err != nil {
+		_ = port.Close()
+		return err
+	}
 	v.nodes[id] = node
+	return nil
 }
 
 func (v *village) close(ids ...string) {
