@@ -5,7 +5,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster"
 )
 
 // closedWithin is how long a node may take to close the connections of each revoked peer.
@@ -69,7 +72,7 @@ func (t *trial) retire(victim *instance, others []*instance) {
 	t.fail(t.remove(ctx, victim))
 	victim.release()
 	t.await(time.Now().Add(patience), victim.name+" is revoked", func() error {
-		if !victim.toldRemoved.Load() {
+		if !victim.toldRemoved.Load() && !t.knowsNobody(victim) {
 			return errors.New("it has not learned of its removal")
 		}
 		return nil
@@ -81,4 +84,19 @@ func (t *trial) retire(victim *instance, others []*instance) {
 	if t.oracle.recorded(empty.incarnation) {
 		t.fail(fmt.Errorf("%s has joined with a revoked certificate", empty.name))
 	}
+}
+
+// knowsNobody reports whether the founder of a grown cluster runs without any other member's address. It stores them only once a
+// second, so a crash can lose them. If no member calls it again, it cannot ask whether it was removed, and stays unready.
+func (t *trial) knowsNobody(i *instance) (isolated bool) {
+	if f := i.nextFlags.Load(); len(f.initial) != 1 || len(f.join) > 0 {
+		return false
+	}
+	_ = t.call(i.name, time.Second, func(_ context.Context, p *process) error {
+		status := p.node.Summary()
+		known := slices.ContainsFunc(status.Members, func(m cluster.Member) bool { return m.ID != i.nodeID && m.Address != "" })
+		isolated = len(status.Members) > 1 && !known
+		return nil
+	})
+	return isolated
 }
