@@ -46,26 +46,41 @@ func TestAnAbandonedRecoveryRejoinsTheOldCluster(t *testing.T) {
 
 			v.reopen(addresses, "a", "b")
 			v.put("a", "newer")
-			_, err = v.recovery("c", addresses).Rejoin(patient(t), true)
-			require.ErrorIs(t, err, cluster.ErrRefused)
-			if started {
-				assert.ErrorContains(t, err, "a start of c would stop that cluster permanently")
-				assert.ErrorContains(t, err, addresses["a"])
+			// These steps need a leader, and a slow disk can cause an election at any time. A refusal changes nothing.
+			withLeader := func(step func(*assert.CollectT)) {
+				t.Helper()
+				require.EventuallyWithT(t, step, clustertest.Patience, 50*time.Millisecond)
 			}
-			assert.NotContains(t, v.recoverFrom("c", addresses, false).Error(), "start this node")
+			withLeader(func(c *assert.CollectT) {
+				_, err := v.recovery("c", addresses).Rejoin(patient(t), true)
+				assert.ErrorIs(t, err, cluster.ErrRefused)
+				if started {
+					assert.ErrorContains(c, err, "a start of c would stop that cluster permanently")
+					assert.ErrorContains(c, err, addresses["a"])
+				}
+				err = v.images("c").recoverFrom("c", addresses, false)
+				require.ErrorContains(c, err, "has a leader")
+				assert.NotContains(t, err.Error(), "start this node")
+			})
 
 			foreign := newVillage(t, "a")
 			foreign.alone()
 			repair.Members = foreign.members("a")
-			_, err = repair.Rejoin(patient(t), false)
-			require.ErrorContains(t, err, "for another cluster")
+			withLeader(func(c *assert.CollectT) {
+				_, err := repair.Rejoin(patient(t), false)
+				assert.Error(t, err)
+				assert.ErrorContains(c, err, "for another cluster")
+			})
 
 			repair.Members = v.members("a")
-			kept, err := repair.Rejoin(patient(t), false)
-			require.NoError(t, err)
-			require.NoError(t, os.Rename(kept, filepath.Join(v.dirs["c"], "replacing")))
-			kept, err = repair.Rejoin(patient(t), false)
-			require.NoError(t, err, "after an interruption")
+			var kept string
+			rejoin := func(c *assert.CollectT) {
+				kept, err = repair.Rejoin(patient(t), false)
+				assert.NoError(c, err)
+			}
+			withLeader(rejoin)
+			require.NoError(t, os.Rename(kept, filepath.Join(v.dirs["c"], "replacing"))) // as after an interruption
+			withLeader(rejoin)
 			require.DirExists(t, kept)
 			require.NoError(t, v.belongs("c", v.members("a")), "repair may remove the former member")
 			_, err = v.nodes["a"].RemoveMember(patient(t), "c", false)
