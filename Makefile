@@ -164,9 +164,11 @@ light:
 heavy:
 	$(GOTEST) -p 3 -timeout 20m $(TIMED)
 
-# A scenario of disaster recovery computes for less than a tenth of its time.
+# A scenario of disaster recovery computes for less than a tenth of its time. It keeps its data in memory if 1 GiB is free there, because
+# a sync on a busy disk can take seconds, which causes elections.
+IN_MEMORY = $(shell test -w /dev/shm && df -Pk /dev/shm | awk 'NR == 2 && $$4 > 1048576 { print "-exec \"env TMPDIR=/dev/shm\"" }')
 long:
-	@$(GOTEST) -parallel 8 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
+	@$(GOTEST) $(IN_MEMORY) -parallel 8 -timeout 20m -run '^Test($(LONG))$$' $(LONG_IN)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test$(HELD)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance
