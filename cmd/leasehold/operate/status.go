@@ -54,6 +54,7 @@ exit status is 1. A node that lacks the keys of an OIDC issuer does not count as
 			case wait > 0 && watch:
 				return errors.New("--wait cannot be used with --watch")
 			}
+			from.waits = wait > 0 && waitFor == ""
 			ask, err := from.source(cmd.Context())
 			if err != nil {
 				return err

@@ -24,6 +24,7 @@ import (
 type statusFlags struct {
 	kube            kubeflags.Flags
 	dataDir, config string
+	waits           bool // for all nodes
 
 	node NodeFlags
 }
@@ -81,10 +82,8 @@ func (f statusFlags) source(ctx context.Context) (statusSource, error) {
 	}
 	balancer := admin.Balancer(config, contexts)
 	return func(ctx context.Context) ([]admin.Node, error) {
-		// A Pod's node knows the members before the kubelet has updated the kubeconfig, unless its volume is empty.
 		if inPod() && f.kube.Path+f.kube.Context == "" {
-			nodes, _ := admin.AskLocally(ctx, os.Getenv(setting.Variable("data-dir")))
-			if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 0 }) {
+			if nodes := f.askFromPod(ctx); nodes != nil {
 				return nodes, nil
 			}
 		}
@@ -94,6 +93,25 @@ func (f statusFlags) source(ctx context.Context) (statusSource, error) {
 		}
 		return nodes, nil
 	}, nil
+}
+
+// askFromPod asks the Pod's node, which knows new members before the kubelet has updated the kubeconfig. Only the kubeconfig lists a Pod
+// that has yet to join, but also one that was just deleted. The result is nil if the node knows no members.
+func (f statusFlags) askFromPod(ctx context.Context) []admin.Node {
+	members, _ := admin.AskLocally(ctx, os.Getenv(setting.Variable("data-dir")))
+	if !slices.ContainsFunc(members, func(n admin.Node) bool { return len(n.Members) > 0 }) {
+		return nil
+	}
+	if config, err := f.kube.Load(); err == nil {
+		if contexts, _ := config.Nodes(); len(contexts) > len(members) {
+			pods := admin.AskNodes(ctx, contexts)
+			running := slices.DeleteFunc(slices.Clone(pods), func(n admin.Node) bool { return n.Error != "" && !n.Waits })
+			if f.waits || len(running) > len(members) {
+				return pods
+			}
+		}
+	}
+	return members
 }
 
 // statusContexts returns one context for each node, of the cluster of the named context if there is one.
