@@ -72,7 +72,7 @@ func rootCommand() *cobra.Command {
 	config.AddCommand(hostconfig.InstallCommand(checks), hostconfig.ExportCommand())
 	root.AddCommand(
 		bench.Command(),
-		chart.Command(),
+		chart.Command(serve.CheckFileWithEnvironment, operate.SnapshotCommand()),
 		operate.ClusterCommand(serve.NodeFlags),
 		config,
 		dev.Command(),

@@ -68,7 +68,12 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 // CheckFile validates a configuration file and the files that it names, on any machine. It ignores the environment, missing files, and
 // everything else that only the node's own host can tell.
 func CheckFile(path string, warnings io.Writer) error {
-	config, err := readConfig(path)
+	return CheckFileWithEnvironment(path, noVariables, warnings)
+}
+
+// CheckFileWithEnvironment is CheckFile for a node that also has the variables that lookup finds.
+func CheckFileWithEnvironment(path string, lookup func(string) (string, bool), warnings io.Writer) error {
+	config, err := readConfig(path, lookup)
 	if err != nil {
 		return err
 	}
@@ -85,7 +90,7 @@ func CheckFile(path string, warnings io.Writer) error {
 // CheckFileOnHost is CheckFile on the node's own host, as its user: every file must be readable, and every output writable. The node may
 // be running, so it leaves the ports and the data alone. The error joins all faults.
 func CheckFileOnHost(path string, warnings io.Writer) error {
-	config, err := readConfig(path)
+	config, err := readConfig(path, noVariables)
 	if err != nil {
 		return err
 	}
@@ -105,14 +110,16 @@ func CheckFileOnHost(path string, warnings io.Writer) error {
 	return errors.Join(all...)
 }
 
-// readConfig returns the configuration of a file alone, for a check without the network.
-func readConfig(path string) (*Config, error) {
+// readConfig returns the configuration of a file and of variables, for a check without the network.
+func readConfig(path string, lookup func(string) (string, bool)) (*Config, error) {
 	config, flags := new(Config), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.register(flags)
 	flags.String("config", path, "")
 	config.offline = true
-	return config, setting.Fill(flags, func(string) (string, bool) { return "", false })
+	return config, setting.Fill(flags, lookup)
 }
+
+func noVariables(string) (string, bool) { return "", false }
 
 // flagOf returns the flag that an error is about, "" if it is about none.
 func flagOf(err error) string {

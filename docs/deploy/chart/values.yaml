@@ -19,7 +19,8 @@ clusterDomain: cluster.local
 replicas: 3
 # Whether the Pods form a new, empty cluster if all their volumes are empty. With false, they wait for a restore.
 bootstrap: true
-# A hook that stops an upgrade or rollback that would cost the quorum, and removes the members whose Pods it deletes.
+# A hook that stops an upgrade or rollback that has invalid values, would cost the quorum, or follows a failed restore. It also removes the
+# members whose Pods the change deletes.
 quorumCheck: true
 
 # `leasehold proxy` on each Kubernetes node. Unmodified Kubernetes clients need it to keep their Leases when a host fails.
@@ -132,14 +133,19 @@ extraVolumeMounts: []
 jobs:
   podAnnotations: {}
   podLabels: {}
+  # The limits default to the nodes'. The job of a restore uses the nodes' resources instead.
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+
+# For the nodes. Set no CPU limit: the others replace a leader that is throttled for half a second.
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
 
 # The remaining values apply to the jobs too, and priorityClassName and podSecurityContext to the proxies.
 nodeSelector: {}
 tolerations: []
+# An existing class with a higher priority than any application's. Otherwise the scheduler can preempt a node or a proxy.
 priorityClassName: ""
-# Set no CPU limit: the others replace a leader that is throttled for half a second.
-resources:
-  requests: {cpu: 250m, memory: 512Mi}
 # If the cluster assigns user and group IDs, set the three numbers to null.
 podSecurityContext:
   runAsNonRoot: true

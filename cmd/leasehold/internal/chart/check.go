@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -35,18 +36,22 @@ const (
 type check struct {
 	change
 	namespace, selector, domain, caDir string
+	runningDir                         string // "" under an older chart, which grants no access to Jobs
+	ownPod, image                      string // "" if unknown
+	rerun                              []string
 	wait                               time.Duration
 	api                                *kubeAPI
 }
 
-func checkCommand() *cobra.Command {
+func checkCommand(node NodeCheck) *cobra.Command {
 	var c check
-	var revoked []string
-	var inUseDir string
+	var revoked, mounts []string
+	var inUseDir, config string
 	command := &cobra.Command{
 		Use:   "check",
 		Short: "Check that a change of the release keeps the quorum",
-		Long:  "Fail if a change of the StatefulSet would cost the quorum. Otherwise remove the members whose Pods the change deletes.",
+		Long: `Fail if a change would keep the nodes from starting, cost the quorum, or start them without a requested restore. Otherwise remove the
+members whose Pods the change deletes.`,
 		Example: `  # Prepare a change to three replicas
   leasehold chart check -n locks --name leasehold --selector app=leasehold \
     --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \
@@ -62,7 +67,16 @@ func checkCommand() *cobra.Command {
 			if c.api, err = inCluster(); err != nil {
 				return err
 			}
-			if err := c.run(cmd.Context(), cmd.OutOrStdout()); err != nil {
+			if config != "" {
+				if err := node(config, os.LookupEnv, cmd.ErrOrStderr()); err != nil {
+					return fmt.Errorf("the nodes could not start with these values; correct rights, config or extraEnv:\n%w", err)
+				}
+				err = checkMounts(config, filepath.Join(c.runningDir, c.pod(0)+".yaml"), mounts)
+			}
+			if err == nil {
+				err = c.run(cmd.Context(), cmd.OutOrStdout())
+			}
+			if err != nil {
 				return fmt.Errorf("%w\nto make this change anyway, add --no-hooks to the helm command, or set quorumCheck=false", err)
 			}
 			return nil
@@ -80,12 +94,42 @@ func checkCommand() *cobra.Command {
 	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the change to become safe")
 	flags.StringArrayVar(&revoked, "revoke", nil, "line that the change adds to the revocation list")
 	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the certificates that must not be revoked, as SECRET.pem")
+	flags.StringVar(&config, "node-config", "", "configuration file of a node after the change")
+	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods, but not in this one")
+	flags.StringVar(&c.runningDir, "running-dir", "", "directory with the nodes' ConfigMap before the change")
+	flags.StringVar(&c.ownPod, "pod", "", "name of this Pod, whose image the nodes have after the change")
+	flags.StringArrayVar(&c.rerun, "rerun", nil, "Job to delete if the change may proceed, so that it runs again")
 	return command
 }
 
-// run plans again after each removal, so it can also continue an interrupted run.
 func (c *check) run(ctx context.Context, out io.Writer) error {
 	limit := time.Now().Add(checkTimeout)
+	if c.ownPod != "" {
+		var own corev1.Pod
+		if err := c.api.do(ctx, http.MethodGet, "/api/v1/namespaces/"+c.namespace+"/pods/"+c.ownPod, &own); err != nil {
+			return err
+		}
+		c.image = imageIn(own.Spec)
+	}
+	if c.runningDir != "" && c.replicas > 0 {
+		if err := c.awaitRestore(ctx, limit); err != nil {
+			return err
+		}
+	}
+	if err := c.prepareMembers(ctx, out, limit); err != nil {
+		return err
+	}
+	for _, job := range c.rerun {
+		if err := c.deleteJob(ctx, job, limit.Add(time.Minute)); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(out, "the change may proceed")
+	return nil
+}
+
+// prepareMembers plans again after each removal, so it can also continue an interrupted run.
+func (c *check) prepareMembers(ctx context.Context, out io.Writer, limit time.Time) error {
 	var seen map[string]pod
 	for progress, changed := time.Now(), time.Now(); ; {
 		now, client, err := c.observe(ctx)
@@ -98,7 +142,6 @@ func (c *check) run(ctx context.Context, out io.Writer) error {
 			remove, err = c.plan(now)
 		}
 		if err == nil && len(remove) == 0 {
-			fmt.Fprintln(out, "the change may proceed")
 			return nil
 		}
 		if err == nil {
@@ -128,21 +171,25 @@ func (c *check) observe(ctx context.Context) (now release, client *admin.Client,
 		}
 		Status struct{ UpdateRevision string }
 	}
-	if err := c.api.do(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+c.namespace+"/statefulsets/"+c.name, &set); err != nil && !errors.Is(err, errNotFound) {
+	if err := c.api.do(ctx, http.MethodGet, c.setPath(), &set); err != nil && !errors.Is(err, errNotFound) {
 		return now, nil, err
 	}
 	var pods corev1.PodList
 	if err := c.api.do(ctx, http.MethodGet, "/api/v1/namespaces/"+c.namespace+"/pods?labelSelector="+url.QueryEscape(c.selector), &pods); err != nil {
 		return now, nil, err
 	}
-	now = release{template: set.Spec.Template.Annotations[templateAnnotation], replicas: set.Spec.Replicas, pods: map[string]pod{}}
+	now = release{template: c.version(set.Spec.Template.Annotations, set.Spec.Template.Spec), replicas: set.Spec.Replicas, pods: map[string]pod{}}
 	contexts, err := c.contexts(now.replicas)
 	now.noQuorum = err // the CA is missing during an installation
 	nodes := admin.AskNodes(ctx, contexts)
 	var ready []kubeconfig.Context
 	for _, item := range pods.Items {
-		p := pod{template: item.Annotations[templateAnnotation]}
-		p.updated = p.template == now.template && item.Labels["controller-revision-hash"] == set.Status.UpdateRevision
+		p := pod{template: c.version(item.Annotations, item.Spec)}
+		p.updated = item.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation] &&
+			item.Labels["controller-revision-hash"] == set.Status.UpdateRevision
+		if p.updated && p.template == c.template { // an admission webhook may rewrite the image in Pods, but not in the StatefulSet
+			now.template = c.template
+		}
 		for _, condition := range item.Status.Conditions {
 			if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionTrue {
 				p.running, p.available = true, time.Since(condition.LastTransitionTime.Time) > minReady
@@ -167,6 +214,27 @@ func (c *check) observe(ctx context.Context) (now release, client *admin.Client,
 	now.noQuorum = client.Request(ctx, http.MethodGet, admin.MembersPath, nil, &list)
 	now.members = list.Members
 	return now, client, nil
+}
+
+func (c *check) setPath() string {
+	return "/apis/apps/v1/namespaces/" + c.namespace + "/statefulsets/" + c.name
+}
+
+// version identifies a Pod template. The checksum predates any patch of the rendered manifests, so another image changes the result.
+func (c *check) version(annotations map[string]string, spec corev1.PodSpec) string {
+	if c.image != "" && imageIn(spec) != c.image {
+		return annotations[templateAnnotation] + " " + imageIn(spec)
+	}
+	return annotations[templateAnnotation]
+}
+
+func imageIn(spec corev1.PodSpec) string {
+	for _, container := range spec.Containers {
+		if container.Name == "leasehold" {
+			return container.Image
+		}
+	}
+	return ""
 }
 
 // contexts returns one for each Pod. It issues its own certificate: the running release may have no Secret of an administrator.

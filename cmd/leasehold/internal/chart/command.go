@@ -8,13 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
@@ -24,15 +22,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
-// Command returns the command chart.
-func Command() *cobra.Command {
+// Command returns the command chart. snapshot is a new instance of the command with that name.
+func Command(node NodeCheck, snapshot *cobra.Command) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "chart",
 		Short:   "Run a Job of the Helm chart",
 		Long:    "The Helm chart runs these commands in its Jobs. You do not need to run them yourself.",
 		Example: backupExample,
 	}
-	command.AddCommand(checkCommand(), backupCommand(), deliverCommand(), revokeCommand())
+	command.AddCommand(checkCommand(node), backupCommand(), deliverCommand(), restoreCommand(snapshot), revokeCommand())
 	return command
 }
 
@@ -85,42 +83,42 @@ func saveBackup(ctx context.Context, config backups.Config, log io.Writer) error
 	return backups.Save(state, cluster.ClusterID{Name: cmp.Or(manifest.Cluster, own)}, config, process.NewLogger(log, "info", "text"))
 }
 
-func deliverCommand() *cobra.Command {
+// restoreCommand wraps the command snapshot restore.
+func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 	return &cobra.Command{
-		Use:   "deliver SOURCE-NAMESPACE NAMESPACE/SECRET...",
-		Short: "Copy Secrets to other namespaces",
-		Long:  "Copy the data of Secrets to existing Secrets of the same name in other namespaces, with the Pod's service account.",
-		Example: `  # Update a user's Secret in the namespace team-a
-  leasehold chart deliver leasehold team-a/leasehold-user-app`,
-		Args: cobra.MinimumNArgs(2),
+		Use:   "restore FILE DATA-DIR ID INITIAL-CLUSTER",
+		Short: "Restore a backup into the first Pod's volume",
+		Long:  "Restore a backup like snapshot restore, and replace an earlier restore from which no node has started. If FILE is missing, list the files beside it.",
+		Example: `  # Prepare the volume of a single node
+  leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,
+		Args: cobra.ExactArgs(4),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			api, err := inCluster()
-			if err != nil {
-				return err
+			if info, err := os.Stat(args[0]); errors.Is(err, os.ErrNotExist) || err == nil && info.IsDir() {
+				return fmt.Errorf("restore.file: %q is not a file; the volume has:%s", args[0], filesNear(args[0]))
 			}
-			var failures []error // one missing namespace must not let the others' certificates expire
-			for _, target := range args[1:] {
-				namespace, name, _ := strings.Cut(target, "/")
-				if err := copySecret(cmd.Context(), api, name, args[0], namespace); err != nil {
-					failures = append(failures, fmt.Errorf("secret %q: %w", target, err))
-					continue
+			// The names are those of cluster/internal/datadir. A node creates raft.db before it reads the other file.
+			if _, err := os.Stat(filepath.Join(args[1], "raft.db")); errors.Is(err, os.ErrNotExist) {
+				if _, _, err := backup.Read(args[0]); err == nil {
+					_ = os.Remove(filepath.Join(args[1], "restored")) // the restore reports a file that remains
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "secret %q is up to date\n", target)
 			}
-			return errors.Join(failures...)
+			snapshot.SilenceErrors, snapshot.SilenceUsage = true, true
+			snapshot.SetArgs([]string{"restore", args[0], "--data-dir=" + args[1], "--id=" + args[2], "--initial-cluster=" + args[3]})
+			return snapshot.ExecuteContext(cmd.Context())
 		},
 	}
 }
 
-func copySecret(ctx context.Context, api *kubeAPI, name, from, to string) error {
-	path := func(namespace string) string { return "/api/v1/namespaces/" + namespace + "/secrets/" + name }
-	var source, target corev1.Secret
-	if err := cmp.Or(api.do(ctx, http.MethodGet, path(from), &source), api.do(ctx, http.MethodGet, path(to), &target)); err != nil {
-		return err
+// filesNear lists the nearest existing directory of a path, with a newline before each entry.
+func filesNear(path string) (list string) {
+	entries, err := os.ReadDir(path)
+	if err != nil && path != filepath.Dir(path) {
+		return filesNear(filepath.Dir(path))
 	}
-	if maps.EqualFunc(source.Data, target.Data, bytes.Equal) {
-		return nil
+	for _, entry := range entries {
+		if name := entry.Name(); !strings.HasPrefix(name, "..") && name != "lost+found" { // the volume's own
+			list += "\n  " + printable.Line(filepath.Join(path, name))
+		}
 	}
-	target.Data = source.Data
-	return api.do(ctx, http.MethodPut, path(to), &target)
+	return cmp.Or(list, " nothing in "+printable.Line(path))
 }

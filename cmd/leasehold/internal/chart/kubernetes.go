@@ -31,7 +31,7 @@ func inCluster() (*kubeAPI, error) {
 	return &kubeAPI{client, config.Host}, err
 }
 
-// do reads object with GET, or writes it with PUT or POST.
+// do reads object with GET, writes it with PUT or POST, or sends it as the options of a DELETE.
 func (a *kubeAPI) do(ctx context.Context, method, path string, object any) error {
 	var body bytes.Buffer
 	if method != http.MethodGet {

@@ -7,6 +7,8 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"net"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,6 +32,7 @@ type secretPlan struct {
 	days    int
 	now     time.Time
 	revoked *revocation.List
+	service net.IP           // a further address of the server, if its CA permits it
 	changes []*corev1.Secret // an authority before what it signs: of two concurrent runs, only the one that stored it goes on
 }
 
@@ -54,6 +57,10 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 			return err
 		}
 		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
+	}
+	if server := &ofClients.leaves[0].template; p.service != nil && !slices.ContainsFunc(server.IPAddresses, p.service.Equal) &&
+		ofClients.by.TryName(p.service.String(), p.now) == nil {
+		server.IPAddresses = append(server.IPAddresses, p.service)
 	}
 	trusted.Users.Tell(out, "ca.crt of secret "+clients.leaves[0].secret)
 	trusted.Peers.Tell(out, "ca.crt of the peers' secrets")
@@ -141,7 +148,10 @@ func (p *secretPlan) prepareLeaf(current *corev1.Secret, one leaf, by *ca.Author
 	if err != nil {
 		return err
 	}
-	current.Data = secretData(cert, key, authorities)
+	kubeconfig := current.Data[kubeconfigKey]
+	if current.Data = secretData(cert, key, authorities); kubeconfig != nil {
+		current.Data[kubeconfigKey] = kubeconfig
+	}
 	p.changes = append(p.changes, current)
 	return nil
 }

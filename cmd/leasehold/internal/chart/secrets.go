@@ -20,7 +20,7 @@ import (
 type secretsFlags struct {
 	kubeconfig, context, namespace, prefix string
 	ids, names, users                      []string
-	revocationSecret                       string
+	revocationSecret, service              string
 	days                                   int
 }
 
@@ -54,6 +54,9 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 			if err := plan.readRevoked(cmd.Context(), f.revocationSecret, clients, cmd.ErrOrStderr()); err != nil {
 				return fmt.Errorf("--revocation-secret: %w", err)
 			}
+			if plan.service, err = store.clusterIP(cmd.Context(), f.service); err != nil {
+				return fmt.Errorf("--service: %w", err)
+			}
 			if err := plan.prepare(cmd.Context(), clients, peers, cmd.ErrOrStderr()); err != nil {
 				return fmt.Errorf("nothing was changed: %w", err)
 			}
@@ -67,6 +70,7 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 	flags.StringVar(&f.prefix, "prefix", "leasehold", "prefix of the Secret names")
 	setting.List(flags, &f.ids, "id", "ID of each node, as in serve --id")
 	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA permits it")
+	flags.StringVar(&f.service, "service", "", "Service whose ClusterIP is added to the names, if the CA permits it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
 	flags.IntVar(&f.days, "days", ca.CertificateDays, "validity of new certificates, in days, limited to that of their CA")
 	flags.StringVar(&f.revocationSecret, "revocation-secret", "", "Secret with a revocation list in the key revoked.txt; revoked certificates are replaced")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,7 +30,7 @@ func openSecrets(kubeconfig, contextName, namespace string) (*secretStore, error
 		return nil, fmt.Errorf("--kubeconfig: %w", err)
 	}
 	scheme := runtime.NewScheme()
-	scheme.AddKnownTypes(corev1.SchemeGroupVersion, &corev1.Secret{})
+	scheme.AddKnownTypes(corev1.SchemeGroupVersion, &corev1.Secret{}, &corev1.Service{})
 	metav1.AddToGroupVersion(scheme, corev1.SchemeGroupVersion)
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	config.APIPath, config.GroupVersion = "/api", &corev1.SchemeGroupVersion
@@ -80,6 +81,16 @@ func (s *secretStore) read(ctx context.Context, name string) (*corev1.Secret, er
 		return nil, fmt.Errorf("failed to read secret %s: %w", name, err)
 	}
 	return &secret, nil
+}
+
+// clusterIP returns the address of a Service, nil if name is empty.
+func (s *secretStore) clusterIP(ctx context.Context, name string) (net.IP, error) {
+	if name == "" {
+		return nil, nil
+	}
+	var service corev1.Service
+	err := s.client.Get().Namespace(s.namespace).Resource("services").Name(name).Do(ctx).Into(&service)
+	return net.ParseIP(service.Spec.ClusterIP), err
 }
 
 func (s *secretStore) create(ctx context.Context, secret *corev1.Secret) error {

@@ -14,12 +14,14 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// apiServer stands in for kube-apiserver: it has Secrets, the StatefulSet and its Pods, and reviews that allow the user scheduler everything. A token is the name of a
-// ServiceAccount, which has only the rights that the chart gives it.
+// apiServer stands in for kube-apiserver: it has Secrets, Services, Jobs, the StatefulSet and its Pods, and reviews that allow the user
+// scheduler everything. A token is the name of a ServiceAccount, which has only the rights that the chart gives it.
 type apiServer struct {
 	authority []byte
 	mu        sync.Mutex                     // guards what follows
@@ -27,11 +29,13 @@ type apiServer struct {
 	rules     map[string][]rbacv1.PolicyRule // by NAMESPACE/ACCOUNT
 	set       appsv1.StatefulSet
 	pods      corev1.PodList
+	hook      corev1.Pod
+	jobs      map[string]batchv1.JobConditionType // how each has ended
 }
 
 func newAPIServer(t *testing.T, hub *host) *apiServer {
 	own := issue(t, certificateSpec{CommonName: "kube", IsCA: true, DNSNames: []string{"kubernetes.default.svc"}, IPAddresses: []net.IP{net.ParseIP(hubAddress)}}, nil)
-	a := &apiServer{authority: own["ca.crt"], secrets: map[string]corev1.Secret{}}
+	a := &apiServer{authority: own["ca.crt"], secrets: map[string]corev1.Secret{}, jobs: map[string]batchv1.JobConditionType{}}
 	mux := http.NewServeMux()
 	handle := func(pattern, verb, resource string, handler http.HandlerFunc) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +54,16 @@ func newAPIServer(t *testing.T, hub *host) *apiServer {
 		return func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(object) }
 	}
 	handle("GET /api/v1/namespaces/{namespace}/pods", "list", "pods", encode(&a.pods))
-	handle("GET /apis/apps/v1/namespaces/{namespace}/statefulsets/{name}", "get", "statefulsets", encode(&a.set))
+	handle("GET /apis/apps/v1/namespaces/{namespace}/statefulsets/{name}", "get", "statefulsets", func(w http.ResponseWriter, r *http.Request) {
+		if a.set.Name == "" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		encode(&a.set)(w, r)
+	})
+	handle("GET /api/v1/namespaces/{namespace}/pods/{name}", "get", "pods", encode(&a.hook))
+	handle("GET /api/v1/namespaces/{namespace}/services/{name}", "get", "services", encode(corev1.Service{Spec: corev1.ServiceSpec{ClusterIP: podAddress(0)}}))
+	handle("GET /apis/batch/v1/namespaces/{namespace}/jobs/{name}", "get", "jobs", a.job)
+	handle("DELETE /apis/batch/v1/namespaces/{namespace}/jobs/{name}", "delete", "jobs", a.job)
 	handle("GET "+secrets+"/{name}", "get", "secrets", a.read)
 	handle("PUT "+secrets+"/{name}", "update", "secrets", a.write)
 	handle("POST "+secrets, "create", "secrets", a.write)
@@ -84,11 +97,12 @@ func (a *apiServer) grant(t *testing.T, all objects) {
 }
 
 // publish shows a StatefulSet whose Pods all have its template, and have long been ready. The kubeadm test has real rollouts.
-func (a *apiServer) publish(set appsv1.StatefulSet, nodes []*pod) {
+func (a *apiServer) publish(set appsv1.StatefulSet, nodes []*pod, hook corev1.PodSpec) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set, a.pods.Items = set, make([]corev1.Pod, len(nodes))
+	a.set, a.pods.Items, a.hook.Spec = set, make([]corev1.Pod, len(nodes)), hook
 	for i, node := range nodes {
+		a.pods.Items[i].Spec = *set.Spec.Template.Spec.DeepCopy()
 		a.pods.Items[i].Name, a.pods.Items[i].Annotations = node.name, set.Spec.Template.Annotations
 		a.pods.Items[i].Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
@@ -109,7 +123,7 @@ func (a *apiServer) secretIn(namespace, name string) files {
 func (a *apiServer) put(name string, data files) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.secrets[namespace+"/"+name] = corev1.Secret{Data: data}
+	a.secrets[namespace+"/"+name] = corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 }
 
 func (a *apiServer) allows(r *http.Request, verb, resource string) bool {
@@ -117,6 +131,23 @@ func (a *apiServer) allows(r *http.Request, verb, resource string) bool {
 		return slices.Contains(rule.Verbs, verb) && slices.Contains(rule.Resources, resource) &&
 			(rule.ResourceNames == nil || slices.Contains(rule.ResourceNames, r.PathValue("name")))
 	})
+}
+
+func (a *apiServer) job(w http.ResponseWriter, r *http.Request) {
+	ended, ok := a.jobs[r.PathValue("name")]
+	if !ok {
+		w.WriteHeader(http.StatusNotFound)
+	} else if r.Method == http.MethodDelete {
+		delete(a.jobs, r.PathValue("name"))
+	}
+	_ = json.NewEncoder(w).Encode(batchv1.Job{Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: ended, Status: corev1.ConditionTrue}}}})
+}
+
+// locked runs a function that uses the fields.
+func (a *apiServer) locked(use func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	use()
 }
 
 func (a *apiServer) read(w http.ResponseWriter, r *http.Request) {

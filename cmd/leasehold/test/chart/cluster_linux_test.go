@@ -20,6 +20,7 @@ type cluster struct {
 	hub     *host
 	api     *apiServer
 	objects objects
+	hooks   objects // of the last check
 	set     appsv1.StatefulSet
 	nodes   []*pod
 	jobs    int               // that have run
@@ -31,44 +32,78 @@ func newCluster(t *testing.T) *cluster {
 	return &cluster{hub: hub, api: newAPIServer(t, hub), claims: map[string]string{}}
 }
 
-// apply installs or upgrades the release, and runs its jobs. It starts no node. Like Argo CD, it also runs the hook at first.
+// apply installs or upgrades the release, and runs its jobs. It starts no node. Like Argo CD, it also runs the hook at first,
+// and does not repeat a Job that exists.
 func (c *cluster) apply(t *testing.T, values ...string) {
-	c.check(t, nil, values...).succeeds(t)
+	log, err := c.tryApply(t, values...)
+	require.NoError(t, err, log)
+}
+
+// tryApply returns the log and the error of the first job that fails.
+func (c *cluster) tryApply(t *testing.T, values ...string) (string, error) {
+	if hook := c.check(t, nil, values...); hook.wait(t) != nil {
+		return hook.log.String(), hook.exit
+	}
 	c.objects = slices.DeleteFunc(render(t, values...), isHook)
 	for _, c.set = range ofKind[appsv1.StatefulSet](t, c.objects, "StatefulSet") {
 		require.Equal(t, appsv1.ParallelPodManagement, c.set.Spec.PodManagementPolicy)
 	}
 	c.issueCertificates(t)
 	for _, job := range ofKind[batchv1.Job](t, c.objects, "Job") {
-		c.run(t, job.Spec)
+		var exists bool
+		if c.api.locked(func() { _, exists = c.api.jobs[job.Name] }); exists {
+			continue
+		}
+		log, err := c.tryRun(t, job.Spec)
+		if err != nil {
+			c.api.locked(func() { c.api.jobs[job.Name] = batchv1.JobFailed })
+			return log, err
+		}
+		c.api.locked(func() { c.api.jobs[job.Name] = batchv1.JobComplete })
 	}
 	for i, node := range c.nodes {
 		if node.mount(t); i >= int(*c.set.Spec.Replicas) {
 			node.kill()
 		}
 	}
+	return "", nil
 }
 
 // check starts the hook that precedes a change to these values.
 func (c *cluster) check(t *testing.T, flags []string, values ...string) *pod {
-	all := render(t, values...)
-	c.api.grant(t, all)
-	c.api.publish(c.set, c.nodes[:min(len(c.nodes), int(*cmp.Or(c.set.Spec.Replicas, new(int32))))])
-	spec := only[batchv1.Job](t, hooks(all), "Job").Spec.Template.Spec
+	spec := c.prepareCheck(t, values...)
 	spec.Containers[0].Args = append(spec.Containers[0].Args, flags...)
 	return c.startJob(t, spec)
 }
 
+// prepareCheck returns the hook's Pod.
+func (c *cluster) prepareCheck(t *testing.T, values ...string) corev1.PodSpec {
+	all := render(t, values...)
+	c.api.grant(t, all)
+	c.hooks = hooks(all)
+	spec := only[batchv1.Job](t, c.hooks, "Job").Spec.Template.Spec
+	c.api.publish(c.set, c.nodes[:min(len(c.nodes), int(*cmp.Or(c.set.Spec.Replicas, new(int32))))], *spec.DeepCopy())
+	return spec
+}
+
 // run returns the log of a job that has to succeed.
-func (c *cluster) run(t *testing.T, job batchv1.JobSpec) (log string) {
+func (c *cluster) run(t *testing.T, job batchv1.JobSpec) string {
+	log, err := c.tryRun(t, job)
+	require.NoError(t, err, log)
+	return log
+}
+
+func (c *cluster) tryRun(t *testing.T, job batchv1.JobSpec) (log string, err error) {
 	spec := job.Template.Spec
 	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
 		spec.Containers = []corev1.Container{container}
 		p := c.startJob(t, spec)
-		p.succeeds(t)
-		log += p.log.String()
+		err = p.wait(t)
+		if log += p.log.String(); err != nil {
+			break
+		}
 	}
-	return log
+	return log, err
 }
 
 func (c *cluster) startJob(t *testing.T, spec corev1.PodSpec) *pod {
@@ -133,7 +168,7 @@ func (c *cluster) hosts(t *testing.T) []byte {
 }
 
 func (c *cluster) configMap(t *testing.T, name string) files {
-	all := ofKind[corev1.ConfigMap](t, c.objects, "ConfigMap")
+	all := ofKind[corev1.ConfigMap](t, slices.Concat(c.objects, c.hooks), "ConfigMap")
 	i := slices.IndexFunc(all, func(one corev1.ConfigMap) bool { return one.Name == name })
 	require.NotEqual(t, -1, i, "no ConfigMap %s", name)
 	found := files{}

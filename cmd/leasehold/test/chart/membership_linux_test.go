@@ -87,6 +87,19 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 			return nil
 		})
 	}
+	// Kustomize patches the image after rendering. An admission webhook patches it in all Pods, and so changes nothing.
+	for _, webhook := range []bool{false, true} {
+		spec := c.prepareCheck(t, noDelay)
+		spec.Containers[0].Args = append(spec.Containers[0].Args, "--wait=0")
+		c.api.locked(func() {
+			c.api.hook.Spec.Containers[0].Image = "patched"
+			for i := 0; webhook && i < len(c.api.pods.Items); i++ {
+				c.api.pods.Items[i].Spec.Containers[0].Image = "patched"
+			}
+		})
+		hook := c.startJob(t, spec)
+		assert.Equal(t, webhook, hook.wait(t) == nil, hook.log.String())
+	}
 	c.apply(t, noDelay, "users: {ann: []}")
 	c.startNode(t, 0)
 	c.awaitVoters(t, 3)
@@ -98,6 +111,17 @@ func TestAPodWithAnEmptyVolumeReplacesItsMember(t *testing.T) {
 		c.loseVolumes(t, i)
 		c.awaitLock(t, http.StatusOK)
 	}
+}
+
+func TestStatusInAPodWaitsForAPodThatIsNotAMember(t *testing.T) {
+	c := running(t, "replicas: 1")
+	c.apply(t, noDelay)
+	_, err := c.nodes[0].execOnce(t, "status", "--wait=1ms")
+	assert.ErrorContains(t, err, "timed out")
+
+	require.NoError(t, c.nodes[0].host.ip("rule add sport 7543 prohibit"))
+	c.startNode(t, 1)
+	c.nodes[0].prints(t, "waiting to join", "status")
 }
 
 func TestOneCommandRecoversFromTwoLostVolumes(t *testing.T) {

@@ -2,6 +2,7 @@ package chart
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -103,7 +104,7 @@ func TestArgoCDPrunesNothingThatHelmKeeps(t *testing.T) {
 			}
 		}
 	}
-	assert.Equal(t, map[string]bool{"PersistentVolumeClaim": true, "APIService": true}, kept)
+	assert.Equal(t, map[string]bool{"PersistentVolumeClaim": true, "APIService": true, "Service": true}, kept)
 }
 
 func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
@@ -130,6 +131,34 @@ func TestAChangedJobHasANewName(t *testing.T) {
 	for i, job := range ofKind[batchv1.Job](t, render(t), "Job") {
 		assert.NotEqual(t, job.Name, changed[i].Name)
 	}
+}
+
+func TestJobsRequestLittleAndKeepTheNodesLimits(t *testing.T) {
+	const nodes = "resources: {requests: {cpu: 3}, limits: {memory: 4Gi}}\nbackups: {enabled: true, volume: {emptyDir: {}}}"
+	for values, want := range map[string]string{
+		"":           "10m 4Gi",
+		"jobs: null": "10m 4Gi",
+		"jobs: {resources: {requests: {cpu: 20m}, limits: {memory: 1Gi}}}": "20m 1Gi",
+	} {
+		pods := jobPods(t, render(t, nodes, values))
+		assert.Len(t, pods, 5)
+		for _, pod := range pods {
+			for _, container := range append(pod.Spec.InitContainers, pod.Spec.Containers...) {
+				assert.Equal(t, want, container.Resources.Requests.Cpu().String()+" "+container.Resources.Limits.Memory().String(), values)
+			}
+		}
+	}
+}
+
+func TestEveryPodHasThePriorityClass(t *testing.T) {
+	all := render(t, "{priorityClassName: high, proxy: {enabled: true}}")
+	for _, pod := range slices.Concat(jobPods(t, all), podsOf(t, all, "StatefulSet"), podsOf(t, all, "DaemonSet")) {
+		assert.Equal(t, "high", pod.Spec.PriorityClassName)
+	}
+}
+
+func TestARestoreHasNoProxiesThatHelmWouldWaitFor(t *testing.T) {
+	assert.Empty(t, podsOf(t, render(t, "proxy: {enabled: true}", restoring), "DaemonSet"))
 }
 
 func TestOnlyFalseDisablesTheQuorumCheck(t *testing.T) {

@@ -69,6 +69,10 @@ func (p *pod) command(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "/leasehold", args...)
 	cmd.Dir, cmd.Env = "/", []string{"KUBERNETES_SERVICE_HOST=" + hubAddress, "KUBERNETES_SERVICE_PORT=443"}
 	for _, variable := range p.spec.Containers[0].Env {
+		if from := variable.ValueFrom; from != nil && from.SecretKeyRef != nil { // no test creates it
+			require.NotNil(t, from.SecretKeyRef.Optional, "the container would not start")
+			continue
+		}
 		if variable.ValueFrom != nil {
 			variable.Value = map[string]string{"metadata.name": p.name, "metadata.uid": p.uid}[variable.ValueFrom.FieldRef.FieldPath]
 			require.NotEmpty(t, variable.Value)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 )
@@ -114,6 +115,21 @@ func TestAReleaseCanBeginWithABackup(t *testing.T) {
 	former.nodes[0].exec(t, "snapshot", "save", "/var/lib/leasehold/saved")
 	c.api.put("backup", files{"leases.backup": readFile(t, former.nodes[0].root, "/var/lib/leasehold/saved")})
 
+	rejectsTheStart := func(reason string) {
+		log, err := c.tryApply(t)
+		require.Error(t, err)
+		assert.Contains(t, log, "would start without the backup, because the Job "+name+"-restore "+reason)
+	}
+	for _, wrong := range []string{"lease.backup", "old/leases.backup", "."} {
+		log, err := c.tryApply(t, restoring, "restore: {file: "+wrong+"}")
+		require.Error(t, err)
+		assert.Contains(t, log, "the volume has:\n  /backup/leases.backup")
+	}
+	rejectsTheStart("has failed")
+	c.api.locked(func() { clear(c.api.jobs) })
+	rejectsTheStart("does not exist")
+
+	c.apply(t, restoring)
 	c.apply(t, restoring)
 	require.Empty(t, c.set.Name, "kubectl apply must leave a running StatefulSet alone")
 	claim := only[corev1.PersistentVolumeClaim](t, c.objects, "PersistentVolumeClaim")
@@ -122,6 +138,66 @@ func TestAReleaseCanBeginWithABackup(t *testing.T) {
 	c.apply(t, "replicas: 4")
 	c.startNodes(t)
 	c.nodes[3].answers(t, leases(t, c.user(t, "admin"), "/lock"), http.StatusOK, "")
+
+	c.nodes[0].kill()
+	c.set, c.nodes = appsv1.StatefulSet{}, nil
+	log, err := c.tryApply(t, restoring)
+	require.Error(t, err, "a restore replaces no data of a node")
+	assert.Contains(t, log, "is not empty")
+}
+
+func TestTheHookRejectsValuesWithWhichANodeCannotStart(t *testing.T) {
+	t.Parallel()
+	const (
+		audit  = "config: {audit-log-path: /audit/log}"
+		volume = "{extraVolumes: [{name: audit, emptyDir: {}}], extraVolumeMounts: [{name: audit, mountPath: /audit/}]}"
+		names  = "config: {requestheader-allowed-names: proxy}"
+	)
+	c := newCluster(t)
+	for values, want := range map[string]string{
+		strings.Replace(withClients, "subjects", "subject", 1): "subject",
+		"config: {history-age: wrong}":                         "history-age",
+		"config: {histroy-age: 1m}":                            "histroy-age",
+		"config: {token-auth-file: /etc/leasehold/tokens}":     "no volume",
+		"extraEnv: [{name: LEASEHOLD_LOG_LEVEL, value: loud}]": "loud",
+		names: "requires --requestheader-client-ca-file",
+		audit: "no volume",
+	} {
+		hook := c.check(t, nil, values)
+		require.Error(t, hook.wait(t), values)
+		assert.Contains(t, hook.log.String(), want)
+	}
+	c.check(t, nil, audit, volume).succeeds(t)
+	c.check(t, nil, names, "extraEnv: [{name: LEASEHOLD_REQUESTHEADER_CLIENT_CA_FILE, value: /ca}, {name: B, valueFrom: {secretKeyRef: {name: new, key: b}}}]").succeeds(t)
+	c.objects = render(t, audit)
+	c.check(t, nil, audit).succeeds(t) // the running Pods have the path, for example from a patch
+}
+
+func TestClientsOfTheProxiesNeedNoDNS(t *testing.T) {
+	t.Parallel()
+	const values = "{proxy: {enabled: true}, userNamespaces: {admin: [a]}}"
+	for _, source := range []string{"job", "cert-manager"} {
+		c := newCluster(t)
+		certificates := "certificates: {source: " + source + "}"
+		c.apply(t, values, certificates)
+		byName := string(c.configMap(t, name+"-client")["kubeconfig"])
+		require.Contains(t, byName, "//"+name+"-proxy.locks.svc:")
+		assert.YAMLEq(t, strings.Replace(byName, name+"-proxy.locks.svc", podAddress(0), 1), string(c.user(t, "admin")["kubeconfig"]))
+		assert.NotContains(t, c.user(t, "leasehold-chart"), "kubeconfig")
+		if source == "job" { // for clients that ignore tls-server-name
+			assert.NoError(t, pairIn(t, c.api.secret(t, name+"-server")).Leaf.VerifyHostname(podAddress(0)))
+		}
+
+		c.api.locked(func() { delete(c.api.secrets, "a/"+name+"-user-admin") }) // with its namespace
+		c.apply(t, values, certificates)
+		assert.Equal(t, c.user(t, "admin"), c.api.secretIn("a", name+"-user-admin"))
+
+		c.apply(t, certificates)
+		assert.NotContains(t, c.user(t, "admin"), "kubeconfig")
+	}
+	all, err := renderIn(t, existing{"Service": "{kind: Service, spec: {clusterIP: 10.0.0.7}}"}, values, certManager)
+	require.NoError(t, err)
+	assert.Contains(t, fmt.Sprint(ofKind[struct{ Spec certificateSpec }](t, all, "Certificate")), "10.0.0.7")
 }
 
 func TestJoinedPodsServeTheUsersThatTheClusterAllows(t *testing.T) {

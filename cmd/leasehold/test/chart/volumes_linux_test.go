@@ -30,6 +30,10 @@ func (p *pod) mount(t *testing.T) {
 			p.write(t, mount.MountPath, p.cluster.api.secretIn(namespace, volume.Secret.SecretName), 0o644)
 		case volume.Secret != nil:
 			p.write(t, mount.MountPath, p.cluster.api.secret(t, volume.Secret.SecretName), 0o644)
+		case volume.ConfigMap != nil:
+			if volume.ConfigMap.Optional == nil || p.cluster.objects != nil {
+				p.write(t, mount.MountPath, p.cluster.configMap(t, volume.ConfigMap.Name), 0o644)
+			}
 		case volume.Projected != nil:
 			p.write(t, mount.MountPath, p.project(t, volume.Projected.Sources), fs.FileMode(*volume.Projected.DefaultMode))
 		default:

@@ -96,6 +96,13 @@ metadata:
 {{- toJson $users -}}
 {{- end }}
 
+{{/* The Secrets of the value users, in JSON. */}}
+{{- define "leasehold.userSecrets" -}}
+{{- $all := list -}}
+{{- range $user, $_ := .Values.users }}{{ $all = append $all (printf "%s-user-%s" (include "leasehold.name" $) $user) }}{{ end -}}
+{{- toJson $all -}}
+{{- end }}
+
 {{/* The Secrets that each other namespace gets, in JSON. */}}
 {{- define "leasehold.deliveries" -}}
 {{- $all := dict -}}

@@ -44,6 +44,14 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
+{{/* Takes the context and the container's name. The nodes' limits apply by default, because a ResourceQuota may require limits. */}}
+{{- define "leasehold.jobContainer" -}}
+{{- $values := (first .).Values -}}
+{{- $resources := merge (deepCopy (($values.jobs).resources | default dict)) (pick ($values.resources | default dict) "limits") -}}
+{{- $_ := set $resources "requests" ($resources.requests | default (dict "cpu" "10m" "memory" "64Mi")) -}}
+{{ set (set (include "leasehold.container" (first .) | fromYaml) "resources" $resources) "name" (last .) | toYaml }}
+{{- end }}
+
 {{- define "leasehold.claim" -}}
 accessModes: [ReadWriteOnce]
 resources:

@@ -22,7 +22,7 @@ spec:
           automountServiceAccountToken: false
           restartPolicy: Never
           containers:
-          - {{ include "leasehold.container" . | indent 12 | trim }}
+          - {{ include "leasehold.jobContainer" (list . "leasehold") | indent 12 | trim }}
             args: [chart, backup, --dir=/backup, --name={{ include "leasehold.name" . }}, --retain={{ .Values.backups.retain | default 24 | int }}]
             env: [{{ include "leasehold.adminEnv" . }}]
             volumeMounts:

@@ -42,7 +42,8 @@ spec:
 {{ include "leasehold.leaf" (list . "-server" "-ca") }}
   commonName: {{ $name }}
   dnsNames: {{ include "leasehold.dnsNames" . }}
-  ipAddresses: {{ concat (list "127.0.0.1" "::1") (.Values.certificates.ipAddresses | default list) | toJson }}
+  {{- $proxy := and (.Values.proxy).enabled (lookup "v1" "Service" .Release.Namespace (print $name "-proxy") | dig "spec" "clusterIP" "") }}
+  ipAddresses: {{ concat (list "127.0.0.1" "::1" $proxy) (.Values.certificates.ipAddresses | default list) | compact | uniq | toJson }}
   usages: [digital signature, server auth]
 {{- range until 9 }}
 ---

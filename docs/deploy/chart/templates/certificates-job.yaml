@@ -1,6 +1,7 @@
 {{- define "leasehold.pkiJob" -}}
 {{- $name := include "leasehold.name" . -}}
 {{- $deliveries := include "leasehold.deliveries" . | fromJson -}}
+{{- $own := include "leasehold.userSecrets" . | fromJsonArray -}}
 {{- $issues := eq .Values.certificates.source "job" -}}
 activeDeadlineSeconds: 3600
 template:
@@ -10,14 +11,14 @@ template:
     serviceAccountName: {{ $name }}-pki
     restartPolicy: Never
     {{- /* The steps run in order, so all but the last are init containers. */}}
-    {{ if or $issues $deliveries }}initContainers{{ else }}containers{{ end }}:
-    - {{ set (include "leasehold.container" . | fromYaml) "name" "revoke" | toYaml | indent 6 | trim }}
+    {{ if or $issues $own }}initContainers{{ else }}containers{{ end }}:
+    - {{ include "leasehold.jobContainer" (list . "revoke") | indent 6 | trim }}
       args: {{ concat (list "chart" "revoke" .Release.Namespace (print $name "-revoked")) (include "leasehold.revoked" . | fromJsonArray) | toJson }}
     {{- if $issues }}
-    {{- if not $deliveries }}
+    {{- if not $own }}
     containers:
     {{- end }}
-    - {{ include "leasehold.container" . | indent 6 | trim }}
+    - {{ include "leasehold.jobContainer" (list . "leasehold") | indent 6 | trim }}
       args:
       - pki
       - secrets
@@ -25,6 +26,9 @@ template:
       - --prefix={{ $name }}
       - --revocation-secret={{ $name }}-revoked
       - --days={{ .Values.certificates.days }}
+      {{- if (.Values.proxy).enabled }}
+      - --service={{ $name }}-proxy
+      {{- end }}
       {{- range until 9 }}
       - --id={{ $name }}-{{ . }}
       {{- end }}
@@ -35,22 +39,30 @@ template:
       - {{ printf "--user=%s=%s" $user (join "," $groups) | quote }}
       {{- end }}
     {{- end }}
-    {{- if $deliveries }}
+    {{- if $own }}
     containers:
-    - {{ set (include "leasehold.container" . | fromYaml) "name" "deliver" | toYaml | indent 6 | trim }}
+    - {{ include "leasehold.jobContainer" (list . "deliver") | indent 6 | trim }}
       args:
       - chart
       - deliver
       - {{ quote .Release.Namespace }}
-      {{- range $namespace, $secrets := $deliveries }}
+      {{- range $namespace, $secrets := set $deliveries .Release.Namespace $own }}
       {{- range $secrets }}
       - {{ $namespace }}/{{ . }}
       {{- end }}
       {{- end }}
+      {{- if (.Values.proxy).enabled }}
+      - --service={{ $name }}-proxy
+      - {{ include "leasehold.kubeconfig" . | printf "--kubeconfig-text=%s\n" | quote }}
+      {{- end }}
     {{- end }}
 {{- end }}
 
-{{- $deliveries := include "leasehold.deliveries" . | fromJson }}
+{{/* A Job cannot be changed, so each has a new name. */}}
+{{- define "leasehold.pkiJobSuffix" -}}
+-pki-{{ print .Release.Revision (include "leasehold.pkiJob" .) | sha256sum | trunc 8 }}
+{{- end }}
+
 {{- $name := include "leasehold.name" . }}
 {{- $job := include "leasehold.pkiJob" . -}}
 apiVersion: v1
@@ -65,9 +77,10 @@ rules:
 - {apiGroups: [""], resources: [secrets], verbs: [create]}
 # Helm does not own the revocation list, so neither a rollback nor an uninstall shortens it.
 - {apiGroups: [""], resources: [secrets], verbs: [get, update], resourceNames: [{{ $name }}-revoked]}
+- {apiGroups: [""], resources: [services], verbs: [get], resourceNames: [{{ $name }}-proxy]}
 {{- if ne .Values.certificates.source "job" }}
-{{- range $deliveries }}
-- {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: {{ toJson . }}}
+{{- with include "leasehold.userSecrets" . | fromJsonArray }}
+- {apiGroups: [""], resources: [secrets], verbs: [get, update], resourceNames: {{ toJson . }}}
 {{- end }}
 {{- else }}
 - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-ca, {{ $name }}-peer-ca]}
@@ -91,10 +104,10 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-pki
 subjects:
 - {kind: ServiceAccount, name: {{ $name }}-pki, namespace: {{ quote .Release.Namespace }}}
 ---
-# A Job cannot be changed, so each has a new name. It need not be a hook: the nodes' pods wait for their Secrets.
+# It need not be a hook: the nodes' pods wait for their Secrets.
 apiVersion: batch/v1
 kind: Job
-{{ include "leasehold.metadata" (list . (print "-pki-" (print .Release.Revision $job | sha256sum | trunc 8))) }}
+{{ include "leasehold.metadata" (list . (include "leasehold.pkiJobSuffix" .)) }}
 spec: {{- $job | nindent 2 }}
 ---
 apiVersion: batch/v1

@@ -1,41 +1,46 @@
+{{- define "leasehold.kubeconfig" -}}
+{{- $name := include "leasehold.name" . -}}
+apiVersion: v1
+kind: Config
+current-context: cluster
+contexts:
+- {name: cluster, context: {cluster: cluster, user: user}}
+{{- range until (int $.Values.replicas) }}
+- {name: node-{{ . }}, context: {cluster: node-{{ . }}, user: user}}
+{{- end }}
+clusters:
+- name: cluster
+  cluster:
+    {{- if ($.Values.proxy).enabled }}
+    server: https://{{ include "leasehold.proxyHost" $ }}:{{ $.Values.service.port }}
+    {{- /* The nodes get the certificate with the proxy's name up to a minute later. */}}
+    tls-server-name: {{ include "leasehold.host" $ }}
+    {{- else }}
+    server: https://{{ include "leasehold.host" $ }}:{{ $.Values.service.port }}
+    {{- end }}
+    certificate-authority: ca.crt
+{{- range until (int $.Values.replicas) }}
+- name: node-{{ . }}
+  cluster:
+    server: https://{{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $ }}:7443
+    certificate-authority: ca.crt
+{{- end }}
+users:
+- {name: user, user: {client-certificate: tls.crt, client-key: tls.key}}
+{{- end }}
+
 {{- $name := include "leasehold.name" . }}
 {{- $deliveries := include "leasehold.deliveries" . | fromJson }}
 {{- range $namespace := prepend (keys $deliveries | sortAlpha) .Release.Namespace }}
 {{- $metadata := dict "namespace" $namespace "labels" (include "leasehold.labels" $ | fromYaml) }}
 ---
 # A kubeconfig for any user: it belongs in one directory with the files of the user's Secret.
+# With proxies, the Job adds a copy with the Service's ClusterIP to that Secret.
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- set $metadata "name" (print $name "-client") | toYaml | nindent 2 }}
 data:
-  kubeconfig: |
-    apiVersion: v1
-    kind: Config
-    current-context: cluster
-    contexts:
-    - {name: cluster, context: {cluster: cluster, user: user}}
-    {{- range until (int $.Values.replicas) }}
-    - {name: node-{{ . }}, context: {cluster: node-{{ . }}, user: user}}
-    {{- end }}
-    clusters:
-    - name: cluster
-      cluster:
-        {{- if ($.Values.proxy).enabled }}
-        server: https://{{ include "leasehold.proxyHost" $ }}:{{ $.Values.service.port }}
-        {{- /* The nodes get the certificate with the proxy's name up to a minute later. */}}
-        tls-server-name: {{ include "leasehold.host" $ }}
-        {{- else }}
-        server: https://{{ include "leasehold.host" $ }}:{{ $.Values.service.port }}
-        {{- end }}
-        certificate-authority: ca.crt
-    {{- range until (int $.Values.replicas) }}
-    - name: node-{{ . }}
-      cluster:
-        server: https://{{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $ }}:7443
-        certificate-authority: ca.crt
-    {{- end }}
-    users:
-    - {name: user, user: {client-certificate: tls.crt, client-key: tls.key}}
+  kubeconfig: | {{- include "leasehold.kubeconfig" $ | nindent 4 }}
 {{- with get $deliveries $namespace }}
 {{- range . }}
 ---

@@ -1,3 +1,26 @@
+{{/* The files that the flags name. The hook gets them too. */}}
+{{- define "leasehold.files" -}}
+{{- with .Values.rights }}
+rights.yaml: | {{- dict "apiVersion" "v1" "kind" "List" "items" . | toYaml | nindent 4 }}
+{{- end }}
+{{- if .Values.join.enabled }}
+front-proxy-ca.crt: {{ (include "leasehold.frontProxy" . | fromJson).ca | quote }}
+cluster.kubeconfig: |
+  apiVersion: v1
+  kind: Config
+  current-context: cluster
+  contexts:
+  - {name: cluster, context: {cluster: cluster, user: pod}}
+  clusters:
+  - name: cluster
+    cluster:
+      server: https://kubernetes.default.svc
+      certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
+  users:
+  - {name: pod, user: {tokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token}}
+{{- end }}
+{{- end }}
+
 {{- $name := include "leasehold.name" . }}
 {{- $config := .Values.config | default dict }}
 {{- range concat (include "leasehold.flags" . | fromYaml | keys) (list "id" "data-dir" "join" "pod-uid") }}
@@ -26,22 +49,7 @@ data:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   {{- end }}
-  {{- with .Values.rights }}
-  rights.yaml: | {{- dict "apiVersion" "v1" "kind" "List" "items" . | toYaml | nindent 4 }}
+  {{- if .Values.restore.enabled }}
+  restoring: The hook lets the nodes start only after the restore has succeeded.
   {{- end }}
-  {{- if .Values.join.enabled }}
-  front-proxy-ca.crt: {{ (include "leasehold.frontProxy" . | fromJson).ca | quote }}
-  cluster.kubeconfig: |
-    apiVersion: v1
-    kind: Config
-    current-context: cluster
-    contexts:
-    - {name: cluster, context: {cluster: cluster, user: pod}}
-    clusters:
-    - name: cluster
-      cluster:
-        server: https://kubernetes.default.svc
-        certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
-    users:
-    - {name: pod, user: {tokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token}}
-  {{- end }}
+  {{- include "leasehold.files" . | nindent 2 }}

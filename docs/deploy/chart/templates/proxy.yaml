@@ -1,4 +1,5 @@
-{{- if (.Values.proxy).enabled }}
+{{- /* Without nodes, no proxy becomes ready. */}}
+{{- if and (.Values.proxy).enabled (not .Values.restore.enabled) }}
 {{- $name := include "leasehold.name" . }}
 {{- $selector := include "leasehold.proxySelector" . | fromYaml }}
 {{- /* `helm upgrade --reuse-values` from an older chart lacks the defaults. */}}

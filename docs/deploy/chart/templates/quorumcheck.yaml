@@ -8,6 +8,14 @@
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
+{{/* The nodes' files after the change, with one configuration for the flags and the value config. */}}
+{{- define "leasehold.checkFiles" -}}
+{{- $id := print (include "leasehold.name" .) "-0" -}}
+{{- $flags := omit (include "leasehold.flags" . | replace "$(LEASEHOLD_ID)" $id | fromYaml) "config" -}}
+check.yaml: | {{- merge (dict "id" $id "data-dir" "/var/lib/leasehold" "pod-uid" "check") $flags (.Values.config | default dict) | toYaml | nindent 2 }}
+{{- include "leasehold.files" . }}
+{{- end }}
+
 {{- define "leasehold.checkJob" -}}
 {{- $name := include "leasehold.name" . -}}
 backoffLimit: 0
@@ -20,7 +28,7 @@ template:
     serviceAccountName: {{ $name }}-check
     restartPolicy: Never
     containers:
-    - {{ include "leasehold.container" . | indent 6 | trim }}
+    - {{ include "leasehold.jobContainer" (list . "leasehold") | indent 6 | trim }}
       args:
       - chart
       - check
@@ -28,16 +36,45 @@ template:
       - --name={{ $name }}
       - --selector=app.kubernetes.io/name=leasehold,app.kubernetes.io/instance={{ .Release.Name }},app.kubernetes.io/component={{ include "leasehold.component" . }}
       - --domain={{ include "leasehold.podDomain" . }}
-      - --ca-dir=/etc/leasehold
+      - --ca-dir=/etc/leasehold-ca
       - --replicas={{ if .Values.restore.enabled }}0{{ else }}{{ .Values.replicas }}{{ end }}
       - --template={{ include "leasehold.nodeChecksum" . }}
       {{- range include "leasehold.revoked" . | fromJsonArray }}
       - {{ print "--revoke=" . | quote }}
       {{- end }}
+      - --pod=$(POD_NAME)
+      - --rerun={{ $name }}{{ include "leasehold.pkiJobSuffix" . }}
+      {{- if .Values.restore.enabled }}
+      - --rerun={{ $name }}-restore
+      {{- end }}
+      - --running-dir=/etc/leasehold-running
+      - --node-config=/etc/leasehold/check.yaml
+      - --mount=/var/lib/leasehold
+      - --mount=/var/run/secrets
+      - --mount=/etc/leasehold-admin
+      {{- range list (print $name "-0") "tls.crt" "tls.key" "ca.crt" "revoked.txt" }}
+      - --mount=/etc/leasehold/{{ . }}
+      {{- end }}
+      {{- range .Values.extraVolumeMounts }}
+      - {{ print "--mount=" .mountPath | quote }}
+      {{- end }}
+      env:
+      {{- /* The change may create a variable's source. An HTTP proxy would get the hook's own requests. */}}
+      {{- range $variable := .Values.extraEnv | default list | deepCopy }}
+      {{- range pick (.valueFrom | default dict) "secretKeyRef" "configMapKeyRef" }}{{ $_ := set . "optional" true }}{{ end }}
+      {{- if not (or (regexMatch "^(?i)https?_proxy$" .name) (eq .name "POD_NAME")) }}
+      - {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
       volumeMounts:
       - {name: in-use, mountPath: /etc/leasehold-in-use, readOnly: true}
-      - {name: ca, mountPath: /etc/leasehold, readOnly: true}
+      - {name: ca, mountPath: /etc/leasehold-ca, readOnly: true}
+      - {name: files, mountPath: /etc/leasehold, readOnly: true}
+      - {name: running, mountPath: /etc/leasehold-running, readOnly: true}
     volumes:
+    - {name: files, configMap: {name: {{ $name }}-check}}
+    - {name: running, configMap: {name: {{ $name }}, optional: true}}
     - {name: ca, secret: {secretName: {{ $name }}-ca, optional: true}}
     - name: in-use
       projected:
@@ -52,7 +89,13 @@ template:
 
 {{- if ne (toJson .Values.quorumCheck) "false" }}
 {{- $name := include "leasehold.name" . }}
+{{- $files := include "leasehold.checkFiles" . }}
 {{- $job := include "leasehold.checkJob" . -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "leasehold.checkMetadata" (list . "-check" -1) }}
+data: {{- $files | nindent 2 }}
+---
 apiVersion: v1
 kind: ServiceAccount
 {{ include "leasehold.checkMetadata" (list . "-check" -1) }}
@@ -61,7 +104,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "leasehold.checkMetadata" (list . "-check" -1) }}
 rules:
-- {apiGroups: [""], resources: [pods], verbs: [list]}
+- {apiGroups: [""], resources: [pods], verbs: [get, list]}
+- {apiGroups: [batch], resources: [jobs], verbs: [get, delete], resourceNames: [{{ $name }}-restore, {{ $name }}{{ include "leasehold.pkiJobSuffix" . }}]}
 - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [{{ $name }}]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -74,7 +118,7 @@ subjects:
 # `kubectl apply` cannot change a Job, so each has a new name.
 apiVersion: batch/v1
 kind: Job
-{{ include "leasehold.checkMetadata" (list . (print "-check-" (sha256sum $job | trunc 8)) 0) }}
+{{ include "leasehold.checkMetadata" (list . (print "-check-" (print $job $files | sha256sum | trunc 8)) 0) }}
     helm.sh/hook-output-log-policy: hook-failed
 spec: {{- $job | nindent 2 }}
 {{- end }}

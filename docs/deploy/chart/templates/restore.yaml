@@ -19,6 +19,7 @@ metadata:
   annotations: {{- include "leasehold.keep" . | nindent 4 }}
 spec: {{- include "leasehold.claim" . | nindent 2 }}
 ---
+# It requests a node's resources, because the volume may bind to its host.
 apiVersion: batch/v1
 kind: Job
 {{ include "leasehold.metadata" (list . "-restore") }}
@@ -37,12 +38,12 @@ spec:
       containers:
       - {{ include "leasehold.container" . | indent 8 | trim }}
         args:
-        - snapshot
+        - chart
         - restore
         - {{ print "/backup/" .Values.restore.file | quote }}
-        - --data-dir=/var/lib/leasehold
-        - --id={{ $name }}-0
-        - --initial-cluster={{ include "leasehold.initialCluster" . }}
+        - /var/lib/leasehold
+        - {{ $name }}-0
+        - {{ include "leasehold.initialCluster" . }}
         volumeMounts:
         - {name: data, mountPath: /var/lib/leasehold}
         - {name: backup, mountPath: /backup, readOnly: true}

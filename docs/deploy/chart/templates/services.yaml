@@ -27,6 +27,10 @@ spec:
 apiVersion: v1
 kind: Service
 {{ include "leasehold.metadata" (list . "-proxy") }}
+  {{- if (.Values.proxy).enabled }}
+  # Running clients know only its ClusterIP, which must survive the uninstall before a restore.
+  annotations: {{- include "leasehold.keep" . | nindent 4 }}
+  {{- end }}
 spec:
   {{- if (.Values.proxy).enabled }}
   # A proxy on another host could die with that host, and leave its clients' connections open.

@@ -3,7 +3,7 @@
 automountServiceAccountToken: false
 restartPolicy: Never
 containers:
-- {{ include "leasehold.container" . | indent 2 | trim }}
+- {{ include "leasehold.jobContainer" (list . "leasehold") | indent 2 | trim }}
   args: [status, --wait=2m]
   env: [{{ include "leasehold.adminEnv" . }}]
   volumeMounts: [{{ include "leasehold.adminMount" . }}]

@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -16,6 +17,7 @@ func TestChart(t *testing.T) {
 		{"Install", c.install},
 		{"Drain", c.drain},
 		{"DeadWorker", c.deadWorker},
+		{"FullHosts", c.fullHosts},
 		{"Credentials", c.credentials},
 		{"Revoke", c.revoke},
 		{"UnsafeUpgrade", c.unsafeUpgrade},
@@ -59,11 +61,12 @@ func (c *chartTest) drain(t *testing.T) {
 	}
 }
 
-// deadWorker keeps each Pod's worker off for as long as the Service still sends connections there.
+// deadWorker keeps each Pod's worker off for as long as the Services still send connections there, and half of all DNS queries.
 func (c *chartTest) deadWorker(t *testing.T) {
 	e := c.startAdminElectors(t)
 	for _, pod := range []string{"leasehold-0", "leasehold-1", "leasehold-2"} {
 		worker := c.workerOf(t, pod)
+		c.moveDNS(t, worker)
 		e.keepsLeases(t, func() {
 			c.powerOff(t, worker)
 			c.succeeds(t, "kubectl wait --for condition=Ready=false --timeout 3m pod/"+pod)
@@ -71,4 +74,42 @@ func (c *chartTest) deadWorker(t *testing.T) {
 			c.awaitHealthy(t, 3)
 		})
 	}
+}
+
+// moveDNS puts one of the two CoreDNS Pods on a worker, and the other on the next. Their caches are full afterwards.
+func (c *chartTest) moveDNS(t *testing.T, worker int) {
+	c.succeeds(t, fmt.Sprintf(`dns="kubectl -n kube-system"; kubectl cordon host%[2]d
+$dns scale deployment coredns --replicas 0; $dns wait pods -l k8s-app=kube-dns --for delete --timeout 1m
+$dns scale deployment coredns --replicas 2; $dns rollout status deployment coredns --timeout 2m; kubectl uncordon host%[2]d
+[ $($dns get pods -l k8s-app=kube-dns --field-selector spec.nodeName=host%[1]d -o name | wc -l) = 1 ]`, worker, 2+worker%3))
+	c.awaitHealthy(t, 3)
+}
+
+// fullHosts asks for 20m more CPU than a host has left, which a node or a proxy could give up.
+func (c *chartTest) fullHosts(t *testing.T) {
+	const fill = `for host in host1 host2; do
+used=$(kubectl describe node $host | awk '/^  cpu +[0-9]+m/ {print $2 + 0; exit}'); all=$(kubectl get node $host -o jsonpath={.status.allocatable.cpu})
+kubectl -n default create -f - <<E
+apiVersion: v1
+kind: Pod
+metadata: {name: filler}
+spec:
+  priorityClassName: apps
+  nodeSelector: {kubernetes.io/hostname: $host}
+  tolerations: [{operator: Exists}]
+  containers: [{name: filler, image: ` + electorsImageName + `, resources: {requests: {cpu: $((all * 1000 - used + 20))m}}}]
+E
+kubectl -n default wait pod/filler --for condition=PodScheduled=false --timeout 1m
+kubectl -n default get pod filler -o jsonpath='victims on: [{.status.nominatedNodeName}]'; kubectl -n default delete pod filler
+done`
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		c.succeeds(t, "kubectl delete priorityclass leasehold --ignore-not-found")
+		c.follow(t, "Set a priority")
+		for _, class := range []string{"leasehold", "system-cluster-critical"} {
+			c.succeeds(t, helmUpgrade+"--wait --wait-for-jobs --set priorityClassName="+class)
+			c.awaitHealthy(t, 3)
+			c.eventually(t, `kubectl get pods -o json | jq -e '.items | all(.metadata.deletionTimestamp == null)'`)
+			assert.Equal(t, 2, strings.Count(c.succeeds(t, fill), "victims on: []"), class)
+		}
+	})
 }

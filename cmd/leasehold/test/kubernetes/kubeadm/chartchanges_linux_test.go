@@ -40,6 +40,8 @@ func (c *chartTest) withFirstPodDown(t *testing.T, steps func()) {
 
 func (c *chartTest) unsafeUpgrade(t *testing.T) {
 	c.startAdminElectors(t).keepsLeases(t, func() {
+		assert.Contains(t, c.fails(t, helmUpgrade+`--set-json 'rights=[{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "subject": []}]'`),
+			"could not start with these values")
 		c.withFirstPodDown(t, func() {
 			assert.Contains(t, c.fails(t, helmUpgrade+"--set config.log-format=json"), "first bring back leasehold-0")
 			assert.Contains(t, c.fails(t, helmUpgrade+restoreFlag), "would stop the running nodes")
@@ -146,17 +148,25 @@ func (c *chartTest) lostVolumes(t *testing.T) {
 	assert.IsIncreasing(t, append(revisions, c.revision(t)))
 }
 
-// restore restores a scheduled backup, and then a saved one.
+// restore restores a scheduled backup after a typing error, and then a saved one. The clients keep running.
 func (c *chartTest) restore(t *testing.T) {
 	const uninstall = "helm uninstall leasehold; kubectl delete pvc -l app.kubernetes.io/instance=leasehold; kubectl delete secret backup --ignore-not-found"
 	before := c.revision(t)
 	c.succeeds(t, `kubectl delete job first-backup --ignore-not-found; kubectl apply -f - <<< '---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}'`)
 	file := capture(t, c.follow(t, "Schedule backups"), `(leasehold-\S+\.backup)`)
-	for _, replace := range [][]string{{"secret.secretName=backup", "persistentVolumeClaim.claimName=backups,restore.file=" + file}, nil} {
+	misspelled := func() {
+		c.fails(t, strings.Replace(readChartSection(t, "Restore a backup")[0], "secret.secretName=backup", "persistentVolumeClaim.claimName=backups", 1))
+		assert.Contains(t, c.succeeds(t, "kubectl logs job/leasehold-restore"), file)
+		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false"), "would start without the backup")
+		c.follow(t, "Repeat a restore", "FILE", file)
+	}
+	e := c.startAdminElectors(t)
+	for _, steps := range []func(){misspelled, func() { c.follow(t, "Restore a backup") }} {
 		c.succeeds(t, uninstall)
-		c.follow(t, "Restore a backup", replace...)
+		steps()
 		c.awaitVoters(t, 3)
+		e.awaitRenewals(t)
 		assert.True(t, c.hasMarker(t))
 		assert.Greater(t, c.revision(t), before)
 	}
@@ -181,16 +191,20 @@ func (c *chartTest) rendered(t *testing.T) {
 		c.withFirstPodDown(t, func() {
 			c.succeeds(t, "helm template leasehold docs/deploy/chart -f values.yaml --no-hooks "+restoreFlag+" | kubectl apply -f -")
 			assert.Contains(t, c.fails(t, apply("config: {log-format: json}")), "first bring back leasehold-0")
+			patch := fmt.Sprintf(`mkdir -p patched && cp leasehold.yaml patched/ &&
+  echo '{resources: [leasehold.yaml], images: [{name: %s, newTag: %s}]}' > patched/kustomization.yaml &&
+  kubectl kustomize patched > leasehold.yaml && check=`, chartRepository, otherTag)
+			assert.Contains(t, c.fails(t, strings.Replace(apply("replicas: 3"), "check=", patch, 1)), "first bring back leasehold-0")
 		})
 	})
 }
 
-// formerRelease upgrades v0.4.0's chart and image, and rolls back.
+// formerRelease upgrades v0.5.0's chart and image, and rolls back.
 func (c *chartTest) formerRelease(t *testing.T) {
 	c.resetNamespace(t, "leasehold")
-	c.succeeds(t, "helm install leasehold "+formerChart+" --wait --set image.repository="+chartRepository+",image.tag="+formerTag)
+	c.succeeds(t, "helm install leasehold "+formerChart+" --wait --set proxy.enabled=true,image.repository="+chartRepository+",image.tag="+formerTag)
 	c.startAdminElectors(t).keepsLeases(t, func() {
-		c.follow(t, "Upgrade", "VERSION", version.Number+",proxy.enabled=true")
+		c.follow(t, "Upgrade", "VERSION", version.Number+",priorityClassName=system-cluster-critical")
 		c.follow(t, "Replace one volume")
 		c.awaitVoters(t, 3)
 		c.succeeds(t, "helm rollback leasehold --wait")

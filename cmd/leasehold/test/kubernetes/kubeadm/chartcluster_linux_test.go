@@ -16,10 +16,12 @@ import (
 const (
 	// chartRepository is the one in helm.md. The checkout's image has the tag version.Number.
 	chartRepository = "registry.example.org/leasehold"
-	// The release v0.4.0: its commit, its chart's directory on the hosts, and its image's tag, which must differ from the checkout's.
-	formerCommit = "b7129371f918001f5df44b66e4b87bf15eb03e29"
+	// The release v0.5.0: its commit, its chart's directory on the hosts, and its image's tag, which must differ from the checkout's.
+	formerCommit = "66babb417897aedf9eaa31e081d2a3329b276442"
 	formerChart  = "former-chart"
-	formerTag    = "v0.4.0-released"
+	formerTag    = "v0.5.0-released"
+	// otherTag is a second tag of the checkout's image.
+	otherTag = "other"
 	// chartShell selects a copy of the kubeconfig, since helm.md changes its namespace.
 	chartShell = "export KUBECONFIG=/shared/chart.conf\n"
 )
@@ -39,6 +41,9 @@ func startChartTest(t *testing.T) *chartTest {
 	}
 	current := releaseImage(chartRepository + ":" + version.Number)
 	c.importImage(t, current, 1, 2, 3, 4)
+	for host := 1; host <= 4; host++ {
+		c.on(t, host, fmt.Sprintf("ctr -n k8s.io images tag --force %[1]s:%s %[1]s:%[3]s", chartRepository, version.Number, otherTag))
+	}
 	c.importImage(t, c.formerImage(t, chartRepository+":"+formerTag, formerCommit), 1, 2, 3, 4)
 	c.importImage(t, c.electorsImage(t), 1)
 	local(t, "cp", filepath.Join(current.context, releaseBinary), c.shared("cli"))

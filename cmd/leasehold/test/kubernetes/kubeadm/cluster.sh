@@ -7,7 +7,7 @@
 #   cluster.sh upgrade N DIR   upgrades hostN from the previous release
 #   cluster.sh power_off N...  cuts the power of these hosts; `restore_power N...` boots them, and starts the services that ran
 #   cluster.sh on N CMD...     runs CMD on hostN; kubectl works there, and /shared is $CLUSTER/shared on all hosts
-#   cluster.sh with_workers DIR   instead of `up`: host1 (control plane, CoreDNS) and the workers host2..4; `volumes` adds PersistentVolumes
+#   cluster.sh with_workers DIR   instead of `up`: host1 (control plane) and the workers host2..4, with CoreDNS; `volumes` adds PersistentVolumes
 #   cluster.sh down            ends all processes, and removes the cgroups and $CLUSTER
 #   cluster.sh guard           does so when its input ends
 #
@@ -256,19 +256,21 @@ restore_power() {
 dns() {
   binary_image coredns "$BIN/coredns" '["coredns"]'
   on 1 kubeadm init phase addon coredns --config /shared/kubeadm.yaml
-  # TRAP: CoreDNS 1.8 does not know the words by which kubeadm turns off the cache for the cluster's names.
-  on 0 sh -c "kubectl -n kube-system get configmap coredns -o yaml | sed '/cache 30 {/,/}/d' | kubectl replace -f -"
-  on 0 kubectl -n kube-system delete pod -l k8s-app=kube-dns --wait=false
+  # CoreDNS's default, which also caches the cluster's names. Version 1.8 does not know the options by which kubeadm exempts them.
+  on 0 sh -c "kubectl -n kube-system get configmap coredns -o yaml | sed '/cache 30 {/,/}/{s/ {//;t;d}' | kubectl replace -f -"
+  # As in a managed cluster, it runs on the workers.
+  on 0 kubectl -n kube-system patch deployment coredns --type json -p '[{"op": "remove", "path": "/spec/template/spec/tolerations"}]'
   on 0 kubectl -n kube-system rollout status deployment/coredns --timeout 3m
 }
 
 with_workers() {
   local n; tools "$1"; cgroups; for n in 0 1 2 3 4; do host $n; done; retry 60 on 4 ctr version
   ON=1 images; ON="2 3 4" pause_image; balancer; init '/events#https://localhost:2379'
-  ON=1 dns # before the workers join, so that no worker's failure affects it
   on 1 kubectl taint node host1 node-role.kubernetes.io/control-plane:NoSchedule
   for n in 2 3 4; do on $n $(on 1 kubeadm token create --print-join-command) --skip-phases preflight; on $n systemctl start kube-proxy; done
-  on 1 kubectl wait --for condition=Ready nodes --all --timeout 3m; touch "$W/ready"; say ready
+  on 1 kubectl wait --for condition=Ready nodes --all --timeout 3m; ON="1 2 3 4" dns
+  on 1 kubectl create priorityclass apps --value 1000 # for applications, so that they can preempt a Pod without a priority
+  touch "$W/ready"; say ready
 }
 
 # Tops each worker up to 20 unused volumes, since a released one is not bound again. fsGroup works on local volumes, but not on a hostPath.

@@ -23,6 +23,7 @@ kind: Pod
 metadata: {name: electors, namespace: %[1]s}
 spec:
   nodeName: host1
+  priorityClassName: apps
   restartPolicy: Never
   securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
   containers:

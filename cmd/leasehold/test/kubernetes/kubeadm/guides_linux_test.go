@@ -117,7 +117,7 @@ func readAggregatedGuide(t *testing.T) aggregatedGuide {
 var chartSections = map[string]int{
 	"Install": 1, "Connect a client": 1, "From your workstation": 1, "Upgrade": 1, "Scale the cluster": 1, "Save a backup": 1,
 	"Schedule backups": 1, "Replace one volume": 1, "Recover from a lost quorum": 1, "Restore a backup": 1, "Apply rendered manifests": 1,
-	"Revoke a certificate": 1,
+	"Revoke a certificate": 1, "Set a priority": 1, "Repeat a restore": 1,
 }
 
 func readChartSection(t *testing.T, heading string) []string {

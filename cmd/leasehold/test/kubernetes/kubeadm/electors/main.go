@@ -66,8 +66,8 @@ func currentContext(kubeconfig string) (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// These are client-go's defaults. Configurations without their own dialer would share one connection.
-	config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext
+	// These are client-go's defaults. Configurations without their own dialer would share one connection, and their DNS queries.
+	config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second, Resolver: new(net.Resolver)}).DialContext
 	return config, nil
 }
 

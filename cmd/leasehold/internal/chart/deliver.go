@@ -1,0 +1,85 @@
+package chart
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/leasehold/leasehold/httpapi/controllers"
+)
+
+// kubeconfigKey is also the key in the ConfigMap for clients. In a projected volume, the later source wins.
+const kubeconfigKey = "kubeconfig"
+
+func deliverCommand() *cobra.Command {
+	var service, kubeconfig string
+	command := &cobra.Command{
+		Use:   "deliver SOURCE-NAMESPACE NAMESPACE/SECRET...",
+		Short: "Copy Secrets to other namespaces",
+		Long:  "Copy the data of Secrets to existing Secrets of the same name, with the Pod's service account. With --service, also add a kubeconfig that needs no DNS.",
+		Example: `  # Update a user's Secret in the namespace team-a
+  leasehold chart deliver leasehold team-a/leasehold-user-app`,
+		Args: cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			api, err := inCluster()
+			if err != nil {
+				return err
+			}
+			if service != "" {
+				var found corev1.Service
+				if err := api.do(cmd.Context(), http.MethodGet, "/api/v1/namespaces/"+args[0]+"/services/"+service, &found); err != nil {
+					return err
+				}
+				if ip := found.Spec.ClusterIP; net.ParseIP(ip) != nil {
+					kubeconfig = strings.ReplaceAll(kubeconfig, "//"+service+"."+args[0]+".svc:", "//"+net.JoinHostPort(ip, ""))
+				}
+			}
+			var failures []error // one missing namespace must not let the others' certificates expire
+			issued := time.Now().Add(time.Minute)
+			for _, target := range args[1:] {
+				namespace, name, _ := strings.Cut(target, "/")
+				err := copySecret(cmd.Context(), api, name, args[0], namespace, kubeconfig)
+				for errors.Is(err, errNotFound) && time.Now().Before(issued) { // cert-manager may still be issuing it
+					controllers.Pause(cmd.Context(), time.Second)
+					err = copySecret(cmd.Context(), api, name, args[0], namespace, kubeconfig)
+				}
+				if err != nil {
+					failures = append(failures, fmt.Errorf("secret %q: %w", target, err))
+					continue
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "secret %q is up to date\n", target)
+			}
+			return errors.Join(failures...)
+		},
+	}
+	command.Flags().StringVar(&service, "service", "", "Service in SOURCE-NAMESPACE whose ClusterIP replaces its DNS name in --kubeconfig-text")
+	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "value for the key kubeconfig of each Secret, which is removed if this is empty")
+	command.MarkFlagsRequiredTogether("service", "kubeconfig-text")
+	return command
+}
+
+func copySecret(ctx context.Context, api *kubeAPI, name, from, to, kubeconfig string) error {
+	path := func(namespace string) string { return "/api/v1/namespaces/" + namespace + "/secrets/" + name }
+	var source, target corev1.Secret
+	if err := cmp.Or(api.do(ctx, http.MethodGet, path(to), &target), api.do(ctx, http.MethodGet, path(from), &source)); err != nil {
+		return err
+	}
+	if delete(source.Data, kubeconfigKey); kubeconfig != "" && source.Data != nil {
+		source.Data[kubeconfigKey] = []byte(kubeconfig)
+	}
+	if maps.EqualFunc(source.Data, target.Data, bytes.Equal) {
+		return nil
+	}
+	target.Data = source.Data
+	return api.do(ctx, http.MethodPut, path(to), &target)
+}
