@@ -133,7 +133,7 @@ extraVolumeMounts: []
 jobs:
   podAnnotations: {}
   podLabels: {}
-  # The limits default to the nodes'. The job of a restore uses the nodes' resources instead.
+  # Limits and other requests default to the nodes'. The job of a restore uses the nodes' resources instead.
   resources:
     requests: {cpu: 10m, memory: 64Mi}
 

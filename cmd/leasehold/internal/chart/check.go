@@ -36,8 +36,9 @@ const (
 type check struct {
 	change
 	namespace, selector, domain, caDir string
-	runningDir                         string // "" under an older chart, which grants no access to Jobs
-	ownPod, image                      string // "" if unknown
+	runningDir                         string    // "" under an older chart, which grants no access to Jobs
+	ownPod, image                      string    // "" if unknown
+	created                            time.Time // of the own Pod
 	rerun                              []string
 	wait                               time.Duration
 	api                                *kubeAPI
@@ -45,7 +46,7 @@ type check struct {
 
 func checkCommand(node NodeCheck) *cobra.Command {
 	var c check
-	var revoked, mounts []string
+	var revoked, mounts, writable []string
 	var inUseDir, config string
 	command := &cobra.Command{
 		Use:   "check",
@@ -71,15 +72,15 @@ members whose Pods the change deletes.`,
 				if err := node(config, os.LookupEnv, cmd.ErrOrStderr()); err != nil {
 					return fmt.Errorf("the nodes could not start with these values; correct rights, config or extraEnv:\n%w", err)
 				}
-				err = checkMounts(config, filepath.Join(c.runningDir, c.pod(0)+".yaml"), mounts)
+				err = checkMounts(config, filepath.Join(c.runningDir, c.pod(0)+".yaml"), mounts, writable)
 			}
 			if err == nil {
 				err = c.run(cmd.Context(), cmd.OutOrStdout())
 			}
-			if err != nil {
+			if err != nil && !errors.Is(err, errNotRestored) {
 				return fmt.Errorf("%w\nto make this change anyway, add --no-hooks to the helm command, or set quorumCheck=false", err)
 			}
-			return nil
+			return err
 		},
 	}
 	flags := command.Flags()
@@ -96,6 +97,7 @@ members whose Pods the change deletes.`,
 	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the certificates that must not be revoked, as SECRET.pem")
 	flags.StringVar(&config, "node-config", "", "configuration file of a node after the change")
 	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods, but not in this one")
+	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory with the nodes' ConfigMap before the change")
 	flags.StringVar(&c.ownPod, "pod", "", "name of this Pod, whose image the nodes have after the change")
 	flags.StringArrayVar(&c.rerun, "rerun", nil, "Job to delete if the change may proceed, so that it runs again")
@@ -109,7 +111,7 @@ func (c *check) run(ctx context.Context, out io.Writer) error {
 		if err := c.api.do(ctx, http.MethodGet, "/api/v1/namespaces/"+c.namespace+"/pods/"+c.ownPod, &own); err != nil {
 			return err
 		}
-		c.image = imageIn(own.Spec)
+		c.image, c.created = imageIn(own.Spec), own.CreationTimestamp.Time
 	}
 	if c.runningDir != "" && c.replicas > 0 {
 		if err := c.awaitRestore(ctx, limit); err != nil {

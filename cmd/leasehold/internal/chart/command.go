@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/backups"
+	volume "github.com/leasehold/leasehold/cmd/leasehold/internal/pod"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/fsm/backup"
@@ -93,18 +94,14 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,
 		Args: cobra.ExactArgs(4),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if info, err := os.Stat(args[0]); errors.Is(err, os.ErrNotExist) || err == nil && info.IsDir() {
-				return fmt.Errorf("restore.file: %q is not a file; the volume has:%s", args[0], filesNear(args[0]))
-			}
-			// The names are those of cluster/internal/datadir. A node creates raft.db before it reads the other file.
-			if _, err := os.Stat(filepath.Join(args[1], "raft.db")); errors.Is(err, os.ErrNotExist) {
-				if _, _, err := backup.Read(args[0]); err == nil {
-					_ = os.Remove(filepath.Join(args[1], "restored")) // the restore reports a file that remains
-				}
-			}
 			snapshot.SilenceErrors, snapshot.SilenceUsage = true, true
 			snapshot.SetArgs([]string{"restore", args[0], "--data-dir=" + args[1], "--id=" + args[2], "--initial-cluster=" + args[3]})
-			return snapshot.ExecuteContext(cmd.Context())
+			return volume.Restore(args[1], func() error {
+				if info, err := os.Stat(args[0]); err != nil || info.IsDir() {
+					return fmt.Errorf("restore.file: %w; the volume has:%s", cmp.Or(err, fmt.Errorf("%s is a directory", args[0])), filesNear(args[0]))
+				}
+				return snapshot.ExecuteContext(cmd.Context())
+			})
 		},
 	}
 }

@@ -18,7 +18,7 @@ type NodeCheck func(path string, lookup func(string) (string, bool), warnings io
 
 // checkMounts fails if the configuration names a path that the nodes' Pods would lack. It accepts those in the running configuration,
 // whose volumes an admission webhook or a patch may have added.
-func checkMounts(config, running string, mounts []string) error {
+func checkMounts(config, running string, mounts, writable []string) error {
 	paths, err := pathsIn(config)
 	if err != nil {
 		return err
@@ -26,11 +26,14 @@ func checkMounts(config, running string, mounts []string) error {
 	known, _ := pathsIn(running) // it is missing during an installation
 	var missing []error
 	for _, path := range slices.Sorted(maps.Keys(paths)) {
-		key := paths[path]
+		under := func(mount string) bool { return strings.HasPrefix(filepath.Clean(path)+"/", filepath.Clean(mount)+"/") }
 		_, absent := os.Stat(path)
-		mounted := slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(filepath.Clean(path)+"/", filepath.Clean(mount)+"/") })
-		if filepath.IsAbs(path) && !mounted && known[path] == "" && (absent != nil || bundle.IsOutput(key) && !strings.HasPrefix(path, "/dev/")) {
-			missing = append(missing, fmt.Errorf("config.%s: the Pods have no volume for %q; correct the path, or add one to extraVolumeMounts", key, path))
+		key, volume, usable := paths[path], "volume", absent == nil || slices.ContainsFunc(mounts, under)
+		if bundle.IsOutput(key) { // the working directory is the data directory
+			volume, usable = "writable volume", !filepath.IsAbs(path) || under("/dev")
+		}
+		if !usable && !slices.ContainsFunc(writable, under) && known[path] == "" {
+			missing = append(missing, fmt.Errorf("config.%s: the Pods have no %s for %q; correct the path, or add one to extraVolumeMounts", key, volume, path))
 		}
 	}
 	return errors.Join(missing...)

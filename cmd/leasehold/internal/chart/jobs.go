@@ -1,75 +1,91 @@
 package chart
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/fsm/durable"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
 // restoreKey is in the nodes' ConfigMap while restore.enabled is set.
 const restoreKey = "restoring"
 
+var errNotRestored = errors.New("the nodes would start without the backup")
+
+// job is the part of a Job that the hook reads.
+type job struct {
+	Metadata metav1.ObjectMeta
+	Status   struct{ Conditions []metav1.Condition }
+}
+
+// end returns the condition Complete or Failed, or an empty one.
+func (j job) end() metav1.Condition {
+	for _, condition := range j.Status.Conditions {
+		if condition.Status == metav1.ConditionTrue && (condition.Type == "Complete" || condition.Type == "Failed") {
+			return condition
+		}
+	}
+	return metav1.Condition{}
+}
+
 func (c *check) jobPath(name string) string {
 	return "/apis/batch/v1/namespaces/" + c.namespace + "/jobs/" + name
 }
 
-// awaitRestore fails if a restore was requested and has not succeeded, because the nodes would then form an empty cluster.
+// awaitRestore fails if a restore was requested and has not succeeded, unless the nodes run already.
 func (c *check) awaitRestore(ctx context.Context, limit time.Time) error {
-	if err := c.api.do(ctx, http.MethodGet, c.setPath(), new(struct{})); !errors.Is(err, errNotFound) {
-		return err // nil if the nodes have started already
+	var set struct{ Spec struct{ Replicas int } }
+	if err := c.api.do(ctx, http.MethodGet, c.setPath(), &set); set.Spec.Replicas > 0 || err != nil && !errors.Is(err, errNotFound) {
+		return err
 	}
-	name := c.name + "-restore"
-	for {
-		var job struct {
-			Status struct{ Conditions []metav1.Condition }
-		}
-		err := c.api.do(ctx, http.MethodGet, c.jobPath(name), &job)
-		_, unmarked := os.Stat(filepath.Join(c.runningDir, restoreKey))
-		state := "has not finished"
-		switch {
-		case errors.Is(err, errNotFound) && unmarked != nil:
+	for name := c.name + "-restore"; ; controllers.Pause(ctx, time.Second) {
+		var found job
+		var state string
+		switch err := c.api.do(ctx, http.MethodGet, c.jobPath(name), &found); {
+		case errors.Is(err, errNotFound) && durable.Exists(filepath.Join(c.runningDir, restoreKey)):
+			state = "does not exist"
+		case errors.Is(err, errNotFound), found.end().Type == "Complete":
 			return nil
-		case errors.Is(err, errNotFound):
-			state, limit = "does not exist", time.Time{}
 		case err != nil:
 			return err
+		case found.end().Type == "Failed":
+			state = "has failed; read its log"
+		case time.Now().After(limit):
+			state = "has not finished"
+		default:
+			continue
 		}
-		for _, condition := range job.Status.Conditions {
-			if met := string(condition.Status) == string(corev1.ConditionTrue); met && condition.Type == "Complete" {
-				return nil
-			} else if met && condition.Type == "Failed" {
-				state, limit = "has failed; read its log", time.Time{}
-			}
-		}
-		if time.Now().After(limit) {
-			return fmt.Errorf("the nodes would start without the backup, because the Job %s %s\n"+
-				"to restore again, upgrade with restore.enabled=true, and correct restore.file or restore.volume", name, state)
-		}
-		controllers.Pause(ctx, time.Second)
+		return fmt.Errorf("%w, because the Job %s %s\nto restore again, upgrade with restore.enabled=true, and correct restore.file or restore.volume",
+			errNotRestored, name, state)
 	}
 }
 
-// deleteJob deletes a Job and its Pods, so that the change creates it again. A Job cannot be changed, and runs only once.
+// deleteJob deletes the Job of an earlier change, so that this one creates it again. A Job cannot be changed, and runs only once. It
+// spares one that was created together with the hook, as by a single `kubectl apply`.
 func (c *check) deleteJob(ctx context.Context, name string, limit time.Time) error {
-	options := metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)}
-	for err := c.api.do(ctx, http.MethodDelete, c.jobPath(name), options); !errors.Is(err, errNotFound); {
-		if err != nil {
-			return err
-		}
-		if time.Now().After(limit) {
-			return fmt.Errorf("the previous Job %s is still terminating", name)
-		}
-		controllers.Pause(ctx, time.Second)
-		err = c.api.do(ctx, http.MethodGet, c.jobPath(name), new(struct{}))
+	var found job
+	err := c.api.do(ctx, http.MethodGet, c.jobPath(name), &found)
+	if end := found.end(); err == nil && c.created.Sub(found.Metadata.CreationTimestamp.Time) < 10*time.Second &&
+		(end.Type == "" || end.LastTransitionTime.After(c.created)) {
+		return nil
 	}
-	return nil
+	if err == nil {
+		err = c.api.do(ctx, http.MethodDelete, c.jobPath(name), metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)})
+	}
+	for err == nil && time.Now().Before(limit) {
+		controllers.Pause(ctx, 200*time.Millisecond)
+		err = c.api.do(ctx, http.MethodGet, c.jobPath(name), &found)
+	}
+	if errors.Is(err, errNotFound) {
+		return nil
+	}
+	return cmp.Or(err, fmt.Errorf("the previous Job %s is still terminating", name))
 }

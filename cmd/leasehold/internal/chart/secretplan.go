@@ -58,9 +58,12 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 		}
 		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
 	}
-	if server := &ofClients.leaves[0].template; p.service != nil && !slices.ContainsFunc(server.IPAddresses, p.service.Equal) &&
-		ofClients.by.TryName(p.service.String(), p.now) == nil {
-		server.IPAddresses = append(server.IPAddresses, p.service)
+	if server := &ofClients.leaves[0].template; p.service != nil && !slices.ContainsFunc(server.IPAddresses, p.service.Equal) {
+		if ofClients.by.TryName(p.service.String(), p.now) == nil {
+			server.IPAddresses = append(server.IPAddresses, p.service)
+		} else {
+			fmt.Fprintf(out, "warning: secret %s may not sign for the ClusterIP %s, so its clients must support tls-server-name\n", clients.authority, p.service)
+		}
 	}
 	trusted.Users.Tell(out, "ca.crt of secret "+clients.leaves[0].secret)
 	trusted.Peers.Tell(out, "ca.crt of the peers' secrets")

@@ -27,6 +27,25 @@ func TestARemovedNodeRejoinsOnlyInAnotherPod(t *testing.T) {
 	assert.NoFileExists(t, p.path(removedFile))
 }
 
+func TestNoClusterFormsOnAVolumeWhoseRestoreHasFailed(t *testing.T) {
+	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
+	require.NoError(t, os.WriteFile(p.Kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
+  users: [{name: u, user: {token: t}}], clusters: [{name: c, cluster: {server: "https://n0.invalid"}}]}`), 0o600))
+	prepare := func() error {
+		_, err := p.prepareOnce(t.Context(), &cluster.Config{Initial: map[string]string{"n0": "n0.invalid:1"}}, true)
+		return err
+	}
+	require.NoError(t, os.CopyFS(p.Dir, os.DirFS("testdata/unrestored")))
+	require.ErrorContains(t, prepare(), "its restore has failed")
+
+	require.NoError(t, Restore(p.Dir, func() error { return nil }))
+	require.NoError(t, prepare())
+	require.FileExists(t, p.path(restoredFile))
+
+	require.ErrorIs(t, Restore(p.Dir, func() error { return os.ErrInvalid }), os.ErrInvalid)
+	assert.ErrorContains(t, prepare(), "its restore has failed", "the earlier restore is not what was asked for")
+}
+
 // During a rollback, a Pod can see the kubeconfig of v0.4.0, whose only context is not a single replica's.
 func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
 	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}

@@ -24,12 +24,15 @@ import (
 
 // Files in the data directory. Package cluster ignores names that begin with a dot.
 const (
-	servedFile      = ".pod"      // "INCARNATION UID": the last Pod in which the node was ready
-	pauseFile       = ".pause"    // locked by a command that needs the node stopped
-	seedDir         = ".seed"     // where the first state is prepared
-	removedFile     = ".removed"  // incarnationFile of data that is to be deleted
-	replacedFile    = ".replaced" // incarnationFile of data that is to be moved aside
+	servedFile      = ".pod"       // "INCARNATION UID": the last Pod in which the node was ready
+	pauseFile       = ".pause"     // locked by a command that needs the node stopped
+	seedDir         = ".seed"      // where the first state is prepared
+	removedFile     = ".removed"   // incarnationFile of data that is to be deleted
+	replacedFile    = ".replaced"  // incarnationFile of data that is to be moved aside
+	restoringFile   = ".restoring" // empty: a restore has not succeeded, so no empty cluster may begin here
 	incarnationFile = "incarnation"
+	restoredFile    = "restored" // package cluster's, like storeFile, which a node creates at its first start
+	storeFile       = "raft.db"
 )
 
 func (p *Pod) path(name string) string { return filepath.Join(p.Dir, name) }
@@ -40,6 +43,7 @@ func (p *Pod) RecordService() error {
 	if err != nil {
 		return err
 	}
+	_ = os.Remove(p.path(restoringFile)) // it matters only while the volume is empty
 	return durable.WriteShared(p.path(servedFile), []byte(own+" "+p.UID+"\n"))
 }
 
@@ -114,6 +118,22 @@ func (p *Pod) seed(ctx context.Context, held *cluster.Repair, initial map[string
 		err = errors.Join(err, os.Rename(filepath.Join(p.path(seedDir), file.Name()), p.path(file.Name())))
 	}
 	return errors.Join(err, os.Remove(p.path(seedDir)), durable.Dir(p.Dir))
+}
+
+// Restore runs restore on a volume that no Pod uses. It first discards an earlier restore from which no node has started. After a
+// failure, the volume's Pod may join a cluster, but forms no empty one.
+func Restore(dir string, restore func() error) error {
+	p := Pod{Dir: dir}
+	if err := durable.WriteShared(p.path(restoringFile), nil); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(p.path(storeFile)); errors.Is(err, os.ErrNotExist) {
+		_ = os.Remove(p.path(restoredFile)) // restore reports a file that remains
+	}
+	if err := restore(); err != nil {
+		return err
+	}
+	return os.Remove(p.path(restoringFile))
 }
 
 var errPaused = errors.New("a command is working on the data directory")

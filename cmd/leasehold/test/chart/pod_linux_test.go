@@ -77,6 +77,10 @@ func (p *pod) command(t *testing.T, args ...string) *exec.Cmd {
 			variable.Value = map[string]string{"metadata.name": p.name, "metadata.uid": p.uid}[variable.ValueFrom.FieldRef.FieldPath]
 			require.NotEmpty(t, variable.Value)
 		}
+		for _, earlier := range cmd.Env {
+			name, value, _ := strings.Cut(earlier, "=")
+			variable.Value = strings.ReplaceAll(variable.Value, "$("+name+")", value)
+		}
 		cmd.Env = append(cmd.Env, variable.Name+"="+variable.Value)
 		for i, arg := range cmd.Args {
 			cmd.Args[i] = strings.ReplaceAll(arg, "$("+variable.Name+")", variable.Value)

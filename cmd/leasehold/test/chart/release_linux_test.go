@@ -126,8 +126,18 @@ func TestAReleaseCanBeginWithABackup(t *testing.T) {
 		assert.Contains(t, log, "the volume has:\n  /backup/leases.backup")
 	}
 	rejectsTheStart("has failed")
+	c.set.Name = name // scaled to zero
+	rejectsTheStart("has failed")
+	c.set.Name = ""
 	c.api.locked(func() { clear(c.api.jobs) })
 	rejectsTheStart("does not exist")
+
+	c.api.locked(func() { c.api.jobs[name+"-restore"] = "" }) // it has just been created, as by a single kubectl apply
+	c.check(t, nil, restoring).succeeds(t)
+	c.api.locked(func() {
+		assert.Contains(t, c.api.jobs, name+"-restore")
+		clear(c.api.jobs)
+	})
 
 	c.apply(t, restoring)
 	c.apply(t, restoring)
@@ -161,7 +171,10 @@ func TestTheHookRejectsValuesWithWhichANodeCannotStart(t *testing.T) {
 		"config: {token-auth-file: /etc/leasehold/tokens}":     "no volume",
 		"extraEnv: [{name: LEASEHOLD_LOG_LEVEL, value: loud}]": "loud",
 		names: "requires --requestheader-client-ca-file",
-		audit: "no volume",
+		audit: "no writable volume",
+		audit + "\n---\n" + strings.Replace(volume, "/audit/}", "/audit, readOnly: true}", 1): "no writable volume",
+		"config: {token-auth-file: tokens}":                                                   "no volume",
+		"config: {log-levle: null}":                                                           "log-levle",
 	} {
 		hook := c.check(t, nil, values)
 		require.Error(t, hook.wait(t), values)
@@ -169,6 +182,9 @@ func TestTheHookRejectsValuesWithWhichANodeCannotStart(t *testing.T) {
 	}
 	c.check(t, nil, audit, volume).succeeds(t)
 	c.check(t, nil, names, "extraEnv: [{name: LEASEHOLD_REQUESTHEADER_CLIENT_CA_FILE, value: /ca}, {name: B, valueFrom: {secretKeyRef: {name: new, key: b}}}]").succeeds(t)
+	c.check(t, nil, "{bootstrap: false, config: {join-as-nonvoter: true}}", `extraEnv:
+- {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: LEASEHOLD_AUDIT_LOG_PATH, value: "/var/lib/leasehold/$(LEASEHOLD_ID)-$(POD_NAME).log"}`).succeeds(t)
 	c.objects = render(t, audit)
 	c.check(t, nil, audit).succeeds(t) // the running Pods have the path, for example from a patch
 }

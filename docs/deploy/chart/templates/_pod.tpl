@@ -44,11 +44,10 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Takes the context and the container's name. The nodes' limits apply by default, because a ResourceQuota may require limits. */}}
+{{/* Takes the context and the container's name. The nodes' limits and other requests apply by default, because a quota may require them. */}}
 {{- define "leasehold.jobContainer" -}}
 {{- $values := (first .).Values -}}
-{{- $resources := merge (deepCopy (($values.jobs).resources | default dict)) (pick ($values.resources | default dict) "limits") -}}
-{{- $_ := set $resources "requests" ($resources.requests | default (dict "cpu" "10m" "memory" "64Mi")) -}}
+{{- $resources := merge (deepCopy (($values.jobs).resources | default dict)) (dict "requests" (dict "cpu" "10m" "memory" "64Mi")) ($values.resources | default dict) -}}
 {{ set (set (include "leasehold.container" (first .) | fromYaml) "resources" $resources) "name" (last .) | toYaml }}
 {{- end }}
 

@@ -1,3 +1,22 @@
+{{/* Takes the context and the ordinal. */}}
+{{- define "leasehold.nodeFile" -}}
+{{- $top := first . -}}
+{{- $i := last . -}}
+{{- $name := include "leasehold.name" $top -}}
+id: {{ $name }}-{{ $i }}
+{{- /* For `leasehold recover --config`. Only keys that v0.4.0 knows: its Pods read this file during an upgrade. */}}
+{{- pick (include "leasehold.flags" $top | replace "$(LEASEHOLD_ID)" (printf "%s-%d" $name $i) | fromYaml) "peer-cert-file" "peer-key-file" "peer-ca-file" "initial-cluster" | toYaml | nindent 0 }}
+{{- if or $i (not $top.Values.bootstrap) }}
+join:
+{{- range without (until (int (max 3 $top.Values.replicas))) $i }}
+- {{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $top }}:7543
+{{- end }}
+{{- end }}
+{{- with $top.Values.config }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end }}
+
 {{/* The files that the flags name. The hook gets them too. */}}
 {{- define "leasehold.files" -}}
 {{- with .Values.rights }}
@@ -33,21 +52,8 @@ kind: ConfigMap
 {{ include "leasehold.metadata" (list . "") }}
 data:
   {{- /* All pods have the same arguments, so a file for each tells whether it forms the cluster or joins it. */}}
-  {{- $ordinals := until (int .Values.replicas) }}
-  {{- range $i := $ordinals }}
-  {{ $name }}-{{ $i }}.yaml: |
-    id: {{ $name }}-{{ $i }}
-    {{- /* For `leasehold recover --config`. Only keys that v0.4.0 knows: its Pods read this file during an upgrade. */}}
-    {{- pick (include "leasehold.flags" $ | replace "$(LEASEHOLD_ID)" (printf "%s-%d" $name $i) | fromYaml) "peer-cert-file" "peer-key-file" "peer-ca-file" "initial-cluster" | toYaml | nindent 4 }}
-    {{- if or $i (not $.Values.bootstrap) }}
-    join:
-    {{- range without (until (int (max 3 $.Values.replicas))) $i }}
-    - {{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $ }}:7543
-    {{- end }}
-    {{- end }}
-    {{- with $config }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- range until (int .Values.replicas) }}
+  {{ $name }}-{{ . }}.yaml: | {{- include "leasehold.nodeFile" (list $ .) | nindent 4 }}
   {{- end }}
   {{- if .Values.restore.enabled }}
   restoring: The hook lets the nodes start only after the restore has succeeded.

@@ -8,11 +8,12 @@
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
-{{/* The nodes' files after the change, with one configuration for the flags and the value config. */}}
+{{/* The nodes' files after the change. The first node's configuration also has its flags. */}}
 {{- define "leasehold.checkFiles" -}}
-{{- $id := print (include "leasehold.name" .) "-0" -}}
-{{- $flags := omit (include "leasehold.flags" . | replace "$(LEASEHOLD_ID)" $id | fromYaml) "config" -}}
-check.yaml: | {{- merge (dict "id" $id "data-dir" "/var/lib/leasehold" "pod-uid" "check") $flags (.Values.config | default dict) | toYaml | nindent 2 }}
+{{- $file := include "leasehold.nodeFile" (list . 0) -}}
+{{- $flags := include "leasehold.flags" . | replace "$(LEASEHOLD_ID)" (print (include "leasehold.name" .) "-0") | fromYaml -}}
+{{- range append (fromYaml $file | keys) "config" }}{{ $_ := unset $flags . }}{{ end -}}
+check.yaml: | {{- print $file "\n" (toYaml $flags) | nindent 2 }}
 {{- include "leasehold.files" . }}
 {{- end }}
 
@@ -42,31 +43,33 @@ template:
       {{- range include "leasehold.revoked" . | fromJsonArray }}
       - {{ print "--revoke=" . | quote }}
       {{- end }}
-      - --pod=$(POD_NAME)
+      - --pod=$(HOOK_POD)
       - --rerun={{ $name }}{{ include "leasehold.pkiJobSuffix" . }}
       {{- if .Values.restore.enabled }}
       - --rerun={{ $name }}-restore
       {{- end }}
       - --running-dir=/etc/leasehold-running
       - --node-config=/etc/leasehold/check.yaml
-      - --mount=/var/lib/leasehold
+      - --writable-mount=/var/lib/leasehold
       - --mount=/var/run/secrets
-      - --mount=/etc/leasehold-admin
-      {{- range list (print $name "-0") "tls.crt" "tls.key" "ca.crt" "revoked.txt" }}
+      {{- range list (print $name "-0") "../leasehold-admin/kubeconfig" "tls.crt" "tls.key" "ca.crt" "revoked.txt" }}
       - --mount=/etc/leasehold/{{ . }}
       {{- end }}
       {{- range .Values.extraVolumeMounts }}
-      - {{ print "--mount=" .mountPath | quote }}
+      - {{ print (.readOnly | empty | ternary "--writable-mount=" "--mount=") .mountPath | quote }}
       {{- end }}
       env:
+      - {name: HOOK_POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+      - {name: LEASEHOLD_ID, value: {{ $name }}-0}
+      - {name: LEASEHOLD_POD_UID, value: uid}
+      - {name: LEASEHOLD_DATA_DIR, value: /var/lib/leasehold}
       {{- /* The change may create a variable's source. An HTTP proxy would get the hook's own requests. */}}
-      {{- range $variable := .Values.extraEnv | default list | deepCopy }}
+      {{- range .Values.extraEnv | default list | deepCopy }}
       {{- range pick (.valueFrom | default dict) "secretKeyRef" "configMapKeyRef" }}{{ $_ := set . "optional" true }}{{ end }}
-      {{- if not (or (regexMatch "^(?i)https?_proxy$" .name) (eq .name "POD_NAME")) }}
+      {{- if not (regexMatch "^(?i)https?_proxy$" .name) }}
       - {{ toJson . }}
       {{- end }}
       {{- end }}
-      - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
       volumeMounts:
       - {name: in-use, mountPath: /etc/leasehold-in-use, readOnly: true}
       - {name: ca, mountPath: /etc/leasehold-ca, readOnly: true}

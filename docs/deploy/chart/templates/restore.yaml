@@ -8,6 +8,9 @@
 {{- end }}
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
 {{- fail "restore.enabled would stop the running nodes: uninstall the release and delete its volumes first" }}
+{{- end }}
+{{- if and .Release.IsInstall (lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore")) }}
+{{- fail (printf "delete the Job %s-restore of an earlier restore: it would not run again" $name) }}
 {{- end -}}
 # The StatefulSet takes this claim over by its name.
 apiVersion: v1
