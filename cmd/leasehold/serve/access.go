@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
 	"github.com/leasehold/leasehold/cmd/leasehold/serve/internal/memory"
@@ -25,6 +26,8 @@ type identities struct {
 	authenticator *expiryAuthenticator
 	rights        *rbac.Current // the node's own rules
 	allRights     auth.Rights   // with those of --authorization-kubeconfig
+	clusterDialer dial.Dialer
+	clusterHost   string // the name that clusterDialer dials; written by each load of --authorization-kubeconfig
 	reviews       reviews
 	issuers       jwt.Holder
 	rejected      *rejections
@@ -37,6 +40,7 @@ func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 		logger:        logger,
 		authenticator: &expiryAuthenticator{auth.New(nil, config.AnonymousAuth), clientCertificates{logger: logger}},
 		rights:        rbac.NewCurrent(rbac.Shipped()),
+		clusterDialer: dial.Dialer{Timeout: 30 * time.Second}, // as in client-go
 		rejected:      newRejections(logger),
 	}
 	who.allRights = who.rights
@@ -70,6 +74,7 @@ func (who *identities) add(flag string, paths func() ([]string, error), use func
 
 // start polls the files for changes until stop is called. stop waits for the last poll.
 func (who *identities) start() (stop func()) {
+	who.clusterDialer.Renew(context.Background(), who.clusterHost, 0) // now, because the first review may come with a failover
 	stopPolls := process.Background(context.Background(), func(ctx context.Context) { who.files.Run(ctx, func() {}) })
 	return func() {
 		stopPolls()

@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"sync"
 	"time"
 
@@ -63,6 +64,7 @@ func (who *identities) addCluster(config Config) error {
 	return who.add("authorization-kubeconfig", reload.Fixed(config.Authorization.Kubeconfig), func(files []reload.File) error {
 		cluster, err := parseKubeconfig(files[0])
 		if err == nil {
+			who.rememberAddresses(cluster)
 			err = rights.SetCluster(cluster)
 		}
 		if err != nil {
@@ -86,6 +88,14 @@ func parseKubeconfig(file reload.File) (*rest.Config, error) {
 		return nil, errors.New("current-context is not set or does not refer to a cluster")
 	}
 	return cluster, err
+}
+
+// rememberAddresses makes new connections to the cluster independent of DNS, because a host that fails may run both a kube-apiserver and
+// a DNS server. It requires verified TLS: a remembered address may belong to another host by now, which could allow every request.
+func (who *identities) rememberAddresses(cluster *rest.Config) {
+	if server, err := url.Parse(cluster.Host); err == nil && server.Scheme == "https" && !cluster.Insecure {
+		cluster.Dial, who.clusterHost = who.clusterDialer.DialContext, server.Hostname()
+	}
 }
 
 // failureTold is how long the status tells of a failed review. A later success does not end that: only some reviews may fail.

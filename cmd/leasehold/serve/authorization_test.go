@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/reload"
@@ -101,6 +102,16 @@ func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {
 	assert.Empty(t, asked)
 	answer <- true
 	assert.NoError(t, <-first)
+}
+
+func TestAddressOfAnUnverifiedClusterIsNotRemembered(t *testing.T) {
+	for _, cluster := range []*rest.Config{
+		{Host: "http://cluster.invalid"},
+		{Host: "https://cluster.invalid", TLSClientConfig: rest.TLSClientConfig{Insecure: true}},
+	} {
+		new(identities).rememberAddresses(cluster)
+		assert.Nil(t, cluster.Dial, cluster.Host)
+	}
 }
 
 func TestKubeconfigWithoutAClusterIsRefused(t *testing.T) {
