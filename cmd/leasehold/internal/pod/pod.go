@@ -27,7 +27,8 @@ import (
 
 const (
 	checkEvery  = 500 * time.Millisecond
-	surveyEvery = 5 * time.Second // the other nodes may be overloaded
+	surveyEvery = 5 * time.Second  // the other nodes may be overloaded
+	dnsTTL      = 30 * time.Second // of a Pod's record in kubeadm's CoreDNS, kube-dns and NodeLocal DNSCache
 )
 
 // Pod describes the node of this process.
@@ -68,6 +69,18 @@ func (p *Pod) Prepare(ctx context.Context, config *cluster.Config, report func(r
 		}
 	}
 	return false, ctx.Err()
+}
+
+// SettledAt returns when no DNS cache has the address of this Pod's predecessor any more. Until then, some nodes and proxies may not reach
+// this node, so Kubernetes must not stop the next Pod. It is zero if no other Pod is ready, because clients then need this one at once.
+func (p *Pod) SettledAt(ctx context.Context) time.Time {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	if p.servedIn() == p.UID || !p.anyReady(ctx) {
+		return time.Time{}
+	}
+	return began.Add(dnsTTL)
 }
 
 // prepareOnce returns an error if the node has to wait. Only the first node may form a cluster.

@@ -119,7 +119,9 @@ func (c *cluster) startNodes(t *testing.T) {
 		c.startNode(t, i)
 	}
 	for _, node := range c.nodes {
-		node.probe(t, node.spec.Containers[0].ReadinessProbe, http.StatusOK)
+		probe := node.spec.Containers[0].ReadinessProbe.DeepCopy()
+		probe.HTTPGet.Path = "/readyz" // there is no DNS cache to wait for
+		node.probe(t, probe, http.StatusOK)
 	}
 }
 

@@ -101,7 +101,14 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 		assert.Equal(t, webhook, hook.wait(t) == nil, hook.log.String())
 	}
 	c.apply(t, noDelay, "users: {ann: []}")
-	c.startNode(t, 0)
+	c.nodes[1].await(t, func() error { // a new Pod does not wait long for the others' status
+		c.nodes[0].kill()
+		replaced := c.startNode(t, 0)
+		ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
+		replaced.answers(t, ready, http.StatusOK, "")
+		ready.path = replaced.spec.Containers[0].ReadinessProbe.HTTPGet.Path
+		return replaced.answersOnce(t, ready, http.StatusServiceUnavailable, "DNS caches")
+	})
 	c.awaitVoters(t, 3)
 }
 

@@ -43,6 +43,7 @@ func TestPodsServeClientsProbesAndPrometheus(t *testing.T) {
 			alone.probe(t, container.ReadinessProbe, http.StatusServiceUnavailable)
 
 			c.startNodes(t)
+			alone.probe(t, container.ReadinessProbe, http.StatusOK)
 			c.createLock(t, "app")
 			scrape, job := c.scrape(t)
 			assert.Equal(t, "leasehold", job)

@@ -23,26 +23,28 @@ type request struct {
 
 // answers repeats a request until the answer has the status and contains the text.
 func (p *pod) answers(t *testing.T, r request, status int, text string) {
+	p.await(t, func() error { return p.answersOnce(t, r, status, text) })
+}
+
+func (p *pod) answersOnce(t *testing.T, r request, status int, text string) error {
 	ports := p.spec.Containers[0].Ports
 	i := slices.IndexFunc(ports, func(port corev1.ContainerPort) bool { return port.Name == r.port })
 	require.NotEqual(t, -1, i, "no port %s", r.port)
 	url := fmt.Sprintf("%s://%s:%d%s", r.scheme, p.address, ports[i].ContainerPort, r.path)
 	client := http.Client{Timeout: patience / 4, Transport: &http.Transport{DialContext: p.cluster.hub.dial, TLSClientConfig: r.tls, DisableKeepAlives: true}}
-	p.await(t, func() error {
-		next, err := http.NewRequest(r.method, url, strings.NewReader(r.body))
-		require.NoError(t, err)
-		maps.Copy(next.Header, r.header)
-		answer, err := client.Do(next)
-		if err != nil {
-			return err
-		}
-		defer answer.Body.Close()
-		body, err := io.ReadAll(answer.Body)
-		if answer.StatusCode != status || !strings.Contains(string(body), text) {
-			return fmt.Errorf("%s: want %d with %q, got %s: %.500s", url, status, text, answer.Status, body)
-		}
+	next, err := http.NewRequest(r.method, url, strings.NewReader(r.body))
+	require.NoError(t, err)
+	maps.Copy(next.Header, r.header)
+	answer, err := client.Do(next)
+	if err != nil {
 		return err
-	})
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	if answer.StatusCode != status || !strings.Contains(string(body), text) {
+		return fmt.Errorf("%s: want %d with %q, got %s: %.500s", url, status, text, answer.Status, body)
+	}
+	return err
 }
 
 // probe waits until a probe gets the status. Like a kubelet, it has no credentials and accepts any certificate.

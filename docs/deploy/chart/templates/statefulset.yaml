@@ -64,8 +64,9 @@ spec:
       httpGet: {path: /livez, port: https, scheme: HTTPS}
       timeoutSeconds: 10
       failureThreshold: 6
+    # A replaced Pod also waits until DNS caches have its new address, which paces rollouts and drains.
     readinessProbe:
-      httpGet: {path: /readyz, port: https, scheme: HTTPS}
+      httpGet: {path: "/readyz?settled", port: https, scheme: HTTPS}
       periodSeconds: 2
       timeoutSeconds: 10
       failureThreshold: 2
