@@ -47,6 +47,8 @@ KUBE    := cmd/leasehold/test/kubernetes
 RELEASE := cmd/leasehold/release
 CHART   := cmd/leasehold/test/chart
 LOCK    := cmd/leasehold/leaselock
+# Not among MODULES, so that CI does not download cert-manager. make cert-manager-test lints it.
+ISSUER  := cmd/leasehold/test/certmanager
 MODULES := . $(E2E) $(KUBE) $(RELEASE) $(CHART) $(LOCK)
 # Stamped with the commit, whatever the environment says: a run of the chaos harness tells what it tried.
 BUILD   := $(GO) build -buildvcs=auto
@@ -96,7 +98,7 @@ SERVER  := bin/test/leasehold
 FUZZER  := bin/test/fuzz.test
 # Another range of the simulator's seeds for each day.
 TODAY    = $(shell date -u +%Y%m%d)00000
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks cert-manager-test
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell awk -F : '/^[a-z0-9-]+:/ { print $$1 }' $(MAKEFILE_LIST))
@@ -129,7 +131,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-timed light heavy long conformance race e2e chart-test install-test procedures runbooks newest nightly-race nightly-e2e
+WITH_SERVER := test test-timed light heavy long conformance race e2e chart-test cert-manager-test install-test procedures runbooks newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
@@ -225,6 +227,18 @@ runbooks: ## Repeat, interrupt and abandon each procedure for backups, members a
 
 chart-test: ## Render the Helm chart and validate it; as root, run its pods as processes
 	cd $(CHART) && $(GOTEST) -v -count=1 -parallel 8 .
+
+cert-manager-programs: ## Build cert-manager's controllers as bin/cert-manager/certmanager, and copy its CRDs to bin/cert-manager/crds.yaml
+	cd $(ISSUER) && $(GO) build -o $(CURDIR)/bin/cert-manager/ .
+	cd $(ISSUER) && cat "$$($(GO) list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/*.yaml > $(CURDIR)/bin/cert-manager/crds.yaml
+
+bin/control-plane/bin/helm:
+	micromamba create -q -y -p $(CURDIR)/bin/control-plane -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd
+
+cert-manager-test: cert-manager-programs $(if $(KUBE_BIN),,bin/control-plane/bin/helm) ## Test the chart with cert-manager's controllers and a real control plane (as root; needs micromamba, or KUBE_BIN=DIR with etcd too)
+	staticcheck=$$($(GO) tool -n staticcheck) && cd $(ISSUER) && $(GO) vet . && $$staticcheck $(CHECKS) .
+	cd $(CHART) && PATH="$(abspath $(or $(KUBE_BIN),bin/control-plane/bin)):$$PATH" LEASEHOLD_CHART_CERT_MANAGER=$(CURDIR)/bin/cert-manager \
+		$(GOTEST) -v -count=1 -parallel 2 -timeout 30m -run '^TestWithCertManager' .
 
 bin/kubernetes-%/bin/kube-apiserver:
 	micromamba create -q -y -p $(CURDIR)/bin/kubernetes-$* -c conda-forge kubernetes-server=$*
@@ -346,7 +360,7 @@ fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
 		done; \
 	done
 
-nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures and runbooks; continues after a failure
+nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures, runbooks and cert-manager-test; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
 # TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.

@@ -23,6 +23,7 @@ jobs:
           - handovers
           - procedures
           - runbooks
+          - cert-manager-test
           - vulncheck
     uses: ./.github/workflows/steps.yaml
     with:
