@@ -46,19 +46,20 @@ func (c *chartTest) install(t *testing.T) {
 	c.startAdminElectors(t)
 }
 
-// drain drains each worker. Its Pod has a local volume, and so stays pending until the worker is uncordoned.
+// drain drains the workers as fast as the disruption budget allows, like an upgrade of a node pool. Each Pod has a local volume, and so
+// stays pending until its worker is uncordoned.
 func (c *chartTest) drain(t *testing.T) {
-	const drain = "kubectl drain host%d --ignore-daemonsets"
-	e := c.startAdminElectors(t)
-	for i, worker := range workers {
-		e.keepsLeases(t, func() {
-			c.succeeds(t, fmt.Sprintf(drain, worker))
+	const drain = "kubectl drain host%d --ignore-daemonsets --timeout %s"
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		for i, worker := range workers {
+			c.succeeds(t, fmt.Sprintf(drain, worker, "5m"))
 			next := workers[(i+1)%len(workers)]
-			assert.Contains(t, c.fails(t, fmt.Sprintf(drain+" --timeout 4s", next)), "disruption budget")
+			assert.Contains(t, c.fails(t, fmt.Sprintf(drain+" --pod-selector app.kubernetes.io/component=node", next, "4s")), "disruption budget")
 			c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d host%d", worker, next))
-			c.awaitHealthy(t, 3)
-		})
-	}
+			c.succeeds(t, "kubectl wait pods -l app.kubernetes.io/component=node --for condition=PodScheduled --timeout 2m")
+		}
+		c.awaitHealthy(t, 3)
+	})
 }
 
 // deadWorker keeps each Pod's worker off for as long as the Services still send connections there, and half of all DNS queries.
