@@ -94,6 +94,12 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,
 		Args: cobra.ExactArgs(4),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			var printed strings.Builder
+			defer func() { // its last line is advice for a host
+				result, _, _ := strings.Cut(printed.String(), "now start ")
+				fmt.Fprint(cmd.OutOrStdout(), result)
+			}()
+			snapshot.SetOut(&printed)
 			snapshot.SilenceErrors, snapshot.SilenceUsage = true, true
 			snapshot.SetArgs([]string{"restore", args[0], "--data-dir=" + args[1], "--id=" + args[2], "--initial-cluster=" + args[3]})
 			return volume.Restore(args[1], func() error {

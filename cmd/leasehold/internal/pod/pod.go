@@ -132,8 +132,8 @@ func (p *Pod) prepareOnce(ctx context.Context, config *cluster.Config, first boo
 		return true, fmt.Errorf("the volume is empty, and the cluster of %s has no quorum", strings.Join(withData, ", "))
 	}
 	if durable.Exists(p.path(restoringFile)) {
-		return true, errors.New("the volume is empty, because its restore has failed: uninstall the release and restore again, " +
-			"or delete this Pod and its PersistentVolumeClaim to begin without Leases")
+		return true, errors.New("the volume is empty, because its restore has failed: uninstall the release, " +
+			"delete its PersistentVolumeClaims, and install it again, with or without a restore")
 	}
 	if len(silent) > 0 {
 		return true, fmt.Errorf("the volume is empty, and a new cluster needs all Pods: waiting for %s", strings.Join(silent, ", "))

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
@@ -159,6 +161,20 @@ func TestEveryPodHasThePriorityClass(t *testing.T) {
 
 func TestARestoreHasNoProxiesThatHelmWouldWaitFor(t *testing.T) {
 	assert.Empty(t, podsOf(t, render(t, "proxy: {enabled: true}", restoring), "DaemonSet"))
+}
+
+func TestHelmNeitherSkipsARestoreNorMixesItWithOldVolumes(t *testing.T) {
+	const first, third = "PersistentVolumeClaim/data-" + name + "-0", "PersistentVolumeClaim/data-" + name + "-2"
+	prepared, err := ofKind[unstructured.Unstructured](t, render(t, restoring), "PersistentVolumeClaim")[0].MarshalJSON()
+	require.NoError(t, err)
+	_, err = renderIn(t, existing{first: string(prepared)})
+	assert.ErrorContains(t, err, "would start without the backup")
+	for kind, object := range map[string]string{"Job": "status: {succeeded: 1}", "StatefulSet": "spec: {replicas: 1}", third: "spec: {}"} {
+		_, err = renderIn(t, existing{first: string(prepared), kind: object})
+		assert.NoError(t, err, kind)
+	}
+	_, err = renderIn(t, existing{third: "spec: {}"}, restoring)
+	assert.ErrorContains(t, err, "first delete the PersistentVolumeClaims data-"+name+"-2")
 }
 
 func TestOnlyFalseDisablesTheQuorumCheck(t *testing.T) {

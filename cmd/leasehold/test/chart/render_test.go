@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -93,22 +94,24 @@ func only[T any](t *testing.T, all objects, kind string) T {
 	return found[0]
 }
 
-// existing holds, in YAML, the object of each kind that the function lookup finds.
+// existing holds, in YAML, the object that the function lookup finds for each KIND, or KIND/NAME.
 type existing map[string]string
 
 func (e existing) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
-	return existingObject{text: e[kind]}, false, nil
+	return existingObject{all: e, kind: kind}, false, nil
 }
 
 type existingObject struct {
 	dynamic.NamespaceableResourceInterface
-	text string
+	all  existing
+	kind string
 }
 
 func (o existingObject) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
-	if o.text == "" {
+	text := cmp.Or(o.all[o.kind+"/"+name], o.all[o.kind])
+	if text == "" {
 		return nil, apierrors.NewNotFound(schema.GroupResource{}, name)
 	}
 	object := new(unstructured.Unstructured)
-	return object, yaml.Unmarshal([]byte(o.text), &object.Object)
+	return object, yaml.Unmarshal([]byte(text), &object.Object)
 }

@@ -1,15 +1,31 @@
-{{- if .Values.restore.enabled }}
 {{- $name := include "leasehold.name" . }}
+{{- $job := lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore") }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- $others := list }}
+{{- range untilStep 1 9 1 }}
+{{- $claim := printf "data-%s-%d" $name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}{{ $others = append $others $claim }}{{ end }}
+{{- end }}
+{{- if not .Values.restore.enabled }}
+{{- /* This also covers an installation, which runs no hook, after a Job whose Pod never started. Other claims show that nodes have run. */}}
+{{- $prepared := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) | dig "metadata" "annotations" "leasehold/restore" "" }}
+{{- if and $prepared (gt (int .Values.replicas) 1) (not (or $running $others (dig "status" "succeeded" 0 $job))) }}
+{{- fail (printf "the nodes would start without the backup, because the Job %[1]s-restore has not succeeded: wait for it, or restore again. To start with whatever the volume has, run: kubectl annotate pvc data-%[1]s-0 leasehold/restore-" $name) }}
+{{- end }}
+{{- else }}
 {{- if not .Values.restore.volume }}
 {{- fail "restore.enabled needs restore.volume, the volume that holds the backup" }}
 {{- end }}
 {{- if not .Values.bootstrap }}
 {{- fail "restore.enabled needs bootstrap=true: a restore forms a new cluster" }}
 {{- end }}
-{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- if $running }}
 {{- fail "restore.enabled would stop the running nodes: uninstall the release and delete its volumes first" }}
 {{- end }}
-{{- if and .Release.IsInstall (lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore")) }}
+{{- with $others }}
+{{- fail (printf "restore.enabled: the old data would serve again; first delete the PersistentVolumeClaims %s" (join ", " .)) }}
+{{- end }}
+{{- if and .Release.IsInstall $job }}
 {{- fail (printf "delete the Job %s-restore of an earlier restore: it would not run again" $name) }}
 {{- end -}}
 # The StatefulSet takes this claim over by its name.
@@ -20,6 +36,7 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels: {{- include "leasehold.selector" . | nindent 4 }}
   annotations: {{- include "leasehold.keep" . | nindent 4 }}
+    leasehold/restore: "true"
 spec: {{- include "leasehold.claim" . | nindent 2 }}
 ---
 # It requests a node's resources, because the volume may bind to its host.

@@ -40,7 +40,7 @@ func (c *chartTest) withFirstPodDown(t *testing.T, steps func()) {
 
 func (c *chartTest) unsafeUpgrade(t *testing.T) {
 	c.startAdminElectors(t).keepsLeases(t, func() {
-		assert.Contains(t, c.fails(t, helmUpgrade+`--set-json 'rights=[{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "subject": []}]'`),
+		assert.Contains(t, c.fails(t, helmUpgrade+`--set-json 'rights=[{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": "a"}, "subject": []}]'`),
 			"could not start with these values")
 		c.withFirstPodDown(t, func() {
 			assert.Contains(t, c.fails(t, helmUpgrade+"--set config.log-format=json"), "first bring back leasehold-0")
@@ -158,7 +158,9 @@ func (c *chartTest) restore(t *testing.T) {
 	misspelled := func() {
 		c.fails(t, strings.Replace(readChartSection(t, "Restore a backup")[0], "secret.secretName=backup", "persistentVolumeClaim.claimName=backups", 1))
 		assert.Contains(t, c.succeeds(t, "kubectl logs job/leasehold-restore"), file)
-		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false"), "would start without the backup")
+		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false --no-hooks"), "would start without the backup")
+		c.succeeds(t, "kubectl annotate pvc data-leasehold-0 leasehold/restore-") // this leaves the hook's check
+		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false"), "has failed; read its log")
 		c.follow(t, "Repeat a restore", "FILE", file)
 	}
 	e := c.startAdminElectors(t)
