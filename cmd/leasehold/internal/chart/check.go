@@ -29,7 +29,7 @@ import (
 
 const (
 	templateAnnotation = "checksum/template"
-	checkTimeout       = 3 * time.Minute // within Helm's default --timeout
+	checkTimeout       = 4 * time.Minute // within Helm's default --timeout
 )
 
 // check is the hook that runs before an upgrade or a rollback.
@@ -122,7 +122,7 @@ func (c *check) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	for _, job := range c.rerun {
-		if err := c.deleteJob(ctx, job, limit.Add(time.Minute)); err != nil {
+		if err := c.deleteJob(ctx, job, limit.Add(30*time.Second)); err != nil {
 			return err
 		}
 	}
@@ -154,7 +154,7 @@ func (c *check) prepareMembers(ctx context.Context, out io.Writer, limit time.Ti
 			progress = time.Now()
 			continue
 		}
-		if len(remove) > 0 || errors.Is(err, errUnsettled) {
+		if len(remove) > 0 || errors.Is(err, errUnsettled) || now.starting {
 			progress = time.Now()
 		}
 		if time.Since(progress) >= c.wait || time.Now().After(limit) || ctx.Err() != nil {
@@ -200,6 +200,7 @@ func (c *check) observe(ctx context.Context) (now release, client *admin.Client,
 		if i := c.ordinal(item.Name); i >= 0 && i < len(nodes) {
 			p.running, p.serving = p.running || len(nodes[i].Members) > 0, nodes[i].Ready && item.DeletionTimestamp == nil
 			if !p.serving {
+				now.starting = now.starting || item.Status.PodIP != "" && time.Since(item.CreationTimestamp.Time) < time.Minute
 				now.noQuorum = errors.Join(now.noQuorum, fmt.Errorf("%s: %s", item.Name, cmp.Or(nodes[i].Error, nodes[i].NotReady, "terminating")))
 			} else if i < c.replicas {
 				ready = append(ready, contexts[i])
