@@ -77,7 +77,17 @@ func (p *Pod) SettledAt(ctx context.Context) time.Time {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if p.servedIn() == p.UID || !p.anyReady(ctx) {
+	others, _ := p.otherPods() // Prepare reports the error
+	if p.servedIn() == p.UID || len(others) == 0 {
+		return time.Time{}
+	}
+	nodes := admin.AskNodes(ctx, others)
+	othersServe := slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Ready })
+	if !slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Error == "" || n.Waits }) {
+		// They may be busy with the predecessor's clients, or a drain may have stopped DNS. During an installation, they do not exist yet.
+		othersServe = ctx.Err() != nil || p.servedIn() != ""
+	}
+	if !othersServe {
 		return time.Time{}
 	}
 	return began.Add(dnsTTL)
