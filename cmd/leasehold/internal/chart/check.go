@@ -30,6 +30,7 @@ import (
 const (
 	templateAnnotation = "checksum/template"
 	checkTimeout       = 4 * time.Minute // within Helm's default --timeout
+	startTimeout       = 3 * time.Minute // for a scheduled Pod to attach its volume, pull its image and appear in DNS
 )
 
 // check is the hook that runs before an upgrade or a rollback.
@@ -200,7 +201,7 @@ func (c *check) observe(ctx context.Context) (now release, client *admin.Client,
 		if i := c.ordinal(item.Name); i >= 0 && i < len(nodes) {
 			p.running, p.serving = p.running || len(nodes[i].Members) > 0, nodes[i].Ready && item.DeletionTimestamp == nil
 			if !p.serving {
-				now.starting = now.starting || item.Status.PodIP != "" && time.Since(item.CreationTimestamp.Time) < time.Minute
+				now.starting = now.starting || item.Spec.NodeName != "" && time.Since(item.CreationTimestamp.Time) < startTimeout
 				now.noQuorum = errors.Join(now.noQuorum, fmt.Errorf("%s: %s", item.Name, cmp.Or(nodes[i].Error, nodes[i].NotReady, "terminating")))
 			} else if i < c.replicas {
 				ready = append(ready, contexts[i])

@@ -34,7 +34,7 @@ type release struct {
 	replicas int                    // of the StatefulSet
 	pods     map[string]pod         // by name
 	quiet    time.Duration          // how long pods has been seen unchanged
-	starting bool                   // a new Pod is not ready, perhaps because DNS caches lack its address
+	starting bool                   // a new Pod has a host, but is not ready yet
 	members  []cluster.MemberStatus // nil without a quorum
 	noQuorum error                  // why members is nil
 }

@@ -29,6 +29,7 @@ type apiServer struct {
 	rules     map[string][]rbacv1.PolicyRule // by NAMESPACE/ACCOUNT
 	set       appsv1.StatefulSet
 	pods      corev1.PodList
+	podLists  int // how often pods has been read
 	hook      corev1.Pod
 	jobs      map[string]batchv1.JobConditionType // how each has ended
 }
@@ -53,7 +54,10 @@ func newAPIServer(t *testing.T, hub *host) *apiServer {
 	encode := func(object any) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(object) }
 	}
-	handle("GET /api/v1/namespaces/{namespace}/pods", "list", "pods", encode(&a.pods))
+	handle("GET /api/v1/namespaces/{namespace}/pods", "list", "pods", func(w http.ResponseWriter, r *http.Request) {
+		a.podLists++
+		encode(&a.pods)(w, r)
+	})
 	handle("GET /apis/apps/v1/namespaces/{namespace}/statefulsets/{name}", "get", "statefulsets", func(w http.ResponseWriter, r *http.Request) {
 		if a.set.Name == "" {
 			w.WriteHeader(http.StatusNotFound)

@@ -3,15 +3,18 @@ package chart
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 const noDelay = "config: {shutdown-delay: 0s}"
@@ -101,14 +104,30 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 		assert.Equal(t, webhook, hook.wait(t) == nil, hook.log.String())
 	}
 	c.apply(t, noDelay, "users: {ann: []}")
-	c.nodes[1].await(t, func() error { // a new Pod does not wait long for the others' status
-		c.nodes[0].kill()
-		replaced := c.startNode(t, 0)
-		ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
-		replaced.answers(t, ready, http.StatusOK, "")
-		ready.path = replaced.spec.Containers[0].ReadinessProbe.HTTPGet.Path
-		return replaced.answersOnce(t, ready, http.StatusServiceUnavailable, "DNS caches")
+
+	// The hook waits for a new Pod that has a host, but no address yet.
+	spec := c.prepareCheck(t, noDelay, "image: {tag: next}")
+	spec.Containers[0].Args = append(spec.Containers[0].Args, "--wait=500ms")
+	c.api.locked(func() {
+		c.api.pods.Items[0].Spec.NodeName, c.api.pods.Items[0].CreationTimestamp, c.api.podLists = "host", metav1.Now(), 0
 	})
+	hook := c.startJob(t, spec)
+	c.nodes[1].await(t, func() (err error) {
+		c.api.locked(func() {
+			if c.api.podLists < 3 {
+				err = fmt.Errorf("the hook has not kept waiting: %s", hook.log.String())
+			}
+		})
+		return err
+	})
+	began, replaced := time.Now(), c.startNode(t, 0)
+	ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
+	replaced.answers(t, ready, http.StatusOK, "")
+	ready.path = replaced.spec.Containers[0].ReadinessProbe.HTTPGet.Path
+	if err := replaced.answersOnce(t, ready, http.StatusServiceUnavailable, "DNS caches"); time.Since(began) < 30*time.Second {
+		assert.NoError(t, err)
+	}
+	hook.succeeds(t)
 	c.awaitVoters(t, 3)
 }
 
