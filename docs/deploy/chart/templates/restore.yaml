@@ -2,17 +2,22 @@
 {{- $job := lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore") }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
 {{- $others := list }}
+{{- if not $running }}
 {{- range untilStep 1 9 1 }}
 {{- $claim := printf "data-%s-%d" $name . }}
 {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}{{ $others = append $others $claim }}{{ end }}
 {{- end }}
-{{- if not .Values.restore.enabled }}
+{{- end }}
+{{- if not (or .Values.restore.enabled $running) }}
 {{- /* This also covers an installation, which runs no hook, after a Job whose Pod never started. Other claims show that nodes have run. */}}
 {{- $prepared := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) | dig "metadata" "annotations" "leasehold/restore" "" }}
-{{- if and $prepared (gt (int .Values.replicas) 1) (not (or $running $others (dig "status" "succeeded" 0 $job))) }}
-{{- fail (printf "the nodes would start without the backup, because the Job %[1]s-restore has not succeeded: wait for it, or restore again. To start with whatever the volume has, run: kubectl annotate pvc data-%[1]s-0 leasehold/restore-" $name) }}
+{{- if and $prepared (gt (int .Values.replicas) 1) (not (or $others (dig "status" "succeeded" 0 $job))) }}
+{{- if $job }}
+{{- fail (printf "the nodes would start without the backup, because the Job %[1]s-restore has not succeeded: wait for it, or restore again. To give up, uninstall the release and delete the PersistentVolumeClaim data-%[1]s-0" $name) }}
 {{- end }}
-{{- else }}
+{{- fail (printf "the nodes might start without the backup, because the Job %[1]s-restore no longer exists: restore again. If it did succeed, run `kubectl annotate pvc data-%[1]s-0 leasehold/restore-`, and repeat this command with --no-hooks" $name) }}
+{{- end }}
+{{- else if .Values.restore.enabled }}
 {{- if not .Values.restore.volume }}
 {{- fail "restore.enabled needs restore.volume, the volume that holds the backup" }}
 {{- end }}

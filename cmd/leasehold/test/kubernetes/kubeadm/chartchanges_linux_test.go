@@ -148,9 +148,9 @@ func (c *chartTest) lostVolumes(t *testing.T) {
 	assert.IsIncreasing(t, append(revisions, c.revision(t)))
 }
 
-// restore restores a scheduled backup after a typing error, and then a saved one. The clients keep running.
+// restore restores a scheduled backup after a typing error, and then a saved one, once with a Job that is deleted early. The clients keep running.
 func (c *chartTest) restore(t *testing.T) {
-	const uninstall = "helm uninstall leasehold; kubectl delete pvc -l app.kubernetes.io/instance=leasehold; kubectl delete secret backup --ignore-not-found"
+	const uninstall = "helm uninstall leasehold; kubectl delete pvc data-leasehold-{0..8} --ignore-not-found; kubectl delete secret backup --ignore-not-found"
 	before := c.revision(t)
 	c.succeeds(t, `kubectl delete job first-backup --ignore-not-found; kubectl apply -f - <<< '---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}'`)
@@ -163,8 +163,14 @@ func (c *chartTest) restore(t *testing.T) {
 		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false"), "has failed; read its log")
 		c.follow(t, "Repeat a restore", "FILE", file)
 	}
+	withoutJob := func() {
+		install, start, _ := strings.Cut(readChartSection(t, "Restore a backup")[0], "&&\n")
+		c.succeeds(t, install+"\nkubectl delete job leasehold-restore")
+		c.succeeds(t, capture(t, c.fails(t, start), "If it did succeed, run `(.*)`, and repeat this command with --no-hooks"))
+		c.succeeds(t, strings.Replace(start, "--wait", "--wait --no-hooks", 1))
+	}
 	e := c.startAdminElectors(t)
-	for _, steps := range []func(){misspelled, func() { c.follow(t, "Restore a backup") }} {
+	for _, steps := range []func(){misspelled, withoutJob, func() { c.follow(t, "Restore a backup") }} {
 		c.succeeds(t, uninstall)
 		steps()
 		c.awaitVoters(t, 3)
