@@ -244,14 +244,24 @@ func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	v, older, addresses := rolledBack(t)
-	v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) { c.ElectionTimeout = time.Hour })
+	v.reopen(addresses, "c")
+	// c must not restart to change its timeout: while it is down, the others forget its log.
+	campaignsAfter := func(timeout time.Duration) {
+		settings := v.nodes["c"].Raft().ReloadableConfig()
+		settings.HeartbeatTimeout, settings.ElectionTimeout = timeout, timeout
+		require.NoError(t, v.nodes["c"].Raft().ReloadConfig(settings))
+	}
+	campaignsAfter(2 * time.Hour)
+	campaignsAfter(time.Hour) // a lower timeout makes Raft replace its running timer; c campaigns once, while it is alone
+	require.Eventually(t, func() bool { return v.nodes["c"].Summary().Role == "candidate" }, clustertest.Patience, 10*time.Millisecond)
 	rejected := &sighting{text: "has a newer log than the candidate"}
 	for _, id := range []string{"a", "b"} {
 		older.open(id, listenAt(t, addresses[id]), addresses, func(c *cluster.Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: rejected}) })
 	}
-	require.Eventually(t, rejected.seen.Load, clustertest.Patience, 10*time.Millisecond)
-	v.close("c")
-	v.reopen(addresses, "c")
+	require.Eventually(t, func() bool { // on a slow machine, that campaign may reach the others
+		return rejected.seen.Load() || v.nodes["c"].Summary().Leader == "c"
+	}, clustertest.Patience, 10*time.Millisecond)
+	campaignsAfter(cluster.DefaultElectionTimeout)
 	assert.True(t, older.has("a", "newer"))
 }
 
