@@ -168,7 +168,9 @@ func TestHelmNeitherSkipsARestoreNorMixesItWithOldVolumes(t *testing.T) {
 	prepared, err := ofKind[unstructured.Unstructured](t, render(t, restoring), "PersistentVolumeClaim")[0].MarshalJSON()
 	require.NoError(t, err)
 	_, err = renderIn(t, existing{first: string(prepared)})
-	assert.ErrorContains(t, err, "would start without the backup")
+	assert.ErrorContains(t, err, "no longer exists: restore again. If it did succeed")
+	_, err = renderIn(t, existing{first: string(prepared), "Job": "status: {failed: 1}"})
+	assert.ErrorContains(t, err, "has not succeeded: wait for it")
 	for kind, object := range map[string]string{"Job": "status: {succeeded: 1}", "StatefulSet": "spec: {replicas: 1}", third: "spec: {}"} {
 		_, err = renderIn(t, existing{first: string(prepared), kind: object})
 		assert.NoError(t, err, kind)
