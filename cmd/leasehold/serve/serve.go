@@ -186,7 +186,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	pod := config.pod(logger)
 	if config.podUID != "" {
 		parts.addWithin(process.ReadGrace, "configuration of the Pod", watchPodConfig(ctx, self, logger))
-		entrance.settled = pod.SettledAt(ctx)
+		pod.BeginSettling(ctx)
+		entrance.settling, self.settling = pod.Settling, pod.Settling
 		if self.emptyPod, err = preparePod(ctx, pod, &directory.Config, entrance.awaitPod); err != nil {
 			return unlessStopped(ctx, err, logger)
 		}

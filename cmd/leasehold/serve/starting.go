@@ -4,7 +4,6 @@ import (
 	"io"
 	"net/http"
 	"sync/atomic"
-	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
@@ -16,7 +15,7 @@ import (
 type doorway struct {
 	who       *identities
 	agreement *agreement                   // written before open
-	settled   time.Time                    // written before open; see pod.SettledAt
+	settling  func() bool                  // pod.Settling, or nil; written before open
 	door      atomic.Pointer[http.Handler] // nil until opened
 	fault     atomic.Pointer[error]        // why the disk takes no writes, nil if it does
 	pod       atomic.Value                 // string: what the node of a Pod waits for
@@ -47,7 +46,7 @@ func (d *doorway) open(door http.Handler) { d.door.Store(&door) }
 func (d *doorway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if door := d.door.Load(); door != nil {
 		if r.URL.Path == "/readyz" {
-			if r.URL.Query().Has("settled") && time.Now().Before(d.settled) {
+			if r.URL.Query().Has("settled") && d.settling != nil && d.settling() {
 				http.Error(w, "not ready: DNS caches may still have the previous Pod's address", http.StatusServiceUnavailable)
 				return
 			}

@@ -32,6 +32,7 @@ type account struct {
 	etcdPort  bool
 	inPod     bool
 	emptyPod  bool                     // the Pod's volume was empty at the start; written before node
+	settling  func() bool              // pod.Settling, if inPod; written before node
 	files     map[string]string        // Config.files
 	alone     func() bool              // Config.bootstrapsAlone
 	shared    map[string]string        // Config.sharedValues
@@ -76,7 +77,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: printable.Raw(a.file), Unusable: a.who.unusable()}
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	if a.inPod {
-		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting"}
+		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting", Settling: a.settling()}
 	}
 	state := node.State()
 	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -27,8 +28,7 @@ import (
 
 const (
 	checkEvery  = 500 * time.Millisecond
-	surveyEvery = 5 * time.Second  // the other nodes may be overloaded
-	dnsTTL      = 30 * time.Second // of a Pod's record in kubeadm's CoreDNS, kube-dns and NodeLocal DNSCache
+	surveyEvery = 5 * time.Second // the other nodes may be overloaded
 )
 
 // Pod describes the node of this process.
@@ -39,7 +39,8 @@ type Pod struct {
 	Dir        string
 	Logger     hclog.Logger
 
-	joinsInstead bool // set by Prepare: the node could have formed a cluster, but has found one
+	joinsInstead bool                      // set by Prepare: the node could have formed a cluster, but has found one
+	settledAt    atomic.Pointer[time.Time] // see Settling
 }
 
 // Prepare returns when the node may open its data directory, and completes config. It calls report with what it is waiting for. empty
@@ -69,28 +70,6 @@ func (p *Pod) Prepare(ctx context.Context, config *cluster.Config, report func(r
 		}
 	}
 	return false, ctx.Err()
-}
-
-// SettledAt returns when no DNS cache has the address of this Pod's predecessor any more. Until then, some nodes and proxies may not reach
-// this node, so Kubernetes must not stop the next Pod. It is zero if no other Pod is ready, because clients then need this one at once.
-func (p *Pod) SettledAt(ctx context.Context) time.Time {
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	others, _ := p.otherPods() // Prepare reports the error
-	if p.servedIn() == p.UID || len(others) == 0 {
-		return time.Time{}
-	}
-	nodes := admin.AskNodes(ctx, others)
-	othersServe := slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Ready })
-	if !slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Error == "" || n.Waits }) {
-		// They may be busy with the predecessor's clients, or a drain may have stopped DNS. During an installation, they do not exist yet.
-		othersServe = ctx.Err() != nil || p.servedIn() != ""
-	}
-	if !othersServe {
-		return time.Time{}
-	}
-	return began.Add(dnsTTL)
 }
 
 // prepareOnce returns an error if the node has to wait. Only the first node may form a cluster.
@@ -207,6 +186,7 @@ func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 	for recorded := false; ctx.Err() == nil; controllers.Pause(ctx, checkEvery) {
 		if node.Ready() == nil {
 			recorded = recorded || p.RecordService() == nil
+			p.reviewSettling(ctx)
 		} else if paused(p.Dir) {
 			return errPaused
 		}

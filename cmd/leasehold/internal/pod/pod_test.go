@@ -1,11 +1,6 @@
 package pod
 
 import (
-	"encoding/base64"
-	"encoding/pem"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -67,42 +62,4 @@ func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
 	require.NoError(t, err)
 	assert.False(t, empty)
 	assert.FileExists(t, p.path("restored"))
-}
-
-func TestAReplacedPodWaitsForDNSUnlessNoOtherPodIsReady(t *testing.T) {
-	responds := func(code int, body string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.WriteHeader(code)
-			_, _ = io.WriteString(w, body)
-		}
-	}
-	for name, test := range map[string]struct {
-		other         http.HandlerFunc // nil if it refuses connections
-		hasData, want bool
-	}{
-		"the other is ready":                   {responds(http.StatusOK, `{"ready": true}`), true, true},
-		"the other is not ready":               {responds(http.StatusOK, `{"ready": false}`), true, false},
-		"the other is starting":                {responds(http.StatusServiceUnavailable, "not ready"), true, false},
-		"the other is slow":                    {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, false, true},
-		"the other is unreachable":             {nil, true, true},
-		"the other is absent at a first start": {nil, false, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			other := httptest.NewTLSServer(test.other)
-			defer other.Close()
-			if test.other == nil {
-				other.Close()
-			}
-			p := Pod{UID: "new", ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
-			if test.hasData {
-				require.NoError(t, os.CopyFS(p.Dir, os.DirFS("testdata/served")))
-			}
-			ca := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate().Raw}))
-			require.NoError(t, os.WriteFile(p.Kubeconfig, []byte(`{current-context: node-0, users: [{name: u, user: {token: t}}],
-  contexts: [{name: node-0, context: {cluster: own, user: u}}, {name: node-1, context: {cluster: other, user: u}}],
-  clusters: [{name: own, cluster: {server: "`+p.URL+`"}}, {name: other, cluster: {server: "`+other.URL+`", certificate-authority-data: `+ca+`}}]}`), 0o600))
-			assert.Equal(t, test.want, !p.SettledAt(t.Context()).IsZero())
-		})
-	}
 }

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -105,30 +104,56 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 	}
 	c.apply(t, noDelay, "users: {ann: []}")
 
-	// The hook waits for a new Pod that has a host, but no address yet.
+	// The hook waits for a new Pod that has a host, but no address yet. It polls once a second.
 	spec := c.prepareCheck(t, noDelay, "image: {tag: next}")
-	spec.Containers[0].Args = append(spec.Containers[0].Args, "--wait=500ms")
+	spec.Containers[0].Args = append(spec.Containers[0].Args, "--wait=5s")
 	c.api.locked(func() {
 		c.api.pods.Items[0].Spec.NodeName, c.api.pods.Items[0].CreationTimestamp, c.api.podLists = "host", metav1.Now(), 0
 	})
 	hook := c.startJob(t, spec)
 	c.nodes[1].await(t, func() (err error) {
 		c.api.locked(func() {
-			if c.api.podLists < 3 {
+			if c.api.podLists < 8 {
 				err = fmt.Errorf("the hook has not kept waiting: %s", hook.log.String())
 			}
 		})
 		return err
 	})
-	began, replaced := time.Now(), c.startNode(t, 0)
-	ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
-	replaced.answers(t, ready, http.StatusOK, "")
-	ready.path = replaced.spec.Containers[0].ReadinessProbe.HTTPGet.Path
-	if err := replaced.answersOnce(t, ready, http.StatusServiceUnavailable, "DNS caches"); time.Since(began) < 30*time.Second {
-		assert.NoError(t, err)
-	}
+	c.startNode(t, 0)
 	hook.succeeds(t)
 	c.awaitVoters(t, 3)
+}
+
+func TestReplacedPodsWaitForDNSButLeaveTheServiceAnEndpoint(t *testing.T) {
+	c := running(t)
+	ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
+	probe := ready
+	probe.path = c.nodes[0].spec.Containers[0].ReadinessProbe.HTTPGet.Path
+	replace := func(ordinal int) error {
+		c.nodes[ordinal].kill()
+		c.startNode(t, ordinal).answers(t, ready, http.StatusOK, "")
+		return c.nodes[ordinal].answersOnce(t, probe, http.StatusServiceUnavailable, "DNS caches")
+	}
+	c.nodes[2].await(t, func() error { return replace(0) }) // an election or a slow start spoils an attempt
+
+	for range 4 { // on a slow machine, a Pod's wait may be over before all are replaced
+		for i := range c.nodes {
+			_ = replace(i)
+		}
+		var endpoint *pod
+		c.nodes[0].await(t, func() (err error) {
+			for _, endpoint = range c.nodes {
+				if err = endpoint.answersOnce(t, probe, http.StatusOK, ""); err == nil {
+					break
+				}
+			}
+			return err
+		})
+		if strings.Contains(endpoint.log.String(), "no longer waiting for DNS caches") {
+			return
+		}
+	}
+	t.Fatal("no Pod has ended its wait early")
 }
 
 func TestAPodWithAnEmptyVolumeReplacesItsMember(t *testing.T) {
