@@ -77,7 +77,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: printable.Raw(a.file), Unusable: a.who.unusable()}
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	if a.inPod {
-		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting", Settling: a.settling()}
+		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting", Settling: a.settling() || a.leaving.Load()}
 	}
 	state := node.State()
 	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}

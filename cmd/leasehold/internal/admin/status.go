@@ -112,7 +112,7 @@ type Difference struct {
 // PodStatus describes a node in a StatefulSet.
 type PodStatus struct {
 	Empty    bool `json:"empty"`              // its volume has neither data nor a restored state
-	Settling bool `json:"settling,omitempty"` // the Pod is new, and tells Kubernetes that it is not ready
+	Settling bool `json:"settling,omitempty"` // the Pod is new or stopping, and so tells Kubernetes that it is not ready
 }
 
 // Usage is how much of its quota a node uses, in bytes.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,7 +23,7 @@ const noDelay = "config: {shutdown-delay: 0s}"
 func running(t *testing.T, values ...string) *cluster {
 	t.Parallel()
 	c := newCluster(t)
-	c.apply(t, append(values, noDelay)...)
+	c.apply(t, append([]string{noDelay}, values...)...)
 	c.startNodes(t)
 	c.awaitVoters(t, len(c.nodes))
 	c.createLock(t, "admin")
@@ -125,7 +126,7 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 }
 
 func TestReplacedPodsWaitForDNSButLeaveTheServiceAnEndpoint(t *testing.T) {
-	c := running(t)
+	c := running(t, "config: {shutdown-delay: 40s}")
 	ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
 	probe := ready
 	probe.path = c.nodes[0].spec.Containers[0].ReadinessProbe.HTTPGet.Path
@@ -134,26 +135,28 @@ func TestReplacedPodsWaitForDNSButLeaveTheServiceAnEndpoint(t *testing.T) {
 		c.startNode(t, ordinal).answers(t, ready, http.StatusOK, "")
 		return c.nodes[ordinal].answersOnce(t, probe, http.StatusServiceUnavailable, "DNS caches")
 	}
-	c.nodes[2].await(t, func() error { return replace(0) }) // an election or a slow start spoils an attempt
-
-	for range 4 { // on a slow machine, a Pod's wait may be over before all are replaced
-		for i := range c.nodes {
-			_ = replace(i)
+	releases := func() int {
+		return strings.Count(c.nodes[0].log.String()+c.nodes[1].log.String(), "no longer waiting for DNS caches")
+	}
+	for range 3 { // an election or a slow start spoils an attempt
+		c.nodes[2].answers(t, probe, http.StatusOK, "")
+		if replace(0) != nil || replace(1) != nil {
+			continue
 		}
-		var endpoint *pod
-		c.nodes[0].await(t, func() (err error) {
-			for _, endpoint = range c.nodes {
-				if err = endpoint.answersOnce(t, probe, http.StatusOK, ""); err == nil {
-					break
-				}
+		before := releases()
+		require.NoError(t, c.nodes[2].process.Signal(syscall.SIGTERM)) // it still responds, but is no endpoint
+		c.nodes[0].await(t, func() error {
+			if c.nodes[0].answersOnce(t, probe, http.StatusOK, "") == nil {
+				return nil
 			}
-			return err
+			return c.nodes[1].answersOnce(t, probe, http.StatusOK, "")
 		})
-		if strings.Contains(endpoint.log.String(), "no longer waiting for DNS caches") {
+		if releases() > before {
 			return
 		}
+		_ = replace(2)
 	}
-	t.Fatal("no Pod has ended its wait early")
+	t.Fatal("the Pods did not wait, or none ended its wait early")
 }
 
 func TestAPodWithAnEmptyVolumeReplacesItsMember(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -28,8 +29,25 @@ type pod struct {
 	spec                corev1.PodSpec
 	process             *os.Process
 	ended               chan struct{}
-	log                 bytes.Buffer // read it and exit only after ended
-	exit                error
+	log                 sharedBuffer // of all its processes
+	exit                error        // read it only after ended
+}
+
+type sharedBuffer struct {
+	mu   sync.Mutex // guards text
+	text bytes.Buffer
+}
+
+func (b *sharedBuffer) Write(data []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(data)
+}
+
+func (b *sharedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }
 
 func (c *cluster) newPod(t *testing.T, name, address string) *pod {
