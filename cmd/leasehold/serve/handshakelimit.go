@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"net"
@@ -78,7 +79,11 @@ func (g *guest) enter() error {
 	if conn, ok := g.Conn.(interface{ Closed() <-chan struct{} }); ok {
 		closed = conn.Closed()
 	}
-	own, err := g.turns.take(closed)
+	from := source{hello: g.records.first}
+	if peer, ok := g.RemoteAddr().(*net.TCPAddr); ok {
+		from.address = peer.AddrPort().Addr().Unmap()
+	}
+	own, err := g.turns.take(from, closed)
 	g.turn.Store(own)
 	return err
 }
@@ -95,6 +100,7 @@ type records struct {
 	header [5]byte // type, version and length
 	filled int     // bytes of header
 	left   int     // bytes of the body, once header is filled
+	first  int     // bytes of the first body that is not empty
 }
 
 // complete consumes the next bytes, and reports whether a record ends in them.
@@ -106,6 +112,7 @@ func (r *records) complete(data []byte) (ended bool) {
 				break
 			}
 			r.left = int(binary.BigEndian.Uint16(r.header[3:]))
+			r.first = cmp.Or(r.first, r.left)
 		}
 		n := min(r.left, len(data))
 		if data, r.left = data[n:], r.left-n; r.left == 0 {

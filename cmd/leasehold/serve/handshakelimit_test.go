@@ -86,7 +86,7 @@ func TestAHelloQueuesOnceHoweverManyReadsItTakes(t *testing.T) {
 	}}
 	server.StartTLS()
 	defer server.Close()
-	own, err := turns.take(nil)
+	own, err := turns.take(source{}, nil)
 	require.NoError(t, err)
 	var all sync.WaitGroup
 	for i, name := range "abcdefgh" {
@@ -111,6 +111,41 @@ func TestAHelloQueuesOnceHoweverManyReadsItTakes(t *testing.T) {
 	assert.Equal(t, "hagbfced", got, "the newest and the oldest take turns")
 }
 
+func TestClientsAtOneAddressAreTheSameSourceOnlyWithTheSameTLSSettings(t *testing.T) {
+	turns := newTurns(1)
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Listener = &greeter{server.Listener, turns}
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	own, err := turns.take(source{}, nil)
+	require.NoError(t, err)
+	var all sync.WaitGroup
+	for _, protocols := range [][]string{{"http/1.1"}, {"http/1.1"}, {"http/1.1"}, {"h2", "http/1.1"}, {"h2", "http/1.1"}} {
+		all.Go(func() {
+			conn, err := tls.Dial("tcp", server.Listener.Addr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: protocols})
+			if assert.NoError(t, err) {
+				conn.Close()
+			}
+		})
+	}
+	require.Eventually(t, func() bool {
+		turns.mu.Lock()
+		defer turns.mu.Unlock()
+		return turns.waiting.Len() == 5
+	}, time.Minute, time.Millisecond)
+	var sizes []int
+	turns.mu.Lock()
+	for from, waiters := range turns.sources {
+		assert.True(t, from.address.IsLoopback(), from.address)
+		sizes = append(sizes, waiters.Len())
+	}
+	turns.mu.Unlock()
+	assert.ElementsMatch(t, []int{3, 2}, sizes)
+	turns.pass(own)
+	all.Wait()
+}
+
 func TestTheEndsOfRecordsAreFoundWithReadsOfAnySize(t *testing.T) {
 	var stream []byte
 	var ends []int
@@ -126,5 +161,6 @@ func TestTheEndsOfRecordsAreFoundWithReadsOfAnySize(t *testing.T) {
 			require.Equal(t, want, r.complete(read), "%d bytes at %d", len(read), at)
 			at += len(read)
 		}
+		require.Equal(t, 300, r.first, "reads of %d bytes", size)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,11 @@ const (
 	// shortQueue is how long the oldest handshake may have waited and still get every other turn. It outlasts an election.
 	shortQueue = greetWithin / 2
 
+	// manyWaiting is the number of queued handshakes at which a source must share its turns. Duplicate dials stay below it.
+	manyWaiting = 16
+	// fewerBy is how much smaller another source with many must be to get those turns, so that a fleet's proxies get none from each other.
+	fewerBy = 8
+
 	// handshakeSlice is how long a turn is used between two read barriers.
 	handshakeSlice = 25 * time.Millisecond
 	// barrierWithin bounds that barrier, so that a health check's handshake meets its timeout on a node without a quorum.
@@ -33,16 +39,21 @@ const (
 // turn: the proxy cuts electors before a fleet, whose handshakes then keep the queue from emptying. In a long queue it gets none, because
 // its client is about to give up.
 //
+// A source that connects faster than the node can respond would starve any handshake that is not served before the next one arrives. So
+// while the newest is one of many from its source, every second turn of the newest goes to the source with the fewest.
+//
 // While handshakes queue, they alternate with read barriers. A barrier is slow whenever Raft is short of CPU time, on whichever node, so
 // new connections get only the time that Raft and the established clients leave.
 type turns struct {
 	barrier atomic.Pointer[func(context.Context) error] // nil until the node is open
 
-	mu      sync.Mutex    // guards what follows
-	free    []*turn       // not empty only while none is waiting
-	waiting list.List     // of waiter, oldest first
-	oldest  bool          // the oldest handshake has had the last turn
-	fastest time.Duration // of the successful barriers in this term, so the network's share of one; 0 before the first
+	mu      sync.Mutex            // guards what follows
+	free    []*turn               // not empty only while none is waiting
+	waiting list.List             // of *waiter, oldest first
+	sources map[source]*list.List // the same waiters by source; no list is empty
+	oldest  bool                  // the oldest handshake has had the last turn
+	shared  bool                  // the newest has given its last turn to another source
+	fastest time.Duration         // of the successful barriers in this term, so the network's share of one; 0 before the first
 }
 
 // turn is the right to compute one handshake at a time. Only its holder uses the fields.
@@ -52,15 +63,24 @@ type turn struct {
 	used    time.Duration // since the last barrier, with the rests
 }
 
+// source is what tells programs apart before a handshake. Those behind one proxy share an address, but the size of a hello depends on the
+// TLS library and its settings, such as the HTTP versions.
+type source struct {
+	address netip.Addr
+	hello   int // bytes of the first TLS record
+}
+
 // waiter is a handshake without a turn.
 type waiter struct {
-	since   time.Time
-	granted chan *turn // capacity 1
+	source          source
+	since           time.Time
+	granted         chan *turn // capacity 1
+	inAll, inSource *list.Element
 }
 
 // newTurns returns one turn for every two CPUs, but at least one.
 func newTurns(cpus int) *turns {
-	t := new(turns)
+	t := &turns{sources: make(map[source]*list.List)}
 	for range max(1, cpus/2) {
 		t.free = append(t.free, new(turn))
 	}
@@ -78,27 +98,30 @@ func (t *turns) remeasure() {
 }
 
 // take waits for a turn, until greetWithin has passed or closed is closed.
-func (t *turns) take(closed <-chan struct{}) (*turn, error) {
-	granted := make(chan *turn, 1)
+func (t *turns) take(from source, closed <-chan struct{}) (*turn, error) {
+	w := &waiter{source: from, since: time.Now(), granted: make(chan *turn, 1)}
 	t.mu.Lock()
-	place := t.waiting.PushBack(waiter{time.Now(), granted})
+	t.add(w)
 	t.grant()
 	t.mu.Unlock()
 
 	late, err := time.NewTimer(greetWithin), errCrowded
 	defer late.Stop()
 	select {
-	case own := <-granted:
+	case own := <-w.granted:
 		return own, nil
 	case <-late.C:
 	case <-closed:
 		err = net.ErrClosed
 	}
 	t.mu.Lock()
-	t.waiting.Remove(place)
+	granted := len(w.granted) > 0
+	if !granted {
+		t.remove(w)
+	}
 	t.mu.Unlock()
-	if len(granted) > 0 {
-		t.pass(<-granted)
+	if granted {
+		t.pass(<-w.granted)
 	}
 	return nil, err
 }
@@ -156,11 +179,49 @@ func (t *turns) pass(own *turn) {
 func (t *turns) grant() {
 	if last := len(t.free) - 1; last >= 0 && t.waiting.Len() > 0 {
 		own := t.free[last]
+		w := t.next()
+		t.remove(w)
 		t.free, own.granted = t.free[:last], time.Now()
-		next := t.waiting.Front()
-		if t.oldest = !t.oldest && time.Since(next.Value.(waiter).since) <= shortQueue; !t.oldest {
-			next = t.waiting.Back()
+		w.granted <- own
+	}
+}
+
+// next chooses among the waiters, of which there is at least one. The caller holds t.mu.
+func (t *turns) next() *waiter {
+	oldest := t.waiting.Front().Value.(*waiter)
+	if t.oldest = !t.oldest && time.Since(oldest.since) <= shortQueue; t.oldest {
+		return oldest
+	}
+	chosen := t.sources[newestOf(&t.waiting).source]
+	if t.shared = !t.shared && chosen.Len() >= manyWaiting; t.shared {
+		few := max(manyWaiting, chosen.Len()/fewerBy)
+		for _, other := range t.sources {
+			if other.Len() >= few {
+				continue
+			}
+			if other.Len() < chosen.Len() || other.Len() == chosen.Len() && newestOf(other).since.After(newestOf(chosen).since) {
+				chosen = other
+			}
 		}
-		t.waiting.Remove(next).(waiter).granted <- own
+	}
+	return newestOf(chosen)
+}
+
+func newestOf(waiters *list.List) *waiter { return waiters.Back().Value.(*waiter) }
+
+// add puts a waiter into the queue. The caller holds t.mu.
+func (t *turns) add(w *waiter) {
+	if t.sources[w.source] == nil {
+		t.sources[w.source] = list.New()
+	}
+	w.inAll, w.inSource = t.waiting.PushBack(w), t.sources[w.source].PushBack(w)
+}
+
+// remove takes a waiter out of the queue. The caller holds t.mu.
+func (t *turns) remove(w *waiter) {
+	t.waiting.Remove(w.inAll)
+	same := t.sources[w.source]
+	if same.Remove(w.inSource); same.Len() == 0 {
+		delete(t.sources, w.source)
 	}
 }
