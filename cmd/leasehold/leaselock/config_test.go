@@ -113,7 +113,7 @@ func TestWriteWithAnUnknownOutcomeIsNotResent(t *testing.T) {
 type rawNode struct {
 	requests atomic.Int32
 	frames   atomic.Pointer[http2.Framer] // of the latest connection
-	pong     chan struct{}
+	pong     chan struct{}                // gets a value when the client acknowledges a PING, or a connection ends
 }
 
 func (s *scene) startRawNode(readyz byte, fail func(frames *http2.Framer, stream uint32) error) *rawNode {
@@ -121,7 +121,14 @@ func (s *scene) startRawNode(readyz byte, fail func(frames *http2.Framer, stream
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", s.a.TLS)
 	require.NoError(s.t, err)
 	s.t.Cleanup(func() { listener.Close() })
+	signal := func() {
+		select {
+		case n.pong <- struct{}{}:
+		default:
+		}
+	}
 	serve := func(conn net.Conn) {
+		defer signal()
 		defer conn.Close()
 		_, _ = io.CopyN(io.Discard, conn, int64(len(http2.ClientPreface)))
 		frames := http2.NewFramer(conn, conn)
@@ -136,7 +143,7 @@ func (s *scene) startRawNode(readyz byte, fail func(frames *http2.Framer, stream
 			switch frame := frame.(type) {
 			case *http2.PingFrame:
 				if frame.IsAck() {
-					n.pong <- struct{}{}
+					signal()
 				}
 			case *http2.MetaHeadersFrame:
 				switch {
@@ -209,10 +216,11 @@ func TestWriteIsResentIfItsConnectionEndsBeforeItIsSent(t *testing.T) {
 		once.Do(func() {
 			require.Eventually(t, func() bool { return n.frames.Load() != nil }, patience, time.Millisecond)
 			require.NoError(t, n.frames.Load().WriteGoAway(1, http2.ErrCodeNo, nil))
-			require.NoError(t, n.frames.Load().WritePing(false, [8]byte{}))
+			_ = n.frames.Load().WritePing(false, [8]byte{}) // from Go 1.27, a client closes an idle connection after GOAWAY
 			select {
 			case <-n.pong: // the client has read the GOAWAY
 			case <-time.After(patience):
+				t.Error("the client did not react to the GOAWAY")
 			}
 		})
 	}})
