@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -272,17 +273,35 @@ func TestRolledBackMembersElectTheNewerLogIfTheyReachIt(t *testing.T) {
 func TestRolledBackVotersThatReachOnlyANonvoterSaySo(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	v := newVillage(t, "a", "b", "c")
-	addresses := v.formed()
-	v.lead("a")
-	require.NoError(t, v.nodes["a"].Demote(patient(t), "c"))
-	v.close("a", "b")
-	older := v.images("a", "b")
-	v.reopen(addresses, "a", "b")
-	v.put("c", "newer")
-	v.close("a", "b")
-	older.reopen(addresses, "a", "b")
-	older.awaitNotReady("a", "which c has applied")
+	for range 3 { // if the machine stalls, the voters can elect a leader before they reach c, which spoils an attempt
+		v := newVillage(t, "a", "b", "c")
+		addresses := v.formed()
+		v.lead("a")
+		require.NoError(t, v.nodes["a"].Demote(patient(t), "c"))
+		v.close("a", "b")
+		older := v.images("a", "b")
+		v.reopen(addresses, "a", "b")
+		v.put("c", "newer")
+		v.close("a", "b")
+		older.reopen(addresses, "a", "b")
+		elected := func(id string) bool {
+			status := older.nodes[id].Status()
+			return status.Leader != "" || status.Reverted // a leader of a term that c has already seen steps down
+		}
+		var said bool
+		require.Eventually(t, func() bool {
+			err := older.nodes["a"].Ready()
+			said = err != nil && strings.Contains(err.Error(), "which c has applied")
+			return said || elected("a") || elected("b")
+		}, clustertest.Patience, 10*time.Millisecond)
+		if said {
+			require.NoError(t, older.nodes["a"].RemovedBy())
+			return
+		}
+		older.close("a", "b")
+		v.close("c")
+	}
+	t.Fatal("the voters elected a leader in every attempt")
 }
 
 func TestARolledBackFollowerIsReportedAndCatchesUp(t *testing.T) {
