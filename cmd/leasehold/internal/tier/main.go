@@ -34,7 +34,7 @@ var (
 	tiers    = []string{"quick", "extended", "untimed"}
 	testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 	// directive also matches common misspellings, so that they are rejected. gofmt turns "//test: x" into "// test: x".
-	directive = regexp.MustCompile(`^//test:|(?i)^/[/*]\s*tests?[-: ]\s*(quick|extended|untimed|norace)\b`)
+	directive = regexp.MustCompile(`^//test:|^// test:\w+$|(?i)^/[/*](\s*tests?[-: ]\s*|\w+\W?)(quick|extended|untimed|norace)\b`)
 )
 
 func main() {

@@ -49,6 +49,8 @@ func TestASelectionThatWouldMissATestIsRejected(t *testing.T) {
 		`"// test:extended" is not one of`:                  "package b\n// test:extended\nfunc TestB()",
 		`b_test.go:2:1: "//test:extnded" is not one of`:     "package b\n//test:extnded\nfunc TestB()",
 		"b_test.go:2:1: put //test:extended directly above": "package b\n//test:extended\n\nfunc TestB()",
+		`"//tset:extended" is not one of`:                   "package b\n//tset:extended\nfunc TestB()",
+		`"// test:extnded" is not one of`:                   "package b\n// test:extnded\nfunc TestB()",
 		"TestA is selected in m/a, but not in m/b":          "package b\nfunc TestB()\n//test:extended\nfunc TestA()",
 	} {
 		enterModule(t, map[string]string{"a/a_test.go": "package a\nfunc TestA()", "b/b_test.go": source})
