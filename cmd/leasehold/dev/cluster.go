@@ -55,7 +55,7 @@ Flags after -- are passed to each node. See "leasehold serve --help".`,
   leasehold dev --kubernetes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
-				return fmt.Errorf("unexpected argument %q: put flags for the nodes after --", args[0])
+				return fmt.Errorf("unexpected argument %q: put flags for the nodes after --; the only subcommand is restart", args[0])
 			}
 			return nil
 		},
@@ -97,7 +97,7 @@ func runDev(ctx context.Context, out io.Writer, layout Layout, force bool, extra
 	if err := layout.checkFiles(force); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(layout.Dir, 0o700); err != nil {
+	if err := layout.makeDir(); err != nil {
 		return err
 	}
 	unlock, err := lockDir(layout.Path("lock"))
@@ -220,7 +220,7 @@ func (d *devCluster) await(ctx context.Context, p *child, logFile string, serves
 	for !serves() {
 		select {
 		case <-p.ended:
-			return fmt.Errorf("%s exited before it was ready (%s); last lines of its log:\n%s", p.name, p.fate(), logTail(logFile, 10))
+			return fmt.Errorf("%s exited before it was ready (%s); last lines of its log:\n%s", p.name, p.fate(), logTail(logFile, p.logStart, 10))
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:

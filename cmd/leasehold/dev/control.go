@@ -148,7 +148,7 @@ running, until it has started.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return askRestart(cmd, dir, args[0])
+			return askRestart(cmd, dir, strings.TrimPrefix(args[0], "node-"))
 		},
 	}
 	command.Flags().StringVar(&dir, "dir", ".leasehold", "directory of the development cluster")

@@ -17,6 +17,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
+// makeDir creates the directory, and keeps its keys out of git. One that exists may also hold the user's files, and is left as it is.
+func (l Layout) makeDir() error {
+	_, absent := os.Lstat(l.Dir)
+	if err := os.MkdirAll(l.Dir, 0o700); err != nil || absent == nil {
+		return err
+	}
+	return os.WriteFile(l.Path(".gitignore"), []byte("*\n"), 0o600)
+}
+
 // prepare writes the files that a cluster needs before its nodes start. It keeps the keys, tokens and number of nodes of an
 // earlier run, because the nodes' data depend on them.
 func (l Layout) prepare(now time.Time) (pki.Files, error) {

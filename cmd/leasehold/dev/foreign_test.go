@@ -21,6 +21,18 @@ func TestDevReplacesItsOwnFiles(t *testing.T) {
 	assert.NoError(t, l.checkFiles(false))
 }
 
+func TestOnlyADirectoryThatDevCreatesIsHiddenFromGit(t *testing.T) {
+	existing := Layout{Dir: t.TempDir()}
+	require.NoError(t, existing.makeDir())
+	assert.NoFileExists(t, existing.Path(".gitignore"))
+
+	created := Layout{Dir: existing.Path("new", "cluster")}
+	require.NoError(t, created.makeDir())
+	rules, err := os.ReadFile(created.Path(".gitignore"))
+	require.NoError(t, err)
+	assert.Equal(t, "*\n", string(rules))
+}
+
 func TestDevReplacesOtherFilesOnlyByForce(t *testing.T) {
 	for name, content := range map[string]string{
 		"tokens.csv": "secret,alice,1\n", "kubeconfig": "clusters:\n- name: production\n", "control": "Package: x\n", "node-1/pid": "notes",

@@ -21,6 +21,8 @@ type child struct {
 	stdin io.Closer
 	ended chan struct{} // closed after err is written
 	err   error
+
+	logStart int // the size of the log before this process
 }
 
 // startProcess starts this binary again with args. Its output is appended to logFile and its number is in pidFile for
@@ -35,6 +37,10 @@ func startProcess(name string, args []string, logFile, pidFile string) (*child, 
 		return nil, err
 	}
 	defer log.Close()
+	earlier, err := log.Stat()
+	if err != nil {
+		return nil, err
+	}
 	cmd := exec.Command(binary, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -45,7 +51,7 @@ func startProcess(name string, args []string, logFile, pidFile string) (*child, 
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("failed to start %s: %w", name, err)
 	}
-	p := &child{name: name, cmd: cmd, stdin: stdin, ended: make(chan struct{})}
+	p := &child{name: name, cmd: cmd, stdin: stdin, ended: make(chan struct{}), logStart: int(earlier.Size())}
 	pidError := os.WriteFile(pidFile, []byte(strconv.Itoa(cmd.Process.Pid)+"\n"), 0o600)
 	go func() {
 		defer close(p.ended)
@@ -106,12 +112,12 @@ func (p *child) kill() {
 	<-p.ended
 }
 
-// logTail returns the last lines of a log file, for telling why a process ended.
-func logTail(file string, lines int) string {
+// logTail returns the last lines of a log file from an offset on, for telling why a process ended.
+func logTail(file string, from, lines int) string {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return err.Error()
 	}
-	all := strings.Split(strings.TrimSpace(string(data)), "\n")
+	all := strings.Split(strings.TrimSpace(string(data[min(from, len(data)):])), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
