@@ -6,6 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -42,6 +46,34 @@ func TestLockRunsOneCommandAtATimeWithRisingTokens(t *testing.T) {
 	assert.EqualError(t, first.Wait(t), "exit status 7")
 	assert.Greater(t, tokenOf(second), earlier)
 	assert.NoError(t, second.Wait(t), second.Output())
+}
+
+func TestStatusFailsAsSoonAsTheQuorumIsLost(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 3}}
+	c.start()
+	for _, id := range []string{"node-1", "node-2"} {
+		text, err := os.ReadFile(c.layout.Path(id, "pid"))
+		require.NoError(t, err)
+		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		require.NoError(t, err)
+		require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
+	}
+	out, err := leaseholdProcess("status", "--kubeconfig", c.layout.Path("kubeconfig")).Output()
+	assert.EqualError(t, err, "exit status 1")
+	assert.Regexp(t, "^NOT SERVING", string(out))
+}
+
+func TestAFailedDevShowsOnlyTheErrorsOfThatStart(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	dir, port := t.TempDir(), strconv.Itoa(devtest.Ports(t))
+	for _, typo := range []string{"--first-typo", "--second-typo"} {
+		out, err := leaseholdProcess("dev", "--dir", dir, "--base-port", port, "--nodes", "1", "--", typo).CombinedOutput()
+		require.Error(t, err)
+		assert.Equal(t, []string{typo}, regexp.MustCompile(`--\w+-typo`).FindAllString(string(out), -1), string(out))
+	}
 }
 
 func TestOneSurvivorKeepsAllWritesAndABackupThoseBeforeIt(t *testing.T) {

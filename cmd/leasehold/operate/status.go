@@ -65,7 +65,7 @@ exit status is 1. A node that lacks the keys of an OIDC issuer does not count as
 				defer restore()
 				return watchStatus(ctx, cmd.OutOrStdout(), ask, output)
 			}
-			nodes, err := awaitStatus(cmd.Context(), cmd.ErrOrStderr(), ask, wait, waitFor)
+			nodes, err := awaitStatus(cmd.Context(), cmd.ErrOrStderr(), confirmed(ask), wait, waitFor)
 			if err != nil {
 				return err
 			}

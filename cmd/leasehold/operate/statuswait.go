@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
@@ -56,6 +57,44 @@ func awaitStatus(ctx context.Context, messages io.Writer, ask statusSource, limi
 		case <-time.After(min(left, waitEvery)):
 		}
 	}
+}
+
+// confirmed returns a source that repeats a doubtful query. A node stays ready for a short time after it has lost its leader or its
+// majority, so a ready node proves that the cluster serves only once that time has passed.
+func confirmed(ask statusSource) statusSource {
+	return func(ctx context.Context) ([]admin.Node, error) {
+		began := time.Now()
+		nodes, err := ask(ctx)
+		if _, good := verdict(nodes); err != nil || !good {
+			return nodes, err
+		}
+		var timeout time.Duration
+		for _, n := range nodes {
+			timeout = max(timeout, n.ElectionTimeout)
+		}
+		timing := cluster.TimingOf(timeout)
+		for asked := began; err == nil && doubtful(nodes) && asked.Sub(began) < timing.ReadyEvery+timing.ReadyFor; {
+			select {
+			case <-ctx.Done():
+				return nil, errInterruptedWait
+			case <-time.After(waitEvery):
+			}
+			asked = time.Now()
+			nodes, err = ask(ctx)
+		}
+		return nodes, err
+	}
+}
+
+// doubtful reports whether a member is not known to be ready, and the others do not include a leader and a ready majority.
+func doubtful(nodes []admin.Node) bool {
+	known := answered(nodes)
+	if len(known) == 0 {
+		return false
+	}
+	s := surveyed(nodes, known)
+	led := slices.ContainsFunc(known, func(n admin.Node) bool { return n.Role == "leader" })
+	return len(s.missing)+s.unheard > 0 && s.members > 0 && (!led || s.readyVoters < s.needed)
 }
 
 var errInterruptedWait = errors.New("interrupted while waiting for the nodes")

@@ -56,6 +56,52 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 	}
 }
 
+func TestStatusDoesNotTrustAReadyNodeUntilItCouldHaveNoticedAFailure(t *testing.T) {
+	// result has a letter for each node: a Leader, a Follower, a node that is Unready, or one that is Down.
+	result := func(states string, timeout time.Duration) []admin.Node {
+		nodes := readyNodes("n1", "n2", "n3")
+		for i, state := range states {
+			nodes[i].ElectionTimeout = timeout
+			switch state {
+			case 'L':
+				nodes[i].Role = "leader"
+			case 'U':
+				nodes[i].Ready, nodes[i].Leader = false, ""
+			case 'D':
+				nodes[i] = admin.Node{NodeStatus: admin.NodeStatus{Status: cluster.Status{ID: nodes[i].ID}}, Error: "connection refused"}
+			}
+		}
+		return nodes[:len(states)]
+	}
+	for name, c := range map[string]struct {
+		before, after    string
+		notices, timeout time.Duration
+		says             string
+	}{
+		"the followers died":             {"LDD", "UDD", 2 * time.Second, 0, "NOT SERVING"},
+		"the leader and a follower died": {"DDF", "DDU", 2 * time.Second, 0, "NOT SERVING"},
+		"with a long election timeout":   {"DDF", "DDU", 8 * time.Second, 2 * time.Second, "NOT SERVING"},
+		"the leader died":                {"DFF", "DLF", time.Second, 0, "SERVING, n2 leads"},
+		"only one node is queried":       {"F", "U", 2 * time.Second, 0, "NOT SERVING"},
+		"a firewall hides two nodes":     {"DDF", "DDU", time.Minute, 0, "SERVING, n1 leads"},
+		"a majority needs no repetition": {"LFD", "DDD", time.Nanosecond, 0, "SERVING, n1 leads"},
+		"an outage needs no repetition":  {"UDD", "LFF", time.Nanosecond, 0, "NOT SERVING"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			nodes, err := confirmed(func(context.Context) ([]admin.Node, error) {
+				if time.Since(began) < c.notices {
+					return result(c.before, c.timeout), nil
+				}
+				return result(c.after, c.timeout), nil
+			})(t.Context())
+			require.NoError(t, err, name)
+			sentence, _ := verdict(nodes)
+			assert.Regexp(t, "^"+c.says, sentence, name)
+		})
+	}
+}
+
 func TestWaitDoesNotBlameAReadyNodeForTwoClusters(t *testing.T) {
 	nodes := readyNodes("n1", "n2")
 	nodes[0].Cluster, nodes[1].Cluster = "a", "b"

@@ -27,8 +27,9 @@ import (
 // account gathers a node's own status, for operators and for the other members.
 type account struct {
 	url       string
-	file      string // of --config
-	quota     int64  // bytes
+	file      string        // of --config
+	quota     int64         // bytes
+	elections time.Duration // --election-timeout
 	etcdPort  bool
 	inPod     bool
 	emptyPod  bool                     // the Pod's volume was empty at the start; written before node
@@ -50,7 +51,7 @@ func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
 	return &account{
 		url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", inPod: config.podUID != "",
 		files: config.files(), alone: config.bootstrapsAlone, shared: config.sharedValues(), pending: config.pendingKeys,
-		keeper: keeper, who: who, agreement: agreement{id: config.ID},
+		keeper: keeper, who: who, agreement: agreement{id: config.ID}, elections: config.ElectionTimeout,
 	}
 }
 
@@ -75,6 +76,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	}
 	reloaded := slices.MinFunc([]time.Time{a.keeper.Settled(), a.who.files.Settled()}, time.Time.Compare) // before the faults
 	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: printable.Raw(a.file), Unusable: a.who.unusable()}
+	status.ElectionTimeout = a.elections
 	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
 	if a.inPod {
 		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting", Settling: a.settling() || a.leaving.Load()}

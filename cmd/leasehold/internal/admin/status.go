@@ -48,6 +48,8 @@ type NodeStatus struct {
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
+	// ElectionTimeout is the node's --election-timeout. Versions up to v0.5.0 do not report it.
+	ElectionTimeout time.Duration `json:"electionTimeout,omitempty"`
 	// ConfigFile is the node's --config, which may be relative to its working directory.
 	ConfigFile printable.Raw `json:"configFile,omitempty"`
 	// Pod is set if the node runs with --pod-uid.
