@@ -52,7 +52,7 @@ func overtakeOwnSnapshot(t *testing.T, closes int) {
 			return nil
 		})
 		c.Isolate(slow)
-		for i := range 100 {
+		for i := range outgrowingWrites {
 			write(fmt.Sprint(i), 1)
 		}
 		write("last", 64<<10)

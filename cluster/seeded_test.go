@@ -138,7 +138,7 @@ func TestSeededWatchGapAfterSnapshotLeavesHistoryBehind(t *testing.T) {
 		require.NoError(t, c.Node(away).Barrier(ctx))
 		seen := c.Node(away).State().Revision()
 		c.Isolate(away)
-		for i := 0; c.Node(leader).Summary().FirstIndex <= c.Node(away).Summary().LastIndex+1; i++ {
+		for i := 0; c.Node(leader).Summary().FirstIndex <= c.Node(away).Summary().LastIndex+heldEntries+1; i++ {
 			_, err := c.Node(leader).Propose(ctx, create(fmt.Sprint(i), "value"))
 			require.NoError(t, err)
 		}

@@ -20,6 +20,13 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
+// heldEntries is how many entries the leader may have read for a follower that is away. It sends them when the follower returns,
+// even if its log has dropped them since. It is the default of MaxAppendEntries.
+const heldEntries = 64
+
+// outgrowingWrites make a follower that misses them need a snapshot. The log keeps at least 64 entries after one.
+const outgrowingWrites = heldEntries + 64 + 16
+
 // Before it stops, Raft waits for a snapshot that it sends or receives. Without the transport's help it would not stop
 // in time.
 func TestANodeStopsAmidASnapshot(t *testing.T) {
@@ -38,12 +45,12 @@ func TestANodeStopsAmidASnapshot(t *testing.T) {
 				c.WaitReady()
 				leader, behind := c.Leader(), c.Follower()
 				c.Stop(behind)
-				for i := range 100 {
+				for i := range outgrowingWrites {
 					_, err := c.Node(leader).Propose(patient(t), create(fmt.Sprint(i), strings.Repeat("x", 40<<10)))
 					require.NoError(t, err)
 				}
 				c.Eventually(func() error {
-					if c.Node(leader).Status().SnapshotIndex < 100 {
+					if c.Node(leader).Status().SnapshotIndex < outgrowingWrites {
 						return errors.New("no snapshot yet")
 					}
 					return nil
