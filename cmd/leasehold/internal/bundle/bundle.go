@@ -82,6 +82,15 @@ type Git struct {
 // ID identifies the content of the bundle.
 func (m *Manifest) ID() string { return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, m.Files))) }
 
+// Digest identifies the content of those files that the bundle has too or, with OnlyCertificates, of its key pairs among them.
+func (m *Manifest) Digest(files Files, only string) string {
+	named := files.Digests()
+	maps.DeleteFunc(named, func(name, _ string) bool {
+		return m.Files[name] == "" || only == OnlyCertificates && m.Home.PairOf(name) == ""
+	})
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, named)))
+}
+
 // Precedes reports whether a history continues that of the bundle.
 func (m *Manifest) Precedes(history []string) bool {
 	return len(m.History) <= len(history) && slices.Equal(m.History, history[:len(m.History)])

@@ -1,7 +1,8 @@
 // Package deliver takes bundles to their hosts with scp and ssh: it checks them on all hosts, shows the changes, and only then installs them.
 //
 // If a host rejects its bundle, the hosts get only the new revocations. Each host has one ssh session, which waits between the check and
-// the installation, so sudo asks for a password once. Run waits for all processes that it starts.
+// the installation, so sudo asks for a password once. A host counts as updated only if it then reports that it has the bundle's files.
+// Run waits for all processes that it starts.
 package deliver
 
 import (
@@ -103,6 +104,19 @@ func (d *Delivery) Run(ctx context.Context) error {
 	return d.result(ctx)
 }
 
+// revokeMeanwhile gives the new revocations to the other hosts while one keeps the delivery waiting. ssh has no timeout for a host that has
+// died behind a ControlMaster, and that looks like a slow login.
+func (d *Delivery) revokeMeanwhile(ctx context.Context) {
+	for _, h := range d.Hosts {
+		if d.DryRun || h.busy || h.answered || ctx.Err() != nil {
+			continue
+		}
+		if h.check(ctx, d); h.report != nil && h.report.Revokes {
+			h.answer(ctx, d, answerRevoke)
+		}
+	}
+}
+
 // rejection returns an error unless the hosts accept the change. One that cannot be reached has no say, unless it is new.
 func (d *Delivery) rejection() error {
 	rejecting := d.ids((*Host).rejects)
@@ -149,20 +163,22 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 		}
 	case d.removed:
 		h.answer(ctx, d, answerRevokeRemoved)
-	case h.report.Revokes:
+	case h.report.Revokes && !h.revoked:
 		h.answer(ctx, d, answerRevoke)
 	}
 }
 
 func (d *Delivery) result(ctx context.Context) error {
-	var missed []string
+	var missed, causes []string
 	for _, h := range d.Hosts {
 		switch {
 		case h.installed:
 		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
 			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless it is lost, run leasehold config bundle when it is back.\n", h.ID)
 		default:
-			missed = append(missed, h.ID)
+			if missed = append(missed, h.ID); h.cause() != "" { // cron mails only standard error
+				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
+			}
 		}
 	}
 	if len(missed) == 0 {
@@ -174,9 +190,9 @@ func (d *Delivery) result(ctx context.Context) error {
 	}
 	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
 	if d.blocked != nil {
-		return fmt.Errorf("%w; %s", d.blocked, d.progress())
+		return fmt.Errorf("%w; %s%s", d.blocked, d.progress(), strings.Join(causes, ""))
 	}
-	return errors.New(d.progress())
+	return errors.New(d.progress() + strings.Join(causes, ""))
 }
 
 func (d *Delivery) interruption() error {
@@ -195,7 +211,7 @@ func (d *Delivery) progress() string {
 		is   func(*Host) bool
 	}{
 		{"the bundle is installed on ", func(h *Host) bool { return h.installed }},
-		{"only the revocations are installed on ", func(h *Host) bool { return h.answered && h.err == nil && !h.installed }},
+		{"only the revocations are installed on ", func(h *Host) bool { return h.revoked && !h.installed }},
 		{"the installation did not finish on ", func(h *Host) bool { return h.answered && h.err != nil }},
 	} {
 		if ids := d.ids(state.is); len(ids) > 0 {

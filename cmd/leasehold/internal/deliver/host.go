@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ type Host struct {
 	ID      string
 	Bundle  string    // a file in the working directory, whose name needs no quotes
 	Created time.Time // of the bundle
+	Digest  string    // of the files to install; see preview.Report
 	Login   string    // for ssh; "" if the node runs in the working directory
 	Home    string    // its home directory, for scp
 	Sudo    bool
@@ -28,14 +30,19 @@ type Host struct {
 	Differs bool // it has settings of its own, so the reports of other hosts do not describe its bundle
 	// Shell commands that run around the installation, and in its place, without a check and with the bundle as an argument. Each may be "".
 	Before, After, Instead string
+	// A host that cannot check a bundle confirms the installation with the output of the command Proof, which must contain all of Proves.
+	Proof  string
+	Proves []string
 
-	session   *session
+	session   *session        // nil before the check
 	report    *preview.Report // nil if the host has not checked its bundle
 	err       error           // of scp, ssh or the commands on the host
 	down      bool            // ssh got no response
 	keeps     bool            // the bundle stays on the host
+	busy      bool            // check or answer is waiting for it
 	answered  bool
-	installed bool
+	revoked   bool // it has confirmed the new revocations
+	installed bool // it has confirmed the bundle
 }
 
 // The lines that tell a waiting session what to do. Any other ends it.
@@ -53,12 +60,13 @@ const (
 	loginLimit   = 12
 )
 
-// script returns the commands of a session. It takes the bundle out of the way of other deliveries, sends an empty frame and one with the
-// report, and waits for an answer. It leaves the bundle, which contains keys, only on a host that has rejected it, for config install --force.
+// script returns the commands of a session. It takes the bundle out of the way of other deliveries, and sends an empty frame and one with
+// the report. After each answer, it sends another report or exits. It leaves the bundle, which contains keys, only on a host that has
+// rejected it, for config install --force. No command gets the session's input: with log_input, sudo would leave it non-blocking.
 func (h *Host) script(o Options) string {
-	install, flags, removed := "leasehold config install", "", ""
+	sudo, flags, removed := "", "", ""
 	if h.Sudo {
-		install = "sudo " + install
+		sudo = "sudo "
 	}
 	for _, name := range o.Unrevoke {
 		flags += " --unrevoke=" + printable.ShellWord(name)
@@ -75,13 +83,18 @@ func (h *Host) script(o Options) string {
 		}
 		return strings.TrimSuffix(command+" && "+h.After, " && ")
 	}
-	check, unchecked, revoke := install+" --dry-run -o json"+flags+removed+" $b", install+" $b", install+" --only revocations $b"
-	if h.Instead != "" {
-		check, unchecked = "echo "+unknownFlag, h.Instead+" $b"
+	install := sudo + "leasehold config install"
+	report := func(flags string) string { return "report " + install + " --dry-run -o json" + flags + " $b" }
+	revoke := func(flags string) string {
+		return install + " --only revocations" + flags + " $b && " + report(" --only revocations"+flags)
 	}
-	checked := whole(install + flags + " $b")
+	check, unchecked := report(flags+removed), install+" $b"
+	if h.Instead != "" {
+		check, unchecked = "report echo "+unknownFlag, h.Instead+" $b"
+	}
+	checked := whole(install+flags+" $b") + " && " + report(flags)
 	if !h.New && o.Only == "" { // the host may have been edited since the check
-		checked += " || { code=$?; test $code != 1 || " + revoke + "; exit $code; }"
+		checked += " || { code=$?; test $code != 1 || " + install + " --only revocations $b; exit $code; }"
 	}
 	take := "mv"
 	if h.Login == "" {
@@ -90,9 +103,9 @@ func (h *Host) script(o Options) string {
 	return strings.Join([]string{
 		fmt.Sprintf(`keep= b=%s.$$; trap "test \$? = 1 || test \"\$keep\" && mv $b %[1]s 2>/dev/null; rm -f $b" EXIT`, h.Bundle),
 		fmt.Sprintf(`trap "exit 130" HUP INT PIPE TERM; %s %s $b; stty -echo 2>/dev/null; printf "\036\036"`, take, h.Bundle),
-		fmt.Sprintf(`report=$(%s 2>&1); printf "\036%%s\036" "$report"; read -r answer keep`, check),
-		fmt.Sprintf("case $answer in %s) %s;; %s) %s;; %s) %s;; %s) %s;; esac",
-			answerInstall, checked, answerUnchecked, whole(unchecked), answerRevoke, revoke, answerRevokeRemoved, revoke+removed),
+		`report() { printf "\036%s\036" "$("$@" 2>&1 </dev/null)"; }`, check,
+		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s && report %s;; %s) %s;; %s) %s;; *) exit 0;; esac </dev/null || exit; done",
+			answerInstall, checked, answerUnchecked, whole(unchecked), sudo+h.Proof, answerRevoke, revoke(""), answerRevokeRemoved, revoke(removed)),
 	}, "; ")
 }
 
@@ -103,7 +116,13 @@ const unknownFlag = "unknown flag: --dry-run"
 var noResponse = regexp.MustCompile(`connect to host .*(timed out|No route to host|Host is down|Host is unreachable)|Could not resolve hostname`)
 
 // check copies the bundle, and starts the session. It sets report or err, or neither for a host that cannot check a bundle.
+// It does nothing the second time.
 func (h *Host) check(ctx context.Context, d *Delivery) {
+	if h.session != nil {
+		return
+	}
+	h.busy = true
+	defer func() { h.busy = false }()
 	command, login := []string{"sh", "-c", h.script(d.Options)}, checkLimit*d.Timeout
 	if d.terminal != nil {
 		login = loginLimit * d.Timeout
@@ -112,9 +131,9 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	if h.Login != "" {
 		seconds := max(1, int(d.Timeout.Seconds()))
 		options := []string{"-o", fmt.Sprint("ConnectTimeout=", seconds), "-o", fmt.Sprint("ServerAliveInterval=", max(1, seconds/3)), "-o", "LogLevel=ERROR"}
-		copying := start(ctx, d, append(append([]string{"scp"}, options...), h.Bundle, h.Home)...)
-		if h.err = copying.finish(ctx, login); h.err != nil {
-			h.down = noResponse.MatchString(copying.printed)
+		h.session = start(ctx, d, append(append([]string{"scp"}, options...), h.Bundle, h.Home)...)
+		if h.err = h.session.finish(ctx, login); h.err != nil {
+			h.down = noResponse.MatchString(h.session.printed)
 			return
 		}
 		if options = append(options, "-T"); h.Sudo && d.terminal != nil { // sudo may ask for a password
@@ -130,32 +149,70 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	if text, h.err = h.session.frame(ctx, checkLimit*d.Timeout); h.err != nil || strings.Contains(text, unknownFlag) && (d.Only == "" || h.Instead != "") {
 		return
 	}
-	for line := range strings.Lines(text) { // sudo may add warnings
-		if report := new(preview.Report); strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), report) == nil {
-			h.report, h.keeps = report, len(report.Problems) > 0 && !d.DryRun
-			if !report.Created.IsZero() && !report.Created.Equal(h.Created) {
-				h.report, h.keeps = &preview.Report{Problems: []string{"another delivery has replaced the bundle; repeat this one"}}, false
-			}
-			return
-		}
-	}
-	if h.err = errors.New(strings.TrimSpace(text)); strings.Contains(text, unknownFlag) {
+	switch h.report = parseReport(text); {
+	case h.report == nil && strings.Contains(text, unknownFlag):
 		h.err = errors.New("this version of leasehold has no --only; upgrade it")
+	case h.report == nil:
+		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "the host sent no report"))
+	case !h.report.Created.IsZero() && !h.report.Created.Equal(h.Created):
+		h.report = &preview.Report{Problems: []string{"another delivery has replaced the bundle; repeat this one"}}
+	default:
+		h.keeps = h.rejects() && !d.DryRun
 	}
 }
 
-// answer lets the session go on, and waits for its end.
+// parseReport returns nil if the text has none.
+func parseReport(text string) *preview.Report {
+	for line := range strings.Lines(text) { // sudo may add warnings
+		if report := new(preview.Report); strings.HasPrefix(line, "{") && json.Unmarshal([]byte(line), report) == nil {
+			return report
+		}
+	}
+	return nil
+}
+
+// answer lets the session go on, and waits for the host's confirmation.
 func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
 	whole := answer == answerInstall
 	if whole && h.unchecked() {
 		answer = answerUnchecked
 	}
-	h.answered = true
+	h.answered, h.busy = true, true
 	h.send(answer)
-	if h.err = h.session.finish(ctx, installLimit*d.Timeout); h.err != nil && !h.failed() && !h.interrupted() && ctx.Err() == nil {
-		fmt.Fprintf(d.Out, "%s: %v\n", h.ID, h.err)
+	text, err := h.session.frame(ctx, installLimit*d.Timeout)
+	if err == nil && !h.confirms(text, whole, d.Only) {
+		err = errors.New("the host has not confirmed that it has the files")
 	}
-	h.installed = whole && h.err == nil
+	if h.err, h.busy = err, false; err != nil && !h.failed() && !h.interrupted() && ctx.Err() == nil {
+		fmt.Fprintf(d.Out, "%s: %v\n", h.ID, err)
+	}
+	h.installed, h.revoked = whole && err == nil, h.revoked || !whole && err == nil
+}
+
+// confirms reports whether the host's text after an installation proves it. An exit code does not: a session can end early with 0.
+func (h *Host) confirms(text string, whole bool, only string) bool {
+	if h.unchecked() {
+		return !slices.ContainsFunc(h.Proves, func(digest string) bool { return !strings.Contains(text, digest) })
+	}
+	r := parseReport(text)
+	if r == nil || !r.Created.Equal(h.Created) || len(r.Changes)+len(r.Losses) > 0 {
+		return false
+	}
+	if len(r.Problems) > 0 && (!whole || only != "") { // with --only, the host has then compared nothing
+		return false
+	}
+	return !whole || r.Digest == h.Digest || r.Digest == "" // v0.6.0 compares the digests itself, and reports only the changes
+}
+
+// cause says why the host has no bundle, or returns "" if another host is the reason.
+func (h *Host) cause() string {
+	switch {
+	case h.err != nil:
+		return strings.TrimSpace(h.err.Error() + "\n" + h.session.printed)
+	case h.rejects():
+		return strings.Join(h.report.Problems, "\n")
+	}
+	return ""
 }
 
 func (h *Host) send(answer string) {

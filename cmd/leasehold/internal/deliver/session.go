@@ -20,6 +20,8 @@ type session struct {
 	name     string
 	out      io.Writer
 	terminal *terminal
+	patience time.Duration
+	stalled  func() // is called if a frame takes longer than patience
 
 	stop    context.CancelFunc
 	input   io.WriteCloser
@@ -40,8 +42,10 @@ func (c chunks) Write(data []byte) (int, error) {
 // start runs a command. If that fails, the session has exited with the error.
 func start(ctx context.Context, d *Delivery, words ...string) *session {
 	s := &session{name: words[0], out: d.Out, terminal: d.terminal, output: make(chunks)}
-	ctx, s.stop = context.WithCancel(ctx)
-	command := exec.CommandContext(ctx, words[0], words[1:]...)
+	s.patience, s.stalled = d.Timeout+d.Timeout/10, func() { d.revokeMeanwhile(ctx) } // after ssh's own ConnectTimeout
+	running, stop := context.WithCancel(ctx)
+	s.stop = stop
+	command := exec.CommandContext(running, words[0], words[1:]...)
 	command.Stdout, command.Stderr = s.output, s.output
 	command.Cancel = func() error { return command.Process.Signal(syscall.SIGTERM) } // ssh then restores the terminal
 	command.WaitDelay = time.Second                                                  // a ControlPersist process keeps the pipes open
@@ -55,12 +59,12 @@ func start(ctx context.Context, d *Delivery, words ...string) *session {
 	return s
 }
 
-var errExited = errors.New("exited before the check")
+var errExited = errors.New("exited without the host's report")
 
 // frame shows the output up to the next frame, and returns that. It passes the user's answers to prompts, and otherwise waits for a limit.
 func (s *session) frame(ctx context.Context, limit time.Duration) (string, error) {
 	defer s.terminal.echo(true)
-	timeout, poll := time.NewTimer(limit), time.NewTicker(pollEvery)
+	timeout, slow, poll := time.NewTimer(limit), time.NewTimer(s.patience), time.NewTicker(pollEvery)
 	defer poll.Stop()
 	for prompting := false; ; {
 		text, rest, _ := strings.Cut(s.pending, frameMark)
@@ -83,6 +87,13 @@ func (s *session) frame(ctx context.Context, limit time.Duration) (string, error
 			if prompting {
 				s.send(s.terminal.line())
 				timeout.Reset(limit)
+			}
+		case <-slow.C:
+			if prompting || s.terminal.readsPassword() {
+				slow.Reset(s.patience)
+			} else {
+				s.stalled()
+				timeout.Reset(limit - s.patience)
 			}
 		case <-timeout.C:
 			s.stop()

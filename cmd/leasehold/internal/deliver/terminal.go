@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,7 +17,7 @@ import (
 const pollEvery = 50 * time.Millisecond
 
 // terminal is the user's. It stays in line mode, so Ctrl-C signals this process and not only a host. It is read only while a prompt is
-// shown, because ssh reads its own passwords there. A nil terminal ignores echo and close.
+// shown, because ssh reads its own passwords there. A nil terminal ignores echo, readsPassword and close.
 type terminal struct {
 	in, out *os.File
 	hidden  bool
@@ -47,6 +49,17 @@ func (t *terminal) echo(on bool) {
 	if stty.Stdin = t.in; stty.Run() == nil {
 		t.hidden = !on
 	}
+}
+
+// readsPassword reports whether a program, such as ssh, hides what the user types.
+func (t *terminal) readsPassword() bool {
+	if t == nil {
+		return false
+	}
+	stty := exec.Command("stty", "-a")
+	stty.Stdin = t.in
+	settings, _ := stty.Output() // without them, it does not
+	return slices.Contains(strings.Fields(string(settings)), "-echo")
 }
 
 // line returns the line that the user has typed, "" if there is none yet. The end of the input is an empty line.

@@ -42,7 +42,7 @@ func TestHostThatIsDownOrHangsFailsTheScriptAfterTheOthersHaveTheChange(t *testi
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.run("config bundle")
 	s.add("a.ssh", poweredOff)
-	s.add("b.sudo", "read -r never")
+	s.add("b.sudo", "exec sleep 60")
 	assert.Regexp(t, `(?s)On n2:\n  not checked: ssh: no response.*NOT UPDATED: n1 n2\.`, s.script(1, "--timeout", "1s"))
 	assert.FileExists(t, "c/etc/leasehold/rights/team.yaml")
 	s.sh("rm a.ssh b.sudo")
@@ -231,7 +231,7 @@ func TestFormerInstallationIsRenewedWithTar(t *testing.T) {
 		s.script(0, arguments...)
 		assert.Equal(t, s.sh("cat pki/n2/peer.crt"), s.read("b", "peer.crt"))
 	}
-	assert.NotContains(t, s.sh("cat b.log"), "leasehold")
+	assert.NotContains(t, s.sh("cat b.log"), "leasehold config")
 }
 
 func TestOnlyCertificatesIgnoresOtherChangesAndLocalEdits(t *testing.T) {

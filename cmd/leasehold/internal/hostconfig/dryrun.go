@@ -50,7 +50,7 @@ func (i *installer) dryRun(ctx context.Context, path string, asJSON bool) error 
 
 // describe fills a report, and returns the reasons to reject the bundle.
 func (i *installer) describe(ctx context.Context, r *preview.Report) (problems []error) {
-	r.Node, r.Created = i.next.Node, i.next.Created
+	r.Node, r.Created, r.Digest = i.next.Node, i.next.Created, i.received.Digest(i.current, i.only)
 	if i.only != "" {
 		content, err := i.part(ctx)
 		if err != nil {

@@ -35,7 +35,8 @@ type installer struct {
 	out      io.Writer
 
 	next     *bundle.Bundle
-	locked   *os.File // the node's directory, so that two runs do not drop each other's revocations; nil if it is missing
+	received bundle.Manifest // of next, without what the host keeps
+	locked   *os.File        // the node's directory, so that two runs do not drop each other's revocations; nil if it is missing
 	host     *bundle.Host
 	invalid  error            // why the host's settings or manifest cannot be parsed
 	settings *bundle.Settings // of next
@@ -54,7 +55,7 @@ func (i *installer) open(path string) error {
 	if i.next, err = bundle.Decode(data); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	i.home, i.unreadable = i.next.Home, new([]error) // they must not keep revocations from this host
+	i.received, i.home, i.unreadable = i.next.Manifest, i.next.Home, new([]error) // unreadable files must not keep revocations from this host
 	if i.locked, err = os.Open(i.path(string(i.home))); err == nil {
 		_ = syscall.Flock(int(i.locked.Fd()), syscall.LOCK_EX) // some network file systems cannot lock a directory
 	}

@@ -25,6 +25,7 @@ import (
 type Report struct {
 	Node     string    `json:"node"`
 	Created  time.Time `json:"created,omitzero"`   // of the bundle
+	Digest   string    `json:"digest,omitempty"`   // of the files that the host has now; see bundle.Manifest.Digest
 	Problems []string  `json:"problems,omitempty"` // why the host rejects the bundle
 	Warnings []string  `json:"warnings,omitempty"`
 	Changes  []string  `json:"changes,omitempty"` // that take no permission away

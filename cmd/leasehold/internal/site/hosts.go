@@ -3,10 +3,12 @@ package site
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -135,6 +137,11 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 		if h.Instead = "tar -xf"; h.Sudo {
 			h.Instead = "sudo tar -C /etc -xf"
 		}
+		h.Proof = "sha256sum"
+		for _, name := range []string{"server.crt", "server.key", "peer.crt", "peer.key"} {
+			data, _ := d.Out.Read(d.kept(node, name)) // the bundle has it
+			h.Proof, h.Proves = h.Proof+" "+d.cluster.home(node).Resolve(name), append(h.Proves, fmt.Sprintf("%x", sha256.Sum256(data)))
+		}
 		return h, nil
 	}
 	if err := d.requireSource(); err != nil {
@@ -145,7 +152,9 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.Created = b.Created
+	h.Created, h.Digest = b.Created, b.Digest(b.Content, d.Only)
+	h.Proof = "cat " + b.Home.Resolve(bundle.ManifestFile) // an installation writes it last
+	h.Proves = slices.AppendSeq([]string{b.Created.Format(time.RFC3339Nano)}, maps.Values(b.Files))
 	if d.Only == "" && d.invalid == nil && d.Validate != nil {
 		if _, err := b.CheckIn("", nil, d.Validate); err != nil {
 			d.invalid = fmt.Errorf("the configuration of %s is invalid: %w", node.ID, err)
