@@ -52,7 +52,7 @@ func settingCautions(nodes []admin.Node) (all []caution) {
 			subject(slices.Concat(first.Groups[1:]...), "has", "have"), what, strings.Join(flags, ", "), strings.Join(first.Groups[0], ", "))
 		all = append(all, caution{short,
 			short + effect + ": remove any override for single nodes from pki/config/ID/, " +
-				"run `leasehold config bundle` and deliver the bundles; if `leasehold init` did not create the cluster, " + manually})
+				"and run `leasehold config deliver`; if `leasehold init` did not create the cluster, " + manually})
 	}
 	return all
 }

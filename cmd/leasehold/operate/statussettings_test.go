@@ -21,7 +21,7 @@ func TestStatusNamesTheMinorityAndTheNodesToRestart(t *testing.T) {
 	require.Len(t, all, 2)
 	assert.Equal(t, "n5 needs a restart (history-age)", all[0].short)
 	assert.Equal(t, "n4, n5 have different values for --anonymous-auth, --backup-dir than n1, n2, n3", all[1].short)
-	assert.Contains(t, all[1].detail, "`leasehold config bundle`")
+	assert.Contains(t, all[1].detail, "`leasehold config deliver`")
 }
 
 func TestWaitGivesADifferenceTimeToDisappearButDoesNotFail(t *testing.T) {

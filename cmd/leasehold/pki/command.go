@@ -22,21 +22,17 @@ func Command() *cobra.Command {
 		Short: "Create, renew and revoke certificates",
 		Long: `Create and renew the CAs of a cluster and the certificates of its nodes and users.
 
-For a new cluster, use "leasehold init", which creates all certificates and the configuration in one step. Use "pki init", "pki node"
-and "pki user" only if you write the configuration yourself.
+For a new cluster, use "leasehold init", which creates all certificates and the configuration in one step. If you write the configuration
+yourself, see "leasehold pki init --help".
 
 Certificates expire after one year by default. To renew them, run these in the directory where you ran "leasehold init":
 
   leasehold pki renew                        all nodes
-  leasehold pki node --id ID --force         one node
   leasehold pki renew --clients              all clients that are due
   leasehold kubeconfig --user NAME --force   one client`,
 		Example: `  # Renew the certificates of all nodes
   leasehold pki renew
-
-  # Create the CAs and the certificates of one node, without leasehold init
-  leasehold pki init
-  leasehold pki node --id n1 --name host1`,
+  leasehold config deliver`,
 		Args: cobra.NoArgs,
 	}
 	command.AddCommand(pkiInitCommand(), pkiNodeCommand(), pkiRenewCommand(), pkiBundleCommand(), pkiUserCommand(), chart.SecretsCommand(),

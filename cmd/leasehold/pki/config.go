@@ -27,10 +27,9 @@ func ConfigCommand(check func(settingsFile string, warnings io.Writer) error) *c
   pki/config/proxy.env             further flags of the hosts' proxies
   pki/config/ID/                   the same files for only one node
 
-To change them, edit the files, run "leasehold config bundle", and run the steps that it prints.`,
+To change them, edit the files, and run "leasehold config deliver". For hosts without ssh, see "leasehold config bundle --help".`,
 		Example: `  # Deliver a change to all hosts
-  leasehold config bundle
-  sh pki/deliver.sh`,
+  leasehold config deliver`,
 		Args: cobra.NoArgs,
 	}
 	command.AddCommand(configBundleCommand(check), configDeliverCommand(check), configAdoptCommand(check))
@@ -43,14 +42,12 @@ func configBundleCommand(check bundle.Checker) *cobra.Command {
 		Use:   "bundle [BUNDLE]...",
 		Short: "Create the bundles that update all hosts",
 		Long: `Validate the settings in --dir, and write HOST.bundle for each host with its current settings, permissions and certificates. The
-command does not contact the hosts. It prints the steps that install the bundles, and saves them as deliver.sh in --dir.
+command does not contact the hosts. Use it for hosts without ssh: copy each bundle to its host, and run "leasehold config install" there.
 
-With the names of bundles, it only writes those again. deliver.sh does that too, so it delivers the current settings. It passes its
-arguments, such as --dry-run, to "leasehold config deliver".`,
-		Example: `  # Grant the permissions in team.yaml
-  cp team.yaml pki/config/rights/
-  leasehold config bundle
-  sh pki/deliver.sh`,
+It also saves deliver.sh in --dir, which runs "leasehold config deliver" with its own arguments, and then "leasehold status". With the names
+of bundles, it only writes those again.`,
+		Example: `  # Write the bundles of all hosts
+  leasehold config bundle`,
 		RunE: runE(&i, func(_ *cobra.Command, files []string) error { return site.Bundle(&i, files) }),
 	}
 	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
@@ -61,15 +58,18 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 	d := site.Delivery{Validate: check}
 	command := &cobra.Command{
 		Use:   "deliver [BUNDLE]...",
-		Short: "Check the bundles on all hosts, and then install them",
-		Long: `Write the bundles again, copy them to their hosts with scp, and check each with "leasehold config install --dry-run" over ssh. Print
-what would change, and then install the bundles one at a time. deliver.sh runs this command with its own arguments.
+		Short: "Check a change on all hosts, and then install it",
+		Long: `Bring all hosts up to date with --dir, over scp and ssh. The command checks the change on every host, prints it, and then installs it
+on one host at a time. A host counts as updated only once it has confirmed its files.
 
-If a host rejects its bundle, the hosts get only the new revocations. If a host cannot be reached, the others get the whole change. The
+It also finishes what other commands have prepared: it starts a new cluster or node and removes a retired one after "leasehold init", and
+adopts the hosts' edits after "leasehold config adopt". With BUNDLE, such as host1.tar, it only installs that host's files.
+
+If a host rejects the change, the hosts get only the new revocations. If a host cannot be reached, the others get the whole change. The
 command fails in both cases, and you can repeat it. On a terminal, it asks before anyone loses a permission.`,
-		Example: `  # Show what a delivery would change
-  leasehold config bundle
-  sh pki/deliver.sh --dry-run
+		Example: `  # Show what a delivery would change, and deliver it
+  leasehold config deliver --dry-run
+  leasehold config deliver
 
   # Undo the revocation of alice, after deleting its lines in pki/revoked.txt
   leasehold config deliver --unrevoke alice`,
@@ -97,14 +97,14 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 		Long: `Copy the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts to --dir. Do this once for a cluster that
 v0.4.0 or earlier created, and after any later edit on a host.
 
-Without arguments, the command prints the steps and saves them as deliver.sh in --dir. They run "leasehold config export" on each host, pass
-the results to this command, and install the bundles that it writes.
+Without arguments, the command only saves its steps as deliver.sh in --dir. The next "leasehold config deliver" then exports the files of
+each host, passes them to this command, and delivers the result. To cancel that, delete deliver.sh.
 
 A setting that most hosts share applies to all nodes, and the other hosts keep their own value. If the hosts disagree about permissions or
 credentials, or an edit conflicts with a change in --dir, the command changes nothing unless you specify --prefer.`,
 		Example: `  # Adopt the edits of all hosts
   leasehold config adopt
-  sh pki/deliver.sh`,
+  leasehold config deliver`,
 		RunE: runE(&i.Dir, func(_ *cobra.Command, exports []string) error { return i.Run(exports) }),
 	}
 	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
@@ -122,7 +122,7 @@ func pkiBundleCommand() *cobra.Command {
 the commands that install it and start the node. The IDs of the nodes are in cluster.yaml in --dir.
 
 Use this command for a node that has never started, or that has lost its configuration but still has its data. If the data is lost, for
-example because the host was reinstalled, use "leasehold init --join HOST --replace ID". To update running nodes, use "leasehold config bundle".`,
+example because the host was reinstalled, use "leasehold init --join HOST --replace ID". To update running nodes, use "leasehold config deliver".`,
 		Example: `  # Re-create the bundle of n2
   leasehold pki bundle n2`,
 		Args: cobra.ExactArgs(1),

@@ -108,6 +108,8 @@ func TestHostsOfEveryFormReachCertificatesSettingsAndSteps(t *testing.T) {
 	assert.Equal(t, map[string]string{"cluster": "lb:6443", "node-1": "host1.example.org:7443", "node-2": "10.0.0.2:7443",
 		"node-3": "[fd00::3]:7443", "node-4": "[fd00::4]:8443", "node-5": "null:7443"}, servers)
 
+	require.NoError(t, os.Remove("fd00__3.tar"))
+	steps += program.MustRun(t, "pki", "bundle", "n3", "--dir", "it's mine")
 	words, err := exec.Command("sh", "-ec", `scp() { printf '<%s>' "$@"; }; ssh() { scp "$@"; }; leasehold() { scp "$@"; }`+"\n"+steps).CombinedOutput()
 	require.NoError(t, err, "%s", words)
 	for _, want := range []string{"<fd00__3.tar><[fd00::3]:>", "<-t><fd00::3>", "--now leasehold leasehold-proxy>", "<--dir><it's mine>"} {
@@ -205,7 +207,9 @@ func TestNoServiceIsStartedAtAPortThatItCannotOpen(t *testing.T) {
 	skipIfShort(t)
 	for name, started := range map[string]bool{"lb": true, "lb:1024": true, "lb:443": false, "lb:7443": false} {
 		t.Chdir(t.TempDir())
-		assert.Equal(t, started, strings.Contains(run(t, "init a b c --name "+name), "leasehold-proxy"), name)
+		run(t, "init a b c --name "+name)
+		require.NoError(t, os.Remove("a.tar"))
+		assert.Equal(t, started, strings.Contains(run(t, "pki bundle n1"), "leasehold-proxy"), name)
 	}
 	assert.Contains(t, program.Messages(t, "init", "--join", "d:443"), "CAP_NET_BIND_SERVICE")
 }
@@ -249,7 +253,7 @@ func TestKubeadmBundleOpensAnEtcdPortThatEtcdsAuthoritySigns(t *testing.T) {
 		if signer == "pki/ca.crt" {
 			require.NoError(t, os.Remove("k/etcd/ca.key"))
 		}
-		assert.NotContains(t, run(t, "init a b c --kubeadm=k"), "--now leasehold'", "the move starts the nodes")
+		run(t, "init a b c --kubeadm=k")
 		handshake(t, KeyPairAt("pki/etcd-n2/server"), signer, KeyPairAt("k/etcd/users/apiserver"), "pki/etcd-n2/ca.crt", "127.0.0.1")
 		files, _ := unpack(t, "b.tar")
 		assert.Equal(t, string(fileData(t, "pki/etcd-n2/server.key")), files["leasehold/etcd/server.key"])

@@ -44,8 +44,8 @@ leasehold commands, and Go programs that use leaselock.LoadConfig, fail over bet
 --local-proxy, and start the proxy on its machine with the printed command.
 
 To renew the certificate, which expires after one year by default, run the command again with --user and --force. This keeps the locks,
-groups and namespace, updates the list of nodes, and replaces the file atomically. A running "leasehold lock" reloads the file
-automatically. On another host, copy the file next to the old one and rename it.
+groups, namespace and proxy, also if you have moved the file, and updates the list of nodes. For a revoked user, specify --lock or --group
+again. A running "leasehold lock" reloads the file automatically. On another host, copy the file next to the old one and rename it.
 
 The servers are those that init recorded in --dir, unless you specify --server. The current context, "cluster", points to the load
 balancer or the first server. Each node also has its own context, such as node-2 for n2, which leasehold commands use to fail over.`,
@@ -75,7 +75,11 @@ balancer or the first server. Each node also has its own context, such as node-2
 			if err := fileset.CheckRegular(file); err != nil { // reading a pipe would block
 				return err
 			}
-			former := place.ReplacedKubeconfig(file, who.User)
+			who.Locks = locks // until their namespace is known
+			former, err := site.FormerClient(cmd.Context(), place, file, who, cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
 			noted, err := site.ReadCluster(place.Dir)
 			if err != nil {
 				return err
@@ -111,9 +115,12 @@ balancer or the first server. Each node also has its own context, such as node-2
 			}
 			out := fileset.Set{Force: place.Force}
 			out.Add(file, data, 0o600)
-			if local {
-				if err := proxy.AddBundle(&out, by, by.PEM); err != nil {
-					return fmt.Errorf("--local-proxy: %w", err)
+			if local && by.TryName("127.0.0.1", time.Now()) != nil {
+				return fmt.Errorf("--local-proxy: %s is not permitted to sign 127.0.0.1, so clients could not verify the nodes at that address", by.Files.Cert)
+			}
+			if noted.NeedsProxyBundle(contexts[0].URL) && (local || len(servers) == 0) {
+				if err := proxy.AddBundle(&out, by.PEM); err != nil {
+					return err
 				}
 			}
 			if err := tell(cmd, &out, place.Dir); err != nil {
@@ -123,16 +130,18 @@ balancer or the first server. Each node also has its own context, such as node-2
 				fmt.Fprintf(cmd.ErrOrStderr(), "the new certificate expires on %s; before then, renew it with --force\n", made[0].NotAfter.Format(time.DateOnly))
 			}
 			site.TellStillValid(&place, former.Cert, cmd.ErrOrStderr())
+			if place.Force && former.Servers == nil && former.Cert == nil && !cmd.Flags().Changed("namespace") {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: there is no previous file or record, so the namespace is %q; "+
+					"if this user's clients have another one, repeat this with -n, or they will not share a Lease\n", cmp.Or(namespace, "default"))
+			}
 			if len(who.Groups)+len(who.Locks) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: this user has no permissions (403) until an RBAC binding names it; "+
+				fmt.Fprintln(cmd.ErrOrStderr(), "note: this user gets 403 unless an RBAC binding names it; "+
 					"to let it hold a Lease, run this command again with --lock LEASE --force")
 			}
 			switch {
 			case local:
 				proxy.Tell(cmd.ErrOrStderr())
 			case noted == nil:
-			case former.Cert != nil && !noted.NoPackage && contexts[0].URL == noted.LoopbackProxy().URL():
-				fmt.Fprintln(cmd.ErrOrStderr(), "note: if the nodes or the CA have changed, add --local-proxy to update the proxy on the client's machine too")
 			case len(noted.Nodes) > 1 && contexts[0].URL == noted.Nodes[0].URL():
 				fmt.Fprintln(cmd.ErrOrStderr(), noted.WithoutBalancer())
 			}
@@ -141,10 +150,10 @@ balancer or the first server. Each node also has its own context, such as node-2
 	}
 	registerPerson(&who, command.Flags())
 	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; the first is used for the current context "+
-		"(default the servers that init recorded or, with --force, the previous ones)")
+		"(default the previous ones, else those that init recorded)")
 	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
 		"(default none; --force keeps the previous ones unless --group is set)")
-	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one with --force, else \"default\")")
+	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one, else \"default\")")
 	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a leasehold proxy on the client's machine; for the package, also write its configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
 	registerPlace(&place, command.Flags(), ca.CertificateDays)

@@ -12,11 +12,9 @@ import (
 
 func TestLocalProxyGetsTheNodesButNoCredentials(t *testing.T) {
 	t.Chdir(t.TempDir())
-	assert.Contains(t, run(t, "init a b c"), "--now leasehold leasehold-proxy'")
+	run(t, "init a b c")
 	run(t, "kubeconfig --user u --lock u --local-proxy")
-	assert.Contains(t, run(t, "init --join d --replace n1"), "Add --local-proxy")
-	assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "u", "--force"), "update the proxy")
-	run(t, "kubeconfig --user u --local-proxy --force")
+	assert.Contains(t, program.Messages(t, "init", "--join", "d", "--replace", "n1"), "update that client's proxy with u-proxy.tar")
 
 	servers, _, _ := viewOf(t, "u")
 	assert.Equal(t, map[string]string{"cluster": "127.0.0.1:7493", "node-2": "b:7443", "node-3": "c:7443", "node-4": "d:7443"}, servers)

@@ -16,8 +16,9 @@ import (
 func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
 	skipIfShort(t)
 	t.Chdir(t.TempDir())
-	steps := run(t, "init root@a me@corp@b:8443 root@[fd00::3]:8443")
-	for _, want := range []string{"scp a.tar root@a:\n", "ssh -t me@corp@b '", "scp fd00__3_8443.tar 'root@[fd00::3]:'\n", "ssh -t root@fd00::3 '"} {
+	run(t, "init root@a me@corp@b:8443 root@[fd00::3]:8443")
+	steps := run(t, "config adopt")
+	for _, want := range []string{" root@a:a.lease", " me@corp@b '", " 'root@[fd00::3]:'fd00__3_8443.lease", " root@fd00::3 '"} {
 		assert.Contains(t, steps, want)
 	}
 	files, _ := unpack(t, "a.tar")
@@ -46,7 +47,7 @@ func TestReplacementOnAnotherHostUpdatesLoadBalancersAndKubeconfig(t *testing.T)
 	t.Chdir(t.TempDir())
 	run(t, "init a b c --name lb")
 	steps := run(t, "init --join fd00::4 --replace n3")
-	assert.Regexp(t, `(?s)config deliver --remove n3 --add n4 a.bundle b.bundle fd00__4.tar\n.*kubeconfig --user admin --force.*--wait`, steps)
+	assert.Regexp(t, `(?s)config deliver --remove n3 --add n4 a.bundle b.bundle fd00__4.tar\n.*--wait`, steps)
 	files, _ := unpack(t, "fd00__4.tar")
 	assert.Subset(t, settingsOf(t, files["leasehold/serve.yaml"]), map[string]any{"id": "n4", "join": "a:7543,b:7543"})
 }
@@ -88,7 +89,6 @@ scp c.tar ops@c:
 ssh -t ops@c 'sudo leasehold config install c.tar && rm c.tar'
 ssh -t ops@c 'sudo leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml --former-members a:7543`+
 		` && sudo systemctl enable --now leasehold leasehold-proxy'
-leasehold kubeconfig --user admin --force
 leasehold status --kubeconfig admin.kubeconfig --wait 1m
 `, commands("init --join ops@c --replace n1"))
 	files, _ := unpack(t, "c.tar")
@@ -102,7 +102,6 @@ leasehold status --kubeconfig admin.kubeconfig --wait 1m
 	assert.ErrorContains(t, err, "if that host is lost too, use --replace n3")
 	assert.Equal(t, before, filesHere(t))
 	assert.Contains(t, commands("init --replace n3 c"), "--former-members c:7543 ", "the host was reinstalled")
-	run(t, "kubeconfig --user admin --force")
 	servers, _, _ := viewOf(t, "admin")
 	assert.Equal(t, map[string]string{"cluster": "lb:7493", "node-4": "c:7443"}, servers)
 

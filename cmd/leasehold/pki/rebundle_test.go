@@ -48,7 +48,7 @@ func TestBundleWithoutItsNodeOrKeysIsNotWritten(t *testing.T) {
 	require.NoError(t, os.Remove("b.tar"))
 	require.NoError(t, os.Remove("pki/n2/peer.key"))
 	before := filesHere(t)
-	for args, want := range map[string]string{"b": "n2 (b:7443)", "n2": "pki/n2/peer.key does not exist", "n2 --dir x": "x/cluster.yaml does not exist"} {
+	for args, want := range map[string]string{"d": "n2 (b:7443)", "n2": "pki/n2/peer.key does not exist", "n2 --dir x": "x/cluster.yaml does not exist"} {
 		_, err := program.Run(t, strings.Fields("pki bundle "+args)...)
 		assert.ErrorContains(t, err, want)
 	}

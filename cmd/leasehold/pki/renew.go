@@ -16,14 +16,14 @@ func pkiRenewCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificates of all nodes, or of clients",
-		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. Run this command
-where you ran init, and then run the commands that it prints.
+		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. It also renews
+admin.kubeconfig. Run this command where you ran init, and then run "leasehold config deliver".
 
-It writes HOST-renewed.tar for each host. The certificates have the same names and validity period as before, and the nodes reload them
-without a restart.
+The certificates have the same names and validity period as before, and the nodes reload them without a restart. For hosts without ssh, they
+are in HOST-renewed.tar.
 
 A certificate is due in the last third of its validity. --clients renews the kubeconfigs and the files of "leasehold pki user" that are due
-or have expired, and names the files to copy. It skips certificates that are revoked or were replaced, and re-creates missing files.
+or have expired, updates the nodes in all kubeconfigs, and names the files to copy. It skips certificates that are revoked or were replaced, and re-creates missing files.
 
 --if-due changes nothing until the nodes or admin.kubeconfig are due. Its script, renew.sh, delivers only certificates, and stays until it
 has succeeded.
@@ -31,6 +31,7 @@ has succeeded.
 To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes
   leasehold pki renew
+  leasehold config deliver
 
   # Renew all nodes for 90 days
   leasehold pki renew --days 90
@@ -52,7 +53,7 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 			case ifDue:
 				return i.RunIfDue(cmd.Context(), cmd.OutOrStdout())
 			}
-			return i.Run()
+			return i.Run(cmd.Context())
 		}),
 	}
 	registerAuthorities(&i.Place, command.Flags())

@@ -24,9 +24,9 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 		}
 		run(t, "init a b c --kubeadm=k --name lb --days 30")
 		before, _ := unpack(t, "b.tar")
-		steps := run(t, "pki renew")
-		assert.Contains(t, steps, "config deliver a-renewed.tar b-renewed.tar c-renewed.tar\n")
-		assert.Contains(t, steps, "leasehold kubeconfig --user admin --force\n")
+		admin := certificateAt(t, adminFile)
+		assert.Contains(t, run(t, "pki renew"), "config deliver a-renewed.tar b-renewed.tar c-renewed.tar\n")
+		assert.NotEqual(t, admin.SerialNumber, certificateAt(t, adminFile).SerialNumber)
 
 		staged := func(name string) bool { return strings.HasPrefix(name, "leasehold/.staged/") }
 		after, listing := unpack(t, "b-renewed.tar")

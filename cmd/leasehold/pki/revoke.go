@@ -8,22 +8,22 @@ import (
 )
 
 func pkiRevokeCommand() *cobra.Command {
-	r := site.Revocation{Dir: site.Dir{Place: ca.Place{WithoutPeers: true}}}
+	r := site.Revocation{Dir: site.Dir{Place: ca.Place{WithoutPeers: true, Days: ca.CertificateDays}}}
 	command := &cobra.Command{
 		Use:   "revoke [--user NAME] [FINGERPRINT | FILE]...",
 		Short: "Revoke certificates",
 		Long: `Revoke all certificates that a user has now, or single certificates. Specify a single one by its SHA-256 fingerprint, as in the audit log
 or "leasehold pki list", or by a kubeconfig or PEM file that contains it. Certificates that you issue afterwards are valid.
 
-The command adds them to revoked.txt in --dir, and prints the steps that deliver the list to the nodes. No restart is needed. To revoke the
+The command adds them to revoked.txt in --dir, and "leasehold config deliver" takes the list to the nodes. No restart is needed. To revoke the
 certificates of a node, use "leasehold init --remove" or "leasehold init --replace".`,
 		Example: `  # Revoke the certificates of alice
   leasehold pki revoke --user alice
-  sh pki/deliver.sh
+  leasehold config deliver
 
   # Revoke the older certificates of a user whose clients already have a new one
   leasehold pki revoke --user scheduler --keep-newest`,
-		RunE: runE(&r.Dir, func(_ *cobra.Command, args []string) error { return r.Run(args) }),
+		RunE: runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args) }),
 	}
 	flags := command.Flags()
 	flags.StringArrayVar(&r.Users, "user", nil, "name of a user whose certificates to revoke")

@@ -19,7 +19,7 @@ func pkiRotateCommand() *cobra.Command {
   switch   nodes and clients get certificates from the new CAs
   finish   nodes and clients stop trusting the old CAs
 
-Each phase prints the steps that update the hosts, and rewrites the clients' files. Deliver all of them before the next phase, which checks
+Each phase rewrites and lists the clients' files. Copy them, and run "leasehold config deliver", before the next phase, which checks
 the nodes. finish also asks them which users still use the old CA. A client keeps its name, groups and expiry date.
 Revoked certificates are not replaced.
 
@@ -29,13 +29,13 @@ If the keys of the current CAs are lost, add --lost-keys to start. The new CA th
 client a new kubeconfig before switch. If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
 		Example: `  # Run the first phase
   leasehold pki rotate start
-  sh pki/deliver.sh`,
+  leasehold config deliver`,
 		ValidArgs: []string{site.PhaseStart, site.PhaseSwitch, site.PhaseFinish},
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the previous phase, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if nodes are down or lack the previous phase, or a client still uses the old CA")
 	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start without the keys of the current CAs; every client needs a new kubeconfig")
 	return command
 }

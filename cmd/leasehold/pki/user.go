@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/site"
 )
 
 func registerPerson(p *ca.Person, flags *pflag.FlagSet) {
@@ -45,7 +46,11 @@ For leasehold commands, kubectl and Kubernetes client libraries, use "leasehold 
 				}
 				base = filepath.Join(place.Dir, "users", name)
 			}
-			cert, key, _, err := place.IssueTo(&who, place.Replaced(ca.KeyPairAt(base).Cert, cmd.ErrOrStderr()), cmd.ErrOrStderr())
+			former, err := site.FormerClient(cmd.Context(), place, ca.KeyPairAt(base).Cert, who, cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			cert, key, _, err := place.IssueTo(&who, former.Cert, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -69,14 +69,23 @@ type Manifest struct {
 	Overridden string `json:"overridden,omitempty"`
 }
 
-// Git is the recent history of a checkout.
+// Git is the history of a checkout.
 type Git struct {
-	// Commits has a digest for each commit since Start, that of HEAD first. It covers the author, the author's time and the subject, which
-	// survive a rebase.
+	// Commits has a digest for each commit, that of HEAD first. It covers the author, the author's time and the subject, which survive a
+	// rebase.
 	Commits []string  `json:"commits"`
-	Start   time.Time `json:"start"`
-	Head    time.Time `json:"head"`            // when HEAD was committed
+	Head    time.Time `json:"head"`            // when HEAD was committed, for messages
 	Dirty   bool      `json:"dirty,omitempty"` // the bundle has changes that were not committed
+	// Clean has, on a host and with Dirty, the Items of the last bundle without such changes.
+	Clean Digests `json:"clean,omitempty"`
+}
+
+// CleanItems returns the Items of the last installed bundle that had no uncommitted changes, nil if they are unknown.
+func (m *Manifest) CleanItems() Digests {
+	if m.Git != nil && m.Git.Dirty {
+		return m.Git.Clean
+	}
+	return m.Items
 }
 
 // ID identifies the content of the bundle.
@@ -97,21 +106,16 @@ func (m *Manifest) Precedes(history []string) bool {
 }
 
 // Follows reports whether the source of a bundle knows that of the installed one. In git the commits tell that, because a revert shortens
-// History and a clean checkout has none. A shallow clone knows all earlier commits.
+// History and a clean checkout has none. Only the checkout that had uncommitted changes may undo them.
 func (m *Manifest) Follows(installed *Manifest) bool {
 	switch {
 	case m.Git == nil:
 		return installed.Precedes(m.History)
-	case installed.Git == nil || len(installed.Git.Commits) == 0:
+	case installed.Git == nil || len(installed.Git.Commits) == 0 || installed.ID() == m.ID():
 		return true
 	}
-	switch slices.Index(m.Git.Commits, installed.Git.Commits[0]) {
-	case -1:
-		return installed.Git.Head.Before(m.Git.Start)
-	case 0: // only the checkout that had the uncommitted changes may undo them
-		return !installed.Git.Dirty || installed.Precedes(m.History) || installed.ID() == m.ID()
-	}
-	return true
+	undoes := slices.ContainsFunc(Changed(installed.CleanItems(), installed.Items), func(item string) bool { return m.Items[item] != installed.Items[item] })
+	return slices.Contains(m.Git.Commits, installed.Git.Commits[0]) && (!undoes || installed.Precedes(m.History))
 }
 
 // ParseManifest rejects a manifest that names files which are not a node's.

@@ -118,16 +118,21 @@ func (p *Place) ReplacedKubeconfig(path, user string) (former FormerKubeconfig) 
 			former.Cert, _ = x509.ParseCertificate(block.Bytes) // nil if it is no certificate
 		}
 	}
+	if former.Servers = ServersIn(file, user); len(former.Servers) > 0 {
+		former.Namespace = file.Contexts[former.Servers[0].Name].Namespace
+	}
+	return former
+}
+
+// ServersIn returns the contexts of a user, the current one first.
+func ServersIn(file *api.Config, user string) (servers []kubeconfig.Server) {
 	for name, context := range file.Contexts {
 		if cluster := file.Clusters[context.Cluster]; cluster != nil && context.AuthInfo == user {
-			former.Servers = append(former.Servers, kubeconfig.Server{Name: name, URL: cluster.Server})
-			if name == file.CurrentContext {
-				former.Namespace = context.Namespace
-			}
+			servers = append(servers, kubeconfig.Server{Name: name, URL: cluster.Server})
 		}
 	}
-	slices.SortFunc(former.Servers, func(a, b kubeconfig.Server) int { return compareContexts(file, a.Name, b.Name) })
-	return former
+	slices.SortFunc(servers, func(a, b kubeconfig.Server) int { return compareContexts(file, a.Name, b.Name) })
+	return servers
 }
 
 // compareContexts puts the current context first, and node-10 after node-9.

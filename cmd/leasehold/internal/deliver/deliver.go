@@ -122,7 +122,7 @@ func (d *Delivery) rejection() error {
 	rejecting := d.ids((*Host).rejects)
 	missing := d.ids(func(h *Host) bool { return h.New && h.err != nil })
 	switch {
-	case !slices.ContainsFunc(d.Hosts, (*Host).reachedMember):
+	case !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) && slices.ContainsFunc(d.Hosts, func(h *Host) bool { return !h.New }):
 		return errors.New("no host of the cluster could check its bundle")
 	case len(rejecting) > 0 && d.Only == "":
 		return fmt.Errorf("the bundle was rejected by %s", strings.Join(rejecting, ", "))
@@ -156,7 +156,7 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 		}
 	case onlyRevokes && !h.rejects() && !h.New && !(h.unchecked() && h.Differs) && !errors.Is(d.blocked, errDeclined):
 		h.answer(ctx, d, answerInstall)
-	case h.New:
+	case h.New && (h.unchecked() || !h.report.Revokes):
 	case h.unchecked():
 		if d.removed || slices.ContainsFunc(reports, func(r *preview.Report) bool { return r.Revokes }) {
 			fmt.Fprintf(d.Out, "%s: warning: it may still accept the revoked certificates, because its version installs only whole bundles\n", h.ID)
@@ -174,7 +174,7 @@ func (d *Delivery) result(ctx context.Context) error {
 		switch {
 		case h.installed:
 		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
-			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless it is lost, run leasehold config bundle when it is back.\n", h.ID)
+			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless it is lost, run leasehold config deliver when it is back.\n", h.ID)
 		default:
 			if missed = append(missed, h.ID); h.cause() != "" { // cron mails only standard error
 				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
@@ -184,9 +184,9 @@ func (d *Delivery) result(ctx context.Context) error {
 	if len(missed) == 0 {
 		return d.blocked
 	}
-	remedy := "Fix the errors above, and repeat these steps."
+	remedy := "Fix the errors above, and repeat this command."
 	if errors.Is(d.blocked, errDeclined) {
-		remedy = "Correct the change, and repeat these steps."
+		remedy = "Correct the change, and repeat this command."
 	}
 	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
 	if d.blocked != nil {
@@ -197,7 +197,7 @@ func (d *Delivery) result(ctx context.Context) error {
 
 func (d *Delivery) interruption() error {
 	const exitInterrupted = 130 // as a shell reports SIGINT
-	return &process.ExitError{Code: exitInterrupted, Message: "interrupted; " + d.progress() + "; repeat these steps to continue"}
+	return &process.ExitError{Code: exitInterrupted, Message: "interrupted; " + d.progress() + "; repeat this command to continue"}
 }
 
 // progress says what has changed so far.

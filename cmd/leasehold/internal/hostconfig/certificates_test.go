@@ -35,7 +35,10 @@ func TestRevocationReachesTheHostsAndSparesOtherCertificates(t *testing.T) {
 		assert.NoError(t, list.CheckClient(s.chain("u.kubeconfig")), c.target)
 		assert.NoError(t, list.CheckClient(s.chain("admin.kubeconfig")), c.target)
 	}
-	assert.Contains(t, s.run("pki revoke --user admin"), "kubeconfig --user admin --force")
+	s.sh("cp admin.kubeconfig lost")
+	s.deliver("pki revoke --user admin")
+	assert.Error(t, s.revoked("c").CheckClient(s.chain("lost")))
+	assert.NoError(t, s.revoked("c").CheckClient(s.chain("admin.kubeconfig")))
 }
 
 func TestMistakenRevocationChangesNothing(t *testing.T) {

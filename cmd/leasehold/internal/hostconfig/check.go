@@ -132,7 +132,11 @@ func (i *installer) actualPaths(node service) (actual map[string]string, faults 
 	actual = map[string]string{}
 	for key, file := range i.settings.Paths() {
 		path, name := i.resolve(file), i.home.Name(i.home.Relative(file))
-		if node.hides(path, bundle.IsOutput(key)) {
+		if dir := bundle.OutputDir(key, file); bundle.IsOutput(key) && i.home.Packaged() && leadsInto(volatile, dir) {
+			faults = append(faults, node.fault(key, fmt.Errorf("systemd or a reboot deletes %s; use a permanent directory", dir)))
+			continue
+		}
+		if node.hides(path) {
 			faults = append(faults, node.errHidden(key, path))
 			continue
 		}

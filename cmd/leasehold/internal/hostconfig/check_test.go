@@ -39,6 +39,24 @@ func TestBundleWithWhichAServiceCannotStartIsRejected(t *testing.T) {
 	assert.NoDirExists(t, "a/srv/new")
 }
 
+func TestOutputInADirectoryThatIsDeletedIsRejected(t *testing.T) {
+	skipIfShort(t)
+	s := newSite(t)
+	s.sh("ln -s /tmp link")
+	here, err := os.Getwd()
+	require.NoError(t, err)
+	for _, setting := range []string{
+		"backup-dir: /var/tmp/backups", "backup-dir: /tmp", "backup-dir: /var/lib/../tmp/x", "data-dir: /dev/shm/data",
+		"audit-log-path: /run/leasehold/audit.log", "audit-log-path: /var/run/audit.log", "backup-dir: " + here + "/link/new/backups",
+	} {
+		s.sh(`mkdir -p pki/config/n1; echo "$0" >pki/config/n1/serve.yaml`, setting)
+		s.run("config bundle")
+		s.refuses("config install --root a a.bundle", "systemd or a reboot deletes")
+	}
+	s.sh(`printf 'backup-dir: /tmpl/backups\naudit-log-path: /runs/audit.log\n' >pki/config/n1/serve.yaml`)
+	s.deliver("config bundle")
+}
+
 func TestNewPortMustBeFree(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s := site{t}

@@ -156,7 +156,7 @@ func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *t
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.run("init --remove n3")
-	assert.Contains(t, program.Messages(t, "pki", "revoke", "--user", "alice"), "also run: sh pki/members.sh")
+	assert.Contains(t, program.Messages(t, "pki", "revoke", "--user", "alice"), "delete pki/members.sh, or else finish it with: leasehold config deliver")
 	assert.Contains(t, s.script(1), "the member n3 is retired")
 	assert.True(t, s.revokes("a", "alice"))
 	s.sh("rm members.json")
@@ -171,7 +171,8 @@ func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *t
 func TestUnfinishedScriptOfAnEarlierVersionIsKept(t *testing.T) {
 	s := newConnectedSite(t)
 	s.sh(`cp pki/cluster.yaml pki/cluster.yaml.previous; printf '#!/bin/sh\n# These steps change the members.\nrm -f -- pki/deliver.sh\n' >pki/deliver.sh`)
-	assert.Contains(t, program.Messages(t, "config", "bundle"), "also run: sh pki/members.sh")
+	assert.Contains(t, program.Messages(t, "config", "bundle"), "finish it with: sh pki/members.sh")
+	s.run("config deliver")
 	assert.Equal(t, "pki/deliver.sh\n", s.sh("sh pki/members.sh; ls pki/*.sh"))
 }
 

@@ -72,7 +72,17 @@ func (s site) setMembers(members ...string) {
 // script runs deliver.sh without a terminal, checks its exit code, and returns its output.
 func (s site) script(code int, arguments ...string) string {
 	s.Helper()
-	command := exec.Command("sh", append([]string{"pki/deliver.sh"}, arguments...)...)
+	return s.exits(code, exec.Command("sh", append([]string{"pki/deliver.sh"}, arguments...)...))
+}
+
+// delivery is like script, but runs config deliver.
+func (s site) delivery(code int, arguments ...string) string {
+	s.Helper()
+	return s.exits(code, exec.Command("leasehold", append([]string{"config", "deliver"}, arguments...)...))
+}
+
+func (s site) exits(code int, command *exec.Cmd) string {
+	s.Helper()
 	out, _ := command.CombinedOutput()
 	require.Equal(s, code, command.ProcessState.ExitCode(), "%s", out)
 	return string(out)

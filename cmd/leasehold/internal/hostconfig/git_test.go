@@ -4,16 +4,23 @@
 package hostconfig
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
 )
 
-var settingsPage, _ = filepath.Abs("../../../../docs/operations/settings.md")
+var (
+	settingsPage, _ = filepath.Abs("../../../../docs/operations/settings.md")
+	setupPage, _    = filepath.Abs("../../../../docs/reference/manual-setup.md")
+)
 
 // inGit puts the directory into git, as the manual says.
 func (s site) inGit() site {
@@ -21,7 +28,7 @@ func (s site) inGit() site {
 	for _, name := range []string{"GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"} {
 		s.Setenv(name, "test")
 	}
-	s.sh(manual.Read(s, settingsPage).Section("Deliver from git").Code("sh", ""))
+	s.sh(manual.Read(s, setupPage).Section("Keep pki in git").Code("sh", ""))
 	return s
 }
 
@@ -29,10 +36,65 @@ func (s site) commit(dir, message string) {
 	s.sh(`git -C "$0" add --all; git -C "$0" commit --quiet --message "$1"`, dir, message)
 }
 
+// inJob returns a script that runs commands in an empty directory, with the URL of a repository.
+func inJob(repository, commands string) string {
+	return `export REPOSITORY=file://$PWD/` + repository + `; rm -rf job; mkdir job; cd job; ln -s ../a ../b ../c .` + "\n" + commands
+}
+
+func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
+	const commands = `git clone --quiet --depth 1 "$REPOSITORY" pki; leasehold config bundle; sh pki/deliver.sh 2>&1 && echo delivered || :`
+	job := inJob("colleague", commands)
+	for _, committed := range []bool{true, false} {
+		s := newConnectedSite(t).inGit()
+		s.sh("git clone --quiet pki colleague")
+		change := func(user string) {
+			s.add("colleague/config/rights/"+user+".yaml", binding(user))
+			s.Setenv("GIT_COMMITTER_DATE", "2099-01-01T00:00:00Z")
+			s.commit("colleague", user)
+		}
+		s.delivery(0)
+		change("one")
+		change("two")
+		assert.Contains(t, s.sh(job), "delivered\n")
+
+		s.sh("git -C pki pull --quiet ../colleague")
+		s.add("pki/config/rights/unpushed.yaml", binding("unpushed"))
+		if s.Setenv("GIT_COMMITTER_DATE", "2020-01-01T00:00:00Z"); committed {
+			s.commit("pki", "unpushed")
+		}
+		s.delivery(0)
+		change("three")
+		assert.Regexp(t, "REJECTED: the installed bundle .*push", s.sh(job))
+		assert.FileExists(t, "a/etc/leasehold/rights/unpushed.yaml")
+
+		if !committed {
+			s.commit("pki", "unpushed")
+		}
+		s.sh("git -C colleague pull --quiet --rebase ../pki")
+		assert.Contains(t, s.sh(job), "delivered\n")
+		assert.Equal(t, "one.yaml\nthree.yaml\ntwo.yaml\nunpushed.yaml\n", s.sh("ls c/etc/leasehold/rights"))
+
+		change("four")
+		out := s.sh(inJob("colleague", strings.Replace(commands, "pki; ", "pki; git -C pki remote set-url origin gone; exec 2>&1; ", 1)))
+		assert.Regexp(t, "(?s)git fetch --unshallow failed.*REJECTED", out)
+	}
+}
+
+func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
+	data, err := os.ReadFile(filepath.Join(sites, "uncommitted.json"))
+	require.NoError(t, err)
+	installed, err := bundle.ParseManifest(data)
+	require.NoError(t, err)
+	next := bundle.Manifest{Git: &bundle.Git{Commits: installed.Git.Commits}, Items: maps.Clone(installed.Items)}
+	next.Items["rights/other.yaml"] = "new"
+	assert.True(t, next.Follows(installed))
+	delete(next.Items, "rights/team.yaml")
+	assert.False(t, next.Follows(installed))
+}
+
 func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
 	s := newConnectedSite(t).inGit()
-	commands := manual.Read(s, settingsPage).Section("Deliver from git").Blocks("sh")[1].Text
-	job := `export REPOSITORY=file://$PWD/pki; rm -rf job; mkdir job; cd job; ln -s ../a ../b ../c .` + "\n" + commands
+	job := inJob("pki", manual.Read(s, settingsPage).Section("Deliver from git").Code("sh", ""))
 	keys := s.read("a", "peer.key")
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.commit("pki", "grant")

@@ -77,18 +77,18 @@ func (i *installer) guardAge() error {
 	switch installed := i.host.Installed; {
 	case installed == nil:
 	case i.next.Created.Before(installed.Created):
-		return fmt.Errorf("the bundle is older than the installed one, from %s; create a new one with leasehold config bundle, "+
+		return fmt.Errorf("the bundle is older than the installed one, from %s; run leasehold config deliver, "+
 			"or add --force if that time is wrong", installed.Created.Format(time.RFC3339))
 	case i.next.Follows(installed), i.next.Adopted == i.host.State():
 	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
 			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
 	case installed.Git.Dirty:
-		return errors.New("the installed bundle has changes that were not committed; commit them where they were made and run git pull or, " +
+		return errors.New("the installed bundle has changes that were not committed; commit, push and deliver them where they were made, and run git pull; " +
 			"to discard them, run leasehold config adopt --prefer config")
 	default:
-		return fmt.Errorf("the installed bundle is from a commit of %s that your checkout lacks; run git pull or, if that commit was discarded, "+
-			"run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))
+		return fmt.Errorf("the installed bundle is from a commit of %s that your checkout lacks; push it from where it was delivered, and run git pull; "+
+			"if that commit was discarded, run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (i *installer) guardMembers(ctx context.Context) error {
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the bundle revokes %q, which is still a member; remove it with leasehold cluster remove or, "+
-				"to keep it, delete its line \"retired: true\" and the entry of any replacement in cluster.yaml, and run leasehold config bundle", status.Members[k].ID)
+				"to keep it, delete its line \"retired: true\" and the entry of any replacement in cluster.yaml, and run leasehold config deliver", status.Members[k].ID)
 		}
 	}
 }

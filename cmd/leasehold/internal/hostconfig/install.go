@@ -189,6 +189,9 @@ func (i *installer) compare() (err error) {
 
 // write installs the bundle. The manifest comes last, so an interrupted run can be repeated.
 func (i *installer) write() error {
+	if git := i.next.Git; git != nil && git.Dirty && i.host.Installed != nil {
+		git.Clean = i.host.Installed.CleanItems()
+	}
 	manifest, content := i.home.Name(bundle.ManifestFile), maps.Clone(i.next.Content)
 	content[manifest] = i.next.JSON()
 	if tokens := i.home.Name(i.home.Relative(i.hostSettings().Value("token-auth-file"))); content[tokens] == nil {
@@ -317,7 +320,7 @@ func (i *installer) keysForRestart(status *admin.Node) (keys []string) {
 	switch {
 	case status == nil:
 	case !status.Reloaded.IsZero():
-		keys = status.PendingKeys
+		return status.PendingKeys
 	case i.settings.Has("revocation-file"): // it still runs an older version
 		keys = []string{"revocation-file"}
 	}

@@ -80,8 +80,7 @@ func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 }
 
 func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
-	skipIfShort(t)
-	s := newSite(t)
+	s := newConnectedSite(t)
 	_, undo, _ := strings.Cut(program.Messages(t, "init", "--remove", "n3"), "before the cluster has changed: ")
 	undo, _, _ = strings.Cut(undo, "\n")
 	s.run("config bundle")

@@ -63,7 +63,7 @@ func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 		}
 		if !bundle.Renews(i.next.Content[pair], i.current[pair]) {
 			return nil, fmt.Errorf("%s does not renew the installed certificate: it is older, has another CA, or lacks a name; "+
-				"deliver the whole bundle with leasehold config bundle", pair)
+				"deliver the whole bundle with leasehold config deliver", pair)
 		}
 		content[name] = i.next.Content[name]
 	}

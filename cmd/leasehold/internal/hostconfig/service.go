@@ -61,14 +61,27 @@ func (s service) arguments() string {
 var (
 	inHome = regexp.MustCompile(`^/(home|root|run/user)(/|$)`)
 	inTmp  = regexp.MustCompile(`^/(tmp|var/tmp)(/|$)`)
+	// volatile matches the directories that a reboot, or with PrivateTmp each stop of the service, empties.
+	volatile = regexp.MustCompile(`^/(tmp|var/tmp|run|var/run|var/lock|dev/shm)(/|$)`)
 )
 
-// hides reports whether the unit's sandbox keeps the service from using a path.
-func (s service) hides(path string, output bool) bool {
-	if target, err := filepath.EvalSymlinks(path); err == nil && !inHome.MatchString(path) && !inTmp.MatchString(path) {
-		path = target
+// leadsInto reports whether a path matches, as it is or with its links resolved. Its end need not exist.
+func leadsInto(dirs *regexp.Regexp, path string) bool {
+	target, _ := filepath.EvalSymlinks(existing(path)) // "" matches nothing
+	return dirs.MatchString(path) || dirs.MatchString(target)
+}
+
+// existing returns the longest start of a path that exists.
+func existing(path string) string {
+	for !durable.Exists(path) && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
 	}
-	return inHome.MatchString(path) && s.properties["ProtectHome"] == "yes" || inTmp.MatchString(path) && s.properties["PrivateTmp"] == "yes" && !output
+	return path
+}
+
+// hides reports whether the unit's sandbox keeps the service from using a path.
+func (s service) hides(path string) bool {
+	return s.properties["ProtectHome"] == "yes" && leadsInto(inHome, path) || s.properties["PrivateTmp"] == "yes" && leadsInto(inTmp, path)
 }
 
 func (s service) errHidden(flag, path string) error {
@@ -76,7 +89,7 @@ func (s service) errHidden(flag, path string) error {
 }
 
 func (s service) canRead(flag, path string) error {
-	if s.hides(path, false) {
+	if s.hides(path) {
 		return s.errHidden(flag, path)
 	}
 	if err := s.access(path, unix.R_OK); err != nil {
@@ -87,10 +100,7 @@ func (s service) canRead(flag, path string) error {
 
 // canCreate returns an error if the installation could not create a directory, or the service could not reach it.
 func (s service) canCreate(flag, dir string) error {
-	above := filepath.Dir(dir)
-	for !durable.Exists(above) && above != filepath.Dir(above) {
-		above = filepath.Dir(above)
-	}
+	above := existing(dir)
 	for _, err := range []error{unix.Access(above+"/.", unix.W_OK), s.access(above, unix.X_OK)} {
 		if err != nil {
 			return s.fault(flag, fmt.Errorf("cannot create %s for the service: %s: %w", dir, above, err))

@@ -34,8 +34,11 @@ func (a *Adoption) Run(exports []string) error {
 			return err
 		}
 	}
-	if _, _, err := a.cluster.split(a.Prefer, a.Place.Dir); err != nil && a.Prefer != "" && a.Prefer != configDir {
-		return fmt.Errorf("--prefer: %w", err)
+	if a.Prefer != "" && a.Prefer != configDir {
+		node, _, err := a.cluster.split(a.Prefer, a.Place.Dir)
+		if a.Prefer = node.ID; err != nil {
+			return fmt.Errorf("--prefer: %w", err)
+		}
 	}
 	if len(exports) > 0 {
 		return a.adopt(exports)

@@ -148,16 +148,23 @@ func (s *Cluster) add(user string, api Address, joined bool, dir string) {
 	s.Nodes = append(s.Nodes, Node{ID: fmt.Sprint("n", number), API: api, SSHUser: user, Joined: joined})
 }
 
-// split returns the node of an ID, and all others.
+// split returns the node with an ID, or else the only one on a host of that name, and all others.
 func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
+	onHost, previous := slices.Clone(s.Nodes), filepath.Join(dir, siteFile+".previous")
+	if fileset.Exists(previous) { // a repeated command must not replace the replacement
+		onHost = append(onHost, s.retired...)
+	}
+	if onHost = slices.DeleteFunc(onHost, func(node Node) bool { return node.API.host != id }); len(onHost) == 1 && !s.knows(id) {
+		id = onHost[0].ID
+	}
 	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
-	if previous := filepath.Join(dir, siteFile+".previous"); i < 0 && s.knows(id) && fileset.Exists(previous) {
-		return node, nil, fmt.Errorf("node %q is already retired, and the last leasehold init has not finished; run its script, members.sh in %s, "+
-			"or undo it and start again: mv %s %s, and delete that script", id, dir, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
+	if i < 0 && s.knows(id) && fileset.Exists(previous) {
+		return node, nil, fmt.Errorf("node %q is already retired, and the last leasehold init has not finished; run leasehold config deliver, "+
+			"or undo it and start again: mv %s %s, and delete members.sh there", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
 	}
 	if i < 0 && s.knows(id) {
 		return node, nil, fmt.Errorf("node %q is already retired in %s; run leasehold cluster remove %[1]s --ignore-not-found "+
-			"or, to keep it, delete its line \"retired: true\" and the entry of any replacement; only then run leasehold config bundle", id, filepath.Join(dir, siteFile))
+			"or, to keep it, delete its line \"retired: true\" and the entry of any replacement; only then run leasehold config deliver", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })

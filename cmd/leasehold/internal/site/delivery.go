@@ -60,29 +60,14 @@ func (p *plan) addDelivery(s deliverToHosts, kind string, nodes []Node) {
 	p.add(s)
 }
 
-// statusCommand uses the default kubeconfig if the administrator has moved adminFile.
 func (p *plan) statusCommand() string { return "leasehold status" + p.adminFlag() + " --wait 1m" }
 
-func (p *plan) adminFlag() string {
-	if p.Out.Has(adminFile) {
+// adminFlag selects the default kubeconfig if the administrator has moved adminFile.
+func (d *Dir) adminFlag() string {
+	if d.Out.Has(adminFile) {
 		return " --kubeconfig " + adminFile
 	}
 	return ""
-}
-
-// checkAdminStep returns an error if the step of addAdminStep would fail.
-func (p *plan) checkAdminStep() error {
-	if _, err := p.Place.Clients(); err != nil && fileset.Exists(adminFile) {
-		return fmt.Errorf("nothing was changed, because %s cannot be renewed; specify --ca-cert and --ca-key: %w", adminFile, err)
-	}
-	return nil
-}
-
-// addAdminStep renews adminFile, if there is one, which also updates its list of nodes.
-func (p *plan) addAdminStep() {
-	if fileset.Exists(adminFile) {
-		p.run("leasehold kubeconfig%s --user admin --force", p.placeFlags())
-	}
 }
 
 // memberScripts returns the scripts of unfinished changes of the members. Each change has its own besides deliver.sh, which the next
@@ -115,7 +100,11 @@ func (p *plan) keepUnfinished() {
 		unfinished = append(unfinished, saved)
 	}
 	for _, path := range unfinished {
-		p.note("warning: the script of an earlier leasehold init has not finished; delete it if you have undone that change, or else also run: sh %s", printable.ShellWord(path))
+		finish := "sh " + printable.ShellWord(path)
+		if script, _ := p.Out.Read(path); memberFlag.Match(script) {
+			finish = p.deliverCommand()
+		}
+		p.note("warning: an earlier leasehold init has not finished; if you have undone that change, delete %s, or else finish it with: %s", printable.ShellWord(path), finish)
 	}
 }
 

@@ -52,14 +52,12 @@ func (d *Dir) Update(stdout, stderr io.Writer, prepare func() error) (err error)
 	if err := WriteAndRecord(&d.Out, d.Place.Dir, stderr); err != nil {
 		return err
 	}
-	for _, note := range d.notes {
-		fmt.Fprintln(stderr, printable.Lines(note))
-	}
+	d.printNotes(stderr)
 	for _, line := range d.plan.lines() {
 		fmt.Fprintln(stdout, line)
 	}
 	if len(d.plan.spent) > 0 {
-		fmt.Fprintln(stderr, "no host has changed yet; to run these steps: sh", printable.ShellWord(d.script()))
+		fmt.Fprintln(stderr, "no host has changed yet; run:", d.deliverCommand())
 	}
 	return nil
 }
@@ -96,6 +94,12 @@ func (d *Dir) note(format string, args ...any) {
 	}
 }
 
+func (d *Dir) printNotes(stderr io.Writer) {
+	for _, note := range d.notes {
+		fmt.Fprintln(stderr, printable.Lines(note))
+	}
+}
+
 // kept returns where --dir has the certificate or key that a node has under name.
 func (d *Dir) kept(node Node, name string) string {
 	if base, ok := strings.CutPrefix(name, "etcd/"); ok {
@@ -119,6 +123,8 @@ func (d *Dir) dirFlag() string {
 	}
 	return " --dir " + printable.ShellWord(d.Place.Dir)
 }
+
+func (d *Dir) deliverCommand() string { return "leasehold config deliver" + d.dirFlag() }
 
 // placeFlags returns the flags by which leasehold kubeconfig finds the CA, each after a space.
 func (d *Dir) placeFlags() string {

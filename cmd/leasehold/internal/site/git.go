@@ -15,7 +15,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
-// readCheckout returns nil unless git tracks the list of nodes. It warns of secrets in the wrong place.
+// readCheckout returns nil unless git tracks the list of nodes. It fetches the history of a shallow clone, and warns of secrets in the
+// wrong place.
 func (d *Dir) readCheckout() *bundle.Git {
 	git := func(arguments ...string) string {
 		out, _ := exec.Command("git", append([]string{"-C", d.Place.Dir}, arguments...)...).Output() // without git, there is no checkout
@@ -26,21 +27,23 @@ func (d *Dir) readCheckout() *bundle.Git {
 		return nil
 	}
 	history := &bundle.Git{Dirty: git("status", "--porcelain", "--", configDir, siteFile, bundle.RevokedFile, "*ca.crt") != ""}
-	for line := range strings.Lines(git("log", "--max-count=500", "--no-show-signature", "--format=%ct %at %ae %s")) {
+	isShallow := func() bool { return git("rev-parse", "--is-shallow-repository") == "true\n" }
+	if isShallow() {
+		if git("fetch", "--unshallow"); isShallow() {
+			d.note("warning: git fetch --unshallow failed in %s, so the hosts may reject this checkout; clone it without --depth", d.Place.Dir)
+		}
+	}
+	for line := range strings.Lines(git("log", "--no-show-signature", "--format=%ct %at %ae %s")) {
 		committed, identity, _ := strings.Cut(line, " ")
 		seconds, _ := strconv.ParseInt(committed, 10, 64)
-		history.Start = time.Unix(min(seconds, time.Now().Unix()), 0).UTC() // a commit from a fast clock must not block later ones
-		history.Head = cmp.Or(history.Head, history.Start)
+		history.Head = cmp.Or(history.Head, time.Unix(seconds, 0).UTC())
 		history.Commits = append(history.Commits, fmt.Sprintf("%.6x", sha256.Sum256([]byte(identity))))
 	}
 	if history.Commits == nil {
 		return nil
 	}
-	if git("rev-parse", "--is-shallow-repository") == "true\n" { // it may lack earlier commits of the same second
-		history.Start = history.Start.Add(time.Second)
-	}
 	if slices.ContainsFunc(tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
-		d.note("warning: git tracks a CA key in %s; see Deliver from git in docs/operations/settings.md", d.Place.Dir)
+		d.note("warning: git tracks a CA key in %s; see Deliver from git in docs/reference/manual-setup.md", d.Place.Dir)
 	}
 	const tokens = "tokens.csv"
 	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {

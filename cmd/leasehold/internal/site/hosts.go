@@ -36,22 +36,49 @@ type Delivery struct {
 	Validate bundle.Checker
 
 	invalid error // why Validate has rejected a bundle
+	resumes bool  // no argument or flag says what to deliver
 }
 
-// Run builds the named bundles, or else one for each node, delivers them, and deletes them. It does not lock the directory while it waits
-// for a host or the user.
-func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, stdout, stderr io.Writer) error {
-	run := deliver.Delivery{Options: d.Options, In: stdin, Out: stdout}
-	err := d.Update(stdout, stderr, func() (err error) {
+// Run builds the named bundles, delivers them, and deletes them. Without names, it builds one for each node, and finishes what earlier
+// commands have begun. It does not lock the directory while it waits for a host or the user.
+func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, stdout, stderr io.Writer) (err error) {
+	running := &runningCluster{Delivery: d, stdout: stdout}
+	var finished, memberScripts []string // to delete after a success
+	if d.resumes = len(files)+len(d.Add) == 0 && d.Only+d.Remove == "" && d.Timeout > 0; d.resumes {
+		rebuilt, err := d.adoptPending(ctx, stdin, stdout, stderr)
+		if err != nil {
+			return err
+		}
+		if d.cluster, err = ReadCluster(d.Place.Dir); d.cluster == nil {
+			return cmp.Or(err, errNoSite(d.Place.Dir))
+		}
+		memberScripts = running.takeMemberChanges(ctx)
+		if finished = append(memberScripts, d.installScript()); len(memberScripts) > 0 || !d.Out.Has(d.previousSite()) { // see keepUnfinished
+			finished = append(finished, d.script())
+		}
+		for _, node := range slices.Concat(d.cluster.Nodes, d.cluster.retired) {
+			finished = append(finished, node.fileName(firstBundle), node.fileName(renewedBundle), node.fileName(updateBundle))
+		}
+		if rebuilt { // the hosts have these files already
+			removeAll(finished)
+			return nil
+		}
+	}
+	run := deliver.Delivery{Options: d.Options, In: stdin, Out: stdout, Cluster: running}
+	err = d.Update(stdout, stderr, func() (err error) {
 		if err := d.checkOptions(); err != nil {
 			return err
 		}
 		if d.onlyCertificates = d.Only != ""; d.git() != nil && d.git().Dirty && d.Only == "" && !d.DryRun {
-			d.note("warning: %s has uncommitted changes; commit and push them, or a delivery from a later commit will undo them", d.Place.Dir)
+			d.note("warning: %s has uncommitted changes; commit and push them, or the hosts reject other checkouts", d.Place.Dir)
 		}
 		if len(files) == 0 {
 			for _, node := range d.cluster.Nodes {
-				files = append(files, node.fileName(updateBundle))
+				kind := updateBundle
+				if d.Out.Has(node.fileName(renewedBundle)) { // pki renew has left it
+					kind = renewedBundle
+				}
+				files = append(files, node.fileName(kind))
 			}
 		}
 		if err := d.bundles().refresh(files); err != nil {
@@ -72,8 +99,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	if err != nil {
 		return err
 	}
-	running := &runningCluster{Delivery: d, stdout: stdout}
-	run.Cluster = running
+	running.onlyFirst = !slices.ContainsFunc(files, func(file string) bool { _, kind, _ := d.cluster.ownerOf(file); return kind != firstBundle })
 	if err := run.Run(ctx); err != nil || d.DryRun {
 		return err
 	}
@@ -86,10 +112,26 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	if former := d.former(); former != nil {
 		files = append(files, former.fileName(updateBundle), former.fileName(renewedBundle))
 	}
-	for _, file := range files {
-		_ = os.Remove(file) // they contain keys; some may not exist
+	if len(members) > 0 {
+		finished = append(finished, d.installScript())
 	}
-	return nil
+	if removeAll(append(files, finished...)); len(memberScripts) == 0 {
+		return nil
+	}
+	status := []string{"status", "--wait", "1m"}
+	if d.Remove != "" && len(d.Add) > 0 { // other nodes may be lost too
+		status = append(status, "--wait-for", d.Add[len(d.Add)-1])
+	}
+	out, err := running.asAdmin(ctx, status...)
+	fmt.Fprintf(stdout, "%s", out)
+	return err
+}
+
+// removeAll deletes bundles, which contain keys, and scripts. Some may not exist.
+func removeAll(files []string) {
+	for _, file := range files {
+		_ = os.Remove(file)
+	}
 }
 
 func (d *Delivery) checkOptions() error {
@@ -161,8 +203,10 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 		}
 	}
 	h.Reuses = h.New && d.former() != nil && node.API.sameHost(d.former().API)
-	if h.New && h.Sudo {
-		h.After = starter{&d.Dir, true, d.recallKubeadm("")}.startCommand()
+	if start := (starter{&d.Dir, node.Joined, d.recallKubeadm("")}); h.New && h.Sudo {
+		h.After = start.startCommand()
+	} else if h.New && d.resumes { // otherwise, it is a later step
+		h.After = "{ " + start.startWithoutPackage(node, true) + "; }"
 	}
 	settings, err := b.Home.Settings(b.Content)
 	if h.Reuses && h.Sudo && err == nil { // until the host has the new node's settings, its data is that of the former one
@@ -178,6 +222,8 @@ type runningCluster struct {
 	*Delivery
 	stdout io.Writer
 	issued map[rbacv1.Subject]bool
+	// onlyFirst is set if all bundles are for hosts without a node, as before a restore.
+	onlyFirst bool
 }
 
 // Check stops a delivery if a removal has failed. config install checks that too, but only where the node runs.
@@ -198,7 +244,7 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	if err != nil && c.DryRun && c.Delivery.Remove != "" {
 		return fmt.Errorf("the removal needs a quorum: %w", err)
 	}
-	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" { // otherwise a delivery needs no quorum
+	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" && !c.onlyFirst { // otherwise a delivery needs no quorum
 		return fmt.Errorf("a retired node may still be a member: %w\nif the last leasehold init has taken effect, delete %s; if not, undo it",
 			err, strings.Join(unfinished, " and "))
 	}
@@ -261,7 +307,7 @@ func (c *runningCluster) asAdmin(ctx context.Context, arguments ...string) ([]by
 	if err != nil {
 		program = os.Args[0]
 	}
-	out, err := exec.CommandContext(ctx, program, append(arguments, strings.Fields(c.plan.adminFlag())...)...).Output()
+	out, err := exec.CommandContext(ctx, program, append(arguments, strings.Fields(c.adminFlag())...)...).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
 		err = errors.New(strings.TrimPrefix(strings.TrimSpace(string(exit.Stderr)), "leasehold: "))
 	}

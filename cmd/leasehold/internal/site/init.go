@@ -1,6 +1,7 @@
 package site
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ type Membership struct {
 }
 
 // Run adds the files and the steps for the hosts, or for the removal.
-func (m *Membership) Run(hosts []string) error {
+func (m *Membership) Run(ctx context.Context, hosts []string) error {
 	m.Out.Remedy = "init does not overwrite files: use another directory, or delete them if no cluster uses them"
 	if err := m.Place.Validate(); err != nil {
 		return err
@@ -45,7 +46,7 @@ func (m *Membership) Run(hosts []string) error {
 		return m.adoptHosts(hosts)
 	}
 	if m.Place.Given("remove") {
-		return m.removeNode(hosts)
+		return m.removeNode(ctx, hosts)
 	}
 	if err := m.chooseNodes(hosts); err != nil {
 		return err
@@ -71,10 +72,10 @@ func (m *Membership) Run(hosts []string) error {
 		return err
 	}
 	if m.Join && len(m.members) == 0 {
-		return m.addRestoreSteps(added[0])
+		return errors.Join(m.addRestoreSteps(added[0]), m.updateClients(ctx))
 	}
 	if m.Join {
-		return m.addChangeSteps(added)
+		return errors.Join(m.addChangeSteps(added), m.updateClients(ctx))
 	}
 	m.addFirstSteps()
 	return nil
@@ -167,9 +168,9 @@ func (m *Membership) tell(added []Node) {
 		}
 	}
 	if m.former != nil {
-		m.note("retired %s in %s; the bundles revoke its certificates", m.former.ID, filepath.Join(m.Place.Dir, siteFile))
+		m.note("retired %s on %s in %s; the delivery revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
 	}
-	if !m.Join {
+	if !m.Join && m.former == nil {
 		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys; keep it secret, and keep it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
 	}
 	switch count := len(m.cluster.Nodes); {

@@ -1,12 +1,19 @@
 package site
 
 import (
+	"cmp"
+	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
+	"path/filepath"
 	"slices"
-	"strings"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -27,16 +34,73 @@ func ChooseServers(given []string, former []kubeconfig.Server, noted *Cluster) (
 		return chosen, nil
 	}
 	// A former file may list a node that was removed since. Contexts of other names were added by hand, and stay.
-	byHand := func(s kubeconfig.Server) bool { return s.Name != "cluster" && !strings.HasPrefix(s.Name, "node-") }
 	known := Cluster{Nodes: slices.Concat(noted.Nodes, noted.retired)} // all nodes of the file may have been replaced
 	ours := len(chosen) > 1 && slices.ContainsFunc(chosen, known.hasNode) || len(chosen) == 1 && noted.serves(chosen[0])
-	if i := slices.IndexFunc(chosen, func(s kubeconfig.Server) bool { return s.Name == "cluster" }); i >= 0 && ours && !slices.ContainsFunc(chosen, byHand) {
+	if i := slices.IndexFunc(chosen, func(s kubeconfig.Server) bool { return s.Name == "cluster" }); i >= 0 && ours && !slices.ContainsFunc(chosen, addedByHand) {
 		if noted.hasLost(chosen[i], chosen) {
 			return noted.contexts(noted.url()), nil
 		}
 		return noted.contexts(chosen[i].URL), nil
 	}
 	return chosen, nil
+}
+
+func addedByHand(s kubeconfig.Server) bool { return s.Name != "cluster" && !kubeconfig.IsNode(s.Name) }
+
+// recordedServers returns the contexts for a kubeconfig of which only the record is left. s may be nil.
+func (s *Cluster) recordedServers(record ca.Record) []kubeconfig.Server {
+	if s != nil && slices.ContainsFunc(s.retired, func(node Node) bool { return node.URL() == record.Server }) {
+		return s.contexts(s.url())
+	}
+	servers, _ := ChooseServers(nil, []kubeconfig.Server{{Name: "cluster", URL: record.Server}}, s) // it has a former server
+	return servers
+}
+
+// FormerClient returns what a new certificate for a user keeps of the file that it replaces: from that file or, if it was moved to its
+// client, from its record. Without --force, it keeps only the namespace and the server. A revoked certificate passes on no groups, and
+// replacing it is an error unless the user has named the new ones.
+func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Person, out io.Writer) (former ca.FormerKubeconfig, err error) {
+	d, isPair := &Dir{Place: place}, filepath.Ext(path) == ".crt"
+	d.cluster, _ = ReadCluster(place.Dir) // a certificate can be issued while these files are invalid
+	if former = place.ReplacedKubeconfig(path, who.User); isPair {
+		former.Cert = place.Replaced(path, out)
+	}
+	if fileset.Exists(path) && !place.Force { // writing reports that
+		return former, nil
+	}
+	if former.Cert == nil {
+		records, _ := d.records() // the directory may not exist
+		records = slices.DeleteFunc(records, func(r ca.Record) bool {
+			return r.Kind() != revocation.User || r.Name() != who.User || isPair != (r.Server == "")
+		})
+		if own := slices.DeleteFunc(slices.Clone(records), func(r ca.Record) bool { return r.File != relative(".", path) }); len(own) > 0 || !place.Force {
+			records = own
+		}
+		if len(records) == 0 {
+			return former, nil
+		}
+		record := records[len(records)-1]
+		if former.Cert, former.Namespace = record.Chain[0], record.Namespace; !isPair {
+			d.note("the record of %s has the namespace %q and the server %s; they apply unless a flag changes them", record.File, cmp.Or(record.Namespace, "default"), record.Server)
+		}
+		if d.cluster != nil { // otherwise, there may have been further servers
+			former.Servers = d.cluster.recordedServers(record)
+		}
+	}
+	by, _ := place.Clients() // issuing reports an error
+	_, revoked, _ := d.revocations()
+	if chain := []*x509.Certificate{former.Cert}; revoked.CheckClient(chain) != nil || d.revokedOnNodes(ctx, by).CheckClient(chain) != nil {
+		if place.Force && len(who.Groups)+len(who.Locks) == 0 {
+			return former, fmt.Errorf("the certificate of user %q is revoked, so nothing was changed; to give that user access again, "+
+				"specify its --group or --lock or, if it has none, delete %s and omit --force", who.User, path)
+		}
+		d.note("warning: the previous certificate of user %q is revoked; the new one gives that user access again", who.User)
+		former.Cert = nil
+	}
+	if d.printNotes(out); !place.Force {
+		former.Cert = nil
+	}
+	return former, nil
 }
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
@@ -39,22 +38,21 @@ func (p LocalProxy) bundlePath() string {
 	return strings.TrimSuffix(p.Kubeconfig, ".kubeconfig") + "-proxy.tar"
 }
 
+// NeedsProxyBundle reports whether a client of this server gets the result of AddBundle. s may be nil.
+func (s *Cluster) NeedsProxyBundle(server string) bool {
+	return s != nil && !s.NoPackage && server == s.LoopbackProxy().URL()
+}
+
 // AddBundle adds the configuration of leasehold-proxy.service to out. It has no credentials, because every user can read it.
-func (p LocalProxy) AddBundle(out *fileset.Set, by *ca.Authority, trusted []byte) error {
+func (p LocalProxy) AddBundle(out *fileset.Set, trusted []byte) error {
 	at := p.Cluster.LoopbackProxy()
-	if by.TryName(at.host, time.Now()) != nil {
-		return fmt.Errorf("%s is not permitted to sign %s, so clients could not verify the nodes at that address", by.Files.Cert, at.host)
-	}
-	if p.Cluster.NoPackage {
-		return nil
-	}
 	nodes, err := kubeconfig.Encode(p.Cluster.contexts(at.URL()), trusted, "proxy", "")
 	if err != nil {
 		return err
 	}
 	env := proxyEnv("proxy", fmt.Sprintf("--listen %s --kubeconfig /etc/%s", at, bundle.ProxyKubeconfig))
 	data, err := bundle.Archive(bundle.Files{bundle.ProxyKubeconfig: nodes, bundle.ProxyEnv: env}, time.Now())
-	out.Public(p.bundlePath(), data)
+	out.Put(p.bundlePath(), data, 0o644)
 	return err
 }
 

@@ -2,13 +2,17 @@ package site
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
 // chooseNodes sets cluster and members.
@@ -91,8 +95,8 @@ func (m *Membership) addHost(text string) error {
 	for _, member := range m.members {
 		if member.API.sameHost(at) && (member.API.port == at.port || !m.cluster.NoPackage) {
 			if fileset.Exists(m.previousSite()) && fileset.Exists(m.script()) && member.Joined {
-				return fmt.Errorf("%s is already node %s, and the last change has not finished: run sh %s, or undo it by renaming %s to %s and deleting members.sh",
-					member.API, member.ID, m.script(), m.previousSite(), siteFile)
+				return fmt.Errorf("%s is already node %s, and the last change has not finished: run %s, or undo it: %s",
+					member.API, member.ID, m.deliverCommand(), m.undoCommand(m.previousSite(), m.memberScripts()...))
 			}
 			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+
 				"if only its bundle is lost, see leasehold pki bundle --help", member.API, member.ID)
@@ -114,7 +118,7 @@ func hasNodes(dir string) bool {
 	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool { return fileset.Exists(filepath.Join(dir, entry.Name(), "peer.crt")) })
 }
 
-func (m *Membership) removeNode(hosts []string) error {
+func (m *Membership) removeNode(ctx context.Context, hosts []string) error {
 	switch {
 	case len(hosts) > 0 || m.Join || m.Replace != "":
 		return errors.New("--remove takes no host, and cannot be used with --join or --replace")
@@ -128,13 +132,46 @@ func (m *Membership) removeNode(hosts []string) error {
 	if len(others) == 0 {
 		return fmt.Errorf("--remove: %s is the only node", former.ID)
 	}
-	if err := m.plan.checkAdminStep(); err != nil {
-		return err
-	}
 	m.former, m.members = &former, others
 	m.retireFormer()
 	m.tell(nil)
-	return errors.Join(m.addSite(), m.addChangeSteps(nil))
+	return errors.Join(m.addSite(), m.addChangeSteps(nil), m.updateClients(ctx))
+}
+
+// updateClients gives the clients' files the new list of nodes, and warns of the clients that depend on getting theirs.
+func (m *Membership) updateClients(ctx context.Context) error {
+	by, _ := m.Place.Clients()                                 // only a missing file needs it
+	cas, _ := m.Out.Read(m.kept(m.cluster.Nodes[0], "ca.crt")) // building the bundles reports an error
+	c, err := m.clientUpdate(ctx, by, cas)
+	if err != nil {
+		return err
+	}
+	listsNodes := func(record ca.Record) bool { return isUnexpired(record) && len(m.cluster.recordedServers(record)) > 1 }
+	c.recreates = listsNodes
+	if err := c.run(); err != nil {
+		return err
+	}
+	added, _ := m.records() // clientUpdate has read them
+	added = slices.DeleteFunc(added, func(record ca.Record) bool { return record.Kind() != revocation.Node })
+	warned := map[string]bool{}
+	for _, record := range c.records { // a client may still have any valid certificate, and the nodes that were members when it was issued
+		if warned[record.File] || !listsNodes(record) || record.Revoked(c.revoked) || slices.Contains(m.cluster.Balancers, addressOf(kubeconfig.Server{URL: record.Server})) {
+			continue
+		}
+		var known, unknown []string
+		for _, node := range m.cluster.Nodes {
+			if !node.Joined || slices.ContainsFunc(added, func(peer ca.Record) bool { return peer.Name() == node.ID && !peer.Time.After(record.Time) }) {
+				known = append(known, node.ID)
+			} else {
+				unknown = append(unknown, node.ID)
+			}
+		}
+		if warned[record.File] = len(known) < 2 && len(unknown) > 0; warned[record.File] {
+			m.note("warning: a client whose %s is from before %s was added cannot survive the loss of a node, because it knows %d of the %d members",
+				record.File, unknown[0], len(known), len(m.cluster.Nodes))
+		}
+	}
+	return nil
 }
 
 func (m *Membership) retireFormer() {

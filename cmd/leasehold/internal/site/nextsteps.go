@@ -19,9 +19,17 @@ const (
 
 // addFirstSteps starts a new cluster.
 func (m *Membership) addFirstSteps() {
-	m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
+	m.Out.Put(m.installScript(), []byte("# While this file exists and the cluster has not formed, this command starts the nodes:\n"+m.deliverCommand()+"\n"), 0o700)
+	if m.cluster.NoPackage { // the user needs the commands that start and stop a node
+		m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
+		m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
+		m.plan.run("rm -f %s", printable.ShellWord(m.installScript()))
+	} else {
+		m.plan.comment("Install the configuration on each host, and start its services. The hosts need the leasehold package.")
+		m.plan.run("%s", m.deliverCommand())
+		m.starter().addStepsAfterInstallation(m.cluster.Nodes)
+	}
 	dir := m.placeFlags()
-	m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
 	if m.Kubeadm != "" {
 		m.plan.comment("Leasehold is not started yet. Continue with Prepare in docs/migrate/live-migration.md.")
 		return
@@ -48,8 +56,7 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	m.Out.Put(m.previousSite(), previous, 0o644)
 	saved := m.plan.freeMemberScript()
 	m.plan.memberScript = saved
-	m.note("to undo this before the cluster has changed: mv %s %s && rm -f %s %s",
-		printable.ShellWord(m.previousSite()), printable.ShellWord(filepath.Join(m.Place.Dir, siteFile)), printable.ShellWord(m.script()), printable.ShellWord(saved))
+	m.note("to undo this before the cluster has changed: %s", m.undoCommand(m.previousSite(), saved))
 	kind := firstBundle
 	if !m.adopted() {
 		kind = updateBundle // the adoption creates it
@@ -62,31 +69,21 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		return err
 	}
 	var delivery deliverToHosts
-	m.plan.comment("Check each bundle on its host, and show the changes.")
+	m.plan.comment("Check each bundle on its host, change the members, and update the hosts. A new host needs leasehold.")
 	if m.former != nil {
 		delivery.remove = m.former.ID
-		m.plan.comment("Then remove %s from the cluster, if it is still a member. This needs a quorum.", m.former.ID)
 	}
-	m.plan.comment("Then update the other hosts. Their nodes and proxies reload the files.")
 	for _, node := range added {
 		delivery.add, delivery.bundles = append(delivery.add, node.ID), append(delivery.bundles, node.fileName(kind))
-		if m.cluster.NoPackage {
-			m.plan.comment("Then install the bundle of %s.", node.ID)
-			continue
+		if !m.cluster.NoPackage && m.former != nil && node.API.sameHost(m.former.API) {
+			m.plan.comment("This also stops %s, and moves its data to %s-%[1]s, which you can delete later.", m.former.ID, packageDataDir)
 		}
-		if m.former != nil && node.API.sameHost(m.former.API) {
-			m.plan.comment("Then stop %s, and move its data to %s-%[1]s, which you can delete later.", m.former.ID, packageDataDir)
-		}
-		m.plan.comment("Then install the bundle of %s, and start its services. Its host needs the leasehold package.", node.ID)
 	}
 	m.plan.addDelivery(delivery, updateBundle, m.members)
 	if len(added) > 0 {
 		m.starter().addStepsAfterInstallation(added)
 	}
 	m.plan.run("rm -f %s %s", printable.ShellWord(m.previousSite()), printable.ShellWord(saved))
-	m.plan.comment("Update the list of nodes in the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
-	m.plan.comment("Add --local-proxy for a client that has its own proxy. Also update any load balancer of your own.")
-	m.plan.addAdminStep()
 	switch {
 	case len(added) > 0 && m.Kubeadm != "":
 		m.plan.spent = nil // the user runs kubeadm join in between
@@ -97,6 +94,15 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		m.plan.run("%s", m.plan.statusCommand())
 	}
 	return nil
+}
+
+// undoCommand returns the command that restores a list of nodes, also in the clients' files, and deletes the scripts of its change.
+func (d *Dir) undoCommand(previous string, scripts ...string) string {
+	command := "mv " + printable.ShellWord(previous) + " " + printable.ShellWord(filepath.Join(d.Place.Dir, siteFile)) + " && rm -f"
+	for _, script := range append([]string{d.script()}, scripts...) {
+		command += " " + printable.ShellWord(script)
+	}
+	return command + " && leasehold pki renew --clients" + d.placeFlags()
 }
 
 // addRestoreSteps starts the replacement of the only node from a backup. There is no quorum for a delivery, so it saves no script.
@@ -111,19 +117,13 @@ func (m *Membership) addRestoreSteps(node Node) error {
 		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
 	}
 	m.note("note: if %s still works, undo this, and move it without a loss: add the new host with --join alone, then use --remove %[1]s", m.former.ID)
-	undo := "mv " + saved + " " + printable.ShellWord(current)
-	if before := (Cluster{Nodes: []Node{*m.former}, Balancers: m.cluster.Balancers}); m.Out.Has(adminFile) { // it may list only the new node by then
-		undo += " && leasehold kubeconfig" + m.placeFlags() + " --user admin --force --server " + printable.ShellWord(before.url())
-	}
-	m.note("to undo this while %s still has its data: %s", m.former.ID, undo)
+	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
 	m.plan.comment("%s was the only node, so these steps restore the file leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {
 		m.plan.run("scp leases.backup %s", node.scpHome())
 	}
 	m.starter().addStartSteps(firstBundle, []Node{node}, fmt.Sprintf("leasehold snapshot restore leases.backup --config %s --former-members %s",
 		m.cluster.home(node).Resolve(bundle.SettingsFile), printable.ShellWord(m.former.peer().String())))
-	m.plan.comment("Update the admin kubeconfig. Do the same for every other user, and copy each file to its client.")
-	m.plan.addAdminStep()
 	m.plan.run("%s", m.plan.statusCommand())
 	return err
 }
@@ -221,16 +221,21 @@ func (d starter) startsProxies() bool {
 	return d.kubeadm == "" && !slices.ContainsFunc(d.cluster.Nodes, func(node Node) bool { return node.uses(proxyPort) })
 }
 
+func (d starter) startWithoutPackage(node Node, repeatable bool) string {
+	home := d.cluster.home(node)
+	start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", home)
+	if !repeatable {
+		return start
+	}
+	return fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || { %s; }`, home, start)
+}
+
 // addStepsWithoutPackage keeps installing and starting apart, so that the user can repeat the start.
 func (d starter) addStepsWithoutPackage(nodes []Node) {
 	s := d.cluster
 	d.plan.comment("Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
 	for _, node := range nodes {
-		start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", s.home(node))
-		if d.join { // the script may be repeated
-			start = fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || { %s; }`, s.home(node), start)
-		}
-		d.plan.add(onHost{node, start})
+		d.plan.add(onHost{node, d.startWithoutPackage(node, d.join)})
 	}
 	d.plan.comment("To stop a node later, run its line on its host, in the same directory:")
 	for _, node := range nodes {

@@ -43,17 +43,28 @@ func (m *Membership) adoptHosts(hosts []string) error {
 	return err
 }
 
+// hostsToAdopt reads hostsFile. Only the hosts know the IDs of their nodes.
+func (d *Dir) hostsToAdopt() (*Cluster, error) {
+	list, hosts := filepath.Join(d.Place.Dir, hostsFile), &Cluster{}
+	data, err := d.Out.Read(list)
+	if err != nil {
+		return nil, errNoSite(d.Place.Dir)
+	}
+	if err := hosts.decode(data); err != nil {
+		return nil, fmt.Errorf("%s: %w", list, err)
+	}
+	for k := range hosts.Nodes {
+		hosts.Nodes[k].ID = ""
+	}
+	return hosts, nil
+}
+
 // rebuild sets the list of nodes, and adds their certificates and keys, from the exports of the hosts in hostsFile.
-func (a *Adoption) rebuild(paths []string) error {
-	list := filepath.Join(a.Place.Dir, hostsFile)
-	data, err := a.Out.Read(list)
-	if err != nil || len(paths) == 0 {
-		return errNoSite(a.Place.Dir)
+func (a *Adoption) rebuild(paths []string) (err error) {
+	if a.cluster, err = a.hostsToAdopt(); err != nil || len(paths) == 0 {
+		return cmp.Or(err, errNoSite(a.Place.Dir))
 	}
-	a.cluster, a.rebuilds = &Cluster{}, true
-	if err := a.cluster.decode(data); err != nil {
-		return fmt.Errorf("%s: %w", list, err)
-	}
+	a.rebuilds = true
 	var exports []*export
 	for k := range a.cluster.Nodes {
 		node := &a.cluster.Nodes[k]
@@ -84,7 +95,7 @@ func (a *Adoption) rebuild(paths []string) error {
 		}
 		a.Out.Put(filepath.Join(a.Place.Dir, name), data, 0o644)
 	}
-	a.Out.Remove(list)
+	a.Out.Remove(filepath.Join(a.Place.Dir, hostsFile))
 	a.note("rebuilt %s without the CA keys; to replace the CAs, run: leasehold pki rotate start --lost-keys%s", a.Place.Dir, a.dirFlag())
 	return a.cluster.validate()
 }

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
 	"io"
@@ -20,8 +21,8 @@ type Renewal struct {
 	next       time.Time // when the first certificate that is not due will be
 }
 
-// Run renews the certificates of all nodes.
-func (r *Renewal) Run() error {
+// Run renews the certificates of all nodes, and adminFile.
+func (r *Renewal) Run(ctx context.Context) error {
 	clients, peers, err := r.open()
 	if err != nil {
 		return err
@@ -29,8 +30,13 @@ func (r *Renewal) Run() error {
 	if err := r.renewNodes(clients, peers); err != nil {
 		return err
 	}
-	r.plan.comment("Renew the admin kubeconfig. For the other clients, run leasehold pki renew --clients.")
-	r.plan.addAdminStep()
+	c, err := r.clientUpdate(ctx, clients, ca.Encode(clients.All[:1]))
+	if err == nil {
+		err = c.renewAdmin(isAny)
+	}
+	if err != nil {
+		return err
+	}
 	r.plan.addDeliverySteps(renewedBundle)
 	return r.bundles().addBundles(renewedBundle, r.cluster.Nodes...)
 }

@@ -43,7 +43,7 @@ func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
 	if due {
 		err = r.renewNodes(clients, peers)
 	}
-	if err := errors.Join(err, r.renewAdmin(ctx, clients)); err != nil {
+	if err := errors.Join(err, r.renewDueAdmin(ctx, clients)); err != nil {
 		return err
 	}
 	if due || undelivered {
@@ -74,23 +74,22 @@ func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certifi
 		return false
 	}
 	if !bytes.Equal(served.RawIssuer, kept.RawIssuer) {
-		r.note("warning: %s serves a certificate of another CA that is due; if you are rotating the CAs, run leasehold config bundle", node.ID)
+		r.note("warning: %s serves a certificate of another CA that is due; if you are rotating the CAs, run leasehold config deliver", node.ID)
 		return false
 	}
 	return kept.NotAfter.After(served.NotAfter)
 }
 
-// renewAdmin renews adminFile if it is due. Other clients need someone to copy their files, so it only warns about them.
-func (r *Renewal) renewAdmin(ctx context.Context, by *ca.Authority) error {
-	records, err := r.currentClients(by)
-	for _, record := range records {
-		if cert := record.Chain[0]; record.File == adminFile && r.Out.Has(adminFile) && r.isDue(cert) {
-			for _, valid := range r.withoutRevoked(ctx, []ca.Record{record}) {
-				err = errors.Join(err, r.renewClient(valid, by))
-			}
-		} else if time.Now().After(dueAt(cert)) {
+// renewDueAdmin renews adminFile if it is due. Other clients need someone to copy their files, so it only warns about them.
+func (r *Renewal) renewDueAdmin(ctx context.Context, by *ca.Authority) error {
+	c, err := r.clientUpdate(ctx, by, ca.Encode(by.All[:1]))
+	if err != nil {
+		return err
+	}
+	for _, record := range c.current() {
+		if (record.File != adminFile || !r.Out.Has(adminFile)) && time.Now().After(dueAt(record.Chain[0])) {
 			r.note("warning: client certificates are due; to renew them, run: leasehold pki renew --clients%s", r.placeFlags())
 		}
 	}
-	return err
+	return c.renewAdmin(func(record ca.Record) bool { return r.isDue(record.Chain[0]) })
 }

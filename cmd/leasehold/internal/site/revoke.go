@@ -2,6 +2,7 @@ package site
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ type Revocation struct {
 }
 
 // Run revokes the certificates of Users, and the targets: fingerprints or files.
-func (r *Revocation) Run(targets []string) (err error) {
+func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 	switch {
 	case len(targets)+len(r.Users) == 0 || slices.Contains(r.Users, ""):
 		return errors.New("specify --user NAME, a fingerprint or a file; leasehold pki list shows the certificates")
@@ -40,6 +41,7 @@ func (r *Revocation) Run(targets []string) (err error) {
 	if r.known, err = r.records(); err != nil {
 		return err
 	}
+	_, before, _ := r.revocations() // adding an entry reports an error
 	for _, user := range r.Users {
 		if err := r.revokeUser(user); err != nil {
 			return err
@@ -58,16 +60,29 @@ func (r *Revocation) Run(targets []string) (err error) {
 		r.note("no node has changed yet; copy %s to the --revocation-file of each node", r.revokedPath())
 		return nil
 	}
-	if admin := ca.IssuedAt(adminFile); len(admin) > 0 && admin[0].Revoked(list) {
-		if err := r.plan.checkAdminStep(); err != nil {
-			return err
+	if admin := ca.IssuedAt(adminFile); len(admin) > 0 && admin[0].Revoked(list) && !admin[0].Revoked(before) {
+		if err := r.replaceAdmin(ctx, before); err != nil {
+			return fmt.Errorf("nothing was changed, because %s cannot be renewed; specify --ca-cert and --ca-key: %w", adminFile, err)
 		}
-		r.plan.comment("Replace the revoked certificate in %s.", adminFile)
-		r.plan.addAdminStep()
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
 	}
 	return r.plan.deliver(updateBundle)
+}
+
+// replaceAdmin renews adminFile, whose certificate this command revokes, so that its user keeps access.
+func (r *Revocation) replaceAdmin(ctx context.Context, before *revocation.List) error {
+	by, err := r.Place.Clients()
+	if err != nil {
+		return err
+	}
+	c, err := r.clientUpdate(ctx, by, by.PEM)
+	if err != nil {
+		return err
+	}
+	r.note("%s gets a new certificate in place of the revoked one", adminFile)
+	c.revoked = before
+	return c.renewAdmin(isAny)
 }
 
 // revokeUser revokes by name and time, which includes certificates that were never recorded. Times have only seconds, so it adds the
@@ -226,7 +241,7 @@ func List(d *Dir, out io.Writer) error {
 			cert.NotAfter.Format(time.DateOnly), c.Fingerprint(), cmp.Or(printable.Line(strings.Join(cert.Subject.Organization, ",")), "-"))
 	}
 	if fileset.Exists(d.script()) {
-		d.note("warning: %s has not finished, so the nodes may not have these revocations yet", d.script())
+		d.note("warning: the nodes may not have these revocations yet; run: %s", d.deliverCommand())
 	}
 	return table.Flush()
 }

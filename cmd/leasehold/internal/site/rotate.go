@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 )
 
 const (
@@ -59,7 +60,8 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	if err := errors.Join(r.Place.Validate(), r.requireSource(), r.checkOrder()); err != nil {
 		return err
 	}
-	if err := checkNotOutdated(ctx, r.Dir, r.cluster.Nodes); err != nil { // it would replace a revoked certificate by a valid one
+	unknown, err := checkNotOutdated(ctx, &r.Dir, r.cluster.Nodes) // it would replace a revoked certificate by a valid one
+	if err != nil {
 		return err
 	}
 	if r.clients, err = r.open("ca", r.Place.CA); err != nil {
@@ -74,7 +76,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	}
 	for _, node := range r.cluster.Nodes {
 		if err := r.awaitPreviousPhase(ctx, node); err != nil {
-			return fmt.Errorf("nothing was changed, because node %s %w; deliver the previous phase with leasehold config bundle, or add --force", node.ID, err)
+			return fmt.Errorf("nothing was changed, because node %s %w; deliver the previous phase with leasehold config deliver, or add --force", node.ID, err)
 		}
 		if err := r.rotateNode(node); err != nil {
 			return err
@@ -83,7 +85,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	if err := errors.Join(r.checkOldUsers(ctx), r.placeCA(r.clients), r.placeCA(r.peers)); err != nil {
 		return err
 	}
-	if err := r.rotateClients(); err != nil {
+	if err := r.rotateClients(ctx, unknown); err != nil {
 		return err
 	}
 	r.recordPhase()
@@ -93,9 +95,27 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	return r.plan.deliver(updateBundle)
 }
 
+// rotateClients rewrites the clients' files for this phase. unknown, unless it is nil, says why the directory may lack a revocation.
+func (r *Rotation) rotateClients(ctx context.Context, unknown error) error {
+	c, err := r.clientUpdate(ctx, r.signer(r.clients), ca.Encode([]*x509.Certificate{r.clients.old.Cert, r.clients.next.Cert}))
+	if err != nil {
+		return err
+	}
+	issues := false
+	c.onNodes = func() *revocation.List { issues = true; return nil } // checkNotOutdated has asked them
+	c.recreates, c.retrust = isUnexpired, func(cas []byte) []byte { return r.retrust(cas, r.clients) }
+	c.replaces = func(record ca.Record) bool { // until the start is delivered, the nodes do not trust the new CA
+		return isUnexpired(record) && (r.phase != PhaseStart || r.clients.old.CanSign()) && record.Chain[0].CheckSignatureFrom(c.by.Cert) != nil
+	}
+	if err := c.run(); err != nil || unknown == nil || !issues || r.Unchecked {
+		return err
+	}
+	return fmt.Errorf("nothing was changed, because %w\nto issue the clients' certificates anyway, add --force", unknown)
+}
+
 // deliverWithoutOldKey gives the administrator a certificate of the new CA. It replaces one that is in use only once the nodes trust that CA.
 func (r *Rotation) deliverWithoutOldKey() error {
-	r.note("the clients do not trust the new CA; after the steps, give each a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE --force", r.dirFlag())
+	r.note("the clients do not trust the new CA; after the delivery, give each a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE -n NAMESPACE --force", r.dirFlag())
 	if !r.Out.Has(adminFile) {
 		r.note("wrote %s, which has all permissions", adminFile)
 		if err := r.addAdmin(r.clients.next, r.retrust(nil, r.clients)); err != nil {
@@ -104,7 +124,9 @@ func (r *Rotation) deliverWithoutOldKey() error {
 	}
 	err := r.plan.deliver(updateBundle)
 	if fileset.Exists(adminFile) {
-		r.plan.run("leasehold kubeconfig%s --user admin --group system:masters --force", r.dirFlag())
+		renew := "leasehold kubeconfig" + r.dirFlag() + " --user admin --group system:masters --force"
+		r.note("then renew your own: %s", renew)
+		r.plan.run("%s", renew)
 	}
 	return err
 }
@@ -118,7 +140,7 @@ func (r *Rotation) checkOrder() error {
 	next := map[string]string{"": PhaseStart, PhaseStart: PhaseSwitch, PhaseSwitch: PhaseFinish}[last]
 	switch {
 	case r.phase != last && r.phase != next:
-		return fmt.Errorf("the next phase is %q, so nothing was changed; to deliver the current files again, use leasehold config bundle", next)
+		return fmt.Errorf("the next phase is %q, so nothing was changed; to deliver the current files again, use leasehold config deliver", next)
 	case last != "" && r.Place.CA.Cert+r.Place.PeerCA.Cert != "":
 		return errors.New("the rotation has already chosen its CAs; omit --ca-cert and --peer-ca-cert")
 	}

@@ -10,12 +10,15 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd/api"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 )
 
 const (
@@ -95,6 +98,9 @@ func (d *Dir) kubeconfigCommand(name string, groups []string) string {
 	for _, group := range groups {
 		words = append(words, "--group", printable.ShellWord(group))
 	}
+	if _, lock, ok := strings.Cut(strings.Join(groups, " "), rbac.LockGroupPrefix); ok { // the nodes do not know the client's own namespace
+		words = append(words, "-n", printable.ShellWord(strings.Split(lock, ":")[0]))
+	}
 	if _, err := (&ca.Person{User: name}).FileName(); err != nil {
 		words = append(words, "--out FILE")
 	}
@@ -104,7 +110,7 @@ func (d *Dir) kubeconfigCommand(name string, groups []string) string {
 // usersOf returns the users of a CA by name, with times by the local clock. After an error, it still returns those of the other nodes.
 func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.User, error) {
 	users := map[string]admin.User{}
-	err := askUsers(ctx, d, by.Cert.Subject.String(), func(list admin.UserList) {
+	err := askUsers(ctx, d, nil, by.Cert.Subject.String(), func(list admin.UserList) {
 		behind := time.Since(list.Time)
 		for _, user := range list.Users {
 			users[user.Name] = mergeUse(users[user.Name], user, behind)
@@ -113,13 +119,27 @@ func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.U
 	return users, err
 }
 
-// askUsers passes the response of each node to use. It only warns if there is no kubeconfig, or a node is too old to tell.
-func askUsers(ctx context.Context, d *Dir, issuer string, use func(admin.UserList)) error {
-	path := ""
-	if fileset.Exists(adminFile) {
-		path = adminFile
+// adminConfig returns an administrator's credentials. With a CA they are new, because a backup of the directory has no valid ones.
+func (d *Dir) adminConfig(by *ca.Authority) (*kubeconfig.Config, error) {
+	if by != nil {
+		cert, key, err := by.Issue(ca.AdminTemplate(), 1, time.Now())
+		return kubeconfig.New(api.Config{
+			CurrentContext: "admin",
+			Contexts:       map[string]*api.Context{"admin": {Cluster: "cluster", AuthInfo: "admin"}},
+			Clusters:       map[string]*api.Cluster{"cluster": {Server: d.cluster.url(), CertificateAuthorityData: by.PEM}},
+			AuthInfos:      map[string]*api.AuthInfo{"admin": {ClientCertificateData: cert, ClientKeyData: key}},
+		}, ""), err
 	}
-	config, err := kubeconfig.Load(path)
+	if fileset.Exists(adminFile) {
+		return kubeconfig.Load(adminFile)
+	}
+	return kubeconfig.Load("")
+}
+
+// askUsers passes the response of each node to use. by is for adminConfig. It only warns if there is no kubeconfig, or a node is too old
+// to tell.
+func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use func(admin.UserList)) error {
+	config, err := d.adminConfig(by)
 	if errors.Is(err, kubeconfig.ErrNone) {
 		d.note("warning: the clients were not checked, because there is no %s and no default kubeconfig", adminFile)
 		return nil
@@ -145,12 +165,30 @@ func askUsers(ctx context.Context, d *Dir, issuer string, use func(admin.UserLis
 	return err
 }
 
-// askRevocations returns those of all nodes that respond, nil if they have none.
-func askRevocations(ctx context.Context, d *Dir) (*revocation.List, error) {
+// askRevocations returns those of all nodes that respond, nil if they have none. It returns an error only if no node does.
+func askRevocations(ctx context.Context, d *Dir, by *ca.Authority) (*revocation.List, error) {
 	var lines []string
-	err := askUsers(ctx, d, "none", func(list admin.UserList) { lines = append(lines, list.Revoked...) })
+	responded := false
+	err := askUsers(ctx, d, by, "none", func(list admin.UserList) {
+		lines, responded = append(lines, list.Revoked...), responded || !list.Time.IsZero()
+	})
+	if err != nil && !responded {
+		return nil, fmt.Errorf("no node could confirm that %s is current: %w", d.revokedPath(), err)
+	}
 	revoked, _ := revocation.Parse([]byte(strings.Join(lines, "\n")))
-	return revoked, err
+	return revoked, nil
+}
+
+// revokedOnNodes is askRevocations for a command that must work without the nodes, as after their certificates have expired.
+func (d *Dir) revokedOnNodes(ctx context.Context, by *ca.Authority) *revocation.List {
+	if d.cluster == nil {
+		return nil
+	}
+	revoked, err := askRevocations(ctx, d, by)
+	if err != nil {
+		d.note("warning: %s", strings.SplitN(err.Error(), ": ", 2)[0])
+	}
+	return revoked
 }
 
 // mergeUse adds the report of a node whose clock is behind by so much. The other nodes' reports are in known.

@@ -19,7 +19,7 @@ import (
 const configDir = "config"
 
 const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Relative paths start in this directory.
-# After a change, run: leasehold config bundle`
+# After a change, run: leasehold config deliver`
 
 // source returns the path of a file in configDir.
 func (d *Dir) source(names ...string) string {
@@ -102,7 +102,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 			return err
 		}
 		if !isRBAC && len(ca.WithoutCAs(data, d.removedCAs())) < len(ca.WithoutCAs(data, nil)) {
-			d.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config bundle", file)
+			d.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config deliver", file)
 		}
 		if isCAFile(name) {
 			if data = ca.Encode(ca.CertificatesIn(data)); data == nil {

@@ -86,7 +86,7 @@ func render(c *Cluster, steps []step, arguments string) (lines []string) {
 			if c.local(s.node) {
 				fetch += fmt.Sprintf(" && mv %s.tmp %[1]s", file)
 			} else { // with ssh -t, Ctrl-C reaches only the host, and ssh would exit with 255 as for a host that is down
-				fetch = c.on(s.node, `trap "exit 130" INT; `+fetch, connectTimeout) +
+				fetch = c.on(s.node, "sh -c "+printable.ShellWord(`trap "exit 130" INT; `+fetch), connectTimeout) +
 					fmt.Sprintf(" && scp %s %s%s.tmp %[3]s && %s", connectTimeout, s.node.scpHome(), file, c.on(s.node, "rm "+file+".tmp", connectTimeout))
 			}
 			line(`%s || if test $? = 130; then (exit 130); else echo "skipped %s"; fi`, fetch, s.node.API.host)

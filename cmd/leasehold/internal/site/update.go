@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 )
 
 // Bundle adds the bundles of all hosts and the steps that install them, or only the named bundles.
@@ -56,11 +57,11 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	if join && len(others) == 0 {
 		return fmt.Errorf("--join: %s is the only node, so there is no cluster to join; omit --join", id)
 	}
-	if err := checkNotOutdated(ctx, *d, others); err != nil {
+	if _, err := checkNotOutdated(ctx, d, others); err != nil {
 		return err
 	}
 	node.Joined = join || node.Joined
-	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), id)
+	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
 	if !d.adopted() {
 		d.note("warning: it has only the default settings and permissions; to get those of the other hosts, run leasehold config adopt instead")
 	}
@@ -68,18 +69,18 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	return d.bundles().addBundles(firstBundle, node)
 }
 
-// checkNotOutdated returns an error if a node has a revocation that the directory lacks. The nodes need not be running.
-func checkNotOutdated(ctx context.Context, d Dir, nodes []Node) error {
+// checkNotOutdated returns an error if a node has a revocation that the directory lacks. unknown says why no node could be asked.
+func checkNotOutdated(ctx context.Context, d *Dir, nodes []Node) (unknown, err error) {
 	_, own, err := d.revocations()
-	if err != nil {
-		return err
+	if err != nil || len(nodes) == 0 {
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
+	defer func(all *Cluster) { d.cluster = all }(d.cluster)
 	d.cluster = &Cluster{Nodes: nodes}
-	theirs, _ := askRevocations(ctx, &d)
+	by, _ := (&ca.Place{Dir: d.Place.Dir}).Clients() // without its key, there may be a kubeconfig
+	theirs, unknown := askRevocations(ctx, d, by)
 	if lacking := slices.DeleteFunc(theirs.Entries(), own.Covers); len(lacking) > 0 {
-		return fmt.Errorf("nothing was changed, because %s lacks the revocation of %s; use the current copy, or run leasehold config adopt", d.Place.Dir, lacking[0])
+		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s; use the current copy, or run leasehold config adopt", d.Place.Dir, lacking[0])
 	}
-	return nil
+	return unknown, nil
 }
