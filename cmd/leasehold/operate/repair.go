@@ -63,7 +63,7 @@ host with --abandon-recovery and a kubeconfig.
 
 With --check, the command changes nothing, and exits with 0 only if it has something to repair. With --config, the node may still be
 running. The check then only looks for a cluster that has replaced the node's own, so a script can use it before it stops the node. With
---abandon-recovery, it only checks that the node is stopped or has no other members.`,
+--abandon-recovery, it only checks that the node is stopped or has no other members, and that the new cluster is not running elsewhere.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig

@@ -32,7 +32,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	}
 	defer giveBack(process.Borrow(r.dir), cmd)
 	if running, _ := cluster.InUse(r.dir); r.check && r.abandon {
-		return r.checkAlone(ctx, running)
+		return r.checkAlone(ctx, node, running)
 	} else if r.check && running {
 		return r.checkRunning(ctx, node)
 	}
@@ -74,8 +74,9 @@ const (
 	ifNewCluster = "if there is one, wait until it is ready, or give its peer address with --join"
 )
 
-// checkAlone returns nil if stopping the node takes a voter from no other member.
-func (r *repairing) checkAlone(ctx context.Context, running bool) error {
+// checkAlone returns nil if stopping the node takes a voter from no other member, and the new cluster is not known to be elsewhere.
+// A stopped node that was never recovered passes otherwise, so that a recovery can be abandoned after its first step.
+func (r *repairing) checkAlone(ctx context.Context, node cluster.Directory, running bool) error {
 	if running {
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		if err != nil {
@@ -84,6 +85,8 @@ func (r *repairing) checkAlone(ctx context.Context, running bool) error {
 		if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 1 }) {
 			return fmt.Errorf("the cluster of %s has other members, so either the node has rejoined, or the new cluster has grown; see %s", r.id, abandonPage)
 		}
+	} else if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, false); err == nil {
+		return fmt.Errorf("the new cluster is running on another host, not on %s: run this command where you recovered or restored it; see %s", r.id, abandonPage)
 	}
 	r.say("%s is stopped, or has no other members; nothing was changed", r.id)
 	return nil

@@ -146,6 +146,23 @@ func TestRunbooksSurviveRepetitionAndAbandonment(t *testing.T) {
 	})
 }
 
+func TestAbandoningARecoveryIsRefusedOnAnOldHost(t *testing.T) {
+	t.Parallel()
+	r := rehearse(t, procedure{given: restored})
+	check := func(host string) (string, error) {
+		return r.try("ssh -t " + host + " sudo leasehold repair --check --abandon-recovery --config /etc/leasehold/serve.yaml")
+	}
+	out, err := check("host1")
+	require.Error(t, err, out)
+	assert.Contains(t, out, "the new cluster is running on another host, not on n1")
+
+	out, err = check("host3")
+	require.NoError(t, err, out)
+	r.run("ssh -t host3 sudo systemctl stop leasehold")
+	out, err = check("host3")
+	require.NoError(t, err, "the step can be repeated:\n%s", out)
+}
+
 var (
 	changesNothing = regexp.MustCompile(`^(leasehold (status|cluster members|snapshot inspect)|gunzip|scp) .*$`)
 	hostList       = regexp.MustCompile(`(for host in \w+) [\w ]+;`)
