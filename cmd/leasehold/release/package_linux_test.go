@@ -28,6 +28,16 @@ func TestDebIsInstalledUpgradedAndRemoved(t *testing.T) {
 	})
 }
 
+// needrestart evaluates its conf.d as Perl, and skips a service whose name matches a key of override_rc with a false value.
+func TestDebKeepsNeedrestartFromRestartingItsServices(t *testing.T) {
+	need(t, "dpkg-deb", "perl")
+	skipped := sh(t, `dpkg-deb -x "$1"/leasehold_1.2.3_*.deb "$2"; cd "$2/usr/lib/systemd/system"
+		perl -le 'our %nrconf = (override_rc => {qr(^dbus) => 0}); do shift; die $@ if $@; my $rules = $nrconf{override_rc};
+			for my $unit (sort @ARGV) { print $unit if grep { $unit =~ /$_/ && !$rules->{$_} } keys %$rules }' \
+			"$2/etc/needrestart/conf.d/leasehold.conf" *.service dbus.service leasehold-job.service`, twoVersions(t), t.TempDir())
+	assert.Equal(t, []string{"dbus.service", "leasehold-etcd-proxy.service", "leasehold-proxy.service", "leasehold.service"}, strings.Fields(skipped))
+}
+
 // Earlier packages had serve.yaml as a conffile. dpkg would ask about a new version of it, and fail without a terminal.
 func TestDebUpgradeKeepsAnEditedConffileWithoutAQuestion(t *testing.T) {
 	need(t, "dpkg", "dpkg-deb")

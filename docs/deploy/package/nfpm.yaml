@@ -29,6 +29,7 @@ contents:
   - {dst: /etc/leasehold-proxy, type: dir}
   - {src: package/proxy.env, dst: /etc/leasehold-proxy/proxy.env, type: config|noreplace}
   - {src: package/etcd-proxy.env, dst: /etc/leasehold-proxy/etcd-proxy.env, type: config|noreplace}
+  - {src: package/needrestart.conf, dst: /etc/needrestart/conf.d/leasehold.conf, type: config|noreplace, packager: deb}
 scripts:
   preinstall: package/preinstall.sh
   postinstall: package/postinstall.sh
