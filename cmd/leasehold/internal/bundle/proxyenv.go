@@ -21,6 +21,8 @@ var (
 	escaped  = regexp.MustCompile(`(?s)\\\n|\\(.)`)
 	// escapedInQuotes matches the escapes in double quotes. Any other backslash stays.
 	escapedInQuotes = regexp.MustCompile("\\\\\n|\\\\([\"\\\\`$])")
+	// strayLine matches a line that is no assignment, or whose key resembles a flag or PROXY_FLAGS.
+	strayLine = regexp.MustCompile(`(?mi)^[ \t]*(?:[^#;=\s][^=\n]*$|-|[^#;=\n]*(?:PROXY_|FLAG))`)
 	// backendFlag matches what bundles derive from the list of nodes.
 	backendFlag = regexp.MustCompile(`--(?:(?:backends|forward-port)[ =]\S+|ca-file[ =]/etc/` + ProxyCA + `|kubeconfig[ =]/etc/` + ProxyKubeconfig + `)(?: |$)`)
 )
@@ -53,6 +55,13 @@ func ProxyArguments(env []byte) (arguments []string) {
 		arguments = append(arguments, argument.String())
 	}
 	return arguments
+}
+
+// MissesProxyFlags reports whether an EnvironmentFile seems meant to set PROXY_FLAGS, but does not.
+func MissesProxyFlags(env []byte) bool {
+	text := strings.TrimPrefix(string(env), "\ufeff")
+	_, others := cutProxyFlags(text)
+	return others == text && strayLine.MatchString(text)
 }
 
 // EditProxyFlags returns a proxy's EnvironmentFile with other flags.

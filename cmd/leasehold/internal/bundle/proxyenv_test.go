@@ -33,3 +33,12 @@ func TestProxyArgumentsAreThoseThatSystemdPasses(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAFileWithStrayLinesAndWithoutProxyFlagsMissesThem(t *testing.T) {
+	for _, env := range []string{"export PROXY_FLAGS=-a", "PROXY_FLAG=-a", "proxy_flags=-a", "A=b\n--log-level debug\n", " --log-level=debug", "PROXY_FLAGS -a\r\n"} {
+		assert.True(t, MissesProxyFlags([]byte(env)), env)
+	}
+	for _, env := range []string{"", "\r\n \n", "\ufeff # flags\n;PROXY_FLAGS=-a", "GOMAXPROCS=1\nNO_PROXY=flag\n", "\ufeffPROXY_FLAGS=-a", "PROXY_FLAGS=\nstray"} {
+		assert.False(t, MissesProxyFlags([]byte(env)), env)
+	}
+}

@@ -104,6 +104,9 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 		if !isRBAC && len(ca.WithoutCAs(data, d.removedCAs())) < len(ca.WithoutCAs(data, nil)) {
 			d.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config deliver", file)
 		}
+		if target == env && bundle.MissesProxyFlags(data) {
+			d.note(`warning: %s does not set PROXY_FLAGS, so any flags in it are ignored; write PROXY_FLAGS="...", without export`, file)
+		}
 		if isCAFile(name) {
 			if data = ca.Encode(ca.CertificatesIn(data)); data == nil {
 				return fmt.Errorf("%s must contain CA certificates in PEM", file)
