@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -52,4 +53,14 @@ func TestAFileInThePlaceOfTheSocketStays(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, statusSocket), []byte("notes"), 0o600))
 	ServeLocally(dir, opening, hclog.NewNullLogger())()
 	assert.FileExists(t, filepath.Join(dir, statusSocket))
+}
+
+func TestARunningNodeWithoutASocketMayHaveFailedToCreateIt(t *testing.T) {
+	dir := t.TempDir()
+	lock, err := os.Create(filepath.Join(dir, "lock"))
+	require.NoError(t, err)
+	defer lock.Close()
+	require.NoError(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	_, err = AskLocally(t.Context(), dir)
+	assert.ErrorContains(t, err, "failed to create the socket")
 }

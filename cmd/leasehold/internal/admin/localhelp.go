@@ -38,8 +38,8 @@ func explainLocally(dir string, err error) error {
 	case missing != nil || !info.IsDir():
 		return fmt.Errorf("--data-dir: %s is not a directory", name)
 	case inUse:
-		return starting{fmt.Errorf("--data-dir: the node of %s does not respond on its status socket: it is starting or runs an older version; "+
-			"try again, or use a kubeconfig; %s", name, whereKubeconfig)}
+		return starting{fmt.Errorf("--data-dir: the node of %s does not respond on its status socket: it is starting, runs an older version, "+
+			"or failed to create the socket, as on a file system without sockets; try again, check its log, or use a kubeconfig; %s", name, whereKubeconfig)}
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return starting{fmt.Errorf("--data-dir: no node is running with %s: start it, or check its log if it was started", name)}
 	}

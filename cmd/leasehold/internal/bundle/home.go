@@ -148,7 +148,9 @@ var settingsLine = regexp.MustCompile(SettingsFile + `:\d+`)
 // Check passes a temporary copy of the bundle's SettingsFile to check, with paths that lead to copies of the other files.
 func (b *Bundle) Check(check Checker) (warnings string, err error) {
 	warnings, err = b.CheckIn("", nil, check)
-	if err != nil {
+	if _, copying := errors.AsType[*fs.PathError](err); copying { // the errors of check are only text
+		err = fmt.Errorf("failed to write a temporary copy of the configuration of %s, so nothing was changed: %w; set TMPDIR to a writable directory", b.Node, err)
+	} else if err != nil {
 		err = fmt.Errorf("the configuration of %s is invalid, so nothing was changed:\n%w", b.Node, err)
 	}
 	return warnings, err
