@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
@@ -28,6 +30,10 @@ var commandGroups = help.Groups{"leasehold": {
 	{Title: "Certificate", Names: "kubeconfig pki"},
 	{Title: "Kubernetes", Names: "kubernetes move chart"},
 }}
+
+// unlisted are the commands that only "help --all" lists. Unlike hidden commands, they stay in the reference and the completions.
+var unlisted = []string{"leasehold chart", "leasehold config bundle", "leasehold config export", "leasehold config install",
+	"leasehold pki bundle", "leasehold pki init", "leasehold pki node", "leasehold pki secrets"}
 
 var flagGroups = help.Groups{"leasehold serve": {
 	{Title: "General", Names: "config check id data-dir listen advertise-url shutdown-delay shutdown-grace help"},
@@ -70,12 +76,14 @@ var synonyms = map[string][]string{
 
 // installHelp also gives examples to the commands that cobra adds.
 func installHelp(root *cobra.Command) {
-	help.Install(root, commandGroups, flagGroups)
+	var all bool
+	help.Install(root, commandGroups, flagGroups, func(c *cobra.Command) bool { return all || !slices.Contains(unlisted, c.CommandPath()) })
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for _, command := range root.Commands() {
 		switch command.Name() {
 		case "help":
+			command.Flags().BoolVar(&all, "all", false, "also list the commands for manual setups")
 			command.Example = "  # Show the help of a subcommand\n  leasehold help snapshot save"
 		case "completion":
 			command.Example = "  # Print the completion script for bash\n  leasehold completion bash"

@@ -66,9 +66,23 @@ func TestEveryFlagOfServeIsInOneGroup(t *testing.T) {
 func TestHelpListsCommandsByTask(t *testing.T) {
 	text := helpOf(t, rootCommand())
 	assert.Regexp(t, `(?s)Start with.*\nGetting Started Commands:\n  dev .*\nOther Commands:\n  bench [^\n]*\n  completion [^\n]*\n  help [^\n]*\n  version [^\n]*\n\n`, text)
-	for _, command := range rootCommand().Commands() {
-		assert.Len(t, regexp.MustCompile(`(?m)^  `+command.Name()+`  `).FindAllString(text, -1), 1, command.Name())
+}
+
+func TestOnlyHelpAllListsTheCommandsForManualSetups(t *testing.T) {
+	var omitted []string
+	for _, command := range allCommands(rootCommand())[1:] {
+		if command.Hidden {
+			continue
+		}
+		entry, parent := regexp.MustCompile(`(?m)^  `+command.Name()+`  `), strings.Fields(command.Parent().CommandPath())[1:]
+		all := program.MustRun(t, append([]string{"help", "--all"}, parent...)...)
+		assert.Len(t, entry.FindAllString(all, -1), 1, command.CommandPath())
+		assert.Contains(t, helpOf(t, command), "Usage:\n  "+command.CommandPath())
+		if !entry.MatchString(helpOf(t, command.Parent())) {
+			omitted = append(omitted, strings.TrimPrefix(command.CommandPath(), "leasehold "))
+		}
 	}
+	assert.ElementsMatch(t, []string{"chart", "config bundle", "config export", "config install", "pki bundle", "pki init", "pki node", "pki secrets"}, omitted)
 }
 
 func TestKubectlsFlagsAreWhereTheyApply(t *testing.T) {

@@ -19,10 +19,10 @@ func (r release) addCompletions(binary string) error {
 	return nil
 }
 
-// addManPages adds the pages of a command and of all commands below it. They are made from --help, so that the server need not
+// addManPages adds the pages of a command and of all commands below it. They are made from the help, so that the server need not
 // carry a generator.
 func (r release) addManPages(binary string, command []string, summary string) error {
-	help, err := output("", []string{"COLUMNS=100000"}, binary, slices.Concat(command, []string{"--help"})...) // man wraps the lines
+	help, err := output("", []string{"COLUMNS=100000"}, binary, slices.Concat([]string{"help", "--all"}, command)...) // man wraps the lines
 	if err != nil {
 		return err
 	}

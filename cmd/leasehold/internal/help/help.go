@@ -33,10 +33,10 @@ type Group struct {
 // Groups maps the path of a command, such as "leasehold serve", to its sections. What no section names is listed last.
 type Groups map[string][]Group
 
-// Install replaces the help of root and of all commands below it.
-func Install(root *cobra.Command, commands, flags Groups) {
+// Install replaces the help of root and of all commands below it. A command that is not listed keeps its own help.
+func Install(root *cobra.Command, commands, flags Groups, listed func(*cobra.Command) bool) {
 	root.SetHelpFunc(func(command *cobra.Command, _ []string) {
-		p := page{width: widthOf(command.OutOrStdout())}
+		p := page{width: widthOf(command.OutOrStdout()), listed: listed}
 		p.describe(command, commands[command.CommandPath()], flags[command.CommandPath()])
 		_, _ = io.WriteString(command.OutOrStdout(), p.String()) // as in cobra, a closed pipe is no error
 	})
@@ -56,7 +56,8 @@ func widthOf(out io.Writer) int {
 
 type page struct {
 	strings.Builder
-	width int
+	width  int
+	listed func(*cobra.Command) bool
 }
 
 // entry is a line of a list: a command or a flag.
@@ -72,7 +73,7 @@ func (p *page) describe(command *cobra.Command, commandGroups, flagGroups []Grou
 	if command.HasAvailableSubCommands() {
 		p.wrap("  ", "      ", command.CommandPath()+" COMMAND")
 	}
-	p.sections("Commands", "Available ", commandGroups, commandEntries(command))
+	p.sections("Commands", "Available ", commandGroups, p.commandEntries(command))
 	if command.HasExample() {
 		p.WriteString("\nExamples:\n" + strings.Trim(command.Example, "\n") + "\n")
 	}
@@ -83,9 +84,9 @@ func (p *page) describe(command *cobra.Command, commandGroups, flagGroups []Grou
 	}
 }
 
-func commandEntries(parent *cobra.Command) (entries []entry) {
+func (p *page) commandEntries(parent *cobra.Command) (entries []entry) {
 	for _, command := range parent.Commands() {
-		if command.IsAvailableCommand() || command.Name() == "help" {
+		if command.IsAvailableCommand() && p.listed(command) || command.Name() == "help" {
 			entries = append(entries, entry{command.Name(), command.Name(), command.Short})
 		}
 	}
