@@ -81,19 +81,20 @@ func (r *rehearsal) do(steps ...string) {
 		if strings.HasPrefix(step, "leasehold status") { // observe has already waited
 			step = impatient(step)
 		}
-		ended := make(chan error, 1)
+		ended := make(chan string, 1)
 		go func() {
-			out, err := r.paste(step)
+			out, err := r.paste(packageCopy.Replace(step))
 			r.t.Logf("$ %s\n%s(error: %v)", step, out, err)
-			ended <- err
+			ended <- out
 		}()
 		kept := true
 		for ; len(ended) == 0 || r.rebooting(); time.Sleep(10 * time.Millisecond) {
 			kept = kept && r.majorityRuns()
 		}
-		announced := r.stops != "" && strings.Contains(step, r.stops) && (r.abandoning || r.stops != "disable --now")
+		announced := r.mayStop(step)
 		require.True(r.t, len(r.serving) == 0 || kept && r.majorityRuns() || announced, "this step took the quorum of hosts %v away:\n%s", r.serving, step)
-		if <-ended == nil && r.rewinds != "" && strings.Contains(step, r.rewinds) {
+		// The exit code may be that of a later command in the step.
+		if strings.Contains(<-ended, "the new cluster begins at") && r.rewinds != "" && strings.Contains(step, r.rewinds) {
 			r.written = slices.Clone(r.backedUp)
 		}
 		if announced && r.abandoning {
@@ -101,6 +102,22 @@ func (r *rehearsal) do(steps ...string) {
 		}
 		r.observe()
 	}
+}
+
+// packageCopy adapts a step to the stand-in for scp, which cannot rename a file.
+var packageCopy = strings.NewReplacer("scp dist/leasehold_*_amd64.deb $host:leasehold.deb", "scp leasehold.deb $host:")
+
+// mayStop reports whether the page allows a step to stop the cluster that serves.
+func (r *rehearsal) mayStop(step string) bool {
+	switch {
+	case r.stops == "" || !strings.Contains(step, r.stops):
+		return false
+	case r.stops == disables:
+		return r.abandoning
+	case r.stops == forces: // a repetition recovers again, until n3 has joined
+		return r.abandoning || !slices.Contains(r.serving, 3)
+	}
+	return true
 }
 
 // paste runs a step as an interactive shell does: a failure ends neither a loop nor a pipeline.

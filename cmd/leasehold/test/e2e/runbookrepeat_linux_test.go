@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -31,6 +32,12 @@ type procedure struct {
 const (
 	threeHealthy = "healthy: all 3 nodes"
 	oneServes    = "SERVING: the only member is ready"
+
+	// These select the step that stops the new cluster, in each way to abandon it.
+	forces   = "recover --force"
+	disables = "disable --now"
+
+	recoveryReference = "../reference/recovery.md"
 )
 
 var procedures = []procedure{
@@ -40,7 +47,8 @@ var procedures = []procedure{
 	{page: "disaster-recovery.md", heading: "Restore a backup", given: lost(), stops: "systemctl stop", rewinds: "snapshot restore", verdict: oneServes, undo: abandon},
 	{page: "disaster-recovery.md", heading: "Restore on a new host", given: lost(1, 2, 3), rewinds: "snapshot restore", verdict: oneServes, undo: abandonHost4},
 	{page: "disaster-recovery.md", heading: "Bring back the other hosts", given: replaced},
-	{page: "disaster-recovery.md", heading: "Abandon a recovery", given: restored, stops: "disable --now"},
+	{page: "disaster-recovery.md", heading: "Abandon a recovery", given: restored, stops: forces, then: enabled},
+	{page: recoveryReference, heading: "Rejoin the old cluster", given: restored, stops: disables, then: enabled},
 	{page: "members.md", heading: "List the members"},
 	{page: "members.md", heading: "Replace a dead node", given: lost(3)},
 	{page: "disaster-recovery.md", heading: "Repair a node", given: corrupted},
@@ -127,23 +135,18 @@ func TestRunbooksSurviveRepetitionAndAbandonment(t *testing.T) {
 			})
 		}
 	}
-	t.Run("Abandon a recovery/after all hosts were brought back", func(t *testing.T) {
-		t.Parallel()
-		r := rehearse(t, procedure{given: restored})
-		bringBack := stepsOf(t, "disaster-recovery.md", "Bring back the other hosts")
-		r.complete(bringBack...)
-		r.do(stepsOf(t, "disaster-recovery.md", "Abandon a recovery")...)
-		require.Equal(t, []int{1, 2, 3}, r.serving, "the procedure refuses")
-		r.stops, r.written = "systemctl stop", slices.Clone(r.old)
-		r.do("for host in host1 host2 host3; do ssh -t $host sudo systemctl stop leasehold; done")
-		r.run("ssh -t host3 'sudo leasehold recover --force --config /etc/leasehold/serve.yaml --from /var/lib/leasehold/replaced-*'")
-		r.do("ssh -t host3 sudo systemctl start leasehold")
-		r.complete(bringBack...)
-	})
-	t.Run("Abandon a recovery/too late", func(t *testing.T) {
-		t.Parallel()
-		abandonTooLate(rehearse(t, procedure{given: restored, stops: "disable --now"}))
-	})
+	for name, script := range map[string]func(*testing.T){
+		"Abandon a recovery/after all hosts were brought back": abandonAGrownCluster,
+		"Abandon a recovery/on the host that status names":     abandonOnTheNamedHost,
+		"Abandon a recovery/that was never started":            abandonBeforeTheStart,
+		"Rejoin the old cluster/too late":                      rejoinTooLate,
+		"Recover from a lost quorum/refused":                   refusedRecovery,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			script(t)
+		})
+	}
 }
 
 func TestAbandoningARecoveryIsRefusedOnAnOldHost(t *testing.T) {
@@ -214,16 +217,32 @@ func replaced(r *rehearsal) {
 	r.powerOn(1, 2)
 }
 
-// abandon follows "Abandon a recovery". Lost hosts have returned, but their nodes do not run yet.
+func abandonSteps(t *testing.T) []string {
+	return stepsOf(t, "disaster-recovery.md", "Abandon a recovery")
+}
+
+// edited returns the steps with pairs of old and new text replaced, as a reader adapts an example.
+func edited(steps []string, pairs ...string) (result []string) {
+	for _, step := range steps {
+		result = append(result, strings.NewReplacer(pairs...).Replace(step))
+	}
+	return result
+}
+
+// abandon follows "Abandon a recovery", or only starts the nodes if there was none. Lost hosts have returned, but their nodes do not run yet.
 func abandon(r *rehearsal) {
 	r.run(`rm -f "$HOSTS"/*/run/down`)
-	r.stops, r.abandoning = "disable --now", true
-	r.do(stepsOf(r.t, "disaster-recovery.md", "Abandon a recovery")...)
-	r.requireVerdict(threeHealthy)
+	r.verdict = threeHealthy
+	if _, err := r.try("ssh -t host3 'ls -d /var/lib/leasehold/replaced-*'"); err != nil {
+		r.complete("for host in host1 host2 host3; do ssh -t $host sudo systemctl start leasehold; done")
+		return
+	}
+	r.stops, r.abandoning = forces, true
+	r.complete(abandonSteps(r.t)...)
 }
 
 func abandonHost4(r *rehearsal) {
-	r.stops, r.abandoning = "disable --now", true
+	r.stops, r.abandoning = disables, true
 	r.do("ssh -t host4 sudo systemctl disable --now leasehold")
 	r.powerOn(1, 2, 3)
 	r.observe()
@@ -235,21 +254,74 @@ func abandonHost4(r *rehearsal) {
 	r.requireVerdict(threeHealthy)
 }
 
-// abandonTooLate returns to the old cluster's data after its nodes have found the restored one.
-func abandonTooLate(r *rehearsal) {
-	r.run("for host in host1 host2; do ssh -t $host sudo systemctl start leasehold; done")
-	r.observe()
-	r.do(stepsOf(r.t, "disaster-recovery.md", "Abandon a recovery")[0])
-	named := regexp.MustCompile(`(?s)^REPLACED.*--force on n([12])`).FindStringSubmatch(r.status)
-	require.NotNil(r.t, named, r.status)
-	forced := strings.NewReplacer("host3", "host"+named[1], "n3", "n"+named[1], "leasehold recover", "leasehold recover --force")
-	for _, step := range stepsOf(r.t, "disaster-recovery.md", "Recover from a lost quorum") {
-		r.do(forced.Replace(step))
+// restoredWithHost2Behind is like restored, but only n1 and the moved data of n3 have the old cluster's last writes.
+func restoredWithHost2Behind(r *rehearsal) {
+	r.do("ssh -t host2 sudo systemctl stop leasehold")
+	restored(r)
+}
+
+func abandonOnTheNamedHost(t *testing.T) {
+	r := rehearse(t, procedure{given: restoredWithHost2Behind, stops: forces, then: enabled})
+	find := section(t, "disaster-recovery.md", "Abandon a recovery").Blocks("sh")[0]
+	r.runBlock(find.Text, strings.Replace(find.Output, "on n2", "on n1", 1))
+	r.complete(edited(abandonSteps(t), "host1", "host2", "host2", "host1", "n2", "n1")...)
+}
+
+// abandonAGrownCluster finds all old data moved aside.
+func abandonAGrownCluster(t *testing.T) {
+	r := rehearse(t, procedure{given: restoredWithHost2Behind, then: enabled})
+	r.complete(stepsOf(t, "disaster-recovery.md", "Bring back the other hosts")...)
+	r.do(abandonSteps(t)...)
+	require.Equal(t, []int{1, 2, 3}, r.serving, "the procedure refuses")
+
+	compare := section(t, recoveryReference, "Compare old data").Blocks("sh")[0]
+	revision := func(k, from string) int {
+		out := r.runBlock(edited([]string{compare.Text}, "/replaced-TIME", from, "host3", "host"+k, "n3", "n"+k)[0], compare.Output)
+		number, err := strconv.Atoi(regexp.MustCompile(`at revision (\d+)`).FindStringSubmatch(out)[1])
+		require.NoError(t, err)
+		return number
 	}
-	for _, step := range stepsOf(r.t, "disaster-recovery.md", "Bring back the other hosts") {
-		r.do(hostList.ReplaceAllString(step, "$1 host2 host3;"))
+	require.Greater(t, revision("1", "/replaced-*"), revision("2", "/replaced-*"))
+
+	r.stops = disables
+	r.do("for host in host1 host2 host3; do ssh -t $host sudo systemctl disable --now leasehold; done")
+	require.Greater(t, revision("1", ""), revision("1", "/replaced-*"), "data that is in place can be compared too")
+	r.stops = forces
+	from := strings.TrimSpace(r.run("ssh -t host1 'ls -d /var/lib/leasehold/replaced-*'"))
+	steps := edited(abandonSteps(t), "host1", "host2", "host2", "host1", "n2", "n1", forces, forces+" --from "+from)
+	r.complete(steps[2:]...)
+	r.complete(steps...) // must not go back to --from
+}
+
+// abandonBeforeTheStart keeps the writes that the old cluster accepts after the first step.
+func abandonBeforeTheStart(t *testing.T) {
+	r := rehearse(t, procedure{given: lost(), stops: "systemctl stop", then: enabled})
+	r.do(stepsOf(t, "disaster-recovery.md", "Restore a backup")[0])
+	r.run("scp leases.backup host3:; ssh -t host3 sudo leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml")
+	r.stops = forces
+	r.complete(abandonSteps(t)...)
+}
+
+// rejoinTooLate changes to "Abandon a recovery", because the old nodes have found the restored cluster.
+func rejoinTooLate(t *testing.T) {
+	r := rehearse(t, procedure{given: restored, stops: disables, then: enabled})
+	r.do("for host in host1 host2; do ssh -t $host sudo systemctl start leasehold; done")
+	r.do(stepsOf(t, recoveryReference, "Rejoin the old cluster")[0])
+	require.Regexp(t, `(?s)^REPLACED.*--force on n[12]`, r.status)
+	r.stops = forces
+	r.complete(abandonSteps(t)...)
+}
+
+// refusedRecovery must leave the node of a healthy cluster running.
+func refusedRecovery(t *testing.T) {
+	rehearse(t, procedure{}).complete(stepsOf(t, "disaster-recovery.md", "Recover from a lost quorum")...)
+}
+
+// enabled checks that the nodes start at the next boot.
+func enabled(r *rehearsal) {
+	for k := 1; k <= 3; k++ {
+		assert.FileExists(r.t, r.path(k, "run/leasehold.enabled"))
 	}
-	r.requireVerdict(threeHealthy)
 }
 
 func upgradable(r *rehearsal) {
