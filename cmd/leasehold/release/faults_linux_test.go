@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	deliver = "sh pki/deliver.sh"
-	bundled = "leasehold config bundle; " + deliver
+	deliver  = "leasehold config deliver"
+	scripted = "sh pki/deliver.sh"
+	bundled  = "leasehold config bundle; " + scripted
 )
 
 // installCluster starts three nodes and the holders as an install.md says.
 func (s *site) installCluster(page string) {
 	s.follow(page, "Install a three-node cluster")
-	s.run("rm host?.tar")
+	s.run("rm -f host?.tar")
 	s.startHolders()
 }
 

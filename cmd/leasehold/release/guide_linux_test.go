@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
-	"path"
 	"regexp"
 	"strings"
 	"syscall"
@@ -81,11 +79,14 @@ func (s *site) await(script, pattern string) {
 // saveAs matches the PATH in "as `PATH`", or a heading. The last match before a block names its file.
 var saveAs = regexp.MustCompile("(?m)^#+ |\\bas\\s+`([^`\\s]+)`")
 
-// blocks returns those of a section and its subsections. page is a file in docs/operations, such as install.md or v0.4.0/install.md.
+// blocks returns those of a section and its subsections. page is relative to docs/operations, such as install.md or v0.4.0/install.md.
 func (s *site) blocks(page, heading string) []manual.Block {
 	s.t.Helper()
-	version, name := path.Split(page)
-	return manual.Read(s.t, "/in", cmp.Or(version, current), "docs/operations", name).Section(heading).Blocks()
+	version, name, _ := strings.Cut(page, "/")
+	if !strings.HasPrefix(page, "v0.") {
+		version, name = current, page
+	}
+	return manual.Read(s.t, "/in", version, "docs/operations", name).Section(heading).Blocks()
 }
 
 // follow runs the sh blocks of a section, saves its yaml and csv files, and returns all output. edits are pairs of a text in the blocks and

@@ -60,6 +60,13 @@ func (s *site) askForPassword(ask bool) {
 	}
 }
 
+// logInput makes sudo record its input, on the present disks of all hosts. Without a terminal, it leaves that input non-blocking.
+func (s *site) logInput() {
+	for host := range s.roots {
+		s.onDisk(host, "echo 'Defaults log_input' >/etc/sudoers.d/audit")
+	}
+}
+
 // onDisk runs a script as root in a host's file system, without ssh or sudo. The host may be powered off.
 func (s *site) onDisk(host, script string, args ...string) string {
 	s.t.Helper()

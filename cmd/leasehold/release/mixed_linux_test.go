@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The hosts of v0.5.0 cannot check a bundle.
+// The hosts of v0.5.0 cannot check a bundle, and those of v0.6.0 report no digest.
 func TestProceduresOfMixedVersions(t *testing.T) {
 	onSite(t, func(s *site) {
 		s.use(unchecked)
@@ -37,7 +37,8 @@ func TestProceduresOfMixedVersions(t *testing.T) {
 
 		check := change()
 		s.use(current)
-		s.run(deliver)
+		s.run(scripted)
+		s.logInput()
 		check()
 
 		before := s.files(threeHosts...)
@@ -69,10 +70,26 @@ func TestProceduresOfMixedVersions(t *testing.T) {
 		s.run("cp good pki/config/serve.yaml; " + deliver)
 		check()
 
+		s.use(previous)
+		s.install("host3")
+		s.run("ssh host3 sudo systemctl restart leasehold leasehold-proxy")
+		s.awaitHealthy()
+		check = change()
+		s.use(current)
+		assert.Contains(t, s.run(deliver), "On n1:"+notChecked)
+		check()
+
 		s.follow("upgrades.md", "Upgrade a cluster")
 		assert.NotContains(t, deliverChange(), notChecked)
-		s.use(unchecked)
-		deliverChange()
+		for host := range s.roots { // the earlier versions miss their answers with it
+			s.onDisk(host, "rm /etc/sudoers.d/audit")
+		}
+		for _, version := range []string{unchecked, previous} {
+			s.use(version)
+			check = change()
+			s.run(scripted)
+			check()
+		}
 		s.use(current)
 		deliverChange()
 	})

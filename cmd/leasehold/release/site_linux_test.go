@@ -19,6 +19,7 @@ import (
 // The versions that a site can install. Each has leasehold and leasehold.deb in /in/VERSION.
 const (
 	current   = "current"
+	previous  = "v0.6.0" // the last one that reports no digest
 	unchecked = "v0.5.0" // the last one that installs bundles without checking them on the host
 	former    = "v0.4.0" // the last one whose settings are only on the hosts
 )
@@ -164,7 +165,7 @@ func siteInputs(t *testing.T) string {
 	needLogin(t)
 	dir := filepath.Join(devtest.Dir(), "site")
 	released := map[string]string{}
-	for _, version := range []string{former, unchecked} {
+	for _, version := range []string{former, unchecked, previous} {
 		released[version] = filepath.Join(repository, "bin", "leasehold-"+version)
 		if _, err := os.Stat(released[version]); err != nil {
 			released[version] = devtest.Former(t, version)
@@ -183,7 +184,7 @@ func siteInputs(t *testing.T) string {
 		require.NoError(t, err)
 		contents, err := r.contents(binary)
 		require.NoError(t, err)
-		for name, version := range map[string]string{former: former, unchecked: unchecked, current: r.version + "+next"} {
+		for name, version := range map[string]string{former: former, unchecked: unchecked, previous: previous, current: r.version + "+next"} {
 			r.version, r.out = version, filepath.Join(dir, name)
 			require.NoError(t, contents.read("", filepath.Join(r.out, "leasehold")))
 			require.NoError(t, r.writePackagesOf(r.out, host, contents, "deb"))

@@ -24,7 +24,7 @@ func (s *site) renewAutomatically() {
 
 	s.age("/home/ann/pki/n1/server.crt")
 	s.powerOff("host3")
-	assert.Contains(s.t, s.fails("sh -e renew-job.sh"), "NOT UPDATED: n3.")
+	assert.Contains(s.t, s.fails("sh -e renew-job.sh >/dev/null"), "NOT UPDATED: n3: ")
 	s.powerOn("host3")
 	s.awaitHealthy()
 	s.run("sh -e renew-job.sh")
@@ -80,10 +80,9 @@ func (s *site) losePKI() {
 func (s *site) workWithGit() {
 	const page = "settings.md"
 	s.run("git config --global user.name Ann; git config --global user.email ann@example.org; git init --quiet --bare origin.git")
-	steps := s.blocks(page, "Deliver from git")
-	s.run(steps[0].Text + "git -C pki remote add origin ~/origin.git; git -C pki push --set-upstream origin HEAD")
+	s.run(s.blocks("../reference/manual-setup.md", "Keep pki in git")[0].Text + "git -C pki remote add origin ~/origin.git; git -C pki push --set-upstream origin HEAD")
 	assert.Empty(s.t, s.run("git -C pki grep -l -e 'PRIVATE KEY' -e client-key-data || test $? = 1"))
-	job := "export REPOSITORY=file://$HOME/origin.git KUBECONFIG=~/admin.kubeconfig; cd $(mktemp -d)\n" + steps[1].Text
+	job := "export REPOSITORY=file://$HOME/origin.git KUBECONFIG=~/admin.kubeconfig; cd $(mktemp -d)\n" + s.blocks(page, "Deliver from git")[0].Text
 	const push = "git -C pki add --all; git -C pki commit --message change; git -C pki push\n"
 
 	s.follow(page, "Preview a change")

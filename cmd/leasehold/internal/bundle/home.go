@@ -149,9 +149,9 @@ var settingsLine = regexp.MustCompile(SettingsFile + `:\d+`)
 func (b *Bundle) Check(check Checker) (warnings string, err error) {
 	warnings, err = b.CheckIn("", nil, check)
 	if _, copying := errors.AsType[*fs.PathError](err); copying { // the errors of check are only text
-		err = fmt.Errorf("failed to write a temporary copy of the configuration of %s, so nothing was changed: %w; set TMPDIR to a writable directory", b.Node, err)
+		err = fmt.Errorf("failed to write a temporary copy of the configuration of %s: %w; set TMPDIR to a writable directory", b.Node, err)
 	} else if err != nil {
-		err = fmt.Errorf("the configuration of %s is invalid, so nothing was changed:\n%w", b.Node, err)
+		err = fmt.Errorf("the configuration of %s is invalid:\n%w", b.Node, err)
 	}
 	return warnings, err
 }

@@ -70,7 +70,7 @@ func (d builder) addBundles(kind string, nodes ...Node) error {
 		if d.Check != nil {
 			warnings, err := b.Check(d.Check)
 			if err != nil {
-				return err
+				return fmt.Errorf("nothing was changed: %w", err)
 			}
 			d.note("%s", warnings)
 		}

@@ -99,7 +99,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	if err != nil {
 		return err
 	}
-	running.onlyFirst = !slices.ContainsFunc(files, func(file string) bool { _, kind, _ := d.cluster.ownerOf(file); return kind != firstBundle })
+	running.onlyFirst = len(d.Add) == 0 && d.Remove == "" && !slices.ContainsFunc(files, func(file string) bool { _, kind, _ := d.cluster.ownerOf(file); return kind != firstBundle })
 	if err := run.Run(ctx); err != nil || d.DryRun {
 		return err
 	}
@@ -198,9 +198,7 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 	h.Proof = "cat " + b.Home.Resolve(bundle.ManifestFile) // an installation writes it last
 	h.Proves = slices.AppendSeq([]string{b.Created.Format(time.RFC3339Nano)}, maps.Values(b.Files))
 	if d.Only == "" && d.invalid == nil && d.Validate != nil {
-		if _, err := b.CheckIn("", nil, d.Validate); err != nil {
-			d.invalid = fmt.Errorf("the configuration of %s is invalid: %w", node.ID, err)
-		}
+		_, d.invalid = b.Check(d.Validate)
 	}
 	h.Reuses = h.New && d.former() != nil && node.API.sameHost(d.former().API)
 	if start := (starter{&d.Dir, node.Joined, d.recallKubeadm("")}); h.New && h.Sudo {
@@ -228,7 +226,7 @@ type runningCluster struct {
 
 // Check stops a delivery if a removal has failed. config install checks that too, but only where the node runs.
 func (c *runningCluster) Check(ctx context.Context) error {
-	if c.invalid != nil || c.Only != "" || len(c.cluster.retired) == 0 {
+	if c.invalid != nil || c.Only != "" || c.onlyFirst || len(c.cluster.retired) == 0 {
 		return c.invalid
 	}
 	members, err := c.members(ctx)
@@ -244,7 +242,7 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	if err != nil && c.DryRun && c.Delivery.Remove != "" {
 		return fmt.Errorf("the removal needs a quorum: %w", err)
 	}
-	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" && !c.onlyFirst { // otherwise a delivery needs no quorum
+	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" { // otherwise a delivery needs no quorum
 		return fmt.Errorf("a retired node may still be a member: %w\nif the last leasehold init has taken effect, delete %s; if not, undo it",
 			err, strings.Join(unfinished, " and "))
 	}

@@ -103,7 +103,7 @@ func (o *operator) startGroup() {
 func installed(t *testing.T) *operator {
 	o := newOperator(t)
 	o.runPrinted("leasehold init host1:7443 host2:7443 host3:7443")
-	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- true; rm ./*.tar")
+	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- true")
 	devtest.StartHolder(t, devtest.HolderConfig{Kubeconfig: filepath.Join(o.dir, "admin.kubeconfig"), Status: func(context.Context) string {
 		out, _ := o.try("leasehold status --kubeconfig admin.kubeconfig")
 		return out

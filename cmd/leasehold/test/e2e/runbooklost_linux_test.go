@@ -20,7 +20,7 @@ func TestRunbookRecoversFromALostPKIDirectoryWhileALeaseIsHeld(t *testing.T) {
 	out, _ := o.await("cat client/log", regexp.MustCompile("held"))
 	require.Contains(t, out, "held")
 	lease, lost := o.lease(1), o.through(1, "admin.kubeconfig")
-	o.run("rm -r pki ./*.kubeconfig ./*.tar")
+	o.run("rm -r pki ./*.kubeconfig")
 
 	o.edit = strings.NewReplacer("host1 host2 host3", "host1:7443 host2:7443 host3:7443")
 	for commands := range o.steps("certificates.md", "Recover from a lost pki directory") {

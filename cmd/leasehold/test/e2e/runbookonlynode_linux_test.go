@@ -18,7 +18,7 @@ func TestRunbookRestoresTheOnlyNodeOnANewHost(t *testing.T) {
 	lease := o.awaitLease(3)
 
 	// The host is not lost after all.
-	out := o.run("leasehold init --join host4 --replace n1; leasehold kubeconfig --user admin --force")
+	out := o.run("leasehold init --join host4 --replace n1")
 	o.run(regexp.MustCompile("to undo this .*?: (.*)").FindStringSubmatch(out)[1])
 	o.run("leasehold config bundle; sh pki/deliver.sh")
 
@@ -31,7 +31,7 @@ func TestRunbookRestoresTheOnlyNodeOnANewHost(t *testing.T) {
 	o.powerOff(4)
 	o.run("leasehold init --join host5 --replace n3 >steps.sh; scp host5.tar host5:")
 	o.run("ssh -t host5 'sudo leasehold config install host5.tar && sudo systemctl start leasehold'")
-	out, err := o.try("leasehold kubeconfig --user admin --force; leasehold status --kubeconfig admin.kubeconfig --wait 2s")
+	out, err := o.try("leasehold status --kubeconfig admin.kubeconfig --wait 2s")
 	require.Error(t, err, "an empty cluster serves:\n%s", out)
 	o.run("ssh -t host5 sudo systemctl stop leasehold\n. ./steps.sh")
 	assert.Equal(t, lease, o.awaitLease(5))

@@ -249,8 +249,8 @@ func abandonHost4(r *rehearsal) {
 	require.Equal(r.t, []int{1, 2, 3}, r.serving)
 	out, err := r.try("ssh -t host4 sudo leasehold repair --abandon-recovery --config /etc/leasehold/serve.yaml --kubeconfig $PWD/admin.kubeconfig")
 	require.Error(r.t, err, "n4 must not become a fourth voter:\n%s", out)
-	r.run(`mv pki/cluster.yaml.previous pki/cluster.yaml && rm -f pki/deliver.sh pki/members.sh; leasehold kubeconfig --user admin --force
-		leasehold config bundle; sh pki/deliver.sh`)
+	r.run(`mv pki/cluster.yaml.previous pki/cluster.yaml && rm -f pki/deliver.sh pki/members.sh; leasehold pki renew --clients
+		leasehold config deliver`)
 	r.requireVerdict(threeHealthy)
 }
 

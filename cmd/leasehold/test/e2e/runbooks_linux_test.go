@@ -28,11 +28,8 @@ func TestRunbookAddsAndRemovesANodeAndTransfersLeadership(t *testing.T) {
 	o := installed(t)
 	lease := o.lease(1)
 	o.follow("members.md", "List the members")
-	for commands := range o.steps("members.md", "Add a node") {
-		if strings.Contains(commands, "init --join") {
-			o.run("echo '# after the bundles were built' >pki/config/rights/late.yaml")
-		}
-	}
+	o.edit = strings.NewReplacer("leasehold config deliver", "echo '# after init' >pki/config/rights/late.yaml; leasehold config deliver")
+	o.follow("members.md", "Add a node")
 	assert.FileExists(t, o.path(4, "etc/leasehold/rights/late.yaml"))
 	o.assertServes(lease, 1, 2, 3, 4)
 
@@ -65,7 +62,7 @@ func TestRunbookRepairsANodeAndReplacesADeadOne(t *testing.T) {
 	mistake, err := o.try("leasehold init --join host4 --replace n2; sh pki/deliver.sh")
 	require.Error(t, err, mistake)
 	out, _ = o.try("leasehold config bundle >/dev/null; sh pki/deliver.sh")
-	require.Regexp(t, `(?s)also run: sh pki/members.sh.*the member n2 is retired`, out)
+	require.Regexp(t, `(?s)has not finished.*the member n2 is retired`, out)
 	out, _ = o.try("scp host1.bundle host1:; ssh -t host1 sudo leasehold config install host1.bundle")
 	require.Contains(t, out, "still a member")
 	o.run(regexp.MustCompile(`mv pki.*`).FindString(mistake))
@@ -121,9 +118,8 @@ func TestRunbookRecoversAReplacedNodeAndReplacesTheLostHosts(t *testing.T) {
 	o.edit = strings.NewReplacer("n3", "n4")
 	o.follow("disaster-recovery.md", "Recover from a lost quorum")
 
-	o.runPrinted("leasehold init --join host4 --replace n1")
+	o.run("leasehold init --join host4 --replace n1; leasehold config deliver")
 	o.runPrinted("leasehold init --join host5 --replace n2")
-	o.run("leasehold kubeconfig --user scheduler --force")
 	o.edit = strings.NewReplacer("n1   host1", "n4 host3", "n2   host2", "n5 host4", "n3   host3", "n6 host5")
 	o.follow("members.md", "List the members")
 	o.assertServes(lease, 3, 4, 5)
@@ -159,9 +155,9 @@ func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
 	o.follow("backups.md", "Save a backup")
 
 	drill := newOperator(t)
-	drill.run(`leasehold init --name leases.example.org:7493 host1:7443 host2:7443 host3:7443 |
-		grep -E '^(scp|ssh|leasehold kubeconfig)' | sed 's/--now leasehold /--now /' >steps.sh
-		. ./steps.sh; cp ` + filepath.Join(o.dir, "leases.backup") + " .")
+	drill.run(`leasehold init --name leases.example.org:7493 host1:7443 host2:7443 host3:7443; leasehold config deliver *.tar
+		for host in host1 host2 host3; do ssh -t $host sudo systemctl start leasehold-proxy; done
+		leasehold kubeconfig --user scheduler --lock scheduler; cp ` + filepath.Join(o.dir, "leases.backup") + " .")
 	drill.edit = strings.NewReplacer("leasehold repair", "leasehold repair --data-is-lost")
 	drill.follow("disaster-recovery.md", "Restore a backup")
 	drill.follow("disaster-recovery.md", "Bring back the other hosts")
@@ -170,7 +166,7 @@ func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
 	o.assertServes(lease, 1, 2, 3)
 
 	o.powerOff(1, 2, 3)
-	o.run("cp admin.kubeconfig former.kubeconfig")
+	o.run("cp admin.kubeconfig former")
 	o.follow("disaster-recovery.md", "Restore on a new host")
 	assert.Equal(t, lease, o.awaitLease(4))
 	o.run("leasehold lock scheduler --kubeconfig admin.kubeconfig -n " + lease.Namespace + " -- true")
@@ -185,12 +181,12 @@ func TestRunbookRestoresOnANewHostAndInADrill(t *testing.T) {
 	for _, k := range []int{3, 2} { // an old host returns, and is recovered by mistake
 		o.powerOn(k)
 		onStopped(k, "recover")
-		out, _ := o.await("leasehold status --kubeconfig former.kubeconfig", yielded)
+		out, _ := o.await("leasehold status --kubeconfig former", yielded)
 		require.Regexp(t, yielded, out)
 		o.run(fmt.Sprintf("ssh -t host%d sudo systemctl stop leasehold", k))
 	}
 	onStopped(2, "repair --join host4:7543")
-	o.runPrinted("leasehold init --join host5 --replace n1")
+	o.run("leasehold init --join host5 --replace n1; leasehold config deliver")
 	o.assertServes(newer, 2, 4, 5)
 }
 
@@ -237,6 +233,8 @@ func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) 
 	t.Parallel()
 	o := installed(t)
 	lease := o.lease(1)
+	// The node reads a copy of serve.yaml that is made only after the installation. make procedures checks this line.
+	o.edit = strings.NewReplacer("n3: RESTART NEEDED for audit-log-path: restart the nodes one at a time, while all others are ready\n", "")
 	o.follow("settings.md", "Deliver a change")
 	o.follow("settings.md", "Restart the nodes")
 	o.run(`ssh -t host2 'echo "user mallory" >>../etc/leasehold/revoked.txt'; leasehold config bundle`)
@@ -253,11 +251,14 @@ func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) 
 	o.makeDue("pki/users/alice")
 	o.run("cp -a pki outdated; rm -r outdated/issued")
 	o.follow("access.md", "Revoke a certificate")
+	o.run("mv admin.kubeconfig admin") // a backup has only the directory
 	for _, command := range []string{"bundle n2", "rotate start"} {
 		out, _ = o.try("leasehold pki " + command + " --dir outdated")
 		assert.Contains(t, out, "outdated lacks the revocation of")
 	}
-	assert.Contains(t, o.run("leasehold pki renew --clients --dir outdated; rm -r outdated"), "skipped outdated/users/alice.crt, which the nodes have revoked")
+	out, _ = o.try("leasehold pki user --user alice --force --dir outdated")
+	assert.Contains(t, out, `the certificate of user "alice" is revoked`)
+	assert.Contains(t, o.run("leasehold pki renew --clients --dir outdated; rm -r outdated; mv admin admin.kubeconfig"), "skipped outdated/users/alice.crt, which the nodes have revoked")
 	o.assertRejects(alice)
 	o.assertServes(lease, 1, 2, 3)
 	assert.Equal(t, "admin.kubeconfig pki scheduler.kubeconfig steps.sh\n", o.run(`echo *; find "$HOSTS"/*/home -type f`), "no keys are left behind")
@@ -277,7 +278,7 @@ func TestRunbookRenewsCertificates(t *testing.T) {
 	o := installed(t)
 	lease, former := o.lease(1), o.through(1, "scheduler.kubeconfig")
 	o.follow("certificates.md", "Renew certificates")
-	o.follow("certificates.md", "Renew one node or change its names")
+	o.follow("../reference/manual-setup.md", "Renew one node or change its names")
 	o.run("echo 'log-level: debug' >>pki/config/serve.yaml; leasehold config bundle; cp pki/n1/server.crt former.crt")
 	o.follow("certificates.md", "Renew automatically")
 	o.run("cmp pki/n1/server.crt former.crt")

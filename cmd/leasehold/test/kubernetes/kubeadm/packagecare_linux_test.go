@@ -31,7 +31,7 @@ func renewCertificates(t *testing.T, o *operator, w *witness) {
 	l := w.observe(t, o, func() {
 		guide := readPackageGuide(t)
 		o.run(t, guide.renewKubeadm, hosts...)
-		o.runPrinted(t, o.printedSteps(t, guide.renewLeasehold))
+		o.run(t, guide.renewLeasehold, 1)
 		for _, serial := range before {
 			assert.NotContains(t, o.on(t, 2, serials), serial)
 		}
