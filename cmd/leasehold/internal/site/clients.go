@@ -260,6 +260,4 @@ func (c *clientUpdate) recreate(record ca.Record) error {
 	return c.rewriteKubeconfig(path, data, true)
 }
 
-func isAny(ca.Record) bool { return true }
-
 func isUnexpired(record ca.Record) bool { return time.Now().Before(record.Chain[0].NotAfter) }

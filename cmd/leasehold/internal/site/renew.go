@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -30,15 +31,12 @@ func (r *Renewal) Run(ctx context.Context) error {
 	if err := r.renewNodes(clients, peers); err != nil {
 		return err
 	}
-	c, err := r.clientUpdate(ctx, clients, ca.Encode(clients.All[:1]))
-	if err == nil {
-		err = c.renewAdmin(isAny)
-	}
+	c, err := r.clientRenewal(ctx)
 	if err != nil {
 		return err
 	}
 	r.plan.addDeliverySteps(renewedBundle)
-	return r.bundles().addBundles(renewedBundle, r.cluster.Nodes...)
+	return errors.Join(c.rewrite(adminFile), r.bundles().addBundles(renewedBundle, r.cluster.Nodes...))
 }
 
 func (r *Renewal) open() (clients, peers *ca.Authority, err error) {

@@ -19,12 +19,8 @@ func dueAt(cert *x509.Certificate) time.Time {
 
 // RunClients renews the clients' certificates that are due and updates the nodes in their files, or with dryRun only lists the former.
 func (r *Renewal) RunClients(ctx context.Context, out io.Writer, dryRun bool) error {
-	by, err := r.Place.Clients()
+	c, err := r.clientRenewal(ctx)
 	if err := errors.Join(err, r.Place.Validate()); err != nil {
-		return err
-	}
-	c, err := r.clientUpdate(ctx, by, ca.Encode(by.All[:1]))
-	if err != nil {
 		return err
 	}
 	due := map[string]bool{}
@@ -40,15 +36,20 @@ func (r *Renewal) RunClients(ctx context.Context, out io.Writer, dryRun bool) er
 	if dryRun {
 		return nil
 	}
-	c.extends, c.replaces = true, func(record ca.Record) bool { return due[record.Fingerprint()] }
+	c.replaces = func(record ca.Record) bool { return due[record.Fingerprint()] }
 	c.recreates = c.replaces
 	return c.run()
 }
 
-// renewAdmin renews adminFile if it has a certificate that is selected.
-func (c *clientUpdate) renewAdmin(selected func(ca.Record) bool) error {
-	c.extends, c.replaces = true, selected
-	return c.rewrite(adminFile)
+// clientRenewal returns an update that renews every certificate that it finds.
+func (d *Dir) clientRenewal(ctx context.Context) (*clientUpdate, error) {
+	by, err := d.Place.Clients()
+	if err != nil {
+		return nil, err
+	}
+	c, err := d.clientUpdate(ctx, by, ca.Encode(by.All[:1]))
+	c.extends, c.replaces = true, func(ca.Record) bool { return true }
+	return c, err
 }
 
 // isDue reports whether a certificate is due, and otherwise remembers when it will be.

@@ -43,7 +43,7 @@ func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
 	if due {
 		err = r.renewNodes(clients, peers)
 	}
-	if err := errors.Join(err, r.renewDueAdmin(ctx, clients)); err != nil {
+	if err := errors.Join(err, r.renewAdmin(ctx)); err != nil {
 		return err
 	}
 	if due || undelivered {
@@ -80,9 +80,9 @@ func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certifi
 	return kept.NotAfter.After(served.NotAfter)
 }
 
-// renewDueAdmin renews adminFile if it is due. Other clients need someone to copy their files, so it only warns about them.
-func (r *Renewal) renewDueAdmin(ctx context.Context, by *ca.Authority) error {
-	c, err := r.clientUpdate(ctx, by, ca.Encode(by.All[:1]))
+// renewAdmin renews adminFile if it is due. Other clients need someone to copy their files, so it only warns about them.
+func (r *Renewal) renewAdmin(ctx context.Context) error {
+	c, err := r.clientRenewal(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,5 +91,6 @@ func (r *Renewal) renewDueAdmin(ctx context.Context, by *ca.Authority) error {
 			r.note("warning: client certificates are due; to renew them, run: leasehold pki renew --clients%s", r.placeFlags())
 		}
 	}
-	return c.renewAdmin(func(record ca.Record) bool { return r.isDue(record.Chain[0]) })
+	c.replaces = func(record ca.Record) bool { return r.isDue(record.Chain[0]) }
+	return c.rewrite(adminFile)
 }

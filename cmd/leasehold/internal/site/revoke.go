@@ -61,28 +61,19 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 		return nil
 	}
 	if admin := ca.IssuedAt(adminFile); len(admin) > 0 && admin[0].Revoked(list) && !admin[0].Revoked(before) {
-		if err := r.replaceAdmin(ctx, before); err != nil {
+		c, err := r.clientRenewal(ctx)
+		if err == nil {
+			r.note("%s gets a new certificate in place of the revoked one", adminFile)
+			c.revoked = before
+			err = c.rewrite(adminFile)
+		}
+		if err != nil {
 			return fmt.Errorf("nothing was changed, because %s cannot be renewed; specify --ca-cert and --ca-key: %w", adminFile, err)
 		}
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
 	}
 	return r.plan.deliver(updateBundle)
-}
-
-// replaceAdmin renews adminFile, whose certificate this command revokes, so that its user keeps access.
-func (r *Revocation) replaceAdmin(ctx context.Context, before *revocation.List) error {
-	by, err := r.Place.Clients()
-	if err != nil {
-		return err
-	}
-	c, err := r.clientUpdate(ctx, by, by.PEM)
-	if err != nil {
-		return err
-	}
-	r.note("%s gets a new certificate in place of the revoked one", adminFile)
-	c.revoked = before
-	return c.renewAdmin(isAny)
 }
 
 // revokeUser revokes by name and time, which includes certificates that were never recorded. Times have only seconds, so it adds the
