@@ -53,6 +53,20 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	_, namespace, _ := viewOf(t, "job")
 	assert.Equal(t, "prod", namespace)
 
+	run(t, "kubeconfig --user two --group system:masters -n staging --out staging")
+	run(t, "kubeconfig --user two --lock job -n prod --force --out prod")
+	assert.Equal(t, []string{"system:leasehold:lock:prod:job"}, certificateAt(t, "prod").Subject.Organization)
+	for _, flags := range []string{"--lock job", "-n prod"} {
+		_, err := program.Run(t, strings.Fields("kubeconfig --user two --force "+flags)...)
+		assert.ErrorContains(t, err, "name the one to renew with --out")
+	}
+
+	run(t, "kubeconfig --user aliases --server https://x,https://y")
+	require.NoError(t, os.Remove("aliases.kubeconfig"))
+	run(t, "kubeconfig --user aliases --force")
+	servers, _, _ := viewOf(t, "aliases")
+	assert.Equal(t, map[string]string{"cluster": "x", "node-1": "x", "node-2": "y"}, servers)
+
 	assert.Contains(t, messages(t, "kubeconfig --user new --lock job --force"), `no previous file or record, so the namespace is "default"`)
 	assert.NotContains(t, messages(t, "kubeconfig --user told --lock job -n prod --force"), "no previous file")
 

@@ -136,7 +136,6 @@ func (s *site) interrupt(host, step string) {
 	_, status := terminal.finish()
 	assert.Equal(s.t, 130, status)
 	s.onDisk(host, "rm $1; flock /tmp/stalled rm /tmp/stalled", wrapper)
-	require.FileExists(s.t, "/home/ann/pki/deliver.sh")
 }
 
 // reboot loses a host and boots it again. It gets a new holder.

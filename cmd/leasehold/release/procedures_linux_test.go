@@ -63,11 +63,11 @@ func TestProceduresOfANewInstallation(t *testing.T) {
 		s.run(deliver)
 		s.awaitHealthy()
 
-		s.follow("access.md", "Grant permissions with RBAC")
-		s.follow("access.md", "Use static tokens")
 		assert.Contains(t, s.run("cp pki/config/serve.yaml saved; echo 'log-level: debug' >>pki/config/serve.yaml; "+deliver), "n3: RESTART NEEDED")
 		assert.NotContains(t, s.run("mv saved pki/config/serve.yaml; "+deliver), "RESTART NEEDED")
 		assert.Contains(t, s.follow("settings.md", "Deliver a change"), "n3: RESTART NEEDED for audit-log-path: restart the nodes one at a time")
+		s.follow("access.md", "Grant permissions with RBAC")
+		s.follow("access.md", "Use static tokens")
 		s.follow("settings.md", "Restart the nodes")
 		s.requireHeld()
 		s.operate()

@@ -63,9 +63,6 @@ func (s *site) stumbleThrough(p procedure) {
 	s.deliverWithout(down, p)
 	s.powerOn(down)
 	call(p.resume)
-	if _, err := os.Stat("/home/ann/pki/deliver.sh"); err != nil { // deliverWithout has checked that it may be gone
-		s.run("leasehold config bundle")
-	}
 	_, status := s.onTerminal(deliver).finish(question, "y")
 	require.Zero(s.t, status)
 	assert.NoFileExists(s.t, "/home/ann/pki/deliver.sh")
@@ -125,7 +122,6 @@ func (s *site) deliverWithout(down string, p procedure) {
 	assert.Contains(s.t, out, "NOT UPDATED", p.name)
 	if status != 0 || !p.mayBeLost {
 		assert.Equal(s.t, 1, status, p.name)
-		require.FileExists(s.t, "/home/ann/pki/deliver.sh")
 	}
 	s.checkUnchanged(before, down)
 	for _, host := range p.hosts {

@@ -76,16 +76,9 @@ type Git struct {
 	Commits []string  `json:"commits"`
 	Head    time.Time `json:"head"`            // when HEAD was committed, for messages
 	Dirty   bool      `json:"dirty,omitempty"` // the bundle has changes that were not committed
-	// Clean has, on a host and with Dirty, the Items of the last bundle without such changes.
-	Clean Digests `json:"clean,omitempty"`
-}
-
-// CleanItems returns the Items of the last installed bundle that had no uncommitted changes, nil if they are unknown.
-func (m *Manifest) CleanItems() Digests {
-	if m.Git != nil && m.Git.Dirty {
-		return m.Git.Clean
-	}
-	return m.Items
+	// Versions has a digest for each version that a file of the settings has had. It ends with Uncommitted, those of the changes.
+	Versions    []string `json:"versions,omitempty"`
+	Uncommitted []string `json:"uncommitted,omitempty"`
 }
 
 // ID identifies the content of the bundle.
@@ -114,8 +107,9 @@ func (m *Manifest) Follows(installed *Manifest) bool {
 	case installed.Git == nil || len(installed.Git.Commits) == 0 || installed.ID() == m.ID():
 		return true
 	}
-	undoes := slices.ContainsFunc(Changed(installed.CleanItems(), installed.Items), func(item string) bool { return m.Items[item] != installed.Items[item] })
-	return slices.Contains(m.Git.Commits, installed.Git.Commits[0]) && (!undoes || installed.Precedes(m.History))
+	k := slices.Index(m.Git.Commits, installed.Git.Commits[0])
+	committed := k > 0 && !slices.ContainsFunc(installed.Git.Uncommitted, func(version string) bool { return !slices.Contains(m.Git.Versions, version) })
+	return k >= 0 && (!installed.Git.Dirty || committed || installed.Precedes(m.History))
 }
 
 // ParseManifest rejects a manifest that names files which are not a node's.

@@ -22,8 +22,10 @@ type Record struct {
 	Server      string    `json:"server,omitempty"` // of a kubeconfig's current context
 	Namespace   string    `json:"namespace,omitempty"`
 	Certificate string    `json:"certificate"` // PEM, with intermediate CAs
+	// Nodes has the servers of the contexts node-*, by name. v0.6.0 did not record them.
+	Nodes map[string]string `json:"nodes,omitempty"`
 
-	Chain []*x509.Certificate
+	Chain []*x509.Certificate `json:"-"`
 }
 
 func (r Record) Name() string        { return r.Chain[0].Subject.CommonName }
@@ -78,6 +80,12 @@ func IssuedIn(path string, data []byte) (found []Record) {
 	var r Record
 	if context := file.Contexts[file.CurrentContext]; context != nil && file.Clusters[context.Cluster] != nil {
 		r.Server, r.Namespace = file.Clusters[context.Cluster].Server, context.Namespace
+	}
+	r.Nodes = map[string]string{}
+	for name, context := range file.Contexts {
+		if kubeconfig.IsNode(name) && file.Clusters[context.Cluster] != nil {
+			r.Nodes[name] = file.Clusters[context.Cluster].Server
+		}
 	}
 	for _, user := range slices.Sorted(maps.Keys(file.AuthInfos)) {
 		add(r, file.AuthInfos[user].ClientCertificateData)

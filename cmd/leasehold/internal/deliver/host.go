@@ -62,11 +62,15 @@ const (
 
 // script returns the commands of a session. It takes the bundle out of the way of other deliveries, and sends an empty frame and one with
 // the report. After each answer, it sends another report or exits. It leaves the bundle, which contains keys, only on a host that has
-// rejected it, for config install --force. No command gets the session's input: with log_input, sudo would leave it non-blocking.
-func (h *Host) script(o Options) string {
+// rejected it, for config install --force.
+func (h *Host) script(o Options, terminal bool) string {
 	sudo, flags, removed := "", "", ""
 	if h.Sudo {
 		sudo = "sudo "
+	}
+	input := " </dev/null" // with log_input, sudo would leave a pipe non-blocking
+	if terminal && h.Sudo {
+		input = "" // sudo then stops its command if the user interrupts the session
 	}
 	for _, name := range o.Unrevoke {
 		flags += " --unrevoke=" + printable.ShellWord(name)
@@ -103,9 +107,9 @@ func (h *Host) script(o Options) string {
 	return strings.Join([]string{
 		fmt.Sprintf(`keep= b=%s.$$; trap "test \$? = 1 || test \"\$keep\" && mv $b %[1]s 2>/dev/null; rm -f $b" EXIT`, h.Bundle),
 		fmt.Sprintf(`trap "exit 130" HUP INT PIPE TERM; %s %s $b; stty -echo 2>/dev/null; printf "\036\036"`, take, h.Bundle),
-		`report() { printf "\036%s\036" "$("$@" 2>&1 </dev/null)"; }`, check,
-		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s && report %s;; %s) %s;; %s) %s;; *) exit 0;; esac </dev/null || exit; done",
-			answerInstall, checked, answerUnchecked, whole(unchecked), sudo+h.Proof, answerRevoke, revoke(""), answerRevokeRemoved, revoke(removed)),
+		`report() { printf "\036%s\036" "$("$@" 2>&1` + input + `)"; }`, check,
+		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s && report %s;; %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
+			answerInstall, checked, answerUnchecked, whole(unchecked), sudo+h.Proof, answerRevoke, revoke(""), answerRevokeRemoved, revoke(removed), input),
 	}, "; ")
 }
 
@@ -123,7 +127,7 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	}
 	h.busy = true
 	defer func() { h.busy = false }()
-	command, login := []string{"sh", "-c", h.script(d.Options)}, checkLimit*d.Timeout
+	command, login := []string{"sh", "-c", h.script(d.Options, d.terminal != nil)}, checkLimit*d.Timeout
 	if d.terminal != nil {
 		login = loginLimit * d.Timeout
 		fmt.Fprintln(d.terminal.out, "checking", h.ID, "on", cmp.Or(h.Login, "this machine")) // a password prompt does not name its host

@@ -4,7 +4,7 @@
 package hostconfig
 
 import (
-	"maps"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,11 +85,32 @@ func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
 	require.NoError(t, err)
 	installed, err := bundle.ParseManifest(data)
 	require.NoError(t, err)
-	next := bundle.Manifest{Git: &bundle.Git{Commits: installed.Git.Commits}, Items: maps.Clone(installed.Items)}
-	next.Items["rights/other.yaml"] = "new"
-	assert.True(t, next.Follows(installed))
-	delete(next.Items, "rights/team.yaml")
+	next := bundle.Manifest{Git: &bundle.Git{Commits: append([]string{"later"}, installed.Git.Commits...)}}
 	assert.False(t, next.Follows(installed))
+	next.Git.Versions = installed.Git.Versions
+	assert.True(t, next.Follows(installed))
+}
+
+func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {
+	skipIfShort(t)
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet --bare pki origin; cd pki; git remote add origin ../origin; git push --quiet --set-upstream origin HEAD; git clone --quiet ../origin ../colleague")
+	for k, change := range []string{
+		"echo 'log-level: warn' >>config/serve.yaml", `echo "$0" >config/rights/tëam.yaml`, "rm config/rights/tëam.yaml",
+		`echo "$0" >config/rights/tëam.yaml`, "rm config/rights/tëam.yaml",
+		`echo "$0" >config/rights/amended.yaml; git add --all; git commit --quiet --amend --no-edit`,
+	} {
+		s.sh("cd pki; git pull --quiet; "+change, binding("app"))
+		s.deliver("config bundle")
+		s.sh(`git -C colleague commit --quiet --allow-empty --message "unrelated $0"`, fmt.Sprint(k))
+		s.run("config bundle --dir colleague")
+		s.refuses("config install --root a a.bundle", "changes that were not committed")
+
+		s.sh(`cd pki; git add --all; git commit --quiet --allow-empty --message "change $0"; git push --quiet --force
+			cd ../colleague; git fetch --quiet; git reset --quiet --hard @{upstream}
+			sed -i.old '/max-watches/d' config/serve.yaml; rm config/*.old; echo "max-watches: 1$0" >>config/serve.yaml; git commit --quiet --all --message "next $0"; git push --quiet`, fmt.Sprint(k))
+		s.deliver("config bundle --dir colleague")
+	}
 }
 
 func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {

@@ -189,9 +189,6 @@ func (i *installer) compare() (err error) {
 
 // write installs the bundle. The manifest comes last, so an interrupted run can be repeated.
 func (i *installer) write() error {
-	if git := i.next.Git; git != nil && git.Dirty && i.host.Installed != nil {
-		git.Clean = i.host.Installed.CleanItems()
-	}
 	manifest, content := i.home.Name(bundle.ManifestFile), maps.Clone(i.next.Content)
 	content[manifest] = i.next.JSON()
 	if tokens := i.home.Name(i.home.Relative(i.hostSettings().Value("token-auth-file"))); content[tokens] == nil {

@@ -83,6 +83,16 @@ func TestDeliveryFinishesTheChangesOfTheMembersThatWereNotUndone(t *testing.T) {
 	assert.Equal(t, "./x.tar\n", s.sh(leftovers))
 }
 
+func TestEachDeliveryFinishesOneRemoval(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("init --remove n2")
+	s.run("init --remove n3")
+	assert.Contains(t, s.delivery(1), "n3 is removed from the cluster")
+	s.setMembers("n1", "n2")
+	assert.Contains(t, s.delivery(0), "n2: no longer a member")
+	assert.Empty(t, s.sh(leftovers))
+}
+
 func TestDeliveryAdoptsEditsAndRebuildsALostDirectory(t *testing.T) {
 	s := newConnectedSite(t)
 	s.edit("a", "rights/team.yaml", binding("ann"))
@@ -91,7 +101,12 @@ func TestDeliveryAdoptsEditsAndRebuildsALostDirectory(t *testing.T) {
 	s.delivery(1, "--dry-run")
 	assert.Contains(t, s.delivery(1), "to deliver without it, delete pki/deliver.sh")
 	s.run("config adopt --prefer b")
+	s.add("c.ssh", poweredOff)
+	s.delivery(1)
+	assert.NoFileExists(t, "pki/deliver.sh", "a later delivery adopts nothing")
+	s.sh("rm c.ssh; echo rescued >a.tar")
 	s.delivery(0)
+	s.sh("rm a.tar")
 	assert.Contains(t, s.read("c", "rights/team.yaml"), "bob")
 
 	before := s.installed()

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
+	"iter"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -18,15 +19,12 @@ import (
 // readCheckout returns nil unless git tracks the list of nodes. It fetches the history of a shallow clone, and warns of secrets in the
 // wrong place.
 func (d *Dir) readCheckout() *bundle.Git {
-	git := func(arguments ...string) string {
-		out, _ := exec.Command("git", append([]string{"-C", d.Place.Dir}, arguments...)...).Output() // without git, there is no checkout
-		return string(out)
-	}
+	git := d.runGit
 	tracked := strings.Split(git("ls-files", "-z"), "\x00")
 	if !slices.Contains(tracked, siteFile) {
 		return nil
 	}
-	history := &bundle.Git{Dirty: git("status", "--porcelain", "--", configDir, siteFile, bundle.RevokedFile, "*ca.crt") != ""}
+	history := &bundle.Git{}
 	isShallow := func() bool { return git("rev-parse", "--is-shallow-repository") == "true\n" }
 	if isShallow() {
 		if git("fetch", "--unshallow"); isShallow() {
@@ -37,11 +35,12 @@ func (d *Dir) readCheckout() *bundle.Git {
 		committed, identity, _ := strings.Cut(line, " ")
 		seconds, _ := strconv.ParseInt(committed, 10, 64)
 		history.Head = cmp.Or(history.Head, time.Unix(seconds, 0).UTC())
-		history.Commits = append(history.Commits, fmt.Sprintf("%.6x", sha256.Sum256([]byte(identity))))
+		history.Commits = append(history.Commits, shortDigest(identity))
 	}
 	if history.Commits == nil {
 		return nil
 	}
+	d.addVersions(history)
 	if slices.ContainsFunc(tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
 		d.note("warning: git tracks a CA key in %s; see Deliver from git in docs/reference/manual-setup.md", d.Place.Dir)
 	}
@@ -51,6 +50,43 @@ func (d *Dir) readCheckout() *bundle.Git {
 			`to make that an error, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
 	}
 	return history
+}
+
+func (d *Dir) runGit(arguments ...string) string {
+	out, _ := exec.Command("git", append([]string{"-C", d.Place.Dir, "-c", "core.quotePath=false"}, arguments...)...).Output() // without git, there is no checkout
+	return string(out)
+}
+
+func shortDigest(text string) string { return fmt.Sprintf("%.6x", sha256.Sum256([]byte(text))) }
+
+// addVersions sets Versions, Uncommitted and Dirty. A version includes how often its file has had that content, so that an earlier one does
+// not stand in for an uncommitted revert.
+func (d *Dir) addVersions(history *bundle.Git) {
+	base, identity, times := "HEAD", []string{"log", "--no-show-signature", "--format=%at %ae %s"}, map[string]int{}
+	if strings.Contains(d.runGit(append(identity, "HEAD..@{upstream}")...), d.runGit(append(identity, "-1")...)) {
+		base = "@{upstream}" // HEAD amends a pushed commit, so Commits cannot tell them apart
+	}
+	list := func(command ...string) iter.Seq[string] {
+		return strings.Lines(d.runGit(append(command, "--", configDir, siteFile, bundle.RevokedFile, "*ca.crt")...))
+	}
+	add := func(name, blob string) {
+		key := name + strings.Trim(blob, "0\n") // a deleted file has zeros in the log, and no hash
+		times[key]++
+		history.Versions = append(history.Versions, shortDigest(fmt.Sprint(times[key], key)))
+	}
+	for line := range list("log", "--no-show-signature", "--format=", "--raw", "--no-abbrev", "--no-renames", "--relative", base) {
+		if change, name, ok := strings.Cut(line, "\t"); ok {
+			add(name, strings.Fields(change)[3])
+		}
+	}
+	committed := len(history.Versions)
+	for _, command := range [][]string{{"diff", "--name-only", "--no-renames", "--relative", base}, {"ls-files", "--others", "--exclude-standard"}} {
+		for name := range list(command...) {
+			add(name, d.runGit("hash-object", "--", strings.TrimSuffix(name, "\n")))
+		}
+	}
+	history.Uncommitted = history.Versions[committed:]
+	history.Dirty = len(history.Uncommitted) > 0
 }
 
 // leavesToHost reports whether bundles omit a node's key pair, because a checkout has its certificate without the matching key.

@@ -57,7 +57,11 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 			finished = append(finished, d.script())
 		}
 		for _, node := range slices.Concat(d.cluster.Nodes, d.cluster.retired) {
-			finished = append(finished, node.fileName(firstBundle), node.fileName(renewedBundle), node.fileName(updateBundle))
+			finished = append(finished, node.fileName(renewedBundle), node.fileName(updateBundle))
+			data, _ := d.Out.Read(node.fileName(firstBundle))
+			if _, err := bundle.Decode(data); err == nil { // the user may have another archive of that name
+				finished = append(finished, node.fileName(firstBundle))
+			}
 		}
 		if rebuilt { // the hosts have these files already
 			removeAll(finished)
@@ -232,7 +236,8 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	members, err := c.members(ctx)
 	for _, member := range members {
 		if member.ID != c.Delivery.Remove && c.cluster.knows(member.ID) && c.cluster.node(member.ID) == nil {
-			return fmt.Errorf("the member %s is retired in %s, so it gets neither bundles nor revocations; run leasehold cluster remove for it, or undo leasehold init", member.ID, siteFile)
+			return fmt.Errorf("the member %s is retired in %s, so it gets neither bundles nor revocations; "+
+				"each run of leasehold config deliver finishes one removal; otherwise, run leasehold cluster remove for it, or undo leasehold init", member.ID, siteFile)
 		}
 	}
 	unfinished := c.memberScripts()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -52,7 +53,11 @@ func (s *Cluster) recordedServers(record ca.Record) []kubeconfig.Server {
 	if s != nil && slices.ContainsFunc(s.retired, func(node Node) bool { return node.URL() == record.Server }) {
 		return s.contexts(s.url())
 	}
-	servers, _ := ChooseServers(nil, []kubeconfig.Server{{Name: "cluster", URL: record.Server}}, s) // it has a former server
+	servers := []kubeconfig.Server{{Name: "cluster", URL: record.Server}}
+	for _, name := range slices.Sorted(maps.Keys(record.Nodes)) {
+		servers = append(servers, kubeconfig.Server{Name: name, URL: record.Nodes[name]})
+	}
+	servers, _ = ChooseServers(nil, servers, s) // it has a former server
 	return servers
 }
 
@@ -60,7 +65,7 @@ func (s *Cluster) recordedServers(record ca.Record) []kubeconfig.Server {
 // client, from its record. Without --force, it keeps only the namespace and the server. A revoked certificate passes on no groups, and
 // replacing it is an error unless the user has named the new ones.
 func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Person, out io.Writer) (former ca.FormerKubeconfig, err error) {
-	d, isPair := &Dir{Place: place}, filepath.Ext(path) == ".crt"
+	d, isPair, keeps := &Dir{Place: place}, filepath.Ext(path) == ".crt", place.Force
 	d.cluster, _ = ReadCluster(place.Dir) // a certificate can be issued while these files are invalid
 	if former = place.ReplacedKubeconfig(path, who.User); isPair {
 		former.Cert = place.Replaced(path, out)
@@ -69,22 +74,16 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 		return former, nil
 	}
 	if former.Cert == nil {
-		records, _ := d.records() // the directory may not exist
-		records = slices.DeleteFunc(records, func(r ca.Record) bool {
-			return r.Kind() != revocation.User || r.Name() != who.User || isPair != (r.Server == "")
-		})
-		if own := slices.DeleteFunc(slices.Clone(records), func(r ca.Record) bool { return r.File != relative(".", path) }); len(own) > 0 || !place.Force {
-			records = own
+		record, err := d.recordOf(path, who)
+		if record == nil {
+			return former, err
 		}
-		if len(records) == 0 {
-			return former, nil
-		}
-		record := records[len(records)-1]
 		if former.Cert, former.Namespace = record.Chain[0], record.Namespace; !isPair {
 			d.note("the record of %s has the namespace %q and the server %s; they apply unless a flag changes them", record.File, cmp.Or(record.Namespace, "default"), record.Server)
 		}
-		if d.cluster != nil { // otherwise, there may have been further servers
-			former.Servers = d.cluster.recordedServers(record)
+		keeps = keeps && (record.File == relative(".", path) || len(who.Groups)+len(who.Locks) == 0)
+		if d.cluster != nil || record.Nodes != nil { // otherwise, v0.6.0 may have omitted further servers
+			former.Servers = d.cluster.recordedServers(*record)
 		}
 	}
 	by, _ := place.Clients() // issuing reports an error
@@ -95,12 +94,36 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 				"specify its --group or --lock or, if it has none, delete %s and omit --force", who.User, path)
 		}
 		d.note("warning: the previous certificate of user %q is revoked; the new one gives that user access again", who.User)
-		former.Cert = nil
+		keeps = false
 	}
-	if d.printNotes(out); !place.Force {
+	if d.printNotes(out); !keeps {
 		former.Cert = nil
 	}
 	return former, nil
+}
+
+// recordOf returns a user's newest record for a path or, with --force, for another one. It returns nil if there is none.
+func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
+	records, _ := d.recordsWith(nil) // the directory may not exist
+	var other *ca.Record
+	var ambiguous error
+	for _, r := range slices.Backward(records) {
+		switch {
+		case r.Kind() != revocation.User || r.Name() != who.User || (filepath.Ext(path) == ".crt") != (r.Server == ""):
+		case r.File == relative(".", path):
+			return &r, nil
+		case other == nil:
+			other = &r
+		case r.File != other.File && (len(who.Groups)+len(who.Locks) == 0 || r.Namespace != other.Namespace && !d.Place.Given("namespace")):
+			ambiguous = fmt.Errorf("user %q has the files %q and %q, so nothing was changed; name the one to renew with --out, or omit --force for a new one", who.User, other.File, r.File)
+		}
+	}
+	if !d.Place.Force {
+		return nil, nil
+	} else if ambiguous != nil {
+		return nil, ambiguous
+	}
+	return other, nil
 }
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {

@@ -146,7 +146,9 @@ func (m *Membership) updateClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	listsNodes := func(record ca.Record) bool { return isUnexpired(record) && len(m.cluster.recordedServers(record)) > 1 }
+	listsNodes := func(record ca.Record) bool {
+		return isUnexpired(record) && slices.ContainsFunc(m.cluster.recordedServers(record), m.cluster.hasNode)
+	}
 	c.recreates = listsNodes
 	if err := c.run(); err != nil {
 		return err

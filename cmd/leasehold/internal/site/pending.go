@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -45,12 +46,12 @@ func (d *Delivery) adoptPending(ctx context.Context, stdin io.Reader, stdout, st
 	if err := command.Run(); err != nil {
 		return false, fmt.Errorf("no host was changed, because the adoption failed (%w); to deliver without it, delete %s", err, d.script())
 	}
-	return rebuilt, nil
+	return rebuilt, os.Remove(d.script()) // or a later delivery would overrule newer changes on the hosts
 }
 
 // takeMemberChanges sets Add and Remove from the unfinished runs of init, and returns their scripts. A node that has joined is not new.
 func (c *runningCluster) takeMemberChanges(ctx context.Context) (scripts []string) {
-	var added []string
+	var added, removed []string
 	if c.Out.Has(c.installScript()) && len(c.cluster.retired) == 0 {
 		added = strings.Split(c.cluster.list(func(node Node) string { return node.ID }), ",")
 	}
@@ -62,15 +63,19 @@ func (c *runningCluster) takeMemberChanges(ctx context.Context) (scripts []strin
 			case flag[1] == "add" && c.cluster.node(id) != nil:
 				added = append(added, id)
 			case flag[1] == "remove" && c.cluster.node(id) == nil && c.cluster.knows(id):
-				c.Delivery.Remove = id // Check reports a second one that is still a member
+				removed = append(removed, id)
 			}
 		}
 	}
-	if len(added) > 0 {
-		members, _ := c.members(ctx) // a new cluster has none
-		c.Add = slices.DeleteFunc(added, func(id string) bool {
-			return slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return m.ID == id && m.Role != "awaited" })
-		})
+	if len(added)+len(removed) == 0 {
+		return scripts
+	}
+	members, _ := c.members(ctx) // a new cluster has none
+	isMember := func(id string) bool {
+		return slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return m.ID == id && m.Role != "awaited" })
+	}
+	if c.Add = slices.DeleteFunc(added, isMember); len(removed) > 0 { // each delivery removes one
+		c.Delivery.Remove = removed[max(0, slices.IndexFunc(removed, isMember))]
 	}
 	return scripts
 }

@@ -63,7 +63,9 @@ func relative(dir, file string) string {
 }
 
 // records returns the recorded certificates, oldest first, and any others of this cluster in --dir and in the kubeconfigs here.
-func (d *Dir) records() ([]ca.Record, error) {
+func (d *Dir) records() ([]ca.Record, error) { return d.recordsWith(kubeconfigsHere()) }
+
+func (d *Dir) recordsWith(kubeconfigs []string) ([]ca.Record, error) {
 	if !fileset.Exists(d.Place.Dir) {
 		return nil, fmt.Errorf("%s does not exist; run this command where you ran leasehold init, or specify --dir", d.Place.Dir)
 	}
@@ -91,7 +93,7 @@ func (d *Dir) records() ([]ca.Record, error) {
 			addMissing(all, ca.IssuedAt(relative(".", path)))
 		}
 	}
-	for _, path := range kubeconfigsHere() {
+	for _, path := range kubeconfigs {
 		addMissing(all, slices.DeleteFunc(ca.IssuedAt(path), func(r ca.Record) bool { return !r.SignedBy(cas) }))
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b ca.Record) int {
