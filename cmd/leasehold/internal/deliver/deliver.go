@@ -176,7 +176,7 @@ func (d *Delivery) result(ctx context.Context) error {
 		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
 			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless it is lost, run leasehold config deliver when it is back.\n", h.ID)
 		default:
-			if missed = append(missed, h.ID); h.cause() != "" { // cron mails only standard error
+			if missed = append(missed, h.ID); h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
 				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
 			}
 		}

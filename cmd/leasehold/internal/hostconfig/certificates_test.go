@@ -55,7 +55,7 @@ func TestMistakenRevocationChangesNothing(t *testing.T) {
 	s.refuses("init --join d --replace n3", "start again: mv pki/cluster.yaml.previous pki/cluster.yaml")
 	s.sh("rm pki/cluster.yaml.previous")
 	s.refuses("init --remove n3", "already retired in pki/cluster.yaml; run leasehold cluster remove n3")
-	s.refuses("init --remove n2 d", "takes no host")
+	s.refuses("init --remove n2 d", "one node at a time")
 	s.refuses("pki node --id n3 --force", "already be revoked")
 }
 

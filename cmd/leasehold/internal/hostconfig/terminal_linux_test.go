@@ -51,6 +51,13 @@ func (s site) onTerminal(line string, dialog ...string) (out string, succeeded b
 	return screen.String(), command.Wait() == nil
 }
 
+func TestTerminalShowsOneNextStep(t *testing.T) {
+	s := newConnectedSite(t)
+	out, ok := s.onTerminal("leasehold init --remove c")
+	require.True(t, ok, out)
+	assert.Equal(t, 1, strings.Count(out, "leasehold config deliver"), out)
+}
+
 func TestTerminalAsksBeforeAnyoneLosesAPermission(t *testing.T) {
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/term"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/fileset"
@@ -53,8 +55,10 @@ func (d *Dir) Update(stdout, stderr io.Writer, prepare func() error) (err error)
 		return err
 	}
 	d.printNotes(stderr)
-	for _, line := range d.plan.lines() {
-		fmt.Fprintln(stdout, line)
+	if file, ok := stdout.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) || len(d.plan.spent) == 0 { // a reader needs only the next line
+		for _, line := range d.plan.lines() {
+			fmt.Fprintln(stdout, line)
+		}
 	}
 	if len(d.plan.spent) > 0 {
 		fmt.Fprintln(stderr, "no host has changed yet; run:", d.deliverCommand())

@@ -41,14 +41,14 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 			return fmt.Errorf("nothing was changed, because the users of the old CA are unknown: %w; fix that, or add --force", err)
 		case active != "" && !r.Unchecked && (waited > reloadTime && stuck || waited > reloadTime+activeFor):
 			return fmt.Errorf("nothing was changed, because these users still use the old CA and would lose their Leases. Copy their new files "+
-				"to all their clients and restart those that do not reload them, or add --force. To issue a missing file:%s", active+idle)
+				"to all their clients and restart those that do not reload them, or add --force. To issue a missing file, with --local-proxy if its client has a proxy:%s", active+idle)
 		case active != "" && !r.Unchecked:
 			continue
 		case err != nil:
 			r.note("warning: failed to check for users of the old CA: %v", err)
 		}
 		if active+idle != "" {
-			r.note("warning: clients of these users may still have certificates of the old CA, and would lose access. To issue a missing file:%s", active+idle)
+			r.note("warning: clients of these users may still have certificates of the old CA, and would lose access. To issue a missing file, with --local-proxy if its client has a proxy:%s", active+idle)
 		}
 		break
 	}
