@@ -67,6 +67,9 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	servers, _, _ := viewOf(t, "aliases")
 	assert.Equal(t, map[string]string{"cluster": "x", "node-1": "x", "node-2": "y"}, servers)
 
+	run(t, "pki revoke --user two")
+	assert.Regexp(t, `(?s)prod has the namespace "prod".*gives that user access again`, messages(t, "kubeconfig --user two --lock job"))
+
 	assert.Contains(t, messages(t, "kubeconfig --user new --lock job --force"), `no previous file or record, so the namespace is "default"`)
 	assert.NotContains(t, messages(t, "kubeconfig --user told --lock job -n prod --force"), "no previous file")
 

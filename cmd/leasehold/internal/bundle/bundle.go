@@ -108,7 +108,8 @@ func (m *Manifest) Follows(installed *Manifest) bool {
 		return true
 	}
 	k := slices.Index(m.Git.Commits, installed.Git.Commits[0])
-	committed := k > 0 && !slices.ContainsFunc(installed.Git.Uncommitted, func(version string) bool { return !slices.Contains(m.Git.Versions, version) })
+	lacks := func(version string) bool { return !slices.Contains(m.Git.Versions, version) }
+	committed := k > 0 && len(installed.Git.Uncommitted) > 0 && !slices.ContainsFunc(installed.Git.Uncommitted, lacks) // v0.6.0 did not list them
 	return k >= 0 && (!installed.Git.Dirty || committed || installed.Precedes(m.History))
 }
 

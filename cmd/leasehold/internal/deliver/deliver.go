@@ -189,6 +189,9 @@ func (d *Delivery) result(ctx context.Context) error {
 		remedy = "Correct the change, and repeat this command."
 	}
 	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
+	if d.Remove != "" && !d.removed {
+		causes = append(causes, "\nNOT UPDATED: "+d.Remove+": it gets no revocations, and may serve until you finish or undo its removal")
+	}
 	if d.blocked != nil {
 		return fmt.Errorf("%w; %s%s", d.blocked, d.progress(), strings.Join(causes, ""))
 	}

@@ -81,6 +81,9 @@ func (s *session) frame(ctx context.Context, limit time.Duration) (string, error
 			if s.pending += chunk; !running && (s.exit == nil || errors.Is(s.exit, exec.ErrWaitDelay)) {
 				return "", fmt.Errorf("%s %w", s.name, errExited)
 			} else if !running {
+				if s.terminal != nil && ctx.Err() == nil { // Ctrl-C can end ssh before it cancels ctx
+					time.Sleep(4 * pollEvery)
+				}
 				return "", fmt.Errorf("%s: %w", s.name, cmp.Or(ctx.Err(), s.exit))
 			}
 		case <-poll.C:

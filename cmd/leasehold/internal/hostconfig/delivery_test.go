@@ -125,7 +125,7 @@ func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {
 	before := s.installed()
 	s.run("init --join d --replace n3")
 	s.add("d.ssh", poweredOff)
-	assert.Contains(t, s.script(1), "no host was changed")
+	assert.Regexp(t, "(?s)no host was changed.*n3: it gets no revocations", s.script(1))
 	assert.Equal(t, before, s.installed())
 
 	s.setMembers("n1", "n2", "n3?")

@@ -89,6 +89,8 @@ func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
 	assert.False(t, next.Follows(installed))
 	next.Git.Versions = installed.Git.Versions
 	assert.True(t, next.Follows(installed))
+	installed.Git.Uncommitted = nil
+	assert.False(t, next.Follows(installed), "v0.6.0 has delivered it")
 }
 
 func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {

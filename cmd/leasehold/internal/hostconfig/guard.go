@@ -84,7 +84,7 @@ func (i *installer) guardAge() error {
 		return errors.New("the installed bundle is from another copy of the directory, so yours may be outdated; use that copy, " +
 			"run leasehold config adopt to compare them, or add --force to overwrite its changes")
 	case installed.Git.Dirty:
-		return errors.New("the installed bundle has changes that were not committed; commit and push them where they were made, and run git pull, or deliver from there; " +
+		return errors.New("the installed bundle has changes that were not committed; commit and push them where they were made, and run git pull or, if they are pushed, deliver once more from there; " +
 			"to discard them, run leasehold config adopt --prefer config")
 	default:
 		return fmt.Errorf("the installed bundle is from a commit of %s that your checkout lacks; push it from where it was delivered, and run git pull; "+

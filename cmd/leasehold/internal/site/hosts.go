@@ -53,7 +53,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 			return cmp.Or(err, errNoSite(d.Place.Dir))
 		}
 		memberScripts = running.takeMemberChanges(ctx)
-		if finished = append(memberScripts, d.installScript()); len(memberScripts) > 0 || !d.Out.Has(d.previousSite()) { // see keepUnfinished
+		if finished = []string{d.installScript()}; len(memberScripts) > 0 || !d.Out.Has(d.previousSite()) { // see keepUnfinished
 			finished = append(finished, d.script())
 		}
 		for _, node := range slices.Concat(d.cluster.Nodes, d.cluster.retired) {
@@ -127,7 +127,9 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 		status = append(status, "--wait-for", d.Add[len(d.Add)-1])
 	}
 	out, err := running.asAdmin(ctx, status...)
-	fmt.Fprintf(stdout, "%s", out)
+	if fmt.Fprintf(stdout, "%s", out); err == nil { // otherwise, a repetition waits again
+		removeAll(memberScripts)
+	}
 	return err
 }
 

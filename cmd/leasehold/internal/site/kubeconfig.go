@@ -78,12 +78,17 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 		if record == nil {
 			return former, err
 		}
-		if former.Cert, former.Namespace = record.Chain[0], record.Namespace; !isPair {
-			d.note("the record of %s has the namespace %q and the server %s; they apply unless a flag changes them", record.File, cmp.Or(record.Namespace, "default"), record.Server)
-		}
-		keeps = keeps && (record.File == relative(".", path) || len(who.Groups)+len(who.Locks) == 0)
-		if d.cluster != nil || record.Nodes != nil { // otherwise, v0.6.0 may have omitted further servers
-			former.Servers = d.cluster.recordedServers(*record)
+		own, namespace := record.File == relative(".", path), cmp.Or(record.Namespace, "default")
+		former.Cert, keeps = record.Chain[0], keeps && (own || len(who.Groups)+len(who.Locks) == 0)
+		switch {
+		case isPair:
+		case own || place.Force:
+			d.note("the record of %s has the namespace %q and the server %s; they apply unless a flag changes them", record.File, namespace, record.Server)
+			if former.Namespace = record.Namespace; d.cluster != nil || record.Nodes != nil { // otherwise, v0.6.0 may have omitted further servers
+				former.Servers = d.cluster.recordedServers(*record)
+			}
+		case namespace != "default" && !place.Given("namespace"):
+			d.note("warning: this user's %s has the namespace %q; for the same Leases, repeat this with -n and --force", record.File, namespace)
 		}
 	}
 	by, _ := place.Clients() // issuing reports an error
@@ -102,7 +107,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 	return former, nil
 }
 
-// recordOf returns a user's newest record for a path or, with --force, for another one. It returns nil if there is none.
+// recordOf returns a user's newest record for a path, or else for another one. It returns nil if there is none.
 func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
 	records, _ := d.recordsWith(nil) // the directory may not exist
 	var other *ca.Record
@@ -118,9 +123,7 @@ func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
 			ambiguous = fmt.Errorf("user %q has the files %q and %q, so nothing was changed; name the one to renew with --out, or omit --force for a new one", who.User, other.File, r.File)
 		}
 	}
-	if !d.Place.Force {
-		return nil, nil
-	} else if ambiguous != nil {
+	if ambiguous != nil && d.Place.Force {
 		return nil, ambiguous
 	}
 	return other, nil
