@@ -71,7 +71,7 @@ func twoVersions(t *testing.T) string {
 	r.out = filepath.Join(devtest.Dir(), "versions")
 	packTwoVersions.Do(func() {
 		require.NoError(t, os.Mkdir(r.out, 0o755))
-		sh(t, `cp "$1/docs/operations/install.md" "$2"`, repository, r.out)
+		sh(t, `cp "$1/docs/operations/install.md" "$1/docs/reference/manual-setup.md" "$2"`, repository, r.out)
 		contents, err := r.contents(filepath.Join(devtest.Dir(), "leasehold"))
 		require.NoError(t, err)
 		for _, r.version = range []string{"v1.2.3-dev", "v1.2.3"} {
@@ -161,13 +161,12 @@ func commandsOf(t *testing.T, heading string) (commands string) {
 	return commands
 }
 
-// configure runs the manual's commands, which must be those that init prints. Then it gives each node its own address and files.
+// configure runs the manual's commands for hosts without ssh; make procedures tests the delivery. Then it gives each node its own address and files.
 func configure(t *testing.T) {
 	const directories = "stat -c '%U:%G %a' / /etc /etc/leasehold /etc/leasehold/rights /etc/leasehold-proxy"
 	before := sh(t, directories)
-	generate, start := commandsOf(t, "Generate certificates and configuration"), commandsOf(t, "Start the nodes")
-	assert.Contains(t, sh(t, "cd $(mktemp -d); "+generate), start)
-	sh(t, "umask 077"+oneMachine+generate+start)
+	start := strings.ReplaceAll(manual.Read(t, "/in/manual-setup.md").Part("Hosts without ssh").Code("sh", ""), "host1", "$host")
+	sh(t, "umask 077"+oneMachine+commandsOf(t, "Generate certificates and configuration")+"for host in host1 host2 host3; do "+start+"done")
 	assert.Equal(t, before, sh(t, directories))
 	assert.Equal(t, "leasehold 600\nroot 644", sh(t, "stat -c '%U %a' /etc/leasehold/peer.key /etc/leasehold/serve.yaml"))
 	sh(t, `

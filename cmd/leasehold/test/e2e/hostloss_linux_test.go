@@ -169,7 +169,8 @@ func (h *hostLoss) startHoldersOn(host string) {
 
 // maintainProxies updates and restarts the proxies, moves the virtual IP address, and stops the proxy behind it.
 func (h *hostLoss) maintainProxies() {
-	h.run(section(h.t, "install.md", "Update the proxy").Code("sh", ""))
+	h.run("leasehold kubeconfig --user app --force")
+	assert.NotContains(h.t, h.run(section(h.t, "install.md", "Update the clients").Code("sh", "")), "NOT UPDATED")
 	for _, machine := range machines[:4] {
 		h.on(machine, "sudo systemctl try-restart leasehold-proxy")
 	}

@@ -104,7 +104,7 @@ func (r *rehearsal) do(steps ...string) {
 	}
 }
 
-// packageCopy adapts a step to the stand-in for scp, which cannot rename a file.
+// packageCopy adapts a step to the stand-in for the package, which is leasehold.deb.
 var packageCopy = strings.NewReplacer("scp dist/leasehold_*_amd64.deb $host:leasehold.deb", "scp leasehold.deb $host:")
 
 // mayStop reports whether the page allows a step to stop the cluster that serves.
