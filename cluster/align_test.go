@@ -30,9 +30,6 @@ func TestALeaderWithALongUncommittedTailCatchesUpFromASnapshot(t *testing.T) {
 
 // If log and snapshot end at the same index, Raft compares the next append with the term of the log.
 func TestAConflictingLogThatEndsNearTheSnapshotCatchesUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	for _, beyond := range []int{-1, 0, 1} {
 		t.Run(fmt.Sprint(beyond), func(t *testing.T) {
 			inTrio(t, manualSnapshots, func(c *trio) {

@@ -19,7 +19,6 @@ import (
 
 // A leader that is closed under load hands over before the load ends, and callers of the other nodes get no error.
 func TestClosingTheLeaderUnderLoadIsNotFeltElsewhere(t *testing.T) {
-	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
 		c.WaitReady()

@@ -19,7 +19,6 @@ import (
 // Nodes that know no leader ask whether they are still members. Here they reach nodes of another cluster at the
 // addresses of their own: nodes of a restored cluster reach the former one, and the other way round.
 func TestNoNodeBelievesTheVerdictOfAnotherCluster(t *testing.T) {
-	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		gates := clustertest.NewNetwork(true)
 		open := func(name, other string, changes int) *clustertest.Cluster {

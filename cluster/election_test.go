@@ -164,7 +164,6 @@ func failoverTimes(t *testing.T, size int, fault func(*failover)) (times []time.
 }
 
 func TestFailoverOnFastDisksTakesOneRound(t *testing.T) {
-	skipIfShort(t)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			times := failoverTimes(t, size, func(f *failover) {
@@ -180,7 +179,6 @@ func TestFailoverOnFastDisksTakesOneRound(t *testing.T) {
 //test:extended
 //test:norace
 func TestSlowDisksElectALeader(t *testing.T) {
-	skipIfShort(t)
 	const slow = time.Second
 	for name, fault := range map[string]func(*failover){
 		"under load":        func(f *failover) { f.setFsync(slow); f.load(slow / 4); f.Isolate(f.Leader()) },
@@ -207,7 +205,6 @@ func TestSlowDisksElectALeader(t *testing.T) {
 }
 
 func TestLeadershipIsTransferredInOneTermOnSlowDisks(t *testing.T) {
-	skipIfShort(t)
 	failoverTimes(t, 3, func(f *failover) {
 		f.setFsync(time.Second)
 		leader := f.Node(f.Leader())

@@ -57,7 +57,6 @@ func TestFormingIsFinishedAfterACrash(t *testing.T) {
 
 // Two members with different initial members would each form a cluster of its own with the third.
 func TestDifferentInitialMembersFormNothing(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	members := func(numbers ...int) map[string]string {
 		initial := map[string]string{}

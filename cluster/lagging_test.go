@@ -81,7 +81,6 @@ func replaceMember(t *testing.T, c *clustertest.Cluster, number int) {
 }
 
 func TestALaggingMemberCannotMakeTheLeaderExit(t *testing.T) {
-	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := withLaggingMember(t, new(string), make(chan error, 5))
 		time.Sleep(2 * time.Minute)
@@ -90,7 +89,6 @@ func TestALaggingMemberCannotMakeTheLeaderExit(t *testing.T) {
 }
 
 func TestALaggingMemberCannotMakeAJoiningNodeExit(t *testing.T) {
-	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		joinAt, ended := new(string), make(chan error, 5)
 		c := withLaggingMember(t, joinAt, ended)

@@ -33,7 +33,6 @@ func (c lossyConn) Write(p []byte) (int, error) {
 }
 
 func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.T) {
-	skipIfShort(t)
 	for name, scene := range map[string]struct {
 		size    int
 		lossy   func(from, to, leader, follower string) bool

@@ -80,7 +80,6 @@ func (p narrowPort) AcceptRaft(ctx context.Context) (net.Conn, error) {
 }
 
 func TestAFollowerCatchesUpOverANarrowLink(t *testing.T) {
-	skipIfShort(t)
 	const largest = 4<<20 - 1<<10
 	for name, test := range map[string]struct {
 		writes, size, buffer int

@@ -20,7 +20,6 @@ import (
 
 // A node with a slow disk is still writing a snapshot when the leader sends it a later one, and leads afterwards.
 func TestANodeWhoseSnapshotWasOvertakenBringsOthersUpToDate(t *testing.T) {
-	skipIfShort(t)
 	t.Run("while it is written", func(t *testing.T) { overtakeOwnSnapshot(t, 0) })
 	t.Run("after the machine has closed it", func(t *testing.T) { overtakeOwnSnapshot(t, 1) })
 	t.Run("just before Raft records it", func(t *testing.T) { overtakeOwnSnapshot(t, 2) })

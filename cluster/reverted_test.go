@@ -87,7 +87,6 @@ func campaignLate(t *testing.T, node *cluster.Node) {
 
 // It catches up, unless it has stored an entry since the revert.
 func TestRevertedLeaderConfirmsNothing(t *testing.T) {
-	skipIfShort(t)
 	bobFails := func(t *testing.T, node *cluster.Node, within time.Duration) {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
@@ -181,7 +180,6 @@ func TestRevertedLeaderConfirmsNothing(t *testing.T) {
 }
 
 func TestRevertedLeaderDoesNotVoteForAFollowerThatLacksItsLastWrite(t *testing.T) {
-	skipIfShort(t)
 	for _, restart := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c, reverted := leaderRevert{entries: 1, lagging: true}.cause(t, func(id string, err error) { t.Error(id, err) })

@@ -63,7 +63,6 @@ func (d *disks) write(node int, lasts time.Duration) {
 func (d *disks) term() uint64 { return d.Node(d.Leader()).Summary().Term }
 
 func TestALeaderWithASlowDiskYieldsOnceAndGetsClientsWhenItIsFastAgain(t *testing.T) {
-	skipIfShort(t)
 	for _, sync := range []time.Duration{300 * time.Millisecond, 600 * time.Millisecond, 800 * time.Millisecond, 950 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
 			withDisks(t, 3, func(t *testing.T, d *disks) {
@@ -96,7 +95,6 @@ func TestAFollowerWithASlowDiskIsNotReadyUntilTheDiskIsIdle(t *testing.T) {
 }
 
 func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
-	skipIfShort(t)
 	const sync = 350 * time.Millisecond
 	for name, others := range map[string]func(d *disks, a, b int){
 		"all disks are as slow":        func(d *disks, a, b int) { d.slow(sync, a, b) },
@@ -122,7 +120,6 @@ func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
 }
 
 func TestDisksThatAreSlowAlikeButUnevenKeepTheLeaderAndTheClients(t *testing.T) {
-	skipIfShort(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term, dice := d.Leader(), d.term(), rand.New(rand.NewPCG(1, 0))
 		for range 200 {
@@ -156,7 +153,6 @@ func TestTheLimitsOfADiskDoNotGrowWithTheElectionTimeout(t *testing.T) {
 }
 
 func TestALeaderYieldsSoonThoughAnotherDiskWasSlowLongAgo(t *testing.T) {
-	skipIfShort(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, other := d.Leader(), d.Follower()
 		d.slow(700*time.Millisecond, other)
@@ -183,7 +179,6 @@ func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
 }
 
 func TestTheLeaderStaysWhenAllSyncsOutlastTheElectionTimeout(t *testing.T) {
-	skipIfShort(t)
 	for _, sync := range []time.Duration{600 * time.Millisecond, time.Second} {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader, term := d.Leader(), d.term()
@@ -247,7 +242,6 @@ func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
 }
 
 func TestAWriteThatANewLeaderCannotCommitInTimeFailsDefinitely(t *testing.T) {
-	skipIfShort(t)
 	for deadline := 2 * time.Second; deadline < 5*time.Second; deadline += 700 * time.Millisecond {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader := d.electOnSlowDisks()

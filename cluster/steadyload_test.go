@@ -57,7 +57,6 @@ func (s *steady) write(node int) (revision uint64, took time.Duration) {
 }
 
 func TestAWriteUnderLoadWaitsForNoTimer(t *testing.T) {
-	skipIfShort(t)
 	for _, size := range []int{3, 5} {
 		withSteady(t, size, func(t *testing.T, s *steady) {
 			for i := range 300 {

@@ -30,7 +30,6 @@ const outgrowingWrites = heldEntries + 64 + 16
 // Before it stops, Raft waits for a snapshot that it sends or receives. Without the transport's help it would not stop
 // in time.
 func TestANodeStopsAmidASnapshot(t *testing.T) {
-	skipIfShort(t)
 	for name, stops := range map[string]func(from, to int) int{
 		"that it sends":    func(from, _ int) int { return from },
 		"that it receives": func(_, to int) int { return to },

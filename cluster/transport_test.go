@@ -59,9 +59,6 @@ func TestANodeThatWasCutOffDoesNotRaiseTheTerm(t *testing.T) {
 
 // After a trimmed request, raft goes on with the first entry that was cut off.
 func TestAFollowerCatchesUpOverTrimmedRequests(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	inTrio(t, nil, func(c *trio) {
 		leader := c.leader()
 		away := c.others(leader)[0]

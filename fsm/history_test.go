@@ -15,9 +15,6 @@ import (
 
 // TestLongHistory fills several chunks and checkpoints, forgets some, and reads states and events all over the window.
 func TestLongHistory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	m, seq := filled(t, 500)
 	random := rand.New(rand.NewPCG(5, 6))
 	kept := map[uint64]*State{}

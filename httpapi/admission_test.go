@@ -163,7 +163,6 @@ func TestSlowSendersLoseTheirPlaceToAnotherUser(t *testing.T) {
 }
 
 func TestSlowReadersLoseTheirMemoryToAnotherUser(t *testing.T) {
-	skipIfShort(t)
 	overBoth(t, func(c *Config) { c.MaxListBytes, c.QueueWait, c.Deadline = 96<<20, 4*time.Second, time.Minute }, func(t *testing.T, d *door) {
 		for i := range 12 { // more than a connection buffers, and 36 MiB by the estimate
 			body := fmt.Sprintf(`{"metadata":{"name":"l%d"},"spec":{"holderIdentity":%q}}`, i, strings.Repeat("x", 1<<20))

@@ -19,7 +19,6 @@ import (
 )
 
 func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
-	skipIfShort(t)
 	// A list above the budget is allowed only if it is the only one.
 	d := openDoor(t, func(c *Config) { c.MaxListBytes, c.QueueWait = 1, 100*time.Millisecond })
 	padding := strings.Repeat("x", 200<<10)

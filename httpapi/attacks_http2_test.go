@@ -68,7 +68,6 @@ func over2(method, path string, more ...string) []string {
 
 // TestStreamsOpenedAndResetAreCheap opens watches and resets each at once, so that they never count as concurrent streams.
 func TestStreamsOpenedAndResetAreCheap(t *testing.T) {
-	skipIfShort(t)
 	const (
 		rounds         = 3
 		streams        = 3 * maxStreams // in each round; net/http closes the connection when four times maxStreams wait for a handler

@@ -19,7 +19,6 @@ import (
 
 // TestSlowHeadersLeaveRoomForOthers opens many requests whose headers never end, over HTTP/1 and in HTTP/2 without END_HEADERS.
 func TestSlowHeadersLeaveRoomForOthers(t *testing.T) {
-	skipIfShort(t)
 	d := openDoor(t)
 	for range 100 {
 		_, err := io.WriteString(d.dial(t, "http/1.1"), "GET "+leasesPath+" HTTP/1.1\r\n"+honest+"X-Slow: ")
@@ -34,7 +33,6 @@ func TestSlowHeadersLeaveRoomForOthers(t *testing.T) {
 
 // TestHeadersInPiecesWithoutEndAreCutOff sends header fields in CONTINUATION frames without end.
 func TestHeadersInPiecesWithoutEndAreCutOff(t *testing.T) {
-	skipIfShort(t)
 	d := openDoor(t)
 	f := d.speak(t)
 	require.NoError(t, f.encoder.WriteField(hpack.HeaderField{Name: "x-filler", Value: strings.Repeat("x", 8<<10)}))

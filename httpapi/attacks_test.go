@@ -97,7 +97,6 @@ func TestChunksWithoutEndAreCutOff(t *testing.T) {
 }
 
 func TestLengthsThatAreWrongWriteNothing(t *testing.T) {
-	skipIfShort(t)
 	const body = `{"metadata":{"name":"a"},"spec":{}}`
 	for name, c := range map[string]struct {
 		header, body string

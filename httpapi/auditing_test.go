@@ -310,7 +310,6 @@ func TestAFullAuditDiskStopsNobody(t *testing.T) {
 // TestSecretsAreNeverTold sends credentials in the right and in wrong places, and searches for them in all answers, logs, metrics and
 // events.
 func TestSecretsAreNeverTold(t *testing.T) {
-	skipIfShort(t)
 	const secret = "c0ffee-token-of-somebody"
 	var log paper
 	registry := prometheus.NewRegistry()

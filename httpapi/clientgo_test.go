@@ -153,7 +153,6 @@ func TestMetadataClient(t *testing.T) {
 // An informer begins with a watch that sends the present objects. It must never need a list, and after many changes its cache must equal
 // the list.
 func TestInformerSyncsByWatchList(t *testing.T) {
-	skipIfShort(t)
 	for _, encoding := range []string{asJSON, asProtobuf} {
 		t.Run(encoding, func(t *testing.T) {
 			const leaseCount, changes = 50, 1000

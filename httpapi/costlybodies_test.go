@@ -50,7 +50,6 @@ func assertTooLarge(t *testing.T, got answer, cause, what string) {
 
 //test:extended
 func TestCostlyBodiesAreRefusedOnEveryRoute(t *testing.T) {
-	skipIfShort(t)
 	d := openPatientDoor(t)
 	long := strings.Repeat("x", 100_000)
 	tagged := "%TAG !a! " + long + "\n---\nx: !a!b 1"
@@ -158,7 +157,6 @@ func TestManyFaultsMakeAShortAnswer(t *testing.T) {
 
 //test:extended
 func TestLargeValidBodiesAreAccepted(t *testing.T) {
-	skipIfShort(t)
 	d := openPatientDoor(t)
 	owners := joined(`{"apiVersion":"v1","kind":"Pod","name":"p","uid":"#","controller":false,"blockOwnerDeletion":true}`, 4990)
 	got := d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"b","annotations":{"a":"`+strings.Repeat(",", 240_000)+

@@ -17,7 +17,6 @@ import (
 
 // A body of 3 MiB can hold so many labels, finalizers or owners that computing the field ownership would take too long.
 func TestSoManyEntriesAreRefused(t *testing.T) {
-	skipIfShort(t)
 	d := openDoor(t)
 	require.Equal(t, http.StatusCreated, d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)
 	many := fieldmanager.MaxEntries + 1

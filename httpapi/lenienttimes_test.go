@@ -80,7 +80,6 @@ func (d *door) tryWrite(t *testing.T, k timed, w timeWrite, at string) answer {
 }
 
 func TestLenientTimesInAllThatIsWritten(t *testing.T) {
-	skipIfShort(t)
 	lenient, strict := openDoor(t, lenient), openDoor(t, withCBOR)
 	for _, k := range timedKinds {
 		for _, w := range timeWrites {

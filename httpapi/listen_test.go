@@ -22,7 +22,6 @@ func TestDoorSpeaksHTTP2OverTLS12AndLater(t *testing.T) {
 }
 
 func TestWatchesHaveALimitOfTheirOwn(t *testing.T) {
-	skipIfShort(t)
 	d := openDoor(t, func(c *Config) { c.MaxWatches, c.MaxInFlight = 1, 1 })
 	ctx, cancel := context.WithCancel(context.Background())
 	r, err := http.NewRequestWithContext(ctx, "GET", d.server.URL+leasesPath+"?watch=true", nil)

@@ -20,7 +20,6 @@ import (
 var asHolder = []string{"Authorization", "Bearer lock-token"}
 
 func TestGroupOfALockMayHoldThatLeaseAlone(t *testing.T) {
-	skipIfShort(t)
 	d := openDoorWith(t, someRights)
 	const elsewhere = "/apis/coordination.k8s.io/v1/namespaces/other/leases"
 	const oldWatch = "/apis/coordination.k8s.io/v1/watch/namespaces/ns/leases"

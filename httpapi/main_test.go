@@ -36,10 +36,3 @@ func serve(address string) error {
 	fmt.Println("serving on", listener.Addr(), "with tokens", adminToken, "and", userToken)
 	return NewHTTPServer(handler, &tls.Config{Certificates: certified.TLS.Certificates}, nil).ServeTLS(listener, "", "")
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

@@ -169,7 +169,6 @@ func (d *door) toggle(t *testing.T, name string) (revision uint64) {
 }
 
 func TestWatchOfNamespacesTakesTheOptionsOfAny(t *testing.T) {
-	skipIfShort(t)
 	d := openDoor(t)
 	f := d.follow(t, namespacesPath+"?watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&fieldSelector=metadata.name%3Dns")
 	mark := f.next()

@@ -99,7 +99,6 @@ func (d *door) reusesConnection(t *testing.T) (reused bool) {
 }
 
 func TestRequestsWaitForAnElection(t *testing.T) {
-	skipIfShort(t)
 	d, store := openElectingDoor(t, time.Minute)
 	assert.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)
 	assert.Equal(t, http.StatusOK, d.do(t, "GET", leasesPath+"/a", "").StatusCode)

@@ -80,7 +80,6 @@ func underWay(t *testing.T, registry *prometheus.Registry) map[string]float64 {
 }
 
 func TestOneRequestTooManyIsToldToRetry(t *testing.T) {
-	skipIfShort(t)
 	g := newGate(t)
 	registry := prometheus.NewRegistry()
 	d := openDoorAt(t, g, func(c *Config) { c.MaxInFlight, c.Deadline, c.Metrics = 1, time.Minute, registry })

@@ -42,7 +42,6 @@ func (d *door) request(t *testing.T, method, path string, body io.Reader) (*http
 }
 
 func TestWhoStopsInTheMiddleLosesItsPlace(t *testing.T) {
-	skipIfShort(t)
 	for name, h2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
 		t.Run(name+" body", func(t *testing.T) {
 			d, _ := openHasty(t, h2)

@@ -142,7 +142,6 @@ func (g *streamRig) start(t *testing.T, protocol, path, credential string) io.Re
 }
 
 func TestStreamsEndWhenTheyLoseTheirAccess(t *testing.T) {
-	skipIfShort(t)
 	unbind := func(g *streamRig) { g.rights.Set(rbac.Shipped()) }
 	for name, c := range map[string]struct {
 		credential string

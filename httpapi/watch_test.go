@@ -148,7 +148,6 @@ func TestTheEndOfTheLastFinalizerShowsTheObjectAsItWas(t *testing.T) {
 }
 
 func TestAWatchByItsOldPathIsValidatedAsAList(t *testing.T) {
-	skipIfShort(t)
 	d := openDoor(t)
 	d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	d.store.change(t, fsm.OpCreate, "ns", "b", nil)
@@ -461,7 +460,6 @@ func TestASlowClientsWatchEndsInTime(t *testing.T) {
 
 // Aborting a write must work on real connections: on a stream of HTTP/2 whose client reads nothing, and on a connection of HTTP/1.
 func TestAStalledStreamCanBeAborted(t *testing.T) {
-	skipIfShort(t)
 	for _, h2 := range []bool{true, false} {
 		t.Run(fmt.Sprintf("http2 %v", h2), func(t *testing.T) {
 			store := newOneNode(t)

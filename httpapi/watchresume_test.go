@@ -17,7 +17,6 @@ import (
 )
 
 func TestAWatchOfOneObjectResumesAtEveryVersion(t *testing.T) {
-	skipIfShort(t)
 	for seed := range uint64(6) {
 		synctest.Test(t, func(t *testing.T) { resumeAtEveryVersion(t, seed) })
 	}

@@ -136,7 +136,6 @@ func TestPatchesWithoutVersionNeverConflict(t *testing.T) {
 // A request that has definitely failed may be tried again, and client-go does so if there is a Retry-After. A request with an unknown
 // outcome must not be repeated, so its answer never has a Retry-After.
 func TestUnknownOutcomeIsNoFailure(t *testing.T) {
-	skipIfShort(t)
 	for _, c := range []struct {
 		fail   error
 		code   int

@@ -212,7 +212,6 @@ func newStartableFrom(t *testing.T, other *startable) *startable {
 
 // TestACheckBesideARunningNodeAndOfItsData checks a data directory while its node runs, after it has stopped, and with a damaged log.
 func TestACheckBesideARunningNodeAndOfItsData(t *testing.T) {
-	skipIfShort(t)
 	s := newStartable(t)
 	s.settle()
 	stop, lastWords := s.start()

@@ -94,12 +94,10 @@ func (n *smallNode) fill(free int64) {
 }
 
 func TestTheDefaultQuotaIsAtMostAFifthOfTheVolume(t *testing.T) {
-	skipIfShort(t)
 	assert.Contains(t, startSmallNode(t).send("GET", "/leasehold/v1/status", ""), fmt.Sprintf(`"quota":%d,`, 20<<20))
 }
 
 func TestRenewalsContinueWhileNoSnapshotFits(t *testing.T) {
-	skipIfShort(t)
 	n := startSmallNode(t, "LEASEHOLD_QUOTA_BYTES=1000000000")
 	for range 110 {
 		n.await("201 Created", "POST", smallLeases, newLeaseOf(200_000))
@@ -115,7 +113,6 @@ func TestRenewalsContinueWhileNoSnapshotFits(t *testing.T) {
 }
 
 func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {
-	skipIfShort(t)
 	n := startSmallNode(t)
 	n.fill(0)
 	n.await("waiting until the disk", "POST", smallLeases, newLeaseOf(200_000))
@@ -125,7 +122,6 @@ func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {
 }
 
 func TestUnderSystemdANodeExitsWhenItsDiskIsFull(t *testing.T) {
-	skipIfShort(t)
 	n := startSmallNode(t, "NOTIFY_SOCKET="+filepath.Join(t.TempDir(), "notify"))
 	n.fill(0)
 	n.await("connection refused", "POST", smallLeases, newLeaseOf(200_000))

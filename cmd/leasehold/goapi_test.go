@@ -39,7 +39,6 @@ const apiAddedFile = "testdata/api-added.txt"
 
 //test:untimed
 func TestGoAPIOfEveryReleaseCompiles(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	source := readGoSource(t, repository)
 	today := source.importable()

@@ -80,7 +80,6 @@ func fieldNames(t types.Type, seen map[types.Type]bool) (names []string) {
 }
 
 func TestExportedNamesIncludeMembersOfAliasedAndReturnedTypes(t *testing.T) {
-	skipIfShort(t)
 	source := &goSource{t: t, fset: token.NewFileSet()}
 	names := exportedNames(source.readDeclarations(txtar.Parse([]byte(`
 -- fsm --

@@ -110,7 +110,6 @@ func TestServeEscapesTextFromItsConfiguration(t *testing.T) {
 }
 
 func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {
-	skipIfShort(t)
 	s := newStartable(t)
 	s.settle()
 	odd := s.lines["initial-cluster"] + ",n\x1b2=127.0.0.1:1"

@@ -59,9 +59,6 @@ func marks(t *testing.T) []string {
 }
 
 func TestReleasesHoldNothingOfTheSeededFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds two binaries")
-	}
 	release, instrumented := builtWith(t), builtWith(t, "-tags", "jepsenbugs,grpcnotrace")
 	for _, mark := range marks(t) {
 		assert.False(t, bytes.Contains(release, []byte(mark)), "the release says %s", mark)
@@ -71,9 +68,6 @@ func TestReleasesHoldNothingOfTheSeededFaults(t *testing.T) {
 
 // A template calls methods by name, so the linker would keep 8 MB of unused ones.
 func TestReleasesExecuteNoTemplate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a binary")
-	}
 	binary := builtWith(t, "-tags", "grpcnotrace", "-ldflags=-s -w")
 	assert.False(t, bytes.Contains(binary, []byte("text/template.(*state).evalField")))
 }

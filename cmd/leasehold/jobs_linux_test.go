@@ -22,7 +22,6 @@ import (
 // These tests run each job once, for make test. internal/lock, cluster and test/e2e have the faults and the unusual cases.
 
 func TestLockRunsOneCommandAtATimeWithRisingTokens(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 1}}
 	c.start()
@@ -49,7 +48,6 @@ func TestLockRunsOneCommandAtATimeWithRisingTokens(t *testing.T) {
 }
 
 func TestStatusFailsAsSoonAsTheQuorumIsLost(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 3}}
 	c.start()
@@ -66,7 +64,6 @@ func TestStatusFailsAsSoonAsTheQuorumIsLost(t *testing.T) {
 }
 
 func TestAFailedDevShowsOnlyTheErrorsOfThatStart(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	dir, port := t.TempDir(), strconv.Itoa(devtest.Ports(t))
 	for _, typo := range []string{"--first-typo", "--second-typo"} {
@@ -77,7 +74,6 @@ func TestAFailedDevShowsOnlyTheErrorsOfThatStart(t *testing.T) {
 }
 
 func TestOneSurvivorKeepsAllWritesAndABackupThoseBeforeIt(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 3}}
 	backup := filepath.Join(t.TempDir(), "backup")

@@ -45,10 +45,3 @@ func TestAMistypedCommandOfAGroupFailsByItsName(t *testing.T) {
 		assert.ErrorContains(t, root.Execute(), `unknown command "`+args[1]+`"`)
 	}
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

@@ -59,9 +59,6 @@ func TestABackupHoldsWhatIsStoredAndItsRevision(t *testing.T) {
 }
 
 func TestABackupWithAFlippedOrMissingByteIsRefused(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	var whole bytes.Buffer
 	_, err := backup.Write(&whole, stored(t, 3).State(), backup.Manifest{})
 	require.NoError(t, err)

@@ -13,7 +13,6 @@ import (
 )
 
 func TestEachRequestGoesToTheNextNode(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	behind := honest()
@@ -33,7 +32,6 @@ func exceptionFor(name string, answer Answer) Exception {
 }
 
 func TestAnExceptionExplainsItsOwnAnswerAlone(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	instead := corpus.answers["story/write"][1]
@@ -123,7 +121,6 @@ func TestEveryDifferenceIsALineAndTheTotalsComeLast(t *testing.T) {
 }
 
 func TestABusyServerIsAskedAgain(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	report := func(name string, code int, retryAfter string, times int64) *Report {
@@ -159,7 +156,6 @@ func TestABusyServerIsAskedAgain(t *testing.T) {
 }
 
 func TestACheckOfNothingIsNone(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	corpus := openStory(t)
 	fine := Server{URLs: []string{"https://127.0.0.1:1"}, Token: "admin", UserToken: "user"}

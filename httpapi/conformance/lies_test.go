@@ -159,7 +159,6 @@ func TestEveryLieIsNoticed(t *testing.T) {
 }
 
 func TestTheTruthIsTakenForTheTruth(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	assert.Empty(t, noticedIn(t, openStory(t), "", honest().open(t)))
 }
@@ -167,7 +166,6 @@ func TestTheTruthIsTakenForTheTruth(t *testing.T) {
 // Uids, versions and random names may differ from run to run. A list's version may be any later one, an age any age, and unordered lists
 // may have any order.
 func TestWhatMayDifferIsNoDifference(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	told := honest()
 	for scene, changes := range map[string][]func(*reply){

@@ -17,8 +17,7 @@ const (
 	answersVariable = "LEASEHOLD_CONFORMANCE_ANSWERS"
 )
 
-// Require runs a check and fails the test if there is a difference. It prints the totals in any case. With go test -short it leaves out
-// the cases that wait.
+// Require runs a check and fails the test if there is a difference. It prints the totals in any case.
 func Require(t *testing.T, check Check) {
 	t.Helper()
 	check.Chosen = chosenBy(t, check.Chosen)
@@ -35,12 +34,12 @@ func Require(t *testing.T, check Check) {
 	}
 }
 
-// chosenBy adds the conditions of the environment and of -short to a selection.
+// chosenBy adds the conditions of the environment to a selection.
 func chosenBy(t *testing.T, before func(Case) bool) func(Case) bool {
 	only, err := regexp.Compile(os.Getenv(onlyVariable))
 	require.NoError(t, err, onlyVariable)
 	return func(one Case) bool {
-		if before != nil && !before(one) || testing.Short() && one.Waits() {
+		if before != nil && !before(one) {
 			return false
 		}
 		return only.MatchString(one.ID())

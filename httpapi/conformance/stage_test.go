@@ -213,10 +213,3 @@ func openStory(t *testing.T) *Corpus {
 	require.NoError(t, err)
 	return corpus
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

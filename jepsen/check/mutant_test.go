@@ -623,9 +623,6 @@ var legal = map[string]func(*tale) bool{
 }
 
 func TestIllegalHistoriesAreRejected(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	made, passed := 0, 0
 	each := make(map[string]int)
 	for seed := range histories(t) {

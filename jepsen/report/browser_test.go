@@ -28,9 +28,6 @@ type failedRun struct {
 
 // TestAPersonSeesInABrowserWhatFailed makes browser/look.js open the pages of failed runs, which `jepsen serve` would serve.
 func TestAPersonSeesInABrowserWhatFailed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	chromium := browserAtHand(t)
 	store := t.TempDir()
 	var runs []failedRun

@@ -36,7 +36,6 @@ func (p plan) verdict(t *testing.T) check.Report {
 }
 
 func TestASoundClusterPasses(t *testing.T) {
-	skipIfShort(t)
 	report := calmPlan(t).verdict(t)
 	assert.Equal(t, check.Pass, report.Verdict, report.Sentence)
 }
@@ -84,7 +83,6 @@ func (s *stale) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestOldAnswersAreFound(t *testing.T) {
-	skipIfShort(t)
 	p := calmPlan(t)
 	p.tamper = func(_ string, next http.RoundTripper) http.RoundTripper {
 		return &stale{next: next, known: make(map[string]*kept)}
@@ -94,7 +92,6 @@ func TestOldAnswersAreFound(t *testing.T) {
 }
 
 func TestLostEntriesAreFound(t *testing.T) {
-	skipIfShort(t)
 	p := calmPlan(t)
 	p.meddle = func(bed *testbed) {
 		time.Sleep(time.Minute)

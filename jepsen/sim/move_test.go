@@ -19,7 +19,6 @@ import (
 )
 
 func TestSomeTrialsOfTheMovePass(t *testing.T) {
-	skipIfShort(t)
 	r, err := run(t.Context(), t, Options{Seed: 1, Seeds: 5, Move: true, Scratch: t.TempDir()})
 	require.NoError(t, err)
 	assert.Equal(t, check.Pass, r.Verdict, r.Sentence)

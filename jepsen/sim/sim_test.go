@@ -34,7 +34,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestSomeMinutesPass(t *testing.T) {
-	skipIfShort(t)
 	var kept, logs bytes.Buffer
 	r, err := run(t.Context(), t, Options{Seed: 1, Hours: 0.2, Bubble: 6 * time.Minute, Keep: func(_ Bubble, r Remains) error {
 		kept.Reset()
@@ -56,11 +55,4 @@ func TestSomeMinutesPass(t *testing.T) {
 	assert.NotEmpty(t, h.Operations)
 	assert.NotEmpty(t, h.Streams)
 	assert.Contains(t, logs.String(), "node-1.raft: entering leader state")
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
 }

@@ -21,7 +21,6 @@ import (
 )
 
 func TestSomeTrialsPass(t *testing.T) {
-	skipIfShort(t)
 	scratch := t.TempDir()
 	r, err := run(t.Context(), t, Options{Seed: 1, Seeds: 12, Scratch: scratch})
 	require.NoError(t, err)
@@ -75,7 +74,6 @@ func TestAPowerLossTakesWhatWasNotSynced(t *testing.T) {
 }
 
 func TestTheClusterSurvivesEachAccident(t *testing.T) {
-	skipIfShort(t)
 	o := Options{Nodes: 3, Scratch: t.TempDir()}
 	for _, kind := range slices.Compact(slices.Concat(accidents, finalAccidents)) {
 		trial := newPlainTrial(1, o)

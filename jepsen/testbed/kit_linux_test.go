@@ -3,7 +3,6 @@ package testbed_test
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -49,7 +48,7 @@ func TestMain(m *testing.M) {
 }
 
 func runTests(m *testing.M) int {
-	if flag.Parse(); testing.Short() || os.Getenv(sceneMode) != "" {
+	if os.Getenv(sceneMode) != "" {
 		return m.Run()
 	}
 	if binary = os.Getenv("TEST_LEASEHOLD_BINARY"); binary != "" {
@@ -83,17 +82,9 @@ type bed struct {
 	exits []testbed.Exit
 }
 
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the server")
-	}
-}
-
 // open starts a cluster that is closed at the end of the test.
 func open(t *testing.T, options testbed.Options) *bed {
 	t.Helper()
-	skipIfShort(t)
 	require.NoError(t, visitServer())
 	b := &bed{t: t, dir: t.TempDir()}
 	options.Binary, options.Dir = cmp.Or(options.Binary, binary), b.dir

@@ -43,7 +43,6 @@ func TestScene(t *testing.T) {
 }
 
 func TestNothingOutlivesAHarnessThatIsKilled(t *testing.T) {
-	skipIfShort(t)
 	for _, mode := range []testbed.Mode{testbed.Proxy, testbed.UserNS, testbed.Root} {
 		t.Run(string(mode), func(t *testing.T) {
 			dir := t.TempDir()

@@ -20,7 +20,6 @@ import (
 )
 
 func TestElectorsRecordWhenTheyBeginAndStopToLead(t *testing.T) {
-	skipIfShort(t)
 	var file bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -66,7 +65,6 @@ func TestElectorsRecordWhenTheyBeginAndStopToLead(t *testing.T) {
 }
 
 func TestCandidatesOfOneClockNeverLeadAtOnce(t *testing.T) {
-	skipIfShort(t)
 	h := lived(t, newFake, 20*time.Minute, "election")
 	tenures, takeovers := 0, make(map[string]map[string]bool)
 	holder := make(map[string]string)

@@ -55,7 +55,6 @@ func unkind() *fake {
 }
 
 func TestUnknownOutcomesAreResolvedByWatchesOfTheWholeStore(t *testing.T) {
-	skipIfShort(t)
 	h := lived(t, unkind, 10*time.Second, "register", "watch")
 	n := kinds(h)
 	assert.NotZero(t, n["watch fail"])
@@ -117,7 +116,6 @@ func TestUnknownOutcomesAreResolvedByWatchesOfTheWholeStore(t *testing.T) {
 }
 
 func TestAnElementAppendedTwiceShows(t *testing.T) {
-	skipIfShort(t)
 	h := lived(t, func() *fake {
 		f := newFake()
 		f.fault = func(w http.ResponseWriter, r *http.Request, serve http.HandlerFunc) bool {

@@ -53,9 +53,6 @@ func TestWhatIsNoLeaseIsMalformed(t *testing.T) {
 }
 
 func TestAReaderReadsAlikeWhetherItRemembersOrNot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	r := newDecoder()
 	for range 2 {
 		for n := range cacheSize + 10 {

@@ -60,7 +60,6 @@ func kinds(h *history.History) map[string]int {
 }
 
 func TestEachWorkloadDoesAllThatItIsFor(t *testing.T) {
-	skipIfShort(t)
 	for name, wanted := range map[string][]string{
 		"register": {"get ok", "get fail", "create ok", "create fail", "update ok", "update fail", "put ok", "put fail", "patch ok", "patch fail",
 			"delete ok", "delete fail"},
@@ -90,12 +89,5 @@ func TestEachWorkloadDoesAllThatItIsFor(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
 	}
 }

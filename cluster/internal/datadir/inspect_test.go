@@ -15,9 +15,6 @@ import (
 )
 
 func TestInspectFindsWhatAStartWouldRefuseAndChangesNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	for name, c := range map[string]struct {
 		spoil func(t *testing.T, dir string)
 		says  string

@@ -12,9 +12,6 @@ import (
 
 // The second process must not touch anything: the first one may be writing a snapshot.
 func TestADirectoryIsOfOneProcess(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	dir := t.TempDir()
 	unlock, err := lock(dir)
 	require.NoError(t, err)

@@ -57,9 +57,6 @@ func TestAStartDoesNotWaitForSpaceThatItsOwnRedundantFilesOccupy(t *testing.T) {
 }
 
 func TestNothingIsReclaimedFromADirectoryInUse(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	dir := t.TempDir()
 	unfinished := filepath.Join(dir, "snapshots", "2-50-1.tmp")
 	require.NoError(t, os.MkdirAll(unfinished, 0o700))

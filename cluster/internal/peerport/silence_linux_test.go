@@ -74,9 +74,6 @@ func watched(t *testing.T, conn *net.TCPConn) (closed chan time.Time) {
 }
 
 func TestAPeerThatReadsNothingKeepsItsConnection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	here, there := connected(t)
 	closed, failed := watched(t, here), stuff(t, here)
 	select {
@@ -99,9 +96,6 @@ func TestAPeerThatReadsNothingKeepsItsConnection(t *testing.T) {
 }
 
 func TestAPeerThatIsGoneEndsItsConnection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	for name, prepare := range map[string]func(*testing.T, *net.TCPConn) chan struct{}{
 		"with data under way":          func(*testing.T, *net.TCPConn) chan struct{} { return nil },
 		"after it had stopped reading": stuff,

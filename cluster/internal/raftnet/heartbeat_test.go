@@ -15,9 +15,6 @@ import (
 // the term, and the late vote makes the candidate a second leader of the *next* term. The library's in-memory transport
 // never calls the heartbeat handler, so this test uses its network transport.
 func TestALateVoteMakesNoSecondLeaderOfTheTermThatAHeartbeatBrought(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	b, c := listenLoopback(t), listenLoopback(t)
 	inner := loopbackTransport(t)
 	candidate := New(inner, raft.ServerID(inner.LocalAddr()), hclog.NewNullLogger())

@@ -17,9 +17,6 @@ import (
 // A leader that freezes while it sends a snapshot must not block the receiver's main goroutine, which reads the snapshot: the receiver
 // must be able to elect another leader.
 func TestASnapshotThatStopsComingIsGivenUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	ports := openPorts(t, "a", "b")
 	leader := Network(ports["a"], anyIncarnation, hclog.NewNullLogger())
 	defer leader.Close()

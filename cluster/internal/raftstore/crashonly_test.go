@@ -81,10 +81,3 @@ func TestAnAnswerIsNotAStoreError(t *testing.T) {
 	_, err = guarded.Stable.Get([]byte("nothing"))
 	require.EqualError(t, err, "not found")
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

@@ -141,7 +141,6 @@ func pageNumbers(file []byte, pages []int) map[int]bool {
 //test:extended
 //test:norace
 func TestADamagedLogIsRefusedByNameOrReadAsItWas(t *testing.T) {
-	skipIfShort(t)
 	t.Run("6 entries in segments", func(t *testing.T) { testDamagedLog(t, 6, mustOpenWithSmallSegments) })
 	t.Run("5 entries", func(t *testing.T) { testDamagedLog(t, 5, mustOpenUnmigrated) })
 	t.Run("300 entries", func(t *testing.T) { testDamagedLog(t, 300, mustOpenUnmigrated) })
@@ -329,7 +328,6 @@ func TestADamagedSnapshotIsRefusedByNameOrReadAsItWas(t *testing.T) {
 //test:extended
 //test:norace
 func TestALogThatIsWholeIsNeverRefused(t *testing.T) {
-	skipIfShort(t)
 	rapid.Check(t, func(r *rapid.T) {
 		dir, err := os.MkdirTemp("", "whole")
 		require.NoError(t, err)

@@ -20,7 +20,6 @@ func mustOpenUnmigrated(t testing.TB, dir string) *Stores {
 }
 
 func TestAMigrationSurvivesACrashAtEachStep(t *testing.T) {
-	skipIfShort(t)
 	dir := t.TempDir()
 	s := mustOpenUnmigrated(t, dir)
 	require.NoError(t, s.Claim(dir, "node-1"))

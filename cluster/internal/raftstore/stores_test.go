@@ -73,7 +73,6 @@ func TestStoresComeBackAsTheyWere(t *testing.T) {
 }
 
 func TestASecondProcessIsRefused(t *testing.T) {
-	skipIfShort(t)
 	path := filepath.Join(t.TempDir(), BoltFile)
 	require.NoError(t, createBolt(path, nil))
 	held, err := open(path)

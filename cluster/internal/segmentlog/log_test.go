@@ -126,9 +126,6 @@ func (d *disk) losePower(t *rapid.T, sizes []int) {
 }
 
 func TestTheLogKeepsWhatItAcknowledgedThroughCrashes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	newDir, sizes := t.TempDir, rapid.SliceOfN(rapid.SampledFrom([]int{1, 50, 700, 2500}), 1, 3)
 	rapid.Check(t, func(t *rapid.T) {
 		d := newDisk(t, newDir())
@@ -181,9 +178,6 @@ func TestTheLogGoesOnAfterItFailedToBeginASegment(t *testing.T) {
 }
 
 func TestDamageToTheLogOfAKilledNodeIsRefusedByName(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	d := newDisk(t, t.TempDir())
 	for range 20 {
 		d.append(100, 150)

@@ -39,9 +39,6 @@ func lock(t *testing.T, leases coordination.LeaseInterface) coordinationv1.Lease
 }
 
 func TestStandbyTakesOverFromAnAffectedLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	for name, hook := range map[string]func(*leaseholdtest.Server, ...string) func(){
 		"Hang": (*leaseholdtest.Server).Hang, "RefuseRenewals": (*leaseholdtest.Server).RefuseRenewals,

@@ -102,9 +102,6 @@ func startWatch(t *testing.T, args ...string) (await func(pattern string)) {
 }
 
 func TestWatchNoticesAHangAndResumesWithoutLosingAChange(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	server := leaseholdtest.NewServer(t)
 	await := startWatch(t, flagFor(t, server.Config("viewer")))
@@ -120,9 +117,6 @@ func TestWatchNoticesAHangAndResumesWithoutLosingAChange(t *testing.T) {
 }
 
 func TestWatchListsAgainIfItCannotResume(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	for name, answer := range map[string]http.HandlerFunc{
 		"410 as status": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) },
@@ -200,9 +194,6 @@ func TestAnotherNodeAnswersUnlessAContextIsNamed(t *testing.T) {
 }
 
 func TestTheKubeconfigOfAnInstallOutlivesItsFirstNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	frozen := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	up := serve(t, proxyTo(t, leaseholdtest.Start(t)).ServeHTTP)

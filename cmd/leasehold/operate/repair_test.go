@@ -128,9 +128,6 @@ func TestRepairByRootLeavesTheDirectoryToItsUser(t *testing.T) {
 }
 
 func TestRepairChangesNothingThatItMustNot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	for name, test := range map[string]struct {
 		change func(c *clusterOfThree, dir string)
 		args   []string

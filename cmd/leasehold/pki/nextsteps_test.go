@@ -14,7 +14,6 @@ import (
 )
 
 func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
-	skipIfShort(t)
 	t.Chdir(t.TempDir())
 	run(t, "init root@a me@corp@b:8443 root@[fd00::3]:8443")
 	steps := run(t, "config adopt")

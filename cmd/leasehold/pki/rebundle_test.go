@@ -13,7 +13,6 @@ import (
 )
 
 func TestLostBundleIsCreatedAgainAsItWas(t *testing.T) {
-	skipIfShort(t)
 	for _, flags := range []string{"--name lb", "--no-package", "--kubeadm=k", "--days 9 --ca-cert own.crt --ca-key own.key"} {
 		t.Chdir(t.TempDir())
 		run(t, "pki init --dir k/etcd")

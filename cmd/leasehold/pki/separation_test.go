@@ -88,7 +88,6 @@ func commonNames(data []byte) string {
 }
 
 func TestIntermediatesOfOneRootStayApart(t *testing.T) {
-	skipIfShort(t)
 	for _, one := range []struct{ users, peers, ca, peerCA string }{
 		{"users root", "peers root", "users", "peers"},
 		{"deep root middle", "peers root", "deep", "peers"},
@@ -184,11 +183,4 @@ func TestAMoveToAnotherIntermediateKeepsTheFormerOnce(t *testing.T) {
 	c.use("users root", "next root")
 	program.MustRun(t, c.node("n2")...)
 	assert.Equal(t, "users", c.holds("n2/ca.crt"), "the former signer now has the other role")
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
 }

@@ -83,7 +83,6 @@ func (d *duplicates) found(t *testing.T, connections int) (n int) {
 }
 
 func TestOneDuplicateIsExpectedOfEachHostWhoseRenewalWaitedThroughAnOutage(t *testing.T) {
-	skipIfShort(t)
 	for name, c := range map[string]struct {
 		noneReady         time.Duration
 		renewal, expected bool

@@ -132,7 +132,6 @@ func TestHostsReconnectGraduallyOnlyAfterAnOutage(t *testing.T) {
 }
 
 func TestMoreHandshakesMayQueueAfterAnOutageThanAfterAnElection(t *testing.T) {
-	skipIfShort(t)
 	for name, c := range map[string]struct {
 		noneReady        time.Duration
 		restarted, queue bool
@@ -182,7 +181,6 @@ func TestElectorsReconnectFirstAfterNodesFailedOneAfterAnother(t *testing.T) {
 }
 
 func TestHostsLearnOfALongOutage(t *testing.T) {
-	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.killAll()

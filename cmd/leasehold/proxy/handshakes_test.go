@@ -16,7 +16,6 @@ import (
 
 // The broken port always has the fewest connections, because the clients of the other one stay.
 func TestABackendWhoseHandshakesFailBlocksNoClient(t *testing.T) {
-	skipIfShort(t)
 	for name, broken := range map[string]func(config *tls.Config){
 		"the client rejects the certificate": func(config *tls.Config) { config.Certificates[0].Certificate = [][]byte{unsigned(config)} },
 		"the node rejects the client":        func(config *tls.Config) { config.ClientAuth = tls.RequireAnyClientCert },

@@ -45,7 +45,6 @@ func TestTheBalancersMetricsTellTheProcessToo(t *testing.T) {
 
 // A client can open connections and send nothing.
 func TestSilentConnectionsLeaveTheBalancersHealthPort(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	at := startHealth(t)
 	for range maxObservers {

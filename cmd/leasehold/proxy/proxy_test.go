@@ -394,10 +394,3 @@ func TestNewRefusesWhatCannotBalance(t *testing.T) {
 		assert.ErrorContains(t, err, says)
 	}
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

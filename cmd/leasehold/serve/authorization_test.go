@@ -42,7 +42,6 @@ clusters: [{name: c, cluster: {server: %q, certificate-authority: cluster.crt}}]
 }
 
 func TestClusterDecidesWhatOwnRulesDoNotAllow(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.Authorization.AllowedTTL, j.Authorization.DeniedTTL = time.Hour, time.Hour

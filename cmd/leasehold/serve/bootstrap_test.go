@@ -13,7 +13,6 @@ import (
 )
 
 func TestTheStatusReportsAMemberThatCouldBootstrapAlone(t *testing.T) {
-	skipIfShort(t)
 	config := alone(t)
 	keeper, who, err := readFiles(config, hclog.NewNullLogger())
 	require.NoError(t, err)

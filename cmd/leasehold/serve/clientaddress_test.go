@@ -24,7 +24,6 @@ import (
 )
 
 func TestThePageLeadsFromAnAuditEventToTheClientBehindTheProxy(t *testing.T) {
-	skipIfShort(t)
 	page, err := os.ReadFile("../../../docs/reference/proxy.md")
 	require.NoError(t, err)
 	lookup := regexp.MustCompile(`(?s)"(leasehold/[a-z-]+)": "(.+?)".*?journalctl -u leasehold-proxy \| ([^\n]+)`).FindStringSubmatch(string(page))

@@ -30,7 +30,6 @@ func (j *joined) awaitEtcd(client *tls.Config) {
 }
 
 func TestEtcdPortAdmitsOnlyListedNamesOfItsAuthority(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()
@@ -50,7 +49,6 @@ func TestEtcdPortAdmitsOnlyListedNamesOfItsAuthority(t *testing.T) {
 }
 
 func TestEtcdAuthorityChangesWithoutARestart(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()

@@ -197,7 +197,6 @@ func TestASilentMemberKeepsItsEtcdPort(t *testing.T) {
 }
 
 func TestANodeWithAnEtcdPortDeletesNoNamespace(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()

@@ -16,7 +16,6 @@ import (
 )
 
 func TestFailedHandshakesAreLoggedAndCounted(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()
@@ -35,7 +34,6 @@ func TestFailedHandshakesAreLoggedAndCounted(t *testing.T) {
 }
 
 func TestClientsMayUseTLS12ByDefaultButPeersMayNot(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.start()
@@ -55,7 +53,6 @@ func TestClientsMayUseTLS12ByDefaultButPeersMayNot(t *testing.T) {
 }
 
 func TestRejectedTLS12ClientIsLoggedWithTheFlag(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.TLSMinVersion = "VersionTLS13"

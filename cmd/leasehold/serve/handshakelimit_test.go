@@ -38,7 +38,6 @@ func greet(address string) error {
 }
 
 func TestHellosAreAnsweredOneByOne(t *testing.T) {
-	skipIfShort(t)
 	var now, most atomic.Int32
 	address := greeting(t, func() {
 		most.Store(max(most.Load(), now.Add(1)))

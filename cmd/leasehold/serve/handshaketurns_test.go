@@ -153,7 +153,6 @@ func crowd(t *testing.T, usual, later time.Duration) (served int) {
 }
 
 func TestHandshakesYieldToRaft(t *testing.T) {
-	skipIfShort(t)
 	healthy := crowd(t, time.Millisecond, time.Millisecond)
 	assert.Less(t, crowd(t, time.Millisecond, 100*time.Millisecond), healthy/5, "Raft is short of CPU time")
 	assert.Greater(t, crowd(t, 100*time.Millisecond, 100*time.Millisecond), healthy/3, "the nodes are far apart")

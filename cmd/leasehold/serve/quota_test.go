@@ -21,7 +21,6 @@ import (
 )
 
 func TestAFullStoreRefusesCreatesOnBothPortsAndKeepsItsHolders(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.QuotaBytes, j.PublishIdentity = 10_000, false

@@ -193,7 +193,6 @@ func TestASuccessfulRenewalIsObservedWithoutAnAllocation(t *testing.T) {
 
 // Each request has a new connection.
 func TestTheStatusHasRejectedClientsOnlyIfTheyAreKnown(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	read := func(name string) []byte {

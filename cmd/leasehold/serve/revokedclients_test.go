@@ -42,7 +42,6 @@ func clientFingerprint(client *tls.Config) string {
 }
 
 func TestRevocationAppliesToOpenConnectionsOfAllClients(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.RevocationFile, j.Audit.Path = j.write("revoked", []byte(revocation.Header)), j.path("audit.log")
@@ -117,7 +116,6 @@ func (l responseLog) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestAnInformerResumesWithItsRenewedCertificateWithoutAList(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	j := newJoined(t)
 	j.RevocationFile, j.PreferHTTP2 = j.write("revoked", []byte(revocation.Header)), true

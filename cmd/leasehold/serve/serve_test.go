@@ -30,10 +30,3 @@ func TestTheElectionTimeoutIsTheNodes(t *testing.T) {
 	config := Config{ElectionTimeout: 1234 * time.Millisecond}
 	assert.Equal(t, config.ElectionTimeout, nodeDirectory(config, nil, nil, nil, hclog.NewNullLogger()).ElectionTimeout)
 }
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

@@ -66,7 +66,6 @@ func (e *usedEtcd) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, 
 }
 
 func TestTheEtcdPortLooksAtTheMainEtcdBeforeKubeAPIServerIsConnected(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

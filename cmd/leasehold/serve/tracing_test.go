@@ -43,7 +43,6 @@ func traceparent(digit string) string {
 }
 
 func TestAuthorizedRequestsContinueTheirClientsTraces(t *testing.T) {
-	skipIfShort(t)
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "10")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

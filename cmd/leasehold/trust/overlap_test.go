@@ -52,9 +52,6 @@ func openRoles(t *testing.T, more map[string][]byte, chain []byte, named bool) (
 }
 
 func TestEveryOverlapOfTwoRolesIsFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	root, other := new(authority).below(t, "root"), new(authority).below(t, "other")
 	left, right := root.below(t, "left"), root.below(t, "right")
 	deep := left.below(t, "deep")

@@ -267,9 +267,6 @@ func TestBadTokensAreRefused(t *testing.T) {
 }
 
 func TestAnIssuerIsAskedForItsKeysAndForNewOnes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	h := openHouse(t)
 	first := h.newKey(t, "first", jose.ES256)
 	s := issuers(t, configuration(h.URL, h.authority()), nil)

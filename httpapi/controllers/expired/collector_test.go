@@ -173,9 +173,6 @@ func TestAMonitoredLeaseIsNotRemoved(t *testing.T) {
 }
 
 func TestTenThousandRenewalsWinAgainstTheirRemoval(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		const races = 10_000
 		s := newStore(t)

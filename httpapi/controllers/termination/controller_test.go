@@ -152,9 +152,6 @@ func TestANamespaceGoesWithAllThatIsInIt(t *testing.T) {
 }
 
 func TestFinalizersHoldANamespaceAndItTellsWhich(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	w := newWorld(t, 1)
 	w.create(in("held"), lease("held", "a", "example.com/x"), lease("held", "b"))
 	w.delete("held")
@@ -245,9 +242,6 @@ func TestWhatIsInANamespaceThatWasMadeAnewStays(t *testing.T) {
 
 // The leader crashes during a deletion that needs several turns. The next leader completes it.
 func TestANewLeaderGoesOnWithADeletion(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	w := newWorld(t, 3)
 	w.create(in("large"))
 	const leases = 3000

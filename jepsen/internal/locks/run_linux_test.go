@@ -67,9 +67,6 @@ type fatalLink struct {
 func (l fatalLink) Heal() error { return syscall.Kill(-l.group, syscall.SIGKILL) }
 
 func TestACommandThatRunsUntilItsFaultIsHealedIsCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	if _, err := exec.LookPath("flock"); err != nil {
 		t.Skip(err)
 	}

@@ -15,9 +15,6 @@ import (
 )
 
 func TestTheStaticPodReplacesOnlyAMissingKubeconfigOrThatOfItsKubernetesCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	dir := t.TempDir()
 	write := func(name string, data []byte) string {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))

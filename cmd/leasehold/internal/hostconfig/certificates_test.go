@@ -13,7 +13,6 @@ import (
 )
 
 func TestRevocationReachesTheHostsAndSparesOtherCertificates(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	for _, c := range []struct {
 		target  string
@@ -42,7 +41,6 @@ func TestRevocationReachesTheHostsAndSparesOtherCertificates(t *testing.T) {
 }
 
 func TestMistakenRevocationChangesNothing(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	ca := revocation.Fingerprint(bundle.Certificates([]byte(s.read("a", "ca.crt")))[0])
 	for args, message := range map[string]string{
@@ -60,7 +58,6 @@ func TestMistakenRevocationChangesNothing(t *testing.T) {
 }
 
 func TestFilesOfEachRotationPhaseWorkWithThoseOfTheNext(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	s.run("kubeconfig --user app --lock prod/app --group team --days 9 --local-proxy")
 	s.run("kubeconfig --user moved --group system:masters")
@@ -103,7 +100,6 @@ func TestFilesOfEachRotationPhaseWorkWithThoseOfTheNext(t *testing.T) {
 }
 
 func TestRevokingTheAdminAsksForTheCA(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	s.sh("mv pki/ca.crt pki/ca.key .")
 	s.refuses("pki revoke --user admin", "specify --ca-cert")

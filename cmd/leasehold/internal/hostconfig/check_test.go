@@ -14,7 +14,6 @@ import (
 )
 
 func TestBundleWithWhichAServiceCannotStartIsRejected(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	s.sh("mkdir -p a/srv/directory; echo text >a/srv/file")
 	for _, c := range [][3]string{
@@ -40,7 +39,6 @@ func TestBundleWithWhichAServiceCannotStartIsRejected(t *testing.T) {
 }
 
 func TestOutputInADirectoryThatIsDeletedIsRejected(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	s.sh("ln -s /tmp link")
 	here, err := os.Getwd()
@@ -81,7 +79,6 @@ func TestNewPortMustBeFree(t *testing.T) {
 }
 
 func TestPreviewShowsWhoGainsAndLosesWhat(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t)
 	object := func(kind, name, rest string) string {
 		return `{apiVersion: rbac.authorization.k8s.io/v1, kind: ` + kind + `, metadata: {name: "` + name + `", namespace: prod}, ` + rest + "}\n---\n"

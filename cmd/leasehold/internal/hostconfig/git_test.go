@@ -94,7 +94,6 @@ func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
 }
 
 func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t).inGit()
 	s.sh("git clone --quiet --bare pki origin; cd pki; git remote add origin ../origin; git push --quiet --set-upstream origin HEAD; git clone --quiet ../origin ../colleague")
 	for k, change := range []string{
@@ -140,7 +139,6 @@ func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
 }
 
 func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t).inGit()
 	s.sh("git clone --quiet pki colleague")
 	s.add("pki/config/rights/one.yaml", binding("one"))
@@ -162,7 +160,6 @@ func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
 }
 
 func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t).inGit()
 	s.sh("git clone --quiet pki job")
 	s.add("pki/config/rights/team.yaml", binding("app"))
@@ -175,7 +172,6 @@ func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
 }
 
 func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t).inGit()
 	for _, phase := range []string{"start", "switch", "finish"} {
 		s.run("pki rotate --force " + phase)
@@ -190,7 +186,6 @@ func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
 }
 
 func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
-	skipIfShort(t)
 	s := newSite(t).inGit()
 	s.add("pki/config/tokens.csv", token)
 	s.sh("git -C pki add --force ca.key")

@@ -141,10 +141,3 @@ func binding(user string) string {
 }
 
 const token = "0123456789abcdef,app,1"
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}

@@ -35,9 +35,6 @@ import (
 
 // TestLock runs the real program with real durations. It judges by what the commands write, and only logs how long things took.
 func TestLock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	s := startServer(t)
 	scenes := map[string]func(*scene){
 		"ACleanExitHandsOver":                      func(s *scene) { s.t.Log("after", s.cleanHandOver()) },

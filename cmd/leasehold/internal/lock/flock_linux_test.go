@@ -39,9 +39,6 @@ type result struct {
 
 //test:norace
 func TestJobsRunAsUnderFlock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	scenes := maps.Clone(unkillables)
 	for name, j := range jobs {
 		scenes[name+"/flock"] = func(s *scene) { s.runJob(j, "flock lockfile", j.want, "") }

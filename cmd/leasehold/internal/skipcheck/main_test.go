@@ -27,9 +27,6 @@ func TestSkips(t *testing.T)   { t.Skip("no browser") }
 `
 
 func TestOnlyPassesAndListedSkipsSucceed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.CopyFS(".", fstest.MapFS{
 		"go.mod":                {Data: []byte("module " + strings.TrimSuffix(module, "/") + "\ngo 1.26\n")},

@@ -12,9 +12,6 @@ import (
 )
 
 func TestATestThatNeedsLinuxCompilesOnlyForLinux(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":    "module example.org/a\n",

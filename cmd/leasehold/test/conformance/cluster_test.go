@@ -23,9 +23,6 @@ func TestMain(m *testing.M) { devtest.Main(m) }
 // startCluster runs leasehold dev with these flags for its nodes until the end of the test.
 func startCluster(t *testing.T, serveFlags ...string) conformance.Server {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the server")
-	}
 	binary, err := devtest.Server()
 	require.NoError(t, err)
 	dir, port := t.TempDir(), devtest.Ports(t)

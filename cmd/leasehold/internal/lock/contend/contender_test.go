@@ -309,9 +309,6 @@ var seeds = flag.Uint64("seeds", 40, "simulated runs of contenders on faulty lin
 
 // Each contender's work runs as long as the guard's last resort allows, unless it ends before that.
 func TestTurnsNeverOverlapOnLinksThatDelayAndLose(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	total := 0
 	for seed := range *seeds {
 		simulate(t, func(t *testing.T, s *store) {

@@ -329,9 +329,6 @@ func TestOnlyRepeatedTakeoversOfOneLeaseCountAsFlapping(t *testing.T) {
 }
 
 func TestTakeoversHaveBoundedSeriesAndMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	withNode(t, func(t *testing.T, n *testNode) {
 		for i := range 100 {
 			n.hold("worst", strconv.Itoa(i))

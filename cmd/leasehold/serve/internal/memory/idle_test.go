@@ -67,9 +67,6 @@ func (s *observedServer) open() (n int) {
 }
 
 func TestAConnectionThatClosesDuringAWatchLeavesNoMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	s := startObserved(t, true, time.Hour)
 	for range 100 {
 		conn, _ := s.get(t, "/watch")
@@ -82,9 +79,6 @@ func TestAConnectionThatClosesDuringAWatchLeavesNoMemory(t *testing.T) {
 }
 
 func TestOnlyIdleConnectionsAreClosed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	for _, http2 := range []bool{false, true} {
 		s := startObserved(t, http2, time.Second)
 		_, watch := s.get(t, "/watch")
