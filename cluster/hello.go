@@ -115,7 +115,7 @@ func (g greeter) Greet(conn net.Conn, question []byte) (peer string, answer []by
 	default:
 		refusal = g.node.peers.acceptCalls(theirs.ID, theirs.introduction())
 		if refusal == nil {
-			refusal = g.node.prober.verifyProcess(g.node.ctx, theirs.ID, theirs.introduction())
+			refusal = g.node.prober.verifyProcess(theirs.ID, theirs.introduction())
 		}
 	}
 	if refusal != nil {

@@ -19,34 +19,42 @@ import (
 type prober struct {
 	node *Node
 
-	mu     sync.Mutex       // guards what follows
-	rivals map[string]query // the probes that have suspended this node, by ID
-	former []string         // written by watchFormerHosts
+	mu     sync.Mutex           // guards what follows
+	rivals map[string]query     // the probes that have suspended this node, by ID
+	former map[string]time.Time // when watchFormerHosts last found another cluster, by address
 }
 
-// announceEvery is the pause between two rounds of calls to the members.
+// announceEvery is the time between two rounds of calls to the members.
 const announceEvery = time.Second
+
+// probeTimeout is how long a node must be silent before another one starts a cluster or takes its place. A shorter time would take a
+// busy host for a lost one. The peer port allows as much for a handshake.
+const probeTimeout = 5 * time.Second
+
+// probePatience returns probeTimeout, or more if the election timeout is long.
+func (n *Node) probePatience() time.Duration {
+	return max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)
+}
 
 // announce calls members, until ctx ends: all of them while this node is not ready or leads without one of them, and otherwise those that
 // it has not met. Each call tells the member this node's address, which may have changed, and returns the addresses that the member knows.
+// Rounds overlap, so that a silent host delays no call to another.
 func (p *prober) announce(ctx context.Context) {
 	n := p.node
 	for {
 		all := n.leaderless() || n.Ready() != nil || p.missesMember()
-		var calls sync.WaitGroup
 		for id := range n.addresses.known() {
 			unmet := n.configured(id) && (n.peers.LastContact(id).Incarnation != n.incarnationOf(id) || n.peers.DivergedFrom(id) != nil)
 			if id != n.config.ID && (all || unmet) {
-				calls.Go(func() { p.callMember(ctx, id) })
+				n.tasks.Go(func() { p.callMember(ctx, id) })
 			}
 		}
-		calls.Go(func() { p.probeFormerMembers(ctx) })
+		n.tasks.Go(func() { p.probeFormerMembers(ctx) })
 		p.mu.Lock()
 		for _, rival := range p.rivals {
-			calls.Go(func() { p.callBack(ctx, rival) })
+			n.tasks.Go(func() { p.callBack(ctx, rival) })
 		}
 		p.mu.Unlock()
-		calls.Wait()
 		select {
 		case <-ctx.Done():
 			return
@@ -69,24 +77,24 @@ func (p *prober) missesMember() bool {
 
 func (p *prober) callMember(ctx context.Context, id string) {
 	n := p.node
-	ctx, cancel := context.WithTimeout(ctx, 2*announceEvery)
-	defer cancel()
 	var probing sync.WaitGroup
 	probing.Go(func() { p.probe(ctx, id, n.incarnationOf(id), n.addresses.of(id)) })
-	theirs, err := n.links.identity(ctx, id)
-	probing.Wait()
-	if err != nil {
-		return
+	asking, cancel := context.WithTimeout(ctx, 2*announceEvery)
+	defer cancel()
+	theirs, err := n.links.identity(asking, id)
+	if err == nil {
+		n.addresses.hear(id, theirs.Addresses)
 	}
-	n.addresses.hear(id, theirs.Addresses)
-	if n.peers.LastContact(id).Incarnation == "" { // v0.1.0 cannot be probed
+	probing.Wait()
+	if err == nil && n.peers.LastContact(id).Incarnation == "" { // v0.1.0 cannot be probed
 		n.peers.Meet(id, trust.Contact{Incarnation: theirs.Incarnation})
 	}
 }
 
-// verifyProcess probes a member when a new process calls in its name.
-func (p *prober) verifyProcess(ctx context.Context, id string, caller peerport.Introduction) error {
-	n := p.node
+// verifyProcess probes a member when a new process calls in its name. The probe may outlast the caller's handshake, and its result
+// then applies to the next connection.
+func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
+	n, ctx := p.node, p.node.ctx
 	if caller.Process != "" && n.core() != nil && n.peers.LastContact(id).Process != caller.Process {
 		answer, address := p.probe(ctx, id, caller.Incarnation, n.addresses.of(id))
 		if ctx.Err() != nil {
@@ -146,7 +154,7 @@ func (p *prober) locate(ctx context.Context, id, incarnation string, addresses [
 	return instead, ""
 }
 
-// askAll asks at all addresses at once, and yields them in order, each with its response or the zero value.
+// askAll asks at all addresses at once, for at most probePatience, and yields them in order, each with its response or the zero value.
 func (p *prober) askAll(ctx context.Context, addresses []string, question query) iter.Seq2[string, response] {
 	n := p.node
 	return func(yield func(string, response) bool) {
@@ -155,7 +163,7 @@ func (p *prober) askAll(ctx context.Context, addresses []string, question query)
 		}
 		var queries sync.WaitGroup
 		defer queries.Wait()
-		ctx, cancel := context.WithTimeout(ctx, TimingOf(n.config.ElectionTimeout).Call)
+		ctx, cancel := context.WithTimeout(ctx, n.probePatience())
 		defer cancel()
 		answers := make([]chan response, len(addresses))
 		for i, address := range addresses {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/placement"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
@@ -18,7 +17,15 @@ func (a *addresses) settle(ctx context.Context, hasData bool) error {
 	if err := loadJSON(n.stores.Stable, raftstore.KeyPlacement, &start.Last); err != nil {
 		return err
 	}
-	decision, err := start.Decide(start.NeedsProbe() && n.originalRuns(ctx, start.Former()))
+	var original string
+	if start.NeedsProbe() { // a node that has really moved waits if its former address is silent or still leads to its own port
+		n.logger.Info("the node has a new address: checking whether it still runs at the former one", "former", start.Former())
+		_, original = n.prober.locate(ctx, n.config.ID, n.config.Incarnation, []string{start.Former()}, n.newQuery(toProbe))
+		if err := ctx.Err(); err != nil { // an interrupted probe proves nothing
+			return err
+		}
+	}
+	decision, err := start.Decide(original != "")
 	if err != nil {
 		return err
 	}
@@ -34,22 +41,6 @@ func (a *addresses) settle(ctx context.Context, hasData bool) error {
 		return err
 	}
 	return n.stores.Stable.Set([]byte(raftstore.KeyPlacement), encodeJSON(decision.Record))
-}
-
-// originalTimeout is longer than the timeout of other probes, because this one is not repeated: a copy that misses a busy original can
-// later take its place. A node that has really moved waits this long if its former address is silent or still leads to its own port.
-const originalTimeout = 5 * time.Second
-
-// originalRuns reports whether another process runs with this node's data directory at the address.
-func (n *Node) originalRuns(ctx context.Context, address string) bool {
-	if n.config.JoinDial == nil || n.config.Incarnation == "" {
-		return false
-	}
-	n.logger.Info("the node has a new address: checking whether it still runs at the former one", "former", address)
-	ctx, cancel := context.WithTimeout(ctx, max(originalTimeout, n.timing.Call))
-	defer cancel()
-	answer, _ := n.ask(ctx, address, n.newQuery(toProbe)) // a rejection also identifies its sender
-	return answer.ID == n.config.ID && answer.Incarnation == n.config.Incarnation
 }
 
 // isolation returns an error if this node is known to be a copy.

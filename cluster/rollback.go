@@ -110,7 +110,9 @@ func (p *peers) screen(call raft.WithRPCHeader, currentTerm func() uint64) error
 	case *raft.InstallSnapshotRequest:
 		// Only the sender can tell whether its snapshot contains this node's history. Versions up to v0.3.1 cannot, and name no process.
 		if sender := p.LastContact(from); history.End.Index > 0 && sender.Process != "" {
-			n.prober.probe(n.ctx, from, sender.Incarnation, n.addresses.of(from))
+			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's call must not time out meanwhile
+			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.of(from))
+			cancel()
 		}
 		if history.Compare(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}) == lineage.Conflict {
 			p.diverge(from, "")

@@ -39,7 +39,7 @@ type Simulation struct {
 // incarnation, the seed and the stores.
 func (s Simulation) Open(config Config, port net.Listener) (*Node, error) {
 	config.Simulation = s
-	return openOnPort(Directory{Config: config, Port: port}, func() error { return nil })
+	return openOnPort(context.Background(), Directory{Config: config, Port: port}, func() error { return nil })
 }
 
 // SaveSession copies a node's session and pending writes, as a VM snapshot with memory does. revert makes the node resume from the copy.

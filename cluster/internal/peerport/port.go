@@ -50,7 +50,7 @@ type Config struct {
 	// Introduce returns what this node tells a member when it opens a connection for Raft.
 	Introduce func(id string) Introduction
 	// AcceptRaft decides on a connection for Raft from an authenticated node, which need not be a member.
-	AcceptRaft func(ctx context.Context, id string, caller Introduction) error
+	AcceptRaft func(id string, caller Introduction) error
 	// Opened, unless nil, is closed once the functions above may be called. Connections wait until then.
 	Opened <-chan struct{}
 	Logger hclog.Logger
@@ -285,7 +285,7 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) error {
 	consumer := p.raft
 	if protocol != protocolRaft {
 		consumer = p.call
-	} else if err := p.config.AcceptRaft(ctx, id, caller); err != nil {
+	} else if err := p.config.AcceptRaft(id, caller); err != nil {
 		p.untrack(conn)
 		return err
 	}

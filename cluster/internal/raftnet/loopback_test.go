@@ -71,7 +71,7 @@ func openPorts(t *testing.T, ids ...string) map[string]*peerport.Port {
 			Resolve:     func(id string) []string { return []string{addresses[id]} },
 			Member:      func(id string) bool { return slices.Contains(ids, id) },
 			Introduce:   func(string) peerport.Introduction { return peerport.Introduction{} },
-			AcceptRaft: func(_ context.Context, _ string, caller peerport.Introduction) error {
+			AcceptRaft: func(_ string, caller peerport.Introduction) error {
 				if caller.Strict {
 					return errors.New("another incarnation")
 				}
