@@ -16,7 +16,7 @@ import (
 // verifiedByRaft is a read round that relies on raft.VerifyLeader.
 func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error) {
 	select {
-	case err := <-raftnet.Done(n.core().VerifyLeader()):
+	case err := <-raftnet.DoneUntil(ctx, n.core().VerifyLeader()):
 		return index, err
 	case <-ctx.Done():
 		return 0, fmt.Errorf("leadership was not verified: %w", ErrUnavailable)

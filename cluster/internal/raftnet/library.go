@@ -1,6 +1,11 @@
 package raftnet
 
-import "github.com/hashicorp/raft"
+import (
+	"context"
+	"reflect"
+
+	"github.com/hashicorp/raft"
+)
 
 // Done returns a channel that gets the error of a future, and is then closed. Wait for it with a deadline: a future may
 // never return once its node has stopped leading, or while a disk hangs.
@@ -11,6 +16,17 @@ func Done(future raft.Future) <-chan error {
 		close(done)
 	}()
 	return done
+}
+
+// DoneUntil is like Done, but the future fails with raft.ErrRaftShutdown once ctx ends. The library never completes a future that is in
+// one of its queues at shutdown. Futures have a field that ends the wait then, but the library sets it only on a few (future.go).
+func DoneUntil(ctx context.Context, future raft.Future) <-chan error {
+	if field := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); field.CanSet() { // an immediate error has none
+		stopped := make(chan struct{})
+		field.Set(reflect.ValueOf(stopped))
+		context.AfterFunc(ctx, func() { close(stopped) })
+	}
+	return Done(future)
 }
 
 // Leader returns the leader that this node knows, or "". A candidate knows none. The library records the sender of a snapshot, and
