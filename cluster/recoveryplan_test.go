@@ -3,7 +3,9 @@ package cluster
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -93,5 +96,50 @@ func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
 	} {
 		survey := memberSurvey{sameID: []surveyed{{response: c.found, at: "host"}}}
 		assert.Equal(t, c.want, survey.original([]string{"old", "?"}), name)
+	}
+}
+
+func TestABumpThatLeavesNoRoomForWritesIsRejected(t *testing.T) {
+	for _, bump := range []uint64{maxRevision, math.MaxUint64} {
+		_, err := Recovery{RevisionBump: bump}.plan(stateAt(t, fsm.New(fsm.Options{}).State(), 2000), 0, time.Now(), time.Now())
+		assert.ErrorContains(t, err, "too large")
+	}
+}
+
+func TestANodeThatReportsALeaderOrASuccessorObjectsToARecovery(t *testing.T) {
+	for want, found := range map[string]response{
+		"has a leader":            {Cluster: "old", Voters: []string{"a"}}, // its read barrier has failed
+		"replaced by cluster new": {Cluster: "new", Replaces: []string{"old"}},
+		"replaced by cluster far": {Cluster: "old", ReplacedBy: "far"},
+	} {
+		survey := memberSurvey{responses: []surveyed{{response: found}}}
+		assert.ErrorContains(t, errors.Join(survey.serving(), survey.betterThan("c", datadir.Contents{Cluster: "old"})), want)
+	}
+}
+
+func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
+	restored := origin{Replaces: []string{"older"}}.stamp(fsm.New(fsm.Options{}).State(), 5)
+	dir := &datadir.Replacement{Contents: datadir.Contents{Cluster: "own", State: restored}}
+	for name, c := range map[string]struct {
+		clusters        []string
+		since           uint64
+		rejoin, abandon bool
+	}{
+		"a restored cluster": {[]string{"x", "x"}, 9, true, true},
+		"an empty one":       {[]string{"x"}, 0, false, true},
+		"its predecessor":    {[]string{"older"}, 3, false, true},
+		"its own":            {[]string{"own", "own"}, 5, false, false},
+		"two clusters":       {[]string{"x", "y"}, 9, false, false},
+	} {
+		survey := func(admits bool) (s memberSurvey) {
+			for _, id := range c.clusters {
+				s.responses = append(s.responses, surveyed{response: response{Cluster: id, Since: c.since}, quorum: true, admits: admits})
+			}
+			return s
+		}
+		assert.Equal(t, c.rejoin, survey(true).joinable(dir.Contents) != nil, name)
+		working, err := survey(false).abandonFor("c", dir)
+		require.NoError(t, err, name)
+		assert.Equal(t, c.abandon, working != nil, name)
 	}
 }

@@ -1,3 +1,4 @@
+//test:extended
 //test:norace
 
 package conformance
