@@ -193,6 +193,24 @@ func TestSlowWritesBeforeACutGiveNoOverlap(t *testing.T) {
 	}
 }
 
+// pausingLock pauses the process after a creation, whatever the deadline.
+type pausingLock struct{ resourcelock.Interface }
+
+func (l pausingLock) Create(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	defer time.Sleep(5 * time.Second)
+	return l.Interface.Create(ctx, record)
+}
+
+func TestWritesThatSucceedTooLateAreAFailure(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults)
+		lock := both(pausingLock{a.from.lock()}, a.to.lock())
+		_, _, err := lock.Get(w.t.Context())
+		require.True(w.t, apierrors.IsNotFound(err), err)
+		assert.ErrorContains(w.t, lock.Create(w.t.Context(), record("a")), "writing both locks took more than")
+	})
+}
+
 // eager returns the timings of a standby that asks so often that it takes over at the first possible moment.
 func eager(t timings) timings {
 	t.retry, t.release = 50*time.Millisecond, false

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -198,6 +199,45 @@ func TestLeadStopsWhenItsLeaseIsTakenAway(t *testing.T) {
 	}
 }
 
+func TestAReleaseKeepsTheMarkOfASuccessorThatWasCleared(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults).lead(0)
+		w.write(version{mark: "b", seconds: 1})
+		assert.ErrorIs(t, a.result(), leaselock.ErrLost)
+		assert.Equal(t, "b", w.to.lease.Annotations[markKey])
+	})
+}
+
+// pausingContext lets a test pause the goroutine that checks it.
+type pausingContext struct {
+	context.Context
+	pause func()
+}
+
+func (c pausingContext) Err() error {
+	c.pause()
+	return c.Context.Err()
+}
+
+func TestWorkDoesNotStartAfterAPauseThatOutlastedTheLease(t *testing.T) {
+	simulate(t, func(w *world) {
+		var paused atomic.Bool
+		ctx := pausingContext{w.t.Context(), func() {
+			if w.holders()[1] != "" && !paused.Swap(true) {
+				time.Sleep(time.Minute)
+			}
+		}}
+		assert.ErrorIs(t, leaselock.Lead(ctx, w.replica("a", defaults).config(), election, forbiddenWork(t)), leaselock.ErrLost)
+	})
+}
+
+func forbiddenWork(t *testing.T) func(context.Context, leaselock.Term) error {
+	return func(context.Context, leaselock.Term) error {
+		t.Error("the work has started")
+		return nil
+	}
+}
+
 func TestCanceledLeadReleasesAnUnacknowledgedLease(t *testing.T) {
 	simulate(t, func(w *world) {
 		r := w.replica("a", defaults)
@@ -362,6 +402,48 @@ func TestADeadlineBesideADeadHolderSaysWhyItIsTooShort(t *testing.T) {
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func response(code int, contentType, body string) *http.Response {
+	return &http.Response{StatusCode: code, Header: http.Header{"Content-Type": {contentType}}, Body: io.NopCloser(strings.NewReader(body))}
+}
+
+func TestWorkDoesNotStartAfterAnInvalidResponse(t *testing.T) {
+	once := election
+	once.Wait = time.Nanosecond
+	for metadata, cause := range map[string]string{
+		`{"name": "other", "resourceVersion": "1"}`: "not the requested Lease",
+		`{"name": "lock"}`:                          "not the requested Lease",
+		`{"name": "lock", "resourceVersion": "x"}`:  "not a fencing token",
+	} {
+		simulate(t, func(w *world) {
+			config := w.replica("a", defaults).config()
+			config.Transport = roundTripper(func(*http.Request) (*http.Response, error) {
+				return response(http.StatusOK, "application/json", `{"metadata": `+metadata+`}`), nil
+			})
+			assert.ErrorContains(t, leaselock.Lead(w.t.Context(), config, once, forbiddenWork(t)), cause)
+		})
+	}
+}
+
+func TestTheNotFoundOfAGatewayIsNoDeletion(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults)
+		var unrouted atomic.Bool
+		config := a.config()
+		config.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			if unrouted.Load() {
+				return response(http.StatusNotFound, "text/plain", "no route"), nil
+			}
+			return a.to.RoundTrip(r)
+		})
+		assert.NoError(t, leaselock.Lead(w.t.Context(), config, election, func(context.Context, leaselock.Term) error {
+			unrouted.Store(true)
+			time.Sleep(10 * time.Second)
+			unrouted.Store(false)
+			return nil
+		}))
+	})
+}
 
 // client-go runs a credential plugin inside RoundTrip, and ignores the request's context meanwhile.
 func TestAHangingCredentialPluginDoesNotHoldUpLead(t *testing.T) {

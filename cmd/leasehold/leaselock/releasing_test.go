@@ -101,6 +101,24 @@ func TestAManagerThatLosesItsLeaseDuringTheShutdownExitsInTime(t *testing.T) {
 	}
 }
 
+// A standby compares whole seconds, so it may count from the first write.
+func TestARenewalInTheSameSecondGivesAManagerNoMoreTime(t *testing.T) {
+	simulate(t, func(w *world) {
+		lock := leaselock.Releasing(w.replica("a", defaults).from.lock())
+		assert.ErrorIs(t, lock.Run(w.t.Context(), func(ctx context.Context) error {
+			next := record("a")
+			next.RenewTime.Time = time.Now()
+			assert.NoError(t, lock.Create(ctx, next))
+			time.Sleep(900 * time.Millisecond)
+			next.RenewTime.Time = time.Now()
+			assert.NoError(t, lock.Update(ctx, next))
+			time.Sleep(11500 * time.Millisecond)
+			return nil
+		}), leaselock.ErrStillRunning)
+		w.after(time.Second)
+	})
+}
+
 func TestAManagerThatIsElectedAfterASlowReadKeepsRunning(t *testing.T) {
 	simulate(t, func(w *world) {
 		patient := defaults
