@@ -264,6 +264,20 @@ func TestAnUnwritablePositionIsReportedOnce(t *testing.T) {
 	})
 }
 
+func TestThePositionIsNotWrittenThroughASymbolicLink(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		n.stop()
+		n.dir = t.TempDir()
+		other := filepath.Join(n.dir, "other")
+		require.NoError(t, os.WriteFile(other, nil, 0o600))
+		require.NoError(t, os.Symlink(other, filepath.Join(n.dir, positionFile)))
+		n.start()
+		n.hold("x", "a")
+		n.lines()
+		assert.Zero(t, readPosition(other))
+	})
+}
+
 func TestAGapInTheHistoryIsReported(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		n.hold("x", "a")
@@ -310,6 +324,7 @@ func TestOnlyRepeatedTakeoversOfOneLeaseCountAsFlapping(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		for i := range 7 {
 			n.hold("leader", strconv.Itoa(i))
+			n.hold("no label value \xff", strconv.Itoa(i))
 			n.hold("cron", strconv.Itoa(i))
 			n.hold("cron", "")
 			n.store(&coordinationv1.Lease{

@@ -2,6 +2,7 @@ package holders
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,6 +60,29 @@ func TestAWrongClockNeitherHidesNorInventsAHolder(t *testing.T) {
 	}
 }
 
+func TestOnlyARenewalThatIsSeenAtOnceShowsThatAClockIsBehind(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		n.edit("renewed", labeled("true"), acquiredBy("a"))
+		n.edit("restored", labeled("true"))
+		n.stop()
+		time.Sleep(time.Second)
+		n.edit("renewed", acquiredBy("a"))
+		time.Sleep(time.Minute)
+		n.start()
+		n.edit("restored", acquiredBy("a"), func(l *coordinationv1.Lease) { l.Spec.RenewTime.Time = time.Now().Add(-time.Hour) })
+		assert.Equal(t, map[string]int{"ns/renewed true": 0, "ns/restored true": 0}, n.series("lease_has_holder"))
+	})
+}
+
+func TestAHolderIsNotJudgedByTheClockOfItsPredecessor(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		n.edit("x", labeled("true"))
+		n.edit("x", acquiredBy("a"), func(l *coordinationv1.Lease) { l.Spec.RenewTime.Time = time.Now().Add(time.Hour) })
+		n.edit("x", acquiredBy("b"))
+		assert.Equal(t, map[string]int{"ns/x true": 1}, n.series("lease_has_holder"))
+	})
+}
+
 func TestTheLastRunOfAJobIsByTheNodesClock(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		for _, holder := range []string{"a", "a", ""} {
@@ -93,6 +117,9 @@ func TestAJobReportsTheTimeAndResultOfItsLastRun(t *testing.T) {
 		n.edit("x", func(l *coordinationv1.Lease) {
 			l.Spec.HolderIdentity, l.Annotations[lastrun.Annotation] = nil, `{"host":`
 		})
+		assertLast("unknown", began)
+		began = time.Now()
+		n.edit("x", acquiredBy("a"), finished(lastrun.Run{Host: strings.Repeat("a", maxRunBytes)}))
 		assertLast("unknown", began)
 	})
 }
@@ -161,13 +188,34 @@ func TestSeriesAreBoundedAndLeasesWithoutAHolderComeFirst(t *testing.T) {
 		assert.Equal(t, count+2-maxMonitored, n.series("monitored_leases_omitted")[""])
 
 		for i := range count {
-			n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf(fmt.Sprint("a", i))})
+			if n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf(fmt.Sprint("a", i))}); i == 0 {
+				time.Sleep(time.Second)
+			}
 		}
-		n.lines()
+		assert.Less(t, len(n.lines()), count, "the log is limited too")
 		n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf("z")})
 		lost := n.series("lease_label_lost")
 		assert.Equal(t, maxMonitored, len(lost))
 		assert.Contains(t, lost, "ns/z true")
+		assert.Zero(t, lost["ns/a0 job"], "the oldest loss is forgotten")
 		assert.Equal(t, keptLost+3-maxMonitored, n.series("monitored_leases_omitted")[""])
+	})
+}
+
+func TestJobsThatNeedAttentionGetSeriesBeforeHealthyOnes(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		for i := range maxMonitored {
+			n.edit(fmt.Sprint("a", i), labeled("job"), acquiredBy("a"), finished(lastrun.Run{}))
+		}
+		n.edit("expired", labeled("job"), acquiredBy("a"))
+		time.Sleep(time.Minute)
+		n.edit("failed", labeled("job"), acquiredBy("a"), finished(lastrun.Run{ExitStatus: 1}))
+		n.edit("stopped", labeled("job"), acquiredBy("a"), finished(lastrun.Run{Stopped: true}))
+		n.edit("restarted", labeled("job"), acquiredBy("a"), finished(lastrun.Run{Stopped: true}), acquiredBy("a"))
+		n.edit("unlabeled", labeled("job"))
+		n.hold("unlabeled", "a")
+		series := n.series("lease_has_holder")
+		maps.DeleteFunc(series, func(name string, _ int) bool { return strings.HasPrefix(name, "ns/a") })
+		assert.Equal(t, map[string]int{"ns/expired job": 0, "ns/failed job": 0, "ns/stopped job": 0, "ns/unlabeled job": 1}, series)
 	})
 }
