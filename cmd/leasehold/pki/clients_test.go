@@ -163,3 +163,45 @@ func TestChangeOfTheMembersKeepsTheUsersEditsOfAKubeconfig(t *testing.T) {
 	_, err = program.Run(t, "init", "--join", "d", "--replace", "c")
 	assert.ErrorContains(t, err, `"n3" is already retired`)
 }
+
+func TestRotationRejectsCAsThatAreInUse(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a")
+	const start = "pki rotate start --force"
+	refuses(t, start+" --ca-cert pki/ca.crt --ca-key pki/ca.key", "must have another key and another subject")
+	refuses(t, start+" --ca-cert pki/peer-ca.crt --ca-key pki/peer-ca.key", "a user could impersonate a node")
+	run(t, start)
+	ownAuthority(t, ".")
+	refuses(t, start+" --ca-cert own.crt --ca-key own.key", "has already chosen its CAs")
+}
+
+func TestOnlyAValidCertificateOfThisClusterWithItsKeyGetsASuccessor(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a b c")
+	for _, user := range []string{"expired", "gone", "taken"} {
+		run(t, "kubeconfig --user "+user)
+	}
+	age(t, "pki", "expired.kubeconfig", -1)
+	age(t, "pki", "gone.kubeconfig", -1)
+	require.NoError(t, os.Remove("gone.kubeconfig"))
+	run(t, "pki user --user revoked")
+	run(t, "pki revoke --user revoked")
+	revoked := certificateAt(t, "pki/users/revoked.crt")
+	run(t, "pki init --dir other")
+	run(t, "kubeconfig --dir other --user foreign --server https://a:7443,https://b:7443")
+	require.NoError(t, os.Rename("foreign.kubeconfig", "taken.kubeconfig"))
+	file, err := clientcmd.LoadFromFile(adminFile)
+	require.NoError(t, err)
+	file.AuthInfos["admin"].ClientKeyData = fileData(t, "other/ca.key")
+	require.NoError(t, clientcmd.WriteToFile(*file, "keyless.kubeconfig"))
+	foreign, expired, keyless := fileData(t, "taken.kubeconfig"), certificateAt(t, "expired.kubeconfig"), certificateAt(t, adminFile)
+
+	for _, command := range []string{"init --join d", "pki rotate start --force", "pki rotate switch --force"} {
+		run(t, command)
+	}
+	assert.Equal(t, string(foreign), string(fileData(t, "taken.kubeconfig")))
+	assert.True(t, expired.Equal(certificateAt(t, "expired.kubeconfig")))
+	assert.True(t, keyless.Equal(certificateAt(t, "keyless.kubeconfig")))
+	assert.True(t, revoked.Equal(certificateAt(t, "pki/users/revoked.crt")))
+	assert.NoFileExists(t, "gone.kubeconfig")
+}
