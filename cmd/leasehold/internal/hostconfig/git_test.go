@@ -122,6 +122,7 @@ func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
 	s.commit("pki", "grant")
 	assert.Contains(t, s.sh(job), "n3: updated rights/team.yaml\n")
 	assert.Empty(t, s.sh("grep -rl 'PRIVATE KEY' job/pki || :"))
+	s.refuses("pki bundle n1 --dir job/pki", "lacks the keys of n1")
 	assert.Equal(t, keys, s.read("a", "peer.key"))
 
 	s.sh("rm pki/config/rights/team.yaml")

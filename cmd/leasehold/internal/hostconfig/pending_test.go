@@ -87,6 +87,14 @@ func TestDeliveryFinishesTheChangesOfTheMembersThatWereNotUndone(t *testing.T) {
 	assert.Equal(t, "./x.tar\n", s.sh(leftovers))
 }
 
+func TestDeliveryRemovesNoNodeWhoseRemovalWasUndoneWithoutDeletingItsScript(t *testing.T) {
+	s := newConnectedSite(t)
+	s.run("init --remove n3")
+	s.sh("mv pki/cluster.yaml.previous pki/cluster.yaml")
+	s.delivery(0)
+	assert.NotContains(t, s.sh("cat cluster.log"), "remove")
+}
+
 func TestEachDeliveryFinishesOneRemoval(t *testing.T) {
 	s := newConnectedSite(t)
 	s.run("init --remove n2")
