@@ -61,7 +61,7 @@ var bans = []ban{
 
 // topLevel is everything that the repository's root may hold.
 var topLevel = []string{
-	".ci", ".github", ".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "SECURITY.md",
+	".ci", ".github", ".gitignore", ".make", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "SECURITY.md",
 	"cluster", "cmd", "docs", "fsm", "go.mod", "go.sum", "httpapi", "jepsen",
 }
 

@@ -1,0 +1,72 @@
+# The tests that need only Go, and the settings that they share with make test.
+
+# The server that tests with real processes share, so that it is linked once.
+SERVER := bin/test/leasehold
+
+# An unchanged server keeps its time, and so go test keeps its cached results.
+test-server:
+	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
+	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
+
+WITH_SERVER := test test-timed test-in-process test-processes conformance race e2e chart-test cert-manager-test install-test procedures runbooks newest nightly-race nightly-e2e
+$(WITH_SERVER): test-server
+$(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
+
+# Property tests run the same cases each time. make nightly runs more, with new seeds.
+test test-in-process test-processes test-untimed race: export RAPID_SEED ?= 1
+test test-in-process test-processes test-untimed race: export RAPID_CHECKS ?= 30
+# The compiler, the linker and the tests then spend less time on garbage collection.
+test test-timed test-untimed race seeded: export GOGC = 400
+
+##@ More tests that need no root
+
+test-extended: test-timed test-untimed ## Run the long scenarios, and test leaselock and the chaos harness; needs no root and no installation
+
+test-timed: ## Run the part of make test-extended that has real timeouts
+	@echo "compiling the tests"; $(call compile-tier,extended,./...)
+	$(MAKE) -j 3 --no-print-directory test-processes test-in-process leaselock
+
+test-untimed: ## Run the part of make test-extended that only computes
+	@$(call test-tier,untimed,./...,-timeout 30m)
+
+test-processes:
+	@$(call test-tier,extended,./cmd/... ./jepsen/...,-p 3 -timeout 20m)
+
+# A scenario of disaster recovery computes for less than a tenth of its time. It keeps its data in memory if 1 GiB is free there, because
+# a sync on a busy disk can take seconds, which causes elections.
+IN_MEMORY = $(shell test -w /dev/shm && df -Pk /dev/shm | awk 'NR == 2 && $$4 > 1048576 { print "-exec \"env TMPDIR=/dev/shm\"" }')
+test-in-process:
+	@$(call test-tier,extended,./cluster/... ./httpapi/... ./fsm/...,$(IN_MEMORY) -parallel 8 -timeout 20m)
+
+conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
+	$(GOTEST) -v -run '^Test(Gated)?(InProcess|ThreeNodes)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance
+
+MOVES ?= 25
+leaselock: ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)
+	cd $(LOCK) && $(GOTEST) . -timeout 30m -moves $(MOVES)
+	cd $(E2E) && $(GOTEST) github.com/leasehold/leasehold/$(LOCK) -timeout 30m -moves $(MOVES)
+
+seeded: ## Test that each seeded bug violates its guarantee
+	$(GOTEST) -tags $(SEEDED) -run '^Test(Seeded|Instrumented)' $(TAGGED)
+
+darwin: export GOGC = 400
+darwin: ## Check that every module and its tests compile for macOS; make nightly-darwin also vets them
+	$(GO) run ./cmd/leasehold/internal/typecheck darwin/arm64 $(MODULES)
+
+FUZZER := bin/test/fuzz.test
+# In executions rather than in time: a run that its time ends is sometimes reported as one that failed. Go's minimising of
+# what merely reaches new code takes up to a minute for each find, and nobody looks at the result.
+# Only this module is instrumented. go test -fuzz instruments every library too, and scanning their counters takes most of each execution.
+fuzz: ## Fuzz every fuzz target for a short while each (FUZZTIME, in executions)
+	@set -e; for package in $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}' ./...); do \
+		targets=$$(sed -n 's/^func \(Fuzz[^(]*\)(.*/\1/p' $$package/*_test.go); \
+		[ -z "$$targets" ] || $(GO) test -c -vet=off -gcflags=./...=-d=libfuzzer -o $(FUZZER) $$package; \
+		for target in $$targets; do \
+			echo "fuzz $$package $$target"; \
+			(cd $$package && "$(CURDIR)/$(FUZZER)" -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $${FUZZTIME:-3000x} \
+				-test.fuzzminimizetime 10x -test.fuzzcachedir "$$($(GO) env GOCACHE)/fuzz/$$($(GO) list)"); \
+		done; \
+	done
+
+vulncheck: ## Check the reachable code for known vulnerabilities
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/leasehold ./cmd/jepsen ./cmd/leasehold/leaseholdtest
