@@ -4,32 +4,29 @@ package httpapi
 
 import (
 	"bufio"
-	"crypto/tls"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// openHasty opens a door that answers one request at a time and gives each 200 ms. patient uses the same store without this time limit.
-func openHasty(t *testing.T, h2 bool) (hasty, patient *door) {
-	patient = openDoor(t, func(c *Config) { c.MaxInFlight = 1 })
-	server := httptest.NewUnstartedServer(nil)
-	server.EnableHTTP2 = h2
-	server.Config = NewHTTPServer(patient.server.Config.Handler, &tls.Config{}, nil)
-	if !h2 {
-		server.Config.TLSConfig.NextProtos = []string{"http/1.1"}
+// withOneSlot runs a test in simulated time for each HTTP version, with a server that handles one request at a time.
+func withOneSlot(t *testing.T, test func(t *testing.T, g *streamRig, h2 bool)) {
+	for name, h2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newStreamRig(t, func(c *Config) { c.MaxInFlight = 1 })
+				g.client.Transport = g.transport(h2, false)
+				test(t, g, h2)
+			})
+		})
 	}
-	server.Config.WriteTimeout = 200 * time.Millisecond
-	server.StartTLS()
-	t.Cleanup(server.Close)
-	return &door{store: patient.store, server: server, client: server.Client()}, patient
 }
 
 // request sends a request without reading the answer's body.
@@ -41,66 +38,58 @@ func (d *door) request(t *testing.T, method, path string, body io.Reader) (*http
 	return d.client.Do(r)
 }
 
-func TestWhoStopsInTheMiddleLosesItsPlace(t *testing.T) {
-	for name, h2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
-		t.Run(name+" body", func(t *testing.T) {
-			d, _ := openHasty(t, h2)
-			body, sent := io.Pipe()
-			defer sent.Close()
-			go func() { // an HTTP/1.1 client may not read the answer before it has sent its body
-				if response, err := d.request(t, "POST", leasesPath, body); err == nil {
-					assert.GreaterOrEqual(t, response.StatusCode, 400)
-					response.Body.Close()
-				}
-			}()
-			_, err := sent.Write([]byte(`{"metadata":`))
-			require.NoError(t, err)
-			d.hasRoom(t)
-		})
-		t.Run(name+" answer", func(t *testing.T) {
-			d, patient := openHasty(t, h2)
-			// More than the client and the connection buffer if the body is not read.
-			for i := range 16 {
-				body := `{"metadata":{"name":"` + strconv.Itoa(i) + `"},"spec":{"holderIdentity":"` + strings.Repeat("x", 1<<20) + `"}}`
-				require.Equal(t, http.StatusCreated, patient.do(t, "POST", leasesPath, body).StatusCode)
+func TestWhoStopsInTheMiddleOfABodyLosesItsPlace(t *testing.T) {
+	withOneSlot(t, func(t *testing.T, g *streamRig, _ bool) {
+		body, sent := io.Pipe()
+		defer sent.Close()
+		go func() { // an HTTP/1.1 client may not read the answer before it has sent its body
+			if response, err := g.request(t, "POST", leasesPath, body); err == nil {
+				assert.GreaterOrEqual(t, response.StatusCode, 400)
+				response.Body.Close()
 			}
-			// On a busy machine the time may be over before the answer has begun.
-			if list, err := d.request(t, "GET", leasesPath, nil); err == nil {
-				defer list.Body.Close()
-				require.Equal(t, http.StatusOK, list.StatusCode)
-			}
-			d.hasRoom(t)
-		})
-	}
+		}()
+		_, err := sent.Write([]byte(`{"metadata":`))
+		require.NoError(t, err)
+		g.assertTimesOut(t)
+	})
 }
 
-// hasRoom waits until the only slot is free.
-func (d *door) hasRoom(t *testing.T) {
-	require.Eventually(t, func() bool {
-		response, err := d.request(t, "GET", leasesPath+"?limit=1&labelSelector=none", nil)
-		if err != nil {
-			return false
+func TestWhoStopsInTheMiddleOfAResponseLosesItsPlace(t *testing.T) {
+	withOneSlot(t, func(t *testing.T, g *streamRig, _ bool) {
+		for i := range 2 { // more than the client buffers if the body is not read
+			body := `{"metadata":{"name":"` + strconv.Itoa(i) + `"},"spec":{"holderIdentity":"` + strings.Repeat("x", 1<<20) + `"}}`
+			require.Equal(t, http.StatusCreated, g.do(t, "POST", leasesPath, body).StatusCode)
 		}
-		defer response.Body.Close()
-		return response.StatusCode == http.StatusOK
-	}, patience, 10*time.Millisecond)
+		list, err := g.request(t, "GET", leasesPath, nil)
+		require.NoError(t, err)
+		defer list.Body.Close()
+		require.Equal(t, http.StatusOK, list.StatusCode)
+		g.assertTimesOut(t)
+	})
+}
+
+// assertTimesOut checks that a request which has just arrived runs until requestTimeout, and then leaves its slot to the next.
+func (g *streamRig) assertTimesOut(t *testing.T) {
+	t.Helper()
+	time.Sleep(requestTimeout - time.Second)
+	require.EqualValues(t, 1, g.open.Load(), "the request is not waiting for its client")
+	time.Sleep(10 * time.Second) // closing TLS on a pipe that nobody reads takes 5 s
+	require.Zero(t, g.open.Load(), "the request is still running")
+	assert.Equal(t, http.StatusOK, g.do(t, "GET", leasesPath+"?labelSelector=none", "").StatusCode)
 }
 
 func TestAWatchLastsLongerThanARequestMay(t *testing.T) {
-	for name, h2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
-		t.Run(name, func(t *testing.T) {
-			d, patient := openHasty(t, h2)
-			watch, err := d.request(t, "GET", leasesPath+"?watch=true&timeoutSeconds=60", nil)
-			require.NoError(t, err)
-			defer watch.Body.Close()
-			require.Equal(t, h2, watch.ProtoMajor == 2)
+	withOneSlot(t, func(t *testing.T, g *streamRig, h2 bool) {
+		watch, err := g.request(t, "GET", leasesPath+"?watch=true&timeoutSeconds=600", nil)
+		require.NoError(t, err)
+		defer watch.Body.Close()
+		require.Equal(t, h2, watch.ProtoMajor == 2)
 
-			time.Sleep(2 * d.server.Config.WriteTimeout) // the limit began before the response did, so it has passed after this
-			require.Equal(t, http.StatusCreated, patient.do(t, "POST", leasesPath, `{"metadata":{"name":"late"}}`).StatusCode)
-			event, err := bufio.NewReader(watch.Body).ReadString('\n')
-			require.NoError(t, err)
-			assert.Contains(t, event, `"type":"ADDED"`)
-			assert.Contains(t, event, `"name":"late"`)
-		})
-	}
+		time.Sleep(2 * requestTimeout)
+		require.Equal(t, http.StatusCreated, g.do(t, "POST", leasesPath, `{"metadata":{"name":"late"}}`).StatusCode)
+		event, err := bufio.NewReader(watch.Body).ReadString('\n')
+		require.NoError(t, err)
+		assert.Contains(t, event, `"type":"ADDED"`)
+		assert.Contains(t, event, `"name":"late"`)
+	})
 }
