@@ -10,20 +10,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/test/bufconn"
 )
 
-// greeting serves TLS behind a greeter with one turn. busy is called while the server computes a handshake.
-func greeting(t *testing.T, busy func()) (address string) {
+// greeting serves TLS behind a greeter with one turn.
+func greeting(t *testing.T) (address string) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	server.Listener = &greeter{server.Listener, newTurns(1)}
-	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		busy()
-		return nil, nil
-	}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
@@ -37,24 +35,34 @@ func greet(address string) error {
 	return err
 }
 
+// In real time, the last handshakes could wait longer than greetWithin on a busy machine.
 func TestHellosAreAnsweredOneByOne(t *testing.T) {
-	var now, most atomic.Int32
-	address := greeting(t, func() {
-		most.Store(max(most.Load(), now.Add(1)))
-		time.Sleep(2 * time.Millisecond) // time enough for another handshake to start, if the greeter allowed it
-		now.Add(-1)
+	synctest.Test(t, func(t *testing.T) {
+		var computing atomic.Int32
+		listener := bufconn.Listen(1 << 16)
+		server := &httptest.Server{Listener: &greeter{listener, newTurns(1)}, Config: &http.Server{}}
+		server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			assert.EqualValues(t, 1, computing.Add(1))
+			time.Sleep(2 * time.Millisecond) // every other handshake starts meanwhile, if the greeter allows it
+			computing.Add(-1)
+			return nil, nil
+		}}
+		server.StartTLS()
+		defer server.Close()
+		var all sync.WaitGroup
+		for range 50 {
+			conn, err := listener.Dial()
+			require.NoError(t, err)
+			defer conn.Close()
+			all.Go(func() { assert.NoError(t, tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).Handshake()) })
+		}
+		all.Wait()
 	})
-	var all sync.WaitGroup
-	for range 50 {
-		all.Go(func() { assert.NoError(t, greet(address)) })
-	}
-	all.Wait()
-	assert.EqualValues(t, 1, most.Load())
 }
 
 // In TLS 1.2 the server reads and writes once more than in TLS 1.3 before the handshake is complete.
 func TestOpenConnectionsOfEitherTLSVersionHoldNoTurn(t *testing.T) {
-	address := greeting(t, func() {})
+	address := greeting(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13, tls.VersionTLS12} {
 		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, MaxVersion: version})
 		require.NoError(t, err)
@@ -64,7 +72,7 @@ func TestOpenConnectionsOfEitherTLSVersionHoldNoTurn(t *testing.T) {
 }
 
 func TestWhoSaysHalfAHelloHoldsNobodyUp(t *testing.T) {
-	address := greeting(t, func() {})
+	address := greeting(t)
 	for _, words := range []string{"\x16\x03\x01\x02\x00\x01", "GET / HTTP/1.1\r\n\r\n", "\x00\x00\x00\x00\x00\x00"} {
 		conn, err := net.Dial("tcp", address)
 		require.NoError(t, err)
