@@ -18,6 +18,9 @@ type Check struct {
 	AtOnce int
 	// Patience limits the time for one answer, or for the events of a watch. 0 means DefaultPatience.
 	Patience time.Duration
+	// Once runs each case only once. Otherwise a case starts again, up to twice, after a 504 that leaves the outcome of a request
+	// unknown. That is for a server whose load and timeouts the caller does not control.
+	Once bool
 }
 
 // Defaults of a Check. Many cases at once, since they spend most of their time waiting.
@@ -57,7 +60,7 @@ func (c Check) Run(ctx context.Context) (*Report, error) {
 	return newReport(c.Corpus.Exceptions, outcomes), nil
 }
 
-// hold runs one case. It starts the case again if the outcome of a step is unknown.
+// hold runs one case. Without Once, it starts the case again if the outcome of a step is unknown.
 func (c Check) hold(ctx context.Context, clients clients, one Case, firstNode int) outcome {
 	const attempts = 3
 	var again int
@@ -65,7 +68,7 @@ func (c Check) hold(ctx context.Context, clients clients, one Case, firstNode in
 		conversation := newConversation(&c.Server, clients, firstNode, c.Patience)
 		answers, err := conversation.hold(ctx, one)
 		again += int(conversation.again.Load())
-		if attempt < attempts && errors.Is(err, errUnknownOutcome) {
+		if !c.Once && attempt < attempts && errors.Is(err, errUnknownOutcome) {
 			again++
 			continue
 		}

@@ -155,6 +155,22 @@ func TestABusyServerIsAskedAgain(t *testing.T) {
 	}
 }
 
+func TestOnceFailsACaseWhoseOutcomeIsUnknown(t *testing.T) {
+	t.Parallel()
+	told := honest()
+	told.refusal = http.StatusGatewayTimeout
+	told.refusals.Store(1)
+	report, err := Check{
+		Corpus: openStory(t),
+		Server: Server{URLs: []string{told.open(t)}, Token: "admin", UserToken: "user"},
+		Chosen: func(one Case) bool { return one.Name == "write" },
+		Once:   true,
+	}.Run(t.Context())
+	require.NoError(t, err)
+	require.Len(t, report.Differences, 1)
+	assert.Contains(t, report.Differences[0].Got, "504 without Retry-After")
+}
+
 func TestACheckOfNothingIsNone(t *testing.T) {
 	t.Parallel()
 	corpus := openStory(t)

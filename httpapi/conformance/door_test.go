@@ -25,7 +25,7 @@ func TestInProcess(t *testing.T) {
 	t.Parallel()
 	corpus, err := Recorded()
 	require.NoError(t, err)
-	Require(t, Check{Corpus: corpus, Server: openDoor(t)})
+	Require(t, Check{Corpus: corpus, Once: true, Server: openDoor(t)})
 }
 
 // TestGatedInProcess runs the cases that need feature gates, without anonymous access.
@@ -33,7 +33,7 @@ func TestGatedInProcess(t *testing.T) {
 	t.Parallel()
 	corpus, err := Gated()
 	require.NoError(t, err)
-	Require(t, Check{Corpus: corpus, Server: openDoor(t, func(config *httpapi.Config) {
+	Require(t, Check{Corpus: corpus, Once: true, Server: openDoor(t, func(config *httpapi.Config) {
 		config.ShardedListAndWatch, config.CBOR = true, true
 		config.Authenticator = auth.New(knownTokens(t), false)
 	})})
@@ -47,7 +47,7 @@ func openDoor(t *testing.T, change ...func(*httpapi.Config)) Server {
 		Change: func(config *cluster.Config) { config.HistoryAge = cluster.MinHistoryAge },
 	})
 	nodes.WaitReady()
-	config := httpapi.Config{Authenticator: auth.New(knownTokens(t), true)}
+	config := httpapi.Config{Authenticator: auth.New(knownTokens(t), true), Deadline: DefaultPatience} // a busy machine causes no 504
 	for _, edit := range change {
 		edit(&config)
 	}

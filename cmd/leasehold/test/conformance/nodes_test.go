@@ -16,7 +16,7 @@ func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	corpus, err := conformance.Recorded()
 	require.NoError(t, err)
-	conformance.Require(t, conformance.Check{Corpus: corpus, Server: startCluster(t, "--anonymous-auth", "--history-age", "75s")})
+	conformance.Require(t, conformance.Check{Corpus: corpus, Once: true, Server: startCluster(t, "--anonymous-auth", "--history-age", "75s")})
 }
 
 // TestGatedThreeNodes runs the cases that need feature gates, and a server without anonymous requests.
@@ -26,6 +26,7 @@ func TestGatedThreeNodes(t *testing.T) {
 	require.NoError(t, err)
 	conformance.Require(t, conformance.Check{
 		Corpus: corpus,
+		Once:   true,
 		Server: startCluster(t, "--feature-gates", "ShardedListAndWatch=true,CBORServingAndStorage=true"),
 	})
 }
