@@ -99,7 +99,7 @@ func (n *Node) admit(ctx context.Context) error {
 func (n *Node) listenForCluster(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
-	case <-time.After(n.probePatience()):
+	case <-time.After(n.listenTime()):
 	}
 	return n.yieldToClaimant(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
 		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`, after a recovery with --config and --join; "+

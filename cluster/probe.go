@@ -31,9 +31,9 @@ const announceEvery = time.Second
 // busy host for a lost one. The peer port allows as much for a handshake.
 const probeTimeout = 5 * time.Second
 
-// probePatience returns probeTimeout, or more if the election timeout is long.
-func (n *Node) probePatience() time.Duration {
-	return max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)
+// listenTime is how long a node that would start a cluster alone waits for a call of another cluster: its next probe, or an election's dial.
+func (n *Node) listenTime() time.Duration {
+	return announceEvery + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)
 }
 
 // announce calls members, until ctx ends: all of them while this node is not ready or leads without one of them, and otherwise those that
@@ -154,7 +154,7 @@ func (p *prober) locate(ctx context.Context, id, incarnation string, addresses [
 	return instead, ""
 }
 
-// askAll asks at all addresses at once, for at most probePatience, and yields them in order, each with its response or the zero value.
+// askAll asks at all addresses at once, for at most probeTimeout, and yields them in order, each with its response or the zero value.
 func (p *prober) askAll(ctx context.Context, addresses []string, question query) iter.Seq2[string, response] {
 	n := p.node
 	return func(yield func(string, response) bool) {
@@ -163,7 +163,7 @@ func (p *prober) askAll(ctx context.Context, addresses []string, question query)
 		}
 		var queries sync.WaitGroup
 		defer queries.Wait()
-		ctx, cancel := context.WithTimeout(ctx, n.probePatience())
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		answers := make([]chan response, len(addresses))
 		for i, address := range addresses {

@@ -60,7 +60,7 @@ func silence(t *testing.T, addresses ...string) (end func()) {
 // withDelays runs a scenario with delays just above the timeout of a call, and just below that of a probe.
 func withDelays(t *testing.T, scenario func(*testing.T, time.Duration)) {
 	t.Parallel()
-	for _, delay := range []time.Duration{1100 * time.Millisecond, 4500 * time.Millisecond} {
+	for _, delay := range []time.Duration{1100 * time.Millisecond, 4900 * time.Millisecond} {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) { simulate(t, func(t *testing.T) { scenario(t, delay) }) })
 	}
 }
@@ -98,13 +98,14 @@ func TestARecoveredNodeYieldsToAClusterThatReachesItSlowly(t *testing.T) {
 }
 
 func TestTheFirstNodeWithoutItsVolumeWaitsForASlowCall(t *testing.T) {
-	simulate(t, func(t *testing.T) {
+	withDelays(t, func(t *testing.T, delay time.Duration) {
 		v := newVillage(t, "a", "b", "c")
 		initial := v.alone()
 		v.grow(initial)
 		v.close("a")
 		require.NoError(t, os.RemoveAll(v.dirs["a"]))
-		networkOf(t).DelayConnections(3 * time.Second)
+		networkOf(t).DelayConnections(delay)
+		time.Sleep(3 * time.Second) // the members now miss it
 		v.reopen(initial, "a")
 		v.awaitNotReady("a", "the data directory is empty")
 	})
