@@ -15,7 +15,7 @@ DIR  ?= .leasehold
 PORT ?= 7443
 run: ## Build the server, then run three nodes on loopback until interrupted (DIR, PORT)
 	$(BUILD) -o bin/ ./cmd/leasehold
-	bin/leasehold dev --dir $(DIR) --base-port $(PORT)
+	bin/leasehold dev --dir "$(DIR)" --base-port $(PORT)
 
 # Many tests wait for real time, so more of them run at once than a small machine has cores. With still more, the clusters in one
 # process starve each other on a busy machine. The longest packages start first.

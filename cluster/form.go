@@ -97,13 +97,21 @@ func (n *Node) admit(ctx context.Context) error {
 // listenForCluster returns nil unless a cluster expects this node as its member. A lone initial member has nobody to ask, but leaders and
 // candidates dial a missing member at least every two election timeouts.
 func (n *Node) listenForCluster(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(n.listenTime()):
-	}
+	n.awaitCalls(ctx)
 	return n.yieldToClaimant(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
 		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`, after a recovery with --config and --join; "+
 		"if that cluster is no longer in use, stop its nodes and restart this one with a new data directory")
+}
+
+// awaitCalls waits as long as another cluster may need to reach this node, with its next probe or the dial of an election.
+func (n *Node) awaitCalls(ctx context.Context) {
+	reason := errors.New("checking that no other cluster is running, before it starts one alone: wait a few seconds")
+	n.logger.Info("not part of a cluster yet", "reason", reason)
+	n.readiness.fail(reason)
+	select {
+	case <-ctx.Done():
+	case <-time.After(announceEvery + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
+	}
 }
 
 // yieldToClaimant returns nil if there is no claimant. Otherwise it reports why, in which %s is the claimant, and waits until ctx ends.

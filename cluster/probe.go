@@ -31,11 +31,6 @@ const announceEvery = time.Second
 // busy host for a lost one. The peer port allows as much for a handshake.
 const probeTimeout = 5 * time.Second
 
-// listenTime is how long a node that would start a cluster alone waits for a call of another cluster: its next probe, or an election's dial.
-func (n *Node) listenTime() time.Duration {
-	return announceEvery + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)
-}
-
 // announce calls members, until ctx ends: all of them while this node is not ready or leads without one of them, and otherwise those that
 // it has not met. Each call tells the member this node's address, which may have changed, and returns the addresses that the member knows.
 // Rounds overlap, so that a silent host delays no call to another.

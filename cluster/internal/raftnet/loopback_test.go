@@ -1,7 +1,6 @@
 package raftnet
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"

@@ -65,7 +65,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ")
+			awaited = "start " + strings.Join(s.silent, ", ") + ", unless a node below is about to start alone, as after a recovery"
 		}
 		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:
