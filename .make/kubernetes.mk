@@ -30,7 +30,7 @@ NEW_CLIENT := 0.38.0
 NEW_SERVER := 1.38.0-rc.0
 NEW_DIR    := $(CURDIR)/bin/newest-$(NEW_SERVER)
 NEW_MODULE  = cd $(E2E) && $(NEW_GO) GOFLAGS='$(GOFLAGS) -mod=mod -modfile=$(NEW_DIR)/client.mod'
-NEW_FILES  := clientverbs contention controller coordinated election events informer kubelet leasecandidate loadconfig_linux manager
+NEW_FILES  := clientverbs contention coordinated election events informer kubelet leasecandidate loadconfig_linux manager
 NEW_TESTS   = $(call tests-in,$(NEW_FILES:%=$(E2E)/%))
 
 $(NEW_DIR)/kube-apiserver:

@@ -41,6 +41,7 @@ func TestNodeThatIsCutOffNeverAnswersOld(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, http.StatusOK, code, "a read of what there is: %s", body)
 		require.Eventually(t, func() bool { return len(witnesses[0].state().resumed) > 0 }, patience, 20*time.Millisecond, "its watches go on")
+		assert.Regexp(t, ": EOF$", witnesses[0].state().resumed[0], "a watch ends as at its timeout")
 		stray := p.newRenewer("stray", k)
 		assert.False(t, stray.attempt(time.Now()), "a write without a majority was acknowledged")
 

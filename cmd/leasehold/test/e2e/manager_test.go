@@ -32,6 +32,8 @@ func TestManagerTakesOverFromOneThatReleases(t *testing.T) {
 	holders := m.lock.holders()
 	require.Len(t, holders, 3)
 	assert.Empty(t, holders[1], "released")
+	assert.EqualValues(t, (10 * patience).Seconds(), *m.lock.versions()[0].Spec.LeaseDurationSeconds)
+	assert.NoError(t, m.first.cmd.Wait())
 }
 
 // managers is two replicas of an operator, of which the first leads, and a record of their work.
