@@ -131,12 +131,10 @@ func startWatchedCluster(t *testing.T) *cluster {
 func (c *cluster) renewThroughEtcdPort() {
 	c.t.Helper()
 	c.ours("pki", "user", "--dir", c.dir, "--user", "apiserver", "--group", "etcd", "--out", c.path("apiserver"))
-	require.EventuallyWithT(c.t, func(t *assert.CollectT) { // on a busy machine so short a run may measure nothing
-		out, err := exec.Command(leasehold, "bench", "--mode", "etcd-renew", "--workers", "1", "--leases", "1", "--warmup", "0s", "--duration", "200ms",
-			"--etcd-endpoints", "https://"+c.addressAt(watchedEtcdPort), "--etcd-cafile", c.path("ca.crt"),
-			"--etcd-certfile", c.path("apiserver.crt"), "--etcd-keyfile", c.path("apiserver.key")).CombinedOutput()
-		assert.NoError(t, err, "%s", out)
-	}, patience, 200*time.Millisecond)
+	// bench writes its Lease before it measures, so the port gets calls however short the run is.
+	c.ours("bench", "--mode", "etcd-renew", "--workers", "1", "--leases", "1", "--warmup", "0s", "--duration", "1ms",
+		"--etcd-endpoints", "https://"+c.addressAt(watchedEtcdPort), "--etcd-cafile", c.path("ca.crt"),
+		"--etcd-certfile", c.path("apiserver.crt"), "--etcd-keyfile", c.path("apiserver.key"))
 }
 
 // panelQueries returns the dashboard's queries by the title of their panel, with the variables filled in.
