@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -125,38 +126,39 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 	c.awaitVoters(t, 3)
 }
 
+// A Pod that starts during an election finds no ready Pod, and does not wait. So the test replaces the followers, and a long election
+// timeout keeps the leader.
 func TestReplacedPodsWaitForDNSButLeaveTheServiceAnEndpoint(t *testing.T) {
-	c := running(t, "config: {shutdown-delay: 40s}")
+	c := running(t, "config: {shutdown-delay: 40s, election-timeout: 3s}")
 	ready := request{scheme: "https", port: "https", path: "/readyz", tls: clientTLS(t, "localhost", c.user(t, "admin"))}
 	probe := ready
 	probe.path = c.nodes[0].spec.Containers[0].ReadinessProbe.HTTPGet.Path
-	replace := func(ordinal int) error {
+	members := c.nodes[0].exec(t, "cluster", "members")
+	at := slices.IndexFunc(c.nodes, func(p *pod) bool { return regexp.MustCompile(`(?m)^` + p.name + ` +\S+ +leader`).Match(members) })
+	require.NotEqual(t, -1, at, "no leader:\n%s", members)
+	leader := c.nodes[at]
+	leader.answers(t, probe, http.StatusOK, "")
+
+	var replaced []*pod
+	for _, ordinal := range []int{(at + 1) % 3, (at + 2) % 3} {
 		c.nodes[ordinal].kill()
-		c.startNode(t, ordinal).answers(t, ready, http.StatusOK, "")
-		return c.nodes[ordinal].answersOnce(t, probe, http.StatusServiceUnavailable, "DNS caches")
+		next := c.startNode(t, ordinal)
+		next.answers(t, ready, http.StatusOK, "")
+		replaced = append(replaced, next)
 	}
-	releases := func() int {
-		return strings.Count(c.nodes[0].log.String()+c.nodes[1].log.String(), "no longer waiting for DNS caches")
+	for _, next := range replaced {
+		require.NoError(t, next.answersOnce(t, probe, http.StatusServiceUnavailable, "DNS caches"))
 	}
-	for range 3 { // an election or a slow start spoils an attempt
-		c.nodes[2].answers(t, probe, http.StatusOK, "")
-		if replace(0) != nil || replace(1) != nil {
-			continue
-		}
-		before := releases()
-		require.NoError(t, c.nodes[2].process.Signal(syscall.SIGTERM)) // it still responds, but is no endpoint
-		c.nodes[0].await(t, func() error {
-			if c.nodes[0].answersOnce(t, probe, http.StatusOK, "") == nil {
-				return nil
+
+	require.NoError(t, leader.process.Signal(syscall.SIGTERM)) // it still responds, but is no endpoint
+	replaced[0].await(t, func() error {
+		for _, next := range replaced {
+			if strings.Contains(next.log.String(), "no longer waiting for DNS caches") {
+				return next.answersOnce(t, probe, http.StatusOK, "")
 			}
-			return c.nodes[1].answersOnce(t, probe, http.StatusOK, "")
-		})
-		if releases() > before {
-			return
 		}
-		_ = replace(2)
-	}
-	t.Fatal("the Pods did not wait, or none ended its wait early")
+		return errors.New("no Pod has ended its wait early")
+	})
 }
 
 func TestAPodWithAnEmptyVolumeReplacesItsMember(t *testing.T) {
