@@ -16,7 +16,7 @@ LOCKS  := --workload lock --nemesis kill,partition,pause,packet,transfer --overl
 jepsen: build ## Test a cluster under faults for four minutes; the reports are under store/ (jepsen/README.md)
 	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
 
-smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and seeded bugs (as root)
+smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and a seeded bug (as root)
 	.ci/smoke
 
 holders: build electors ## Check that electors keep their Leases through each fault of one node, a DNS failure and each flood (FAULTS; LIMIT=1h for more passes)
