@@ -32,11 +32,8 @@ test-untimed: ## Run the part of make test-extended that only computes
 test-processes:
 	@$(call test-tier,extended,./cmd/... ./jepsen/...,-p 3 -timeout 20m)
 
-# A scenario of disaster recovery computes for less than a tenth of its time. It keeps its data in memory if 1 GiB is free there, because
-# a sync on a busy disk can take seconds, which causes elections.
-IN_MEMORY = $(shell test -w /dev/shm && df -Pk /dev/shm | awk 'NR == 2 && $$4 > 1048576 { print "-exec \"env TMPDIR=/dev/shm\"" }')
 test-in-process:
-	@$(call test-tier,extended,./cluster/... ./httpapi/... ./fsm/...,$(IN_MEMORY) -parallel 8 -timeout 20m)
+	@$(call test-tier,extended,./cluster/... ./httpapi/... ./fsm/...,-parallel 8 -timeout 20m)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test(Gated)?(InProcess|ThreeNodes)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance

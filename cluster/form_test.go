@@ -57,36 +57,37 @@ func TestFormingIsFinishedAfterACrash(t *testing.T) {
 
 // Two members with different initial members would each form a cluster of its own with the third.
 func TestDifferentInitialMembersFormNothing(t *testing.T) {
-	t.Parallel()
-	members := func(numbers ...int) map[string]string {
-		initial := map[string]string{}
-		for _, number := range numbers {
-			initial[fmt.Sprintf("node-%d", number)] = fmt.Sprintf("node-%d.example:7000", number)
-		}
-		return initial
-	}
-	var agreed atomic.Bool
-	c := clustertest.New(t, 4, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
-		config.Initial = members(1, 2, 3)
-		if !agreed.Load() && (config.ID == "node-2" || config.ID == "node-4") {
-			config.Initial = members(2, 3, 4)
-		}
-	}})
-	for number, other := range map[int]int{1: 2, 2: 3} {
-		c.Eventually(func() error {
-			err := c.Node(number).Ready()
-			if err == nil || !strings.Contains(err.Error(), "set the same --initial-cluster on all nodes") {
-				return fmt.Errorf("node-%d: %w", number, err)
+	simulate(t, func(t *testing.T) {
+		members := func(numbers ...int) map[string]string {
+			initial := map[string]string{}
+			for _, number := range numbers {
+				initial[fmt.Sprintf("node-%d", number)] = fmt.Sprintf("node-%d.example:7000", number)
 			}
-			assert.ErrorContains(t, err, fmt.Sprintf("node-%d was started with the members", other))
-			return nil
-		})
-	}
-	agreed.Store(true)
-	c.Stop(4)
-	c.Stop(2)
-	c.Start(2)
-	c.WaitReady()
+			return initial
+		}
+		var agreed atomic.Bool
+		c := clustertest.New(t, 4, clustertest.Options{Memory: true, Change: func(config *cluster.Config) {
+			config.Initial = members(1, 2, 3)
+			if !agreed.Load() && (config.ID == "node-2" || config.ID == "node-4") {
+				config.Initial = members(2, 3, 4)
+			}
+		}})
+		for number, other := range map[int]int{1: 2, 2: 3} {
+			c.Eventually(func() error {
+				err := c.Node(number).Ready()
+				if err == nil || !strings.Contains(err.Error(), "set the same --initial-cluster on all nodes") {
+					return fmt.Errorf("node-%d: %w", number, err)
+				}
+				assert.ErrorContains(t, err, fmt.Sprintf("node-%d was started with the members", other))
+				return nil
+			})
+		}
+		agreed.Store(true)
+		c.Stop(4)
+		c.Stop(2)
+		c.Start(2)
+		c.WaitReady()
+	})
 }
 
 // seed returns the state of node as a backup would hold it, at a revision far ahead.

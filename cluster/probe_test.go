@@ -31,15 +31,15 @@ type busyListener struct {
 
 func (l busyListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	return lateConn{conn, time.Now().Add(time.Duration(l.host.delay.Load()))}, err
+	return delayedConn{conn, time.Now().Add(time.Duration(l.host.delay.Load()))}, err
 }
 
-type lateConn struct {
+type delayedConn struct {
 	net.Conn
 	from time.Time
 }
 
-func (c lateConn) Read(p []byte) (int, error) {
+func (c delayedConn) Read(p []byte) (int, error) {
 	time.Sleep(time.Until(c.from))
 	return c.Conn.Read(p)
 }
@@ -65,7 +65,7 @@ func withDelays(t *testing.T, scenario func(*testing.T, time.Duration)) {
 	}
 }
 
-func TestARecoveredNodeYieldsToAMajorityThatItReachesSlowly(t *testing.T) {
+func TestASlowFirstStartDoesNotReplaceAMajority(t *testing.T) {
 	withDelays(t, func(t *testing.T, delay time.Duration) {
 		v, addresses := withWrite(t)
 		v.close("a", "b", "c")
