@@ -138,18 +138,23 @@ func (p *prober) locate(ctx context.Context, id, incarnation string, addresses [
 	if incarnation == "" {
 		return instead, ""
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	for address, answer := range p.askAll(ctx, addresses, question) {
 		if answer.ID == id && answer.Incarnation == incarnation {
 			return answer, address
 		}
 		if address == addresses[0] {
 			instead = answer
+			if answer.generation().Succeeds(p.node.peers.generation()) { // a silent former address must not keep a replaced cluster serving
+				time.AfterFunc(TimingOf(p.node.config.ElectionTimeout).Call, cancel)
+			}
 		}
 	}
 	return instead, ""
 }
 
-// askAll asks at all addresses at once, for at most probeTimeout, and yields them in order, each with its response or the zero value.
+// askAll asks at all addresses at once, and yields them in order, each with its response or the zero value.
 func (p *prober) askAll(ctx context.Context, addresses []string, question query) iter.Seq2[string, response] {
 	n := p.node
 	return func(yield func(string, response) bool) {
@@ -158,7 +163,7 @@ func (p *prober) askAll(ctx context.Context, addresses []string, question query)
 		}
 		var queries sync.WaitGroup
 		defer queries.Wait()
-		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, max(probeTimeout, TimingOf(n.config.ElectionTimeout).Call))
 		defer cancel()
 		answers := make([]chan response, len(addresses))
 		for i, address := range addresses {

@@ -193,3 +193,24 @@ func TestARecoveredNodeThatIsStoppedDuringItsProbesHasNotBegun(t *testing.T) {
 		v.awaitNotReady("c", "has a leader again")
 	})
 }
+
+// The flags of a and b still list the address that c had before it moved.
+func TestASilentFormerAddressDoesNotKeepAReplacedClusterServing(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		v, addresses := withWrite(t)
+		v.close("c")
+		ports, moved := v.ports("c")
+		v.open("c", ports["c"], addresses)
+		time.Sleep(5 * time.Second) // a and b store the new address
+		v.close("a", "b", "c")
+		silence(t, addresses["c"])
+		require.NoError(t, v.recoverFrom("c", addresses, false))
+		v.reopen(moved, "c")
+		v.put("c", "recovered")
+
+		v.reopen(addresses, "a", "b")
+		time.Sleep(cluster.TimingOf(0).Call + 100*time.Millisecond)
+		assert.ErrorContains(t, v.nodes["a"].Ready(), "was replaced")
+		assert.ErrorContains(t, v.nodes["b"].Ready(), "was replaced")
+	})
+}

@@ -100,6 +100,7 @@ func memberAnswer(node keeper, ask func(context.Context, *http.Request) ([]clust
 		members, err := ask(ctx, r)
 		resource, id := schema.GroupResource{Resource: "members"}, r.PathValue("id")
 		switch {
+		case errors.Is(err, cluster.ErrUnknownOutcome): // also if the last attempt was refused
 		case errors.Is(err, cluster.ErrNotMember):
 			unknown := apierrors.NewNotFound(resource, id)
 			// leasehold status may show an unreachable node by its context's name.

@@ -39,6 +39,8 @@ func (b *books) RemoveMember(_ context.Context, id string, force bool) ([]cluste
 	switch id {
 	case "n1":
 		return nil, fmt.Errorf("%w: it is the last voter", cluster.ErrRefused)
+	case "n8":
+		return nil, fmt.Errorf("%w: %w", cluster.ErrUnknownOutcome, cluster.ErrRefused)
 	case "n9":
 		return nil, fmt.Errorf("n9: %w", cluster.ErrNotMember)
 	}
@@ -79,6 +81,8 @@ func TestMemberPathsAskTheNode(t *testing.T) {
 	_, err = extra[memberPath].Answer(removal("n1", ""))
 	assert.True(t, apierrors.IsConflict(err), "%v", err)
 	assert.ErrorContains(t, err, "it is the last voter")
+	_, err = extra[memberPath].Answer(removal("n8", ""))
+	assert.ErrorIs(t, err, cluster.ErrUnknownOutcome, "a refusal after an uncertain attempt is no conflict")
 	_, err = add(request("POST", MembersPath, `{"id":"n1"}`))
 	assert.True(t, apierrors.IsConflict(err), "%v", err)
 	assert.ErrorContains(t, err, `members "n1": `)
