@@ -5,5 +5,5 @@
 // Objects passed as current are never changed. The clock is an argument; times are whole seconds.
 //
 // The library costs about a hundred microseconds, and most writes are renewals that change no ownership at all. renewal.go handles
-// these faster, with the same result, and handover.go does so for a change of the holder within one program.
+// these faster, with the same result.
 package fieldmanager

@@ -19,8 +19,8 @@ import (
 const leaseVersion = "coordination.k8s.io/v1"
 
 // renewals handles updates of Leases that change no ownership: the manager changes only fields of the spec that it alone owns, as a
-// holder does when it renews. Only the time of its entry changes then. The result always equals the library's. Except for
-// handovers, renewals leaves all other updates to the library.
+// holder does when it renews. Only the time of its entry changes then. The result always equals the library's. renewals leaves
+// all other updates to the library.
 type renewals struct {
 	mu sync.RWMutex // guards recent, older
 	// recent and older cache parsed fieldsV1 texts, by the text. When recent is full, it replaces older. So texts in use stay in
@@ -66,7 +66,7 @@ func newRenewals() *renewals {
 func (r *renewals) answer(current, next object.Object, manager string, now time.Time) bool {
 	from, is := current.(*coordinationv1.Lease)
 	to, are := next.(*coordinationv1.Lease)
-	return is && are && (r.renew(from, to, manager, now) || r.handOver(from, to, manager, now))
+	return is && are && r.renew(from, to, manager, now)
 }
 
 func (r *renewals) renew(current, next *coordinationv1.Lease, manager string, now time.Time) bool {

@@ -231,25 +231,6 @@ func TestARenewalIsAnswered(t *testing.T) {
 	require.False(t, m.renewals.answer(current, next, "thief", testNow), "a field changes hands")
 }
 
-func TestAHandoverWithinOneProgramIsAnswered(t *testing.T) {
-	m, err := New(lease.Kind)
-	require.NoError(t, err)
-	current, _ := renewed(t, m)
-	for i, holder := range []*string{nil, new("a"), nil, new("b")} {
-		now, next := testNow.Add(time.Duration(i+1)*time.Second), current.DeepCopy()
-		next.Spec.HolderIdentity, next.Spec.RenewTime, next.Annotations = holder, &metav1.MicroTime{Time: now}, nil
-		if holder != nil {
-			next.Annotations = map[string]string{"leasehold/stops-in-time": *holder}
-		}
-		quick := next.DeepCopy()
-		require.False(t, m.renewals.answer(current, quick, "another program", now))
-		require.True(t, m.renewals.answer(current, quick, "me", now))
-		m.update(current, next, "me", now)
-		require.Equal(t, next, quick)
-		current = next
-	}
-}
-
 func TestMoreThanTenUpdatersAreLeftToTheLibrary(t *testing.T) {
 	m, err := New(lease.Kind)
 	require.NoError(t, err)
