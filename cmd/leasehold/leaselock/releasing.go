@@ -23,6 +23,8 @@ type ReleasingLock struct {
 	wrote  bool       // a write was attempted
 	led    bool       // a write has succeeded
 	failed bool       // since the last successful write, a call has failed for another reason than the elector's cancellation
+	// renewal is the context of the latest call. Its deadline is the elector's RenewDeadline, so once that has passed, the elector has given up.
+	renewal context.Context
 	// second is the renewTime of the last write, and sent is when it was first sent. A standby compares whole seconds, so it may not
 	// see a later write with the same one.
 	second int64
@@ -47,8 +49,9 @@ func Releasing(lock resourcelock.Interface) *ReleasingLock {
 // start must return nil only after the elector and all work have stopped. A manager's Start does, unless its GracefulShutdownTimeout is set
 // to 0. The lock is left to expire if start fails, as when the shutdown times out, and if the last renewal failed.
 //
-// A manager that loses its Lease during a shutdown keeps waiting for its work. So when no renewal has succeeded for four fifths of the lease
-// duration, Run returns [ErrStillRunning] without waiting for start. Exit the process when Run returns.
+// A manager that loses its Lease during a shutdown may keep waiting for its work, or return nil while it runs. So Run returns [ErrStillRunning]
+// if the elector has given up, and without waiting for start when no renewal has succeeded for four fifths of the lease duration. Exit the
+// process when Run returns.
 func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -57,7 +60,9 @@ func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) err
 	if err := l.await(returned); err != nil {
 		return err
 	}
-	if err := l.release(detached{ctx}); err != nil {
+	if err := l.release(detached{ctx}); errors.Is(err, ErrStillRunning) {
+		return err
+	} else if err != nil {
 		klog.FromContext(ctx).Error(err, "Did not release the Lease, so standbys wait until it has expired", "lock", l.Describe())
 	}
 	return nil
@@ -74,19 +79,25 @@ func (l *ReleasingLock) await(returned <-chan error) error {
 		case deadline = <-l.deadlines:
 			timer.Stop()
 		case <-timer.C:
-			return fmt.Errorf("%v %s, and %w", ErrLost, l.Describe(), ErrStillRunning)
+			return l.stillRunning()
 		}
 	}
 }
 
+func (l *ReleasingLock) stillRunning() error {
+	return fmt.Errorf("%v %s, and %w", ErrLost, l.Describe(), ErrStillRunning)
+}
+
 func (l *ReleasingLock) release(ctx context.Context) error {
 	l.mu.Lock()
-	wrote, lost := l.wrote, l.led && l.failed
+	wrote, lost, failed := l.wrote, l.led && expired(l.renewal), l.led && l.failed
 	l.mu.Unlock()
 	switch {
 	case !wrote:
 		return nil
 	case lost: // a manager that has lost the election stops waiting for its work, and can still return nil
+		return l.stillRunning()
+	case failed:
 		return errors.New("the last renewal failed")
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
@@ -115,7 +126,7 @@ func clearOwn(ctx context.Context, lock resourcelock.Interface) error {
 // Get implements resourcelock.Interface.
 func (l *ReleasingLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	record, raw, err := l.lock.Get(ctx)
-	l.noteFailure(ctx, err)
+	l.note(ctx, err)
 	return record, raw, err
 }
 
@@ -152,19 +163,26 @@ func (l *ReleasingLock) write(ctx context.Context, record resourcelock.LeaderEle
 	}
 	l.mu.Unlock()
 	if err := send(ctx, record); err != nil {
-		l.noteFailure(ctx, err)
+		l.note(ctx, err)
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.led, l.failed = true, false
+	l.led, l.failed, l.renewal = true, false, nil
 	replace(l.deadlines, l.sent.Add(time.Duration(record.LeaseDurationSeconds)*time.Second/5*4))
 	return nil
 }
 
-// noteFailure ignores a nil error.
-func (l *ReleasingLock) noteFailure(ctx context.Context, err error) {
+// note records a read, or a write that has failed.
+func (l *ReleasingLock) note(ctx context.Context, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failed = l.failed || err != nil && !errors.Is(ctx.Err(), context.Canceled)
+	if !expired(l.renewal) {
+		l.renewal = ctx
+	}
+}
+
+func expired(ctx context.Context) bool {
+	return ctx != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 }

@@ -34,11 +34,13 @@ func (r *replica) managed(inner kind) (stop func(error) error) {
 }
 
 func TestAManagerReleasesOnlyAfterACleanShutdown(t *testing.T) {
+	lose := func(w *world, a *replica) { outage(w, a, 13*time.Second) }
 	for name, c := range map[string]struct {
 		timings timings
 		before  func(*world, *replica)
 		err     error
 		holder  string
+		lost    bool
 	}{
 		"a clean shutdown":                    {timings: defaults},
 		"a shutdown that timed out":           {timings: defaults, err: context.DeadlineExceeded, holder: "a"},
@@ -47,7 +49,9 @@ func TestAManagerReleasesOnlyAfterACleanShutdown(t *testing.T) {
 		"a renewal in flight":                 {timings: defaults, before: func(w *world, a *replica) { a.set(fault{answer: time.Second}); w.after(1500 * time.Millisecond) }},
 		"a brief outage during the release":   {timings: defaults, before: func(_ *world, a *replica) { a.set(refused); time.AfterFunc(time.Second, func() { a.set(healthy) }) }},
 		"an outage that is over":              {timings: defaults, before: func(w *world, a *replica) { outage(w, a, 4*time.Second); w.after(3 * time.Second) }},
-		"an election lost while it shut down": {timings: advised(t)[0], before: func(w *world, a *replica) { outage(w, a, 13*time.Second) }, holder: "a"},
+		"a renewal that has just failed":      {timings: defaults, before: func(w *world, a *replica) { outage(w, a, 3500*time.Millisecond) }, holder: "a"},
+		"an election lost while it shut down": {timings: advised(t)[0], before: lose, holder: "a", lost: true},
+		"the same with a release":             {timings: advised(t)[0].releasing(), before: lose, holder: "a", lost: true},
 		"a successor": {timings: defaults, holder: "b", before: func(w *world, _ *replica) {
 			b := w.replica("b", defaults)
 			take(w.t, b.from)
@@ -65,7 +69,11 @@ func TestAManagerReleasesOnlyAfterACleanShutdown(t *testing.T) {
 					if c.before != nil {
 						c.before(w, a)
 					}
-					assert.Equal(t, c.err, stop(c.err))
+					if c.lost {
+						assert.ErrorIs(t, stop(nil), leaselock.ErrStillRunning)
+					} else {
+						assert.Equal(t, c.err, stop(c.err))
+					}
 					assert.Equal(t, [][2]string{{c.holder, ""}, {c.holder, c.holder}}[i], w.holders())
 				})
 			}
