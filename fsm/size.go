@@ -17,6 +17,30 @@ func (s *State) Bytes() int64 {
 	return s.root.bytes
 }
 
+// BytesIn returns the sum of the sizes of the objects that Scan yields for a resource and a namespace, without visiting them all.
+func (s *State) BytesIn(resource, namespace string) int64 {
+	from, to := bounds(resource, namespace, "")
+	return s.root.bytesBefore(to) - s.root.bytesBefore(from)
+}
+
+// bytesBefore returns the sum of the sizes of the objects whose id is less than id.
+func (n *node) bytesBefore(id string) (bytes int64) {
+	if n == nil {
+		return 0
+	}
+	for !n.leaf() {
+		i := n.slot(id)
+		for _, child := range n.children[:i] {
+			bytes += child.bytes
+		}
+		n = n.children[i]
+	}
+	for _, object := range n.objects[:n.index.lower(id)] {
+		bytes += object.Size()
+	}
+	return bytes
+}
+
 // LargestNamespace returns the namespace whose objects of all resources have the largest sum of sizes, and that sum. Among equal ones
 // it returns the first by name. Objects without a namespace count as one with the empty name.
 func (s *State) LargestNamespace() (namespace string, bytes int64) {

@@ -25,8 +25,13 @@ func TestSizesAddUpByNamespaceAndSurviveASnapshot(t *testing.T) {
 		namespace, size := s.LargestNamespace()
 		assert.Equal(t, "a-b", namespace)
 		assert.Equal(t, want["a-b"], size)
+		for _, namespace := range []string{"a", "a-b", "b", "absent"} {
+			assert.Equal(t, want[namespace], s.BytesIn("events", namespace)+s.BytesIn("leases", namespace), namespace)
+		}
+		assert.Equal(t, s.Bytes(), s.BytesIn("events", "")+s.BytesIn("leases", ""))
 	}
 	assert.Zero(t, new(State).Bytes())
+	assert.Zero(t, new(State).BytesIn("leases", "a"))
 }
 
 func TestATakenMarkIsForgotten(t *testing.T) {

@@ -16,15 +16,17 @@ import (
 var ErrQuota = errors.New("exceeded quota")
 
 const (
+	// reserveShare is the part of the quota by which the store may exceed it for namespaces that use little.
+	reserveShare = 16
 	// flightShare is the part of the quota that one node's writes in progress may add. A node does not see those of the others, so
-	// each further node can take the store above the quota by that much, or by one object.
-	flightShare = 16
+	// each further node can take the store above the quota by that much, or by one object. Four further nodes leave half of the reserve.
+	flightShare = 128
 	// smallGrowth is how many bytes an update may add without waiting for that share, so that renewals never queue behind creates.
 	smallGrowth = 1 << 10
 )
 
-// Quota refuses the writes of one node that would make fsm.State.Bytes exceed a limit. It decides before the proposal, so nodes may
-// have different limits, and a state of any size can be restored.
+// Quota refuses the writes of one node that would make fsm.State.Bytes exceed a limit, except as fits allows. It decides before the
+// proposal, so nodes may have different limits, and a state of any size can be restored.
 type Quota struct {
 	node   Node
 	limit  int64
@@ -58,7 +60,7 @@ func (q *Quota) Propose(ctx context.Context, command fsm.Command) (fsm.Result, e
 		if growth <= 0 {
 			return q.node.Propose(ctx, command)
 		}
-		if state.Bytes()+growth <= q.limit {
+		if q.fits(state, command.Key, growth) {
 			if result, err := q.proposeWithin(ctx, command, growth); err != ErrQuota {
 				return result, err
 			}
@@ -88,10 +90,17 @@ func (q *Quota) proposeWithin(ctx context.Context, command fsm.Command, growth i
 	// pending is read before the state, and a proposal leaves it once it is in the state: only one that has timed out can be missed.
 	pending := q.pending.Add(growth)
 	defer q.pending.Add(-growth)
-	if q.node.State().Bytes()+pending > q.limit {
+	if !q.fits(q.node.State(), command.Key, pending) {
 		return fsm.Result{}, ErrQuota
 	}
 	return q.node.Propose(ctx, command)
+}
+
+// fits reports whether growth stays within the limit, or within the reserve above it. A namespace's objects of one resource may grow into
+// the reserve while they take no more than is left of it. So each further namespace that leaks leaves half of the rest to the others.
+func (q *Quota) fits(state *fsm.State, key fsm.Key, growth int64) bool {
+	excess := state.Bytes() + growth - q.limit
+	return excess <= 0 || state.BytesIn(key.Resource, key.Namespace)+growth <= q.limit/reserveShare-excess
 }
 
 // predict returns the outcome of a command in a state, and the version that it would replace, if any.

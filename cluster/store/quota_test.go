@@ -69,6 +69,56 @@ func (n *gated) Propose(ctx context.Context, command fsm.Command) (fsm.Result, e
 func (n *gated) Barrier(context.Context) error { return nil }
 func (n *gated) State() *fsm.State             { return n.machine.State() }
 
+// leak creates objects of 1 kB at once through each quota, in the namespaces that namespace returns, until all are refused.
+func leak(t *testing.T, quotas []*Quota, namespace func(i int) string) {
+	for i, grew := 0, true; grew; {
+		before := quotas[0].node.State().Bytes()
+		var writers sync.WaitGroup
+		for range 100 {
+			for _, quota := range quotas {
+				i++
+				command := create(fmt.Sprint("leak-", i), 1000)
+				command.Key.Namespace = namespace(i)
+				writers.Go(func() { _, _ = quota.Propose(t.Context(), command) })
+			}
+		}
+		writers.Wait()
+		grew = quotas[0].node.State().Bytes() > before
+	}
+}
+
+func openQuotas(t *testing.T, nodes int, limit int64) (quotas []*Quota) {
+	node := &gated{lagging: newLagging(t), open: make(chan struct{})}
+	close(node.open)
+	for range nodes {
+		quotas = append(quotas, NewQuota(node, limit, spareNothing))
+	}
+	return quotas
+}
+
+func TestLeaksInSeveralNamespacesLeaveRoomForOneThatUsesLittle(t *testing.T) {
+	const limit = 4 << 20
+	for nodes, leaks := range map[int]int{1: 4, 5: 1} {
+		quotas := openQuotas(t, nodes, limit)
+		for n := range leaks {
+			name := fmt.Sprint("leak-", n)
+			leak(t, quotas, func(int) string { return name })
+			_, err := quotas[0].Propose(t.Context(), create(name, 1000))
+			require.NoError(t, err, "%d nodes, after %s", nodes, name)
+		}
+		assert.Greater(t, quotas[0].node.State().Bytes(), int64(limit))
+		_, err := quotas[0].Propose(t.Context(), create("large", limit/reserveShare/2))
+		assert.ErrorIs(t, err, ErrQuota)
+	}
+}
+
+func TestALeakThatCreatesNamespacesEndsWithTheReserve(t *testing.T) {
+	const limit = 1 << 20
+	quotas := openQuotas(t, 1, limit)
+	leak(t, quotas, func(i int) string { return fmt.Sprint("run-", i) })
+	assert.InDelta(t, limit+limit/reserveShare-3000, quotas[0].node.State().Bytes(), 3000)
+}
+
 func TestConcurrentCreatesExceedTheQuotaByAShareForEachFurtherNode(t *testing.T) {
 	const limit = 1 << 20
 	for _, nodes := range []int{1, 3} {

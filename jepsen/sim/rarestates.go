@@ -43,6 +43,8 @@ const (
 	revokedReturned     rareState = "revoked hosts returned after a recovery"
 	formerServes        rareState = "old cluster served beside a recovered one"
 	leaderSignalled     rareState = "change of leader signalled during a read"
+	reserveUsed         rareState = "object created in the reserve of a full store"
+	quotaExceeded       rareState = "write rejected by the quota"
 )
 
 // dueWithin is the number of trials from which on a run must reach a state. Each is at least 15 times the mean distance
@@ -56,7 +58,7 @@ var dueWithin = map[rareState]int{
 	cloneOfOne: 1000, cloneOfAll: 1000, secondCluster: 1000, contest: 1000, rollback: 1000, slowDisks: 1000, narrowCatchUp: 5000,
 	rivalry: 1000, loserOutlivedWinner: 2000, recovery: 1000, drill: 2000, twoRelocated: 5000, twoRecoveries: 5000,
 	leaderRevert: 2000, revertSurvived: 5000, revocation: 2000, revokedClosed: 2000, revokedJoin: 5000, revokedReturned: 5000,
-	leaderSignalled: 1000, formerServes: 20_000,
+	leaderSignalled: 1000, formerServes: 20_000, reserveUsed: 1000, quotaExceeded: 1000,
 }
 
 // countTrials is 1 among the counts of a trial.

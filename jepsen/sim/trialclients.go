@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -27,8 +28,11 @@ var (
 func (t *trial) callNodes(round context.Context) {
 	for sleep(round, time.Duration(rand.ExpFloat64()*float64(t.plan.CallEvery))) {
 		do := t.write
-		if rand.N(4) == 0 {
+		switch rand.N(8) {
+		case 0, 1:
 			do = t.read
+		case 2:
+			do = t.writeToFullStore
 		}
 		t.tasks.Go(func() { _ = t.call(t.anyNode(), spread(rand.Float64(), 50*ms, 2*time.Second), do) })
 	}
@@ -50,8 +54,33 @@ func (t *trial) call(id string, timeout time.Duration, do func(context.Context, 
 	return do(ctx, p)
 }
 
-// write creates, updates or deletes an object. Each command has a value of its own, by which the oracle recognizes it.
 func (t *trial) write(ctx context.Context, p *process) error {
+	return t.writeThrough(ctx, p, p.node.Propose)
+}
+
+// leaked fills the quota of writeToFullStore. Its reserve has room for trialKeys, unless their values are long.
+var leaked = &fsm.Object{Key: fsm.Key{Resource: "leases", Namespace: "leak", Name: "all"}, Data: make([]byte, 144<<10)}
+
+// fullNode is a node whose state seems to include leaked.
+type fullNode struct{ *cluster.Node }
+
+func (n fullNode) State() *fsm.State { return n.Node.State().With(leaked) }
+
+func (t *trial) writeToFullStore(ctx context.Context, p *process) error {
+	quota := store.NewQuota(fullNode{p.node}, leaked.Size(), func(*fsm.Object, *fsm.Command) bool { return false })
+	return t.writeThrough(ctx, p, func(ctx context.Context, command fsm.Command) (fsm.Result, error) {
+		result, err := quota.Propose(ctx, command)
+		if errors.Is(err, store.ErrQuota) {
+			t.reach(quotaExceeded)
+		} else if result.Outcome == fsm.Accepted && command.Op == fsm.OpCreate {
+			t.reach(reserveUsed)
+		}
+		return result, err
+	})
+}
+
+// writeThrough creates, updates or deletes an object. Each command has a value of its own, by which the oracle recognizes it.
+func (t *trial) writeThrough(ctx context.Context, p *process, propose func(context.Context, fsm.Command) (fsm.Result, error)) error {
 	value := fmt.Sprint("write-", t.writes.Add(1))
 	if rand.N(16) == 0 {
 		value += strings.Repeat(" ", rand.N(2*sector))
@@ -66,7 +95,7 @@ func (t *trial) write(ctx context.Context, p *process) error {
 		command.Expect.Revision = current.Revision
 	}
 	before := t.oracle.known()
-	result, err := p.node.Propose(ctx, command)
+	result, err := propose(ctx, command)
 	t.count("operations")
 	if p.dead() || errors.Is(err, cluster.ErrUnknownOutcome) {
 		t.count("operations.info")

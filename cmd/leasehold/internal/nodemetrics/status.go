@@ -111,7 +111,7 @@ func Quota(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.
 			Name: "leasehold_stored_bytes", Help: "Size of the stored objects of all kinds, as the quota counts it.",
 		}, func() float64 { return float64(node.State().Bytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node rejects creates and growing updates.",
+			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node rejects creates and growing updates, except in namespaces that use little.",
 		}, func() float64 { return float64(quotaBytes) }),
 	}
 }
