@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -52,18 +53,48 @@ func TestAPatchOfAnImpliedNamespaceDoesNotGrowAFullStore(t *testing.T) {
 	}
 }
 
+const helmLabels = `"app.kubernetes.io/name":"operator","app.kubernetes.io/instance":"operator","app.kubernetes.io/version":"1.2.3",
+	"app.kubernetes.io/component":"controller","app.kubernetes.io/managed-by":"Helm"`
+
 func TestATakeoverByApplyWorksInAFullStore(t *testing.T) {
 	free, full := openFull(t)
 	apply := func(d *door, holder string, second int) answer {
 		return d.do(t, "PATCH", leasesPath+"/a?force=true&fieldManager="+holder, fmt.Sprintf(`{"apiVersion":"coordination.k8s.io/v1","kind":"Lease",
-			"metadata":{"name":"a","labels":{"app.kubernetes.io/name":"operator","app.kubernetes.io/instance":"operator","app.kubernetes.io/version":"1.2.3",
-			"app.kubernetes.io/component":"controller","app.kubernetes.io/managed-by":"Helm"}},
+			"metadata":{"name":"a","labels":{`+helmLabels+`}},
 			"spec":{"holderIdentity":%q,"leaseDurationSeconds":15,"renewTime":"2026-01-01T00:00:%02d.000000Z"}}`, holder, second),
 			"Content-Type", "application/apply-patch+yaml")
 	}
 	require.Equal(t, http.StatusCreated, apply(free, "operator-0", 0).StatusCode)
 	got := apply(full, "operator-1", 20)
 	assert.Equal(t, http.StatusOK, got.StatusCode, got.body)
+}
+
+func TestLockAndLeadKeepTheirAnnotationsInAFullStore(t *testing.T) {
+	for _, annotations := range []string{"", `"meta.helm.sh/release-name":"scheduler"`} {
+		free, full := openFull(t)
+		require.Equal(t, http.StatusCreated, free.do(t, "POST", leasesPath+"?fieldManager=helm",
+			`{"metadata":{"name":"a","labels":{`+helmLabels+`},"annotations":{`+annotations+`}}}`).StatusCode)
+		before := free.store.State().Bytes()
+		write := func(i int, holder, mark, record string) answer {
+			return full.do(t, "PATCH", leasesPath+"/a?fieldManager=leasehold-lock", fmt.Sprintf(`{
+				"metadata":{"annotations":{"leasehold/stops-in-time":%s,"leasehold/last-run":%q,"leasehold/once":"2027-01-04"}},
+				"spec":{"holderIdentity":%q,"leaseDurationSeconds":15,"leaseTransitions":%d,"acquireTime":%[5]q,"renewTime":%[5]q}}`,
+				mark, record, holder, i, fmt.Sprintf("2027-01-04T00:00:%02d.000000Z", i)), "Content-Type", "application/merge-patch+json")
+		}
+		host := strings.Repeat("h", 63)
+		record := `{"host":"` + host + `","started":"2027-01-04T00:00:00.000000Z","finished":"2027-01-04T00:00:00.000000Z","exitStatus":1,"waited":10}`
+		for i := range 4 {
+			holder := host + "_0c1e7a9b-3d42-4c68-8e17-a0d45f0c1e7a"
+			got := write(2*i, holder, strconv.Quote(holder), record)
+			require.Equal(t, http.StatusOK, got.StatusCode, got.body)
+			got = write(2*i+1, "", "null", record)
+			require.Equal(t, http.StatusOK, got.StatusCode, got.body)
+		}
+		for i := range 30 {
+			write(10+i, "", "null", strings.Repeat("x", 100*i))
+		}
+		assert.Less(t, free.store.State().Bytes()-before, int64(1200))
+	}
 }
 
 func TestHoldersWithAManagerEachTakeTurnsInAFullStore(t *testing.T) {

@@ -2,7 +2,10 @@ package decide
 
 import (
 	"bytes"
+	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	coordinationv1beta1 "k8s.io/api/coordination/v1beta1"
@@ -17,11 +20,17 @@ import (
 
 // What an object may hold whatever the quota, in bytes. Both bound sizes and not steps, so repeated growth gains nothing.
 const (
-	// holderBytes is for the holders' names, the strategy and the managers of the spec: a name of 253 bytes and three managers fit.
+	// holderBytes is for the holders' names, the strategy, the managers of the spec, and the annotations of leasehold lock and leaselock.
+	// A name of 253 bytes and three managers fit.
 	holderBytes = 1 << 10
 	// renewedBytes is for the other metadata of an object that is being renewed: a kubelet may add its owner then.
 	renewedBytes = 512
 )
+
+const electorPrefix = "leasehold/"
+
+// electorFields matches the fields of a manager that has written no other metadata than annotations with electorPrefix.
+var electorFields = regexp.MustCompile(`^\{"f:metadata":\{"f:annotations":\{(,|"\.":\{\}|"f:` + electorPrefix + `[^"]*":\{\})*\}\}[,}]`)
 
 // Spared reports whether a command that adds bytes is a renewal, a takeover or a step of a deletion, which a full store still takes.
 // current is nil for a create.
@@ -82,6 +91,9 @@ func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime,
 	}
 
 	holder := (&coordinationv1.LeaseSpec{HolderIdentity: spec.HolderIdentity, PreferredHolder: spec.PreferredHolder, Strategy: spec.Strategy}).Size()
+	holder += meta.Size()
+	maps.DeleteFunc(meta.Annotations, func(key, _ string) bool { return resource == "leases" && strings.HasPrefix(key, electorPrefix) })
+	holder -= meta.Size()
 	seen := make(map[string]bool)
 	for _, entry := range meta.ManagedFields {
 		other := fieldsBesideSpec(entry.FieldsV1)
@@ -99,10 +111,10 @@ func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime,
 	return weight + unknown + o.Size() + max(0, holder-holderBytes), renewed, true
 }
 
-// fieldsBesideSpec returns how many bytes of a manager's fields name others than those of the spec. The keys are sorted, so the spec
+// fieldsBesideSpec returns how many bytes of a manager's fields name others than those that a takeover writes. The keys are sorted, so the spec
 // follows the metadata.
 func fieldsBesideSpec(fields *metav1.FieldsV1) int {
-	if fields == nil {
+	if fields == nil || electorFields.Match(fields.GetRawBytes()) {
 		return 0
 	}
 	raw := fields.GetRawBytes()
