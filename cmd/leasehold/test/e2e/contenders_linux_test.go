@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,11 +29,41 @@ func buildContender(t *testing.T, flags ...string) string {
 	return file
 }
 
+// buildReleasedContender returns the path of the program contender with the leaselock of a release, from the repository's history.
+func buildReleasedContender(t *testing.T, release string) string {
+	const source = "cmd/leasehold/leaselock"
+	root, dir := repository(t), t.TempDir()
+	extract := exec.Command("bash", "-o", "pipefail", "-c", `git archive "$(cat "$1")" "$2" | tar -x -C "$3"`,
+		"bash", filepath.Join("cmd/leasehold/testdata/released", release, "COMMIT"), source, dir)
+	extract.Dir = root
+	out, err := extract.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	files := map[string]string{}
+	for _, in := range []string{root, dir} {
+		names, err := filepath.Glob(filepath.Join(in, source, "*.go"))
+		require.NoError(t, err)
+		for _, name := range names {
+			files[filepath.Join(root, source, filepath.Base(name))] = map[string]string{dir: name}[in] // "" removes a file
+		}
+	}
+	return buildContender(t, "-overlay", writeOverlay(t, files))
+}
+
+// writeOverlay returns a file for go build -overlay.
+func writeOverlay(t *testing.T, replace map[string]string) string {
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "overlay.json")
+	require.NoError(t, os.WriteFile(file, overlay, 0o600))
+	return file
+}
+
 // contest is one election among real processes, which share a journal.
 type contest struct {
 	t                       *testing.T
 	program, lease, journal string
-	flags                   []string // for the program
+	flags                   []string          // for the program
+	others                  map[string]string // programs that replace the current one, by kinds such as "lock@v0.6.0"
 	started                 int
 }
 
@@ -57,13 +88,17 @@ func newContest(t *testing.T, program string, flags ...string) *contest {
 }
 
 // start runs leasehold lock, or else a library of the program.
-func (c *contest) start(library, kubeconfig string) *contender {
+func (c *contest) start(kind, kubeconfig string) *contender {
 	c.started++
-	name := fmt.Sprint(library, "/", c.started)
+	name := fmt.Sprint(kind, "/", c.started)
+	library, _, _ := strings.Cut(kind, "@")
 	command := exec.Command(c.program, append(append([]string{"--kubeconfig", kubeconfig, "--lease", c.lease, "--name", name, "--journal", c.journal}, c.flags...), library)...)
 	if library == "lock" {
 		command = exec.Command(leasehold, "lock", c.lease, "-n", "default", "--kubeconfig", kubeconfig, "--duration", "25s", "--signal-mode", "command",
 			"--", "bash", "-c", lockWork, "bash", name, c.journal)
+	}
+	if other := c.others[kind]; other != "" {
+		command.Path = other
 	}
 	p := &contender{devtest.Start(c.t, command), name}
 	c.t.Cleanup(func() { p.send(syscall.SIGKILL) })

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -31,20 +30,21 @@ func TestHandovers(t *testing.T) {
 	}
 	wanted, err := strconv.ParseInt(os.Getenv("LEASEHOLD_E2E_HANDOVERS"), 10, 64)
 	require.NoError(t, err)
+	others := map[string]string{"lead@v0.6.0": buildReleasedContender(t, "v0.6.0"), "lock@v0.6.0": devtest.Former(t, "v0.6.0")}
 	t.Run("AreSafe", func(t *testing.T) {
-		violations, pairs := handOverUnderFaults(t, buildContender(t), wanted)
+		violations, pairs := handOverUnderFaults(t, buildContender(t), others, wanted)
 		assert.Empty(t, violations)
 		assert.Len(t, pairs, len(contenderKinds)*len(contenderKinds), "some elector never handed over to another")
 	})
 	t.Run("OverlapIfLeadWaitsForHalfTheDuration", func(t *testing.T) {
 		overlay := seedBug(t, "acquire.go", "w.grace = storedDuration(current)\n", "w.grace = storedDuration(current) / 2\n")
-		violations, _ := handOverUnderFaults(t, buildContender(t, "-overlay", overlay), wanted)
+		violations, _ := handOverUnderFaults(t, buildContender(t, "-overlay", overlay), others, wanted)
 		require.NotEmpty(t, violations)
 		assert.Contains(t, violations[0], "overlap")
 	})
 }
 
-var contenderKinds = []string{"lead", "released-lead", "lock", "releasing-manager", "client-go"}
+var contenderKinds = []string{"lead", "lead@v0.6.0", "released-lead", "lock", "lock@v0.6.0", "releasing-manager", "client-go"}
 
 // seedBug returns an overlay for go build that changes one file of leaselock.
 func seedBug(t *testing.T, name, correct, wrong string) string {
@@ -52,15 +52,12 @@ func seedBug(t *testing.T, name, correct, wrong string) string {
 	source, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Contains(t, string(source), correct)
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{file: filepath.Join(dir, name)}})
-	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.Replace(string(source), correct, wrong, 1)), 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
-	return filepath.Join(dir, "overlay.json")
+	return writeOverlay(t, map[string]string{file: filepath.Join(dir, name)})
 }
 
 // handOverUnderFaults stops after the wanted handovers, or at the first violation. It counts the handovers by the kinds of both electors.
-func handOverUnderFaults(t *testing.T, program string, wanted int64) (violations []string, pairs map[[2]string]int) {
+func handOverUnderFaults(t *testing.T, program string, others map[string]string, wanted int64) (violations []string, pairs map[[2]string]int) {
 	cluster := startCluster(t)
 	ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute+time.Duration(wanted)*time.Second)
 	var all sync.WaitGroup
@@ -70,6 +67,7 @@ func handOverUnderFaults(t *testing.T, program string, wanted int64) (violations
 	contests := make([]*contest, 40)
 	for i := range contests {
 		contests[i] = newContest(t, program, "--stopping", "2s")
+		contests[i].others = others
 		all.Go(func() {
 			counted := 0
 			contests[i].disturb(ctx, cluster, rand.New(rand.NewPCG(uint64(i), 0)), func(terms []entry) {

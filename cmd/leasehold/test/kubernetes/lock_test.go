@@ -47,12 +47,16 @@ func TestLockTable(t *testing.T) {
 		testLock(t, "TestTable", "LEASEHOLD_LOCK_ETCD="+strings.ReplaceAll(p.etcd.endpoints(), "https://", ""),
 			"LEASEHOLD_LOCK_ETCDCTL="+programs["etcdctl"]+" "+strings.Join(p.etcd.clientFlags("--")[2:], " "))
 	})
+	etcdFlags := "LEASEHOLD_E2E_ETCD_FLAGS=" + strings.Join(p.etcd.clientFlags("--"), " ")
+	t.Run("Turns", func(t *testing.T) {
+		testIn(t, "../e2e", "TestTurnTable", etcdFlags, "LEASEHOLD_E2E_ETCDCTL="+programs["etcdctl"])
+	})
 	t.Run("Elections", func(t *testing.T) {
 		pids := "LEASEHOLD_E2E_ETCD_PIDS="
 		for _, member := range p.etcd.members {
 			pids += fmt.Sprint(member.cmd.Process.Pid, " ")
 		}
-		testIn(t, "../e2e", "TestElectionTable", pids, "LEASEHOLD_E2E_ETCD_FLAGS="+strings.Join(p.etcd.clientFlags("--"), " "))
+		testIn(t, "../e2e", "TestElectionTable", pids, etcdFlags)
 	})
 }
 

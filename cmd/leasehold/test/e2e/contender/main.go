@@ -46,6 +46,7 @@ var (
 	name       = flag.String("name", "", "name in the journal")
 	path       = flag.String("journal", "", "path of the journal")
 	stopping   = flag.Duration("stopping", 0, "how long the work of Lead goes on after its cancellation")
+	job        = flag.Duration("job", 0, "if not 0, the work of Lead ends after this time, and Lead is called again")
 	endpoints  = flag.String("endpoints", "", "URLs of etcd")
 	ca         = flag.String("cacert", "", "CA of etcd")
 	cert       = flag.String("cert", "", "client certificate for etcd")
@@ -96,9 +97,14 @@ func lead(ctx context.Context) error {
 	config := must(leaselock.LoadConfig(*kubeconfig))
 	for {
 		err := leaselock.Lead(ctx, config, leaselock.Election{Namespace: namespace, Name: *lease}, func(ctx context.Context, term leaselock.Term) error {
+			if *job > 0 {
+				fmt.Fprintln(journal, *name, term.Token, time.Now().UnixMicro())
+				time.Sleep(*job)
+				return nil
+			}
 			return work(ctx, term.Token, *stopping)
 		})
-		if !errors.Is(err, leaselock.ErrLost) {
+		if !errors.Is(err, leaselock.ErrLost) && (*job == 0 || err != nil) {
 			return err
 		}
 	}
