@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -16,10 +17,11 @@ const (
 	pollJitter  = 1.2
 	longestPoll = 4400 * time.Millisecond
 
-	// pollersFirst is how long a replica that starts after failed work leaves the Lease to the standbys, which may poll. When others fail
-	// later, it still waits for healthyFirst. Otherwise two failing replicas could take turns beside a healthy one.
+	// The pauses of turnPause. turnStep is above the differences between round trips within a region, distantFirst above those between
+	// continents, and pollersFirst above longestPoll.
+	turnStep     = 50 * time.Millisecond
+	distantFirst = 300 * time.Millisecond
 	pollersFirst = 5 * time.Second
-	healthyFirst = longestPoll + 100*time.Millisecond
 
 	// outagePatience is the least time for which a limited wait tries a failing server. It covers a change of the Raft leader.
 	outagePatience = 5 * time.Second
@@ -36,9 +38,10 @@ type waiter struct {
 	last    *coordinationv1.Lease
 	seen    time.Time     // when last was first seen
 	grace   time.Duration // how long after that the holder's work may go on
-	yield   time.Duration // how long after that other standbys come first
-	suspect bool          // the wait began after failed work that may have been this replica's
 	renewed bool          // another holder has shown that it is alive
+	turnAt  time.Time     // until when others come first
+
+	overwrittenUntil time.Time // until when a holder may work whose Lease was deleted or overwritten
 
 	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped, unless it has acquired
 	// the Lease again.
@@ -80,7 +83,10 @@ func (c *candidate) acquire(ctx context.Context, limit time.Duration) error {
 		default:
 			c.failures, pause = 0, w.pause(event != nil)
 		}
-		event = c.next(ctx, time.Now().Add(pause))
+		yielding := err == nil && time.Now().Before(w.turnAt)
+		if event = c.next(ctx, time.Now().Add(pause)); event == nil && yielding && !time.Now().Before(w.turnAt) {
+			event = w.last // a read would cost a distant waiter its turn
+		}
 	}
 	return w.interrupted(ctx.Err())
 }
@@ -124,15 +130,26 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	w.last, w.seen = current, time.Now()
 	by, mark, former := holder(current), current.Annotations[markKey], w.grace
-	if last != nil && transitions(last) != transitions(current) {
+	switch {
+	case last == nil && by != "":
+		w.waited = 1
+	case last != nil && transitions(last) != transitions(current):
 		w.staleMark = ""
+		if transitions(last) < transitions(current) {
+			w.waited += int64(transitions(current)) - int64(transitions(last))
+		}
+	}
+	if last == nil || holder(last) != by || transitions(last) != transitions(current) { // so that edits cannot prolong the pause
+		w.turnAt = w.seen.Add(w.turnPause(current, last == nil))
+	}
+	if last != nil && overwrites(last, current) {
+		if former == 0 { // a holder may have come unseen
+			former = w.duration
+		}
+		w.overwrittenUntil = w.seen.Add(former)
 	}
 	stale := mark == w.staleMark && !w.seen.Before(w.staleAt)
 	switch {
-	case current.ResourceVersion == "": // deleted: the holder before that still gets its time, even if it was never seen
-		if last != nil && w.grace == 0 {
-			w.grace = w.duration
-		}
 	case w.isOwn(by), by == "" && (mark == "" || w.isOwn(mark) || stale):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that
@@ -149,30 +166,50 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		}
 		w.renewed = w.renewed || last != nil && (holder(last) != by || !last.Spec.RenewTime.Equal(current.Spec.RenewTime))
 	}
-	if w.yield = w.yieldAfterFailure(current, last == nil); w.yield > 0 {
-		w.logger.Info("The last term has failed, so other standbys come first", "wait", w.yield.Round(retryPause))
+	w.grace = longer(w.grace, w.overwrittenUntil.Sub(w.seen))
+}
+
+// overwrites reports whether current was not written by an election that continues from last.
+func overwrites(last, current *coordinationv1.Lease) bool {
+	switch by := holder(current); {
+	case last.ResourceVersion == "":
+		return false
+	case current.ResourceVersion == "", current.UID != last.UID, transitions(current) < transitions(last):
+		return true
+	case transitions(current) > transitions(last), holder(last) == "", holder(last) == by:
+		return false
+	default: // the release of a holder with a mark keeps its acquireTime
+		return by != "" || last.Annotations[markKey] == holder(last) && !current.Spec.AcquireTime.Equal(last.Spec.AcquireTime)
 	}
 }
 
-// yieldAfterFailure returns how long other standbys come first. The wall clock of another host can only make that less fair.
-func (w *waiter) yieldAfterFailure(current *coordinationv1.Lease, first bool) time.Duration {
-	failure := lastFailure(current)
-	if failure == nil {
+// turnPause returns how long a released Lease is left to those that have waited for more terms. The wait of its last holder stands for the
+// length of the queue. See docs/decisions/0030-waiters-take-turns.md.
+func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause time.Duration) {
+	last, term := releasedRun(current), transitions(current)
+	if last == nil || last.Stopped || last.Waited < w.waited {
 		return 0
 	}
-	age := longer(time.Since(failure.Finished.Time), 0)
-	w.suspect = w.suspect || first && (age < pollersFirst || failure.Host == w.host)
 	switch {
-	case !w.suspect || holder(current) != "" || !failure.Started.Equal(current.Spec.AcquireTime):
-		return 0
-	case first:
-		return pollersFirst - age
+	case last.ExitStatus != 0 && !last.LeaseLost && (first || term%8 == 7):
+		pause = pollersFirst
+	case last.Waited > 0 && term%8 == 7, term%32 == 31:
+		pause = distantFirst
+	case last.Waited > 0:
+		pause = turnStep
 	}
-	return healthyFirst - age
+	pause += turnStep * time.Duration(math.Min(float64(last.Waited-w.waited), 10))
+	if first { // the wall clock of another host can only make this less fair
+		pause -= longer(time.Since(last.Finished.Time), 0)
+	}
+	if pause > time.Second {
+		w.logger.Info("The last term has failed, so other standbys come first", "wait", pause.Round(retryPause))
+	}
+	return pause
 }
 
 // freeAt returns when the waiter may take the Lease, unless it changes.
-func (w *waiter) freeAt() time.Time { return w.seen.Add(longer(w.grace, w.yield)) }
+func (w *waiter) freeAt() time.Time { return w.seen.Add(longer(w.grace, w.turnAt.Sub(w.seen))) }
 
 // rival returns the holder that was last seen, unless it is this process's own and does not work.
 func (w *waiter) rival() string {

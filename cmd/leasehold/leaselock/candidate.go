@@ -25,9 +25,6 @@ const (
 	// retryPause is what the pause grows by with each failure.
 	retryPause     = 100 * time.Millisecond
 	releaseTimeout = 5 * time.Second
-	// exitPause follows a release, as in leasehold lock. The exit of a process takes some milliseconds of processor time, which a successor
-	// or a node on the same host needs first.
-	exitPause = 10 * time.Millisecond
 )
 
 // finished holds the identities of this process's calls of Lead that do no work any more, but may still be named in a Lease. It is
@@ -46,7 +43,8 @@ type candidate struct {
 
 	lease    *coordinationv1.Lease // the version that the next write replaces; nil if it must be read
 	acquired *metav1.MicroTime
-	wrote    bool // an acquisition may have taken effect
+	waited   int64 // see run.Waited
+	wrote    bool  // an acquisition may have taken effect
 
 	failures               int // in a row
 	failingSince, loggedAt time.Time
@@ -136,7 +134,6 @@ func (c *candidate) release(result *run, deadline time.Time) {
 		return err
 	})
 	if err == nil && !taken {
-		time.Sleep(exitPause)
 		c.logger.Info("Released the Lease")
 		return
 	}

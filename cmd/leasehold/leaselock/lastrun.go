@@ -26,6 +26,7 @@ type run struct {
 	ExitStatus int              `json:"exitStatus"`
 	LeaseLost  bool             `json:"leaseLost,omitempty"`
 	Stopped    bool             `json:"stopped,omitempty"`
+	Waited     int64            `json:"waited,omitempty"` // for how many terms of other holders
 }
 
 // resultOf returns the result of work that has returned err. A shutdown is neither a success nor a failure. Any other
@@ -42,7 +43,7 @@ func (c *candidate) resultOf(ctx context.Context, err error) *run {
 }
 
 func (c *candidate) newRun(status int) *run {
-	r := &run{Host: c.host, Finished: metav1.NowMicro(), ExitStatus: status, LeaseLost: status == statusLost}
+	r := &run{Host: c.host, Finished: metav1.NowMicro(), ExitStatus: status, LeaseLost: status == statusLost, Waited: c.waited}
 	if c.acquired != nil {
 		r.Started = *c.acquired
 	}
@@ -57,10 +58,10 @@ func (r *run) record(lease *coordinationv1.Lease) {
 	}
 }
 
-// lastFailure returns the recorded run if it failed, or nil. A lost Lease does not count, because it says nothing against the work.
-func lastFailure(lease *coordinationv1.Lease) *run {
+// releasedRun returns the record of the release that has freed the Lease, or nil.
+func releasedRun(lease *coordinationv1.Lease) *run {
 	var r run
-	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || r.ExitStatus == 0 || r.LeaseLost || r.Stopped {
+	if holder(lease) != "" || json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || !r.Started.Equal(lease.Spec.AcquireTime) {
 		return nil
 	}
 	return &r

@@ -44,6 +44,7 @@ type Term struct {
 // waiting for it. Lead can also return ErrLost before work starts.
 //
 // The release records in the Lease whether work failed or was stopped. For 5 s after a failure, a new call leaves the Lease to the standbys.
+// Unless work was stopped, standbys take the Lease in roughly the order of their arrival, for which they pause briefly.
 //
 // Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only Term.Token protects against that.
 func Lead(ctx context.Context, config *rest.Config, election Election, work func(context.Context, Term) error) error {

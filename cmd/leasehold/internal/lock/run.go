@@ -33,10 +33,6 @@ const (
 	statusLost = 124 // as in timeout(1)
 )
 
-// exitPause follows a release. The end of wrapper and guard takes some milliseconds of processor time, which a successor or a node on
-// the same host needs first.
-const exitPause = 10 * time.Millisecond
-
 // exit is an exit status about which all has been said.
 type exit int
 
@@ -273,7 +269,6 @@ func (w *wrapper) release(started bool) {
 	if err := w.contender.Release(started); err != nil {
 		w.warn("failed to release the Lease, so others must wait until it expires: %v", err)
 	}
-	time.Sleep(exitPause)
 }
 
 func list(processes []guard.Process) string {

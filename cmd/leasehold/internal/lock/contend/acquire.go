@@ -1,23 +1,33 @@
 package contend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/printable"
 )
 
 // Forever is the wait of a contender that never gives up.
 const Forever = time.Duration(math.MaxInt64)
 
-// defaultDuration is client-go's, for a Lease that states none.
-const defaultDuration = 15 * time.Second
+const (
+	// defaultDuration is client-go's, for a Lease that states none.
+	defaultDuration = 15 * time.Second
+
+	// The pauses of turnPause. turnStep is above the differences between round trips within a region, and distantFirst above those between
+	// continents.
+	turnStep     = 50 * time.Millisecond
+	distantFirst = 300 * time.Millisecond
+)
 
 // Hold is an acquired Lease.
 type Hold struct {
@@ -52,6 +62,9 @@ type waiter struct {
 	grace   time.Duration // how long after that the holder's work may go on
 	renewed bool          // another holder has shown that it lives
 	wrote   bool          // a write may have taken effect
+	turnAt  time.Duration // until when others come first
+
+	overwrittenUntil time.Duration // until when a holder may work whose Lease was deleted or overwritten
 
 	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped, unless it has acquired
 	// the Lease again.
@@ -90,19 +103,23 @@ func (w *waiter) run(ctx context.Context) error {
 			w.reportSilence()
 			poll.Reset(w.pause())
 		}
+		yielding := err == nil && w.Now() < w.turnAt
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case event = <-w.Server.Changes():
 		case <-poll.C:
-			event = nil
+			if event = nil; yielding && w.Now() >= w.turnAt {
+				event = w.last // a read would cost a distant waiter its turn
+			}
 		}
 	}
 }
 
-// try takes the Lease if it may. It starts from an event of the watch, or reads. An old event does no harm, because the write names it.
+// try takes the Lease if it may. It starts from an event of the watch, or reads. An old event is safe, because the write names it, but
+// one that is older than the last version would look like an overwritten Lease.
 func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held bool, err error) {
-	if current == nil {
+	if current == nil || w.last != nil && version(current) < version(w.last) {
 		if current, err = w.read(ctx); err != nil {
 			return false, err
 		}
@@ -116,7 +133,7 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 			ErrLaterKey, key, w.Once, printable.ShellWord(current.Namespace), printable.ShellWord(current.Name), onceKey)
 	}
 	w.observe(current)
-	if w.Now() < w.seen+w.grace {
+	if w.Now() < w.freeAt() {
 		if w.renewed && w.Now()-w.began >= w.wait && holder(current) != "" {
 			return false, fmt.Errorf("%w by %q%s", ErrBusy, holder(current), since(current))
 		}
@@ -127,7 +144,7 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	w.stamp(next)
 	if !ours {
 		next.Spec.AcquireTime = next.Spec.RenewTime
-		next.Spec.LeaseTransitions = new(max(0, ptr.Deref(next.Spec.LeaseTransitions, -1)+1))
+		next.Spec.LeaseTransitions = new(max(0, transitions(current)+1))
 		w.formerKey = max(w.formerKey, next.Annotations[onceKey]) // an old event has an old key
 	}
 	w.acquired = ptr.Deref(next.Spec.AcquireTime, *next.Spec.RenewTime)
@@ -150,16 +167,22 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		return
 	}
 	w.last, w.seen = current, w.Now()
-	mark, former := current.Annotations[markKey], w.grace
-	if last != nil && !ptr.Equal(last.Spec.LeaseTransitions, current.Spec.LeaseTransitions) {
+	by, mark, former := holder(current), current.Annotations[markKey], w.grace
+	switch {
+	case last == nil && by != "":
+		w.waited = 1
+	case last != nil && transitions(last) != transitions(current):
 		w.staleMark = ""
+		w.waited += max(0, int64(transitions(current))-int64(transitions(last)))
+	}
+	if last == nil || holder(last) != by || transitions(last) != transitions(current) { // so that edits cannot prolong the pause
+		w.turnAt = w.seen + w.turnPause(current, last == nil)
+	}
+	if last != nil && overwrites(last, current) {
+		w.overwrittenUntil = w.seen + cmp.Or(former, w.Duration) // a holder may have come unseen
 	}
 	stale := mark == w.staleMark && w.seen >= w.staleAt
-	switch by := holder(current); {
-	case current.ResourceVersion == "": // deleted: the holder before it still gets its time, even if it was never seen
-		if last != nil && w.grace == 0 {
-			w.grace = w.Duration
-		}
+	switch {
 	case by == w.Identity, by == "" && (mark == "" || mark == w.Identity || stale):
 		w.grace = 0
 	case by == "": // cleared, but not by its holder: client-go's late release does that
@@ -179,7 +202,45 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 		}
 		w.renewed = w.renewed || last != nil && (holder(last) != by || !last.Spec.RenewTime.Equal(current.Spec.RenewTime))
 	}
+	w.grace = max(w.grace, w.overwrittenUntil-w.seen)
 }
+
+// overwrites reports whether current was not written by an election that continues from last.
+func overwrites(last, current *coordinationv1.Lease) bool {
+	switch by := holder(current); {
+	case last.ResourceVersion == "":
+		return false
+	case current.ResourceVersion == "", current.UID != last.UID, transitions(current) < transitions(last):
+		return true
+	case transitions(current) > transitions(last), holder(last) == "", holder(last) == by:
+		return false
+	default: // the release of a holder with a mark keeps its acquireTime
+		return by != "" || last.Annotations[markKey] == holder(last) && !current.Spec.AcquireTime.Equal(last.Spec.AcquireTime)
+	}
+}
+
+// turnPause returns how long a released Lease is left to those that have waited for more terms. The wait of its last holder stands for the
+// length of the queue. See docs/decisions/0030-waiters-take-turns.md.
+func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause time.Duration) {
+	last, term := lastrun.Decode(current.Annotations[lastrun.Annotation]), transitions(current)
+	if holder(current) != "" || last == nil || !last.Started.Equal(current.Spec.AcquireTime) || last.Stopped || last.Waited < w.waited {
+		return 0
+	}
+	switch {
+	case last.Failed() && first, last.Waited > 0 && term%8 == 7, term%32 == 31:
+		pause = distantFirst
+	case last.Waited > 0:
+		pause = turnStep
+	}
+	pause += time.Duration(min(last.Waited-w.waited, 10)) * turnStep
+	if first { // the wall clock of another host can only make this less fair
+		pause -= max(time.Since(last.Finished.Time), 0)
+	}
+	return pause
+}
+
+// freeAt returns when the waiter may take the Lease, unless it changes.
+func (w *waiter) freeAt() time.Duration { return max(w.seen+w.grace, w.turnAt) }
 
 // reportSilence says once how long the Lease of a holder that has stopped renewing still lasts.
 func (w *waiter) reportSilence() {
@@ -198,7 +259,7 @@ func (w *waiter) reportSilence() {
 
 // pause returns the time until the next read: at most a period, and less if the Lease expires or the wait ends before that.
 func (w *waiter) pause() time.Duration {
-	pause := min(period, w.seen+w.grace-w.Now())
+	pause := min(period, w.freeAt()-w.Now())
 	if left := w.wait - (w.Now() - w.began); left > 0 {
 		return min(pause, left)
 	}
@@ -237,6 +298,17 @@ func since(lease *coordinationv1.Lease) string {
 		return ""
 	}
 	return " since " + lease.Spec.AcquireTime.UTC().Format(time.RFC3339)
+}
+
+// transitions returns -1 for a Lease that nobody has acquired.
+func transitions(lease *coordinationv1.Lease) int32 {
+	return ptr.Deref(lease.Spec.LeaseTransitions, -1)
+}
+
+// version returns 0 for a Lease that does not exist.
+func version(lease *coordinationv1.Lease) uint64 {
+	number, _ := strconv.ParseUint(lease.ResourceVersion, 10, 64)
+	return number
 }
 
 func storedDuration(lease *coordinationv1.Lease) time.Duration {

@@ -25,7 +25,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
 )
 
@@ -188,7 +187,6 @@ func (c *Cluster) Read(ctx context.Context) (*coordinationv1.Lease, error) {
 	}
 }
 
-// Write drops the records of package lastrun if the store is too full for them: the lock matters more.
 func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	c.adoptReplacement()
 	at := c.addresses[0]
@@ -200,14 +198,7 @@ func (c *Cluster) Write(ctx context.Context, next *coordinationv1.Lease) (*coord
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || exists && isMissing(err) {
 		return nil, ErrChanged
 	}
-	for _, key := range []string{lastrun.UnkillableAnnotation, lastrun.Annotation} {
-		if _, recorded := next.Annotations[key]; recorded && isFull(err) {
-			next = next.DeepCopy()
-			delete(next.Annotations, key)
-			return c.Write(ctx, next)
-		}
-	}
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && !isFull(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		c.Close()
 		c.use(1 % len(c.addresses))
 	}

@@ -1,7 +1,7 @@
 // Package contend acquires, renews and releases one Lease. It uses only the Lease API, and knows nothing of processes.
 //
-// Every write names the version that it replaces, and no Lease is ever deleted. Wall clocks decide nothing. The watch only saves time:
-// nothing is unsafe if it lags or is forbidden.
+// Every write names the version that it replaces, and no Lease is ever deleted. Wall clocks and the watch affect only the order and
+// the speed of handovers: nothing is unsafe if a clock is wrong, or if the watch lags or is forbidden.
 package contend
 
 import (
@@ -64,7 +64,7 @@ type Contender struct {
 	Now func() time.Duration
 	// Tell gets a line for each routine event of the wait, and Warn one for each problem.
 	Tell, Warn func(format string, args ...any)
-	// Result is recorded by Release and Abandon, which add the times. It may be nil.
+	// Result is recorded by Release and Abandon, which add the times and the wait. It may be nil.
 	Result *lastrun.Run
 	// Unkillable is recorded by each renewal. Any goroutine may set it.
 	Unkillable atomic.Pointer[lastrun.Processes]
@@ -72,6 +72,7 @@ type Contender struct {
 	lease     *coordinationv1.Lease // the version that the next write replaces
 	sent      time.Duration         // when the last acknowledged write was sent
 	acquired  metav1.MicroTime      // the acquireTime that Acquire stored
+	waited    int64                 // see lastrun.Run
 	formerKey string                // the key that Acquire replaced
 }
 
@@ -152,7 +153,7 @@ func (c *Contender) Abandon() error {
 
 func (c *Contender) recordResult(next *coordinationv1.Lease, finished metav1.MicroTime) {
 	if c.Result != nil {
-		c.Result.Started, c.Result.Finished = c.acquired, finished
+		c.Result.Started, c.Result.Finished, c.Result.Waited = c.acquired, finished, c.waited
 		metav1.SetMetaDataAnnotation(&next.ObjectMeta, lastrun.Annotation, c.Result.Encode())
 	}
 }
@@ -196,12 +197,19 @@ func (c *Contender) read(ctx context.Context) (*coordinationv1.Lease, error) {
 	return c.Server.Read(ctx)
 }
 
-// write forgets the Lease if it fails, so that a read comes next.
+// write forgets the Lease if it fails, so that a read comes next. If the store is too full for the annotations, write drops them, because
+// the lock matters more. Without markKey, waiters wait longer.
 func (c *Contender) write(ctx context.Context, next *coordinationv1.Lease) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	sent := c.Now()
 	written, err := c.Server.Write(ctx, next)
+	for _, key := range []string{lastrun.UnkillableAnnotation, lastrun.Annotation, markKey} {
+		if _, present := next.Annotations[key]; present && next.ResourceVersion != "" && isFull(err) {
+			delete(next.Annotations, key)
+			written, err = c.Server.Write(ctx, next)
+		}
+	}
 	if err != nil {
 		c.lease = nil
 		return err

@@ -23,6 +23,7 @@ type Run struct {
 	LeaseLost  bool             `json:"leaseLost,omitempty"`  // so ExitStatus is not the command's
 	Terminated bool             `json:"terminated,omitempty"` // the command left processes behind that had to be terminated
 	Stopped    bool             `json:"stopped,omitempty"`    // it ended because a stop was requested
+	Waited     int64            `json:"waited,omitempty"`     // for how many terms of other holders
 }
 
 // Failed reports whether the run failed. A requested stop is neither a failure nor a success, whatever its exit status.

@@ -40,6 +40,7 @@ type world struct {
 	*store
 	t       *testing.T
 	running sync.WaitGroup
+	loopers int
 
 	termsMu sync.Mutex // guards what follows
 	terms   []*term

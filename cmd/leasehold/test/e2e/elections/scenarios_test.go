@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -61,6 +62,28 @@ func lasts(d time.Duration) func(*replica) { return func(r *replica) { r.duratio
 func holderBecomes(identity string, seconds int32) func(*coordinationv1.LeaseSpec) {
 	return func(spec *coordinationv1.LeaseSpec) {
 		spec.HolderIdentity, spec.LeaseDurationSeconds = &identity, &seconds
+	}
+}
+
+// keepsItsTime overwrites the Lease of a leader that is cut off with each of several manifests, and then edits it.
+func (w *world) keepsItsTime(a, b elector, overwrite func(coordinationv1.LeaseSpec)) {
+	for _, way := range []way{healthy, blind} {
+		for _, spec := range []coordinationv1.LeaseSpec{
+			{LeaseTransitions: new(int32(0))}, // as the first leader's
+			{},
+			{HolderIdentity: new(""), LeaseDurationSeconds: new(int32(1))},
+			{HolderIdentity: new("placeholder"), LeaseDurationSeconds: new(int32(1))},
+		} {
+			leader, standby := w.pair(a, b, way)
+			leader.set(silent)
+			overwrite(spec)
+			w.after(second)
+			w.edit(func(spec *coordinationv1.LeaseSpec) { spec.PreferredHolder = new("other") })
+			w.takesOver(standby, duration-second-instant, duration+2*poll)
+			standby.finish <- nil
+			<-standby.done
+			w.delete()
+		}
 	}
 }
 
@@ -136,6 +159,34 @@ var scenarios = map[string]func(w *world, a, b elector){
 		standby.set(blind)
 		w.delete()
 		w.takesOver(standby, duration, duration+2*second)
+	},
+	"a leader that is cut off keeps its time after its Lease was created again": func(w *world, a, b elector) {
+		w.keepsItsTime(a, b, func(spec coordinationv1.LeaseSpec) { w.delete(); w.replace(spec) })
+	},
+	"a leader that is cut off keeps its time after its Lease was replaced": func(w *world, a, b elector) {
+		w.keepsItsTime(a, b, w.replace)
+	},
+	"a leader that is cut off keeps its time beside a placeholder of one second": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		leader.set(silent)
+		w.edit(holderBecomes("evicted", 1))
+		w.takesOver(standby, duration-instant, duration+instant)
+	},
+	"an event that is older than a read does not delay a handover": func(w *world, a, b elector) {
+		first, next := w.pair(a, a, healthy)
+		standby := w.start("standby", b, way{there: 5 * time.Millisecond, lag: 6 * second})
+		first.finish <- nil
+		require.Same(w.t, next, w.after(7*second))
+		next.finish <- nil
+		w.takesOver(standby, 0, poll+second)
+	},
+	"a full store does not stop a takeover": func(w *world, a, b elector) {
+		leader, standby := w.pair(a, b, healthy)
+		w.fill()
+		leader.finish <- nil
+		w.takesOver(standby, 0, instant)
+		assert.Same(w.t, standby, w.after(time.Minute))
+		assert.Empty(w.t, w.get().Annotations)
 	},
 	"a leader that is cut off keeps its time after someone has cleared it": func(w *world, a, b elector) {
 		leader, standby := w.pair(a, b, healthy)
@@ -249,7 +300,9 @@ var scenarios = map[string]func(w *world, a, b elector){
 
 func TestLeadAndLockFollowTheSameRules(t *testing.T) {
 	electors := map[string]elector{"Lead": lead, "lock": lock}
-	for name, scenario := range scenarios {
+	all := maps.Clone(scenarios)
+	maps.Copy(all, turnScenarios)
+	for name, scenario := range all {
 		for first, a := range electors {
 			for other, b := range electors {
 				t.Run(fmt.Sprintf("%s/%s,%s", name, first, other), func(t *testing.T) {
@@ -294,21 +347,19 @@ func TestAStandbyThatPollsGetsTheTermAfterFailedWork(t *testing.T) {
 	}
 }
 
-func TestTwoFailingReplicasLeaveTheTermToAStandbyThatPolls(t *testing.T) {
-	for _, restart := range []time.Duration{0, 10 * second, 5 * time.Minute} {
-		simulate(t, func(w *world) {
-			first, other := w.pair(lead, lead, healthy)
-			standby := w.start("standby", clientGo, healthy)
-			w.after(time.Minute)
-			standby.set(closed) // so that it cannot be first by chance
-			first.finish <- errFailed
-			w.after(restart + instant)
-			w.start("restarted", lead, healthy)
-			require.Same(t, other, w.after(3*second))
-			standby.set(healthy)
-			other.finish <- errFailed
-			w.takesOver(standby, 0, poll)
-		})
+func TestFailingReplicasLeaveATermToAStandbyThatPolls(t *testing.T) {
+	for _, failing := range []int{2, 5} {
+		for _, lasting := range []time.Duration{0, 10 * second} {
+			for _, standby := range []elector{clientGo, lead} {
+				simulate(t, func(w *world) {
+					for range failing {
+						w.loop(lead, healthy, lasting, errFailed)
+					}
+					w.after(time.Minute)
+					w.takesOver(w.start("standby", standby, blind), 0, 16*(lasting+longestPause)+2*poll)
+				})
+			}
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
@@ -31,6 +32,8 @@ type store struct {
 	lease    *coordinationv1.Lease
 	revision int
 	watches  map[chan change]*link
+	requests int  // including watches
+	full     bool // a write may add no annotation
 }
 
 // change is a version, and the time at which a watch delivers it.
@@ -60,8 +63,18 @@ func (s *store) put(next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	if next.ResourceVersion != s.lease.ResourceVersion {
 		return nil, contend.ErrChanged
 	}
+	for key := range next.Annotations {
+		if _, stored := s.lease.Annotations[key]; s.full && !stored {
+			return nil, apierrors.NewForbidden(resource, name, errors.New("exceeded quota"))
+		}
+	}
 	s.revision++
-	next = next.DeepCopy()
+	if next = next.DeepCopy(); next.Spec.AcquireTime != nil { // as on the wire
+		next.Spec.AcquireTime.Time = next.Spec.AcquireTime.Truncate(time.Microsecond)
+	}
+	if next.ResourceVersion == "" {
+		next.UID = types.UID(strconv.Itoa(s.revision))
+	}
 	next.ResourceVersion = strconv.Itoa(s.revision)
 	s.publish(next)
 	return next.DeepCopy(), nil
@@ -69,11 +82,32 @@ func (s *store) put(next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 
 // edit changes the Lease as a person would.
 func (s *store) edit(edit func(*coordinationv1.LeaseSpec)) {
+	s.rewrite(func(lease *coordinationv1.Lease) { edit(&lease.Spec) })
+}
+
+func (s *store) rewrite(edit func(*coordinationv1.Lease)) {
 	next := s.get()
-	edit(&next.Spec)
-	if _, err := s.put(next); err != nil {
-		s.edit(edit)
+	edit(next)
+	if _, err := s.put(next); errors.Is(err, contend.ErrChanged) {
+		s.rewrite(edit)
 	}
+}
+
+// replace does what kubectl replace does with a manifest.
+func (s *store) replace(spec coordinationv1.LeaseSpec) {
+	s.rewrite(func(lease *coordinationv1.Lease) { lease.Annotations, lease.Spec = nil, spec })
+}
+
+func (s *store) fill() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.full = true
+}
+
+func (s *store) requested() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.requests
 }
 
 func (s *store) delete() {
@@ -133,6 +167,7 @@ func (l *link) Write(ctx context.Context, next *coordinationv1.Lease) (*coordina
 func (l *link) call(ctx context.Context, serve func() (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
 	l.mu.Lock()
 	w := l.way
+	l.requests++
 	l.mu.Unlock()
 	if w.closed {
 		return nil, errors.New("connection refused")
@@ -156,6 +191,7 @@ func (l *link) call(ctx context.Context, serve func() (*coordinationv1.Lease, er
 func (l *link) watch(ctx context.Context, deliver func(*coordinationv1.Lease)) {
 	changes := make(chan change, 1000)
 	l.mu.Lock()
+	l.requests++
 	if l.watches[changes] = l; l.lease.ResourceVersion != "" && !l.way.blind {
 		changes <- change{l.lease.DeepCopy(), time.Now().Add(l.way.lag)}
 	}
@@ -217,6 +253,8 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case errors.Is(err, contend.ErrChanged):
 		return reject(apierrors.NewConflict(resource, name, err))
+	case apierrors.IsForbidden(err):
+		return reject(err.(*apierrors.StatusError))
 	case err != nil:
 		return nil, err
 	case lease.ResourceVersion == "":
