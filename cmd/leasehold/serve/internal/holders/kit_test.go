@@ -84,8 +84,9 @@ func (n *testNode) store(lease *coordinationv1.Lease) {
 
 // edit reads, changes and writes a Lease, as an elector does. It creates a missing one.
 func (n *testNode) edit(name string, changes ...func(*coordinationv1.Lease)) {
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
-	if current := n.State().Get(keyOf(name)); current != nil {
+	key := keyOf(name)
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	if current := n.State().Get(key); current != nil {
 		require.NoError(n.t, lease.Unmarshal(current.Data))
 	}
 	for _, change := range changes {
@@ -114,7 +115,13 @@ func finished(run lastrun.Run) func(*coordinationv1.Lease) {
 	}
 }
 
-func keyOf(name string) fsm.Key { return fsm.Key{Resource: resource, Namespace: "ns", Name: name} }
+// keyOf takes namespace/name, or a name in the namespace ns.
+func keyOf(name string) fsm.Key {
+	if namespace, name, found := strings.Cut(name, "/"); found {
+		return fsm.Key{Resource: resource, Namespace: namespace, Name: name}
+	}
+	return fsm.Key{Resource: resource, Namespace: "ns", Name: name}
+}
 
 // lines lets the monitor read, and returns what it has logged since the last call.
 func (n *testNode) lines() (lines []string) {

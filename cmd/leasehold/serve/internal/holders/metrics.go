@@ -1,7 +1,7 @@
 package holders
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,14 +22,14 @@ const (
 
 	minTakeovers, maxTakeovers = 3, 50 // of a Lease that has a series
 	maxSeries                  = 20
-	maxTracked                 = 5000 // Leases with takeovers
+	maxTracked, keptTracked    = 5000, 4000 // Leases with takeovers: at the first number, share keeps the second
 	// scanInterval is how long scrapes share one scan of all Leases.
 	scanInterval = time.Second
 )
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often a Lease went to another holder without a release, or its run failed, in the last 30 minutes, up to 50. Only the 20 Leases with the highest counts, and at least 3, have a series. Identity Leases are excluded.",
+		"How often a Lease went to another holder without a release, or its run failed, in the last 30 minutes, up to 50. At most 20 Leases with at least 3 have a series. Namespaces share them, highest counts first. Identity Leases are excluded.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
@@ -44,8 +44,8 @@ type Metrics struct {
 
 	monitored *monitored
 
-	mu        sync.Mutex           // guards takeovers
-	takeovers map[string]takeovers // by namespace/name
+	mu        sync.Mutex // guards takeovers
+	takeovers map[fsm.Key]takeovers
 
 	scanning        sync.Mutex // guards what follows
 	scanned         time.Time
@@ -57,10 +57,11 @@ type Metrics struct {
 type takeovers struct {
 	until        []time.Duration // ascending
 	expiredUntil time.Duration   // for the last one from an expired holder
+	created      uint64          // as fsm.Object.Created
 }
 
 func newMetrics(node Node, monitored *monitored) *Metrics {
-	m := &Metrics{node: node, started: time.Now(), monitored: monitored, takeovers: make(map[string]takeovers)}
+	m := &Metrics{node: node, started: time.Now(), monitored: monitored, takeovers: make(map[fsm.Key]takeovers)}
 	m.changes = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "leasehold_lease_holder_changes_total",
 		Help: "Changes of a Lease's holder, by reason: acquired, released, expired, replaced, deleted, resumed or unknown. Every node counts all changes of the cluster.",
@@ -78,16 +79,20 @@ func (m *Metrics) count(c change) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	name, now := c.Object.Key.String(), time.Since(m.started)
-	t, tracked := m.takeovers[name]
+	key, now := c.Object.Key, time.Since(m.started)
+	t, tracked := m.takeovers[key]
 	if !tracked && len(m.takeovers) >= maxTracked {
-		m.evict()
+		_, omitted := share(m.recent(1), keptTracked)
+		for _, e := range omitted {
+			delete(m.takeovers, e.key)
+		}
 	}
+	t.created = c.Object.Created
 	t.until = append(t.until[max(0, len(t.until)+1-maxTakeovers):], now+takeoverWindow)
 	if c.reason == expired {
 		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.previous.end))
 	}
-	m.takeovers[name] = t
+	m.takeovers[key] = t
 }
 
 // flaps reports whether a change means that work was interrupted. A job that never releases its Lease resumes at each run, so that counts
@@ -106,18 +111,18 @@ func isIdentity(object *fsm.Object) bool {
 	return object.Key.Namespace == identity.Namespace && stored.Unmarshal(object.Data) == nil && stored.Labels[identity.Label] != ""
 }
 
-// evict forgets the Lease with the fewest takeovers among a few random ones. The caller holds m.mu.
-func (m *Metrics) evict() {
-	victim, fewest, left := "", maxTakeovers+1, 8
-	for name, t := range m.takeovers {
-		if len(t.until) < fewest {
-			victim, fewest = name, len(t.until)
-		}
-		if left--; left == 0 {
-			break
+// recent forgets old takeovers, and returns the Leases that have at least the given number, which is their priority. The caller holds m.mu.
+func (m *Metrics) recent(least int) (leases []entry) {
+	now := time.Since(m.started)
+	for key, t := range m.takeovers {
+		old, _ := slices.BinarySearch(t.until, now)
+		if count := len(t.until) - old; count == 0 {
+			delete(m.takeovers, key)
+		} else if count >= least {
+			leases = append(leases, entry{key: key, created: t.created, priority: count})
 		}
 	}
-	delete(m.takeovers, victim)
+	return leases
 }
 
 // Describe implements prometheus.Collector.
@@ -131,14 +136,16 @@ func (m *Metrics) Describe(descs chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 	m.changes.Collect(metrics)
-	frequent, takenOver := m.recent()
+	m.mu.Lock()
+	frequent, _ := share(m.recent(minTakeovers), maxSeries)
+	m.mu.Unlock()
 	for _, f := range frequent {
 		// The etcd port accepts names that are no valid labels.
-		if metric, err := prometheus.NewConstMetric(takeoversDesc, prometheus.GaugeValue, float64(f.count), f.name); err == nil {
+		if metric, err := prometheus.NewConstMetric(takeoversDesc, prometheus.GaugeValue, float64(f.priority), f.key.String()); err == nil {
 			metrics <- metric
 		}
 	}
-	active, expired, series := m.scan(takenOver)
+	active, expired, series := m.scan()
 	for _, metric := range series {
 		metrics <- metric
 	}
@@ -146,44 +153,23 @@ func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 	metrics <- prometheus.MustNewConstMetric(expiredDesc, prometheus.GaugeValue, float64(expired))
 }
 
-type leaseCount struct {
-	name  string
-	count int
-}
-
-// recent forgets old takeovers. It returns the Leases that get a series, and those that were taken over after a recent expiry.
-func (m *Metrics) recent() (frequent []leaseCount, takenOver map[string]bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now, takenOver := time.Since(m.started), make(map[string]bool)
-	for name, t := range m.takeovers {
-		old, _ := slices.BinarySearch(t.until, now)
-		if count := len(t.until) - old; count == 0 {
-			delete(m.takeovers, name)
-		} else if count >= minTakeovers {
-			frequent = append(frequent, leaseCount{name, count})
-		}
-		if now < t.expiredUntil {
-			takenOver[name] = true
-		}
-	}
-	slices.SortFunc(frequent, func(a, b leaseCount) int { return cmp.Or(b.count-a.count, cmp.Compare(a.name, b.name)) })
-	return frequent[:min(len(frequent), maxSeries)], takenOver
-}
-
 // scan counts the active and the recently expired Leases, and returns the series of the monitored ones.
-func (m *Metrics) scan(takenOver map[string]bool) (active, expired int, series []prometheus.Metric) {
+func (m *Metrics) scan() (active, expired int, series []prometheus.Metric) {
 	m.scanning.Lock()
 	defer m.scanning.Unlock()
 	if time.Since(m.scanned) < scanInterval {
 		return m.active, m.expired, m.series
 	}
-	now, valid, expired := wallclock.Now(), 0, len(takenOver)
+	m.mu.Lock()
+	takenOver := maps.Clone(m.takeovers)
+	m.mu.Unlock()
+	maps.DeleteFunc(takenOver, func(_ fsm.Key, t takeovers) bool { return time.Since(m.started) >= t.expiredUntil })
+	state, now, valid, expired := m.node.State(), wallclock.Now(), 0, len(takenOver)
 	survey := m.monitored.survey(now)
-	for object := range m.node.State().Scan(resource, "", "") {
+	for object := range state.Scan(resource, "", "") {
 		current := open(object)
-		survey.add(object.Key, &current)
-		if len(current.holder) == 0 || len(takenOver) > 0 && takenOver[object.Key.String()] {
+		survey.add(object.Key, object.Created, &current)
+		if _, counted := takenOver[object.Key]; counted || len(current.holder) == 0 {
 			continue
 		}
 		if current.valid(now) {
@@ -192,6 +178,6 @@ func (m *Metrics) scan(takenOver map[string]bool) (active, expired int, series [
 			expired++
 		}
 	}
-	m.scanned, m.active, m.expired, m.series = time.Now(), valid+expired, expired, survey.series()
+	m.scanned, m.active, m.expired, m.series = time.Now(), valid+expired, expired, survey.series(state)
 	return m.active, m.expired, m.series
 }

@@ -354,7 +354,7 @@ func TestTakeoversHaveBoundedSeriesAndMemory(t *testing.T) {
 		series := n.metric("lease_recent_takeovers")
 		assert.Len(t, series, maxSeries)
 		assert.Equal(t, maxTakeovers, series["ns/worst"])
-		assert.Equal(t, maxTracked, len(n.monitor.takeovers))
+		assert.LessOrEqual(t, len(n.monitor.takeovers), maxTracked)
 	})
 }
 

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,7 +22,7 @@ import (
 const (
 	maxMonitored = 1000 // Leases that have series
 	lostFor      = 7 * 24 * time.Hour
-	// At maxLost lost labels, only the newest keptLost are kept. That is above maxMonitored, so the omitted Leases are reported.
+	// At maxLost lost labels, share keeps keptLost. That is above maxMonitored, so the omitted Leases are reported.
 	maxLost, keptLost = 3000, 2000
 )
 
@@ -38,7 +38,7 @@ var (
 		"1 if a monitored Lease was deleted, or a client overwrote its label, in the last 7 days, and it has not been labeled again.")
 	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are selected for monitoring.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
-		"Monitored Leases without series. Only 1,000 have series, those that need attention first.", nil, nil)
+		"Monitored Leases without series. Only 1,000 have series. Namespaces share them, those that need attention first.", nil, nil)
 )
 
 func monitoredLeaseDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -62,10 +62,7 @@ type lostLabel struct {
 	Name      string           `json:"name"`
 	Monitor   lease.Monitoring `json:"monitor"`
 	At        time.Time        `json:"at"`
-}
-
-func (l lostLabel) key() fsm.Key {
-	return fsm.Key{Resource: resource, Namespace: l.Namespace, Name: l.Name}
+	Created   uint64           `json:"created"` // as fsm.Object.Created
 }
 
 func newMonitored(path string) *monitored {
@@ -81,7 +78,7 @@ func (m *monitored) load() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, l := range all {
-		m.lost[l.key()] = l
+		m.lost[fsm.Key{Resource: resource, Namespace: l.Namespace, Name: l.Name}] = l
 	}
 }
 
@@ -102,11 +99,16 @@ func (m *monitored) observe(w *write, seen observation) (lost bool) {
 	}
 	if lost = was != lease.Unmonitored && !labeled && (w.Type == fsm.Deleted || !bytes.Equal(w.previous.spec, w.next.spec)); lost {
 		if len(m.lost) >= maxLost {
-			for _, l := range slices.SortedFunc(maps.Values(m.lost), func(a, b lostLabel) int { return b.At.Compare(a.At) })[keptLost:] {
-				delete(m.lost, l.key())
+			var all []entry
+			for key, l := range m.lost {
+				all = append(all, entry{key: key, created: l.Created})
+			}
+			_, omitted := share(all, keptLost)
+			for _, e := range omitted {
+				delete(m.lost, e.key)
 			}
 		}
-		m.lost[key], m.unsaved = lostLabel{key.Namespace, key.Name, was, seen.now.UTC()}, true
+		m.lost[key], m.unsaved = lostLabel{key.Namespace, key.Name, was, seen.now.UTC(), w.Previous.Created}, true
 	}
 	if len(w.next.holder) > 0 && !w.next.renewed.Equal(w.previous.renewed) { // a release is by the last holder's clock
 		delete(m.ahead, key)
@@ -147,13 +149,18 @@ func (m *monitored) commit(state *fsm.State, now time.Time, logger hclog.Logger)
 
 // survey gathers the series of the monitored Leases during a scan.
 type survey struct {
-	now   time.Time
-	ahead map[fsm.Key]time.Duration
-	lost  map[fsm.Key]lostLabel
+	now    time.Time
+	ahead  map[fsm.Key]time.Duration
+	lost   map[fsm.Key]lostLabel
+	leases []entry
+}
 
-	// The series of each Lease, in the order in which they get the available room.
-	unheld, troubled, others [][]prometheus.Metric
-	total                    int
+// health is what the series of a monitored Lease report.
+type health struct {
+	monitoring  lease.Monitoring
+	valid, lost bool
+	result      result
+	finished    time.Time // of the last run, or zero
 }
 
 func (m *monitored) survey(now time.Time) *survey {
@@ -163,66 +170,70 @@ func (m *monitored) survey(now time.Time) *survey {
 }
 
 // add takes each stored Lease, and ignores those that are not monitored.
-func (s *survey) add(key fsm.Key, current *stored) {
-	monitoring, labeled := current.monitoring()
-	label, lost := s.lost[key]
-	delete(s.lost, key)
-	if lost = lost && !labeled; lost {
-		monitoring = label.Monitor
+func (s *survey) add(key fsm.Key, created uint64, current *stored) {
+	h, e := s.healthOf(key, current), entry{key: key, created: created}
+	if h.lost {
+		e.created = s.lost[key].Created
 	}
-	if monitoring == lease.Unmonitored {
+	switch {
+	case h.monitoring == lease.Unmonitored:
 		return
+	case h.monitoring == lease.MonitorHolder && !h.valid:
+		e.priority = 2
+	case h.lost, h.result == runFailed, h.result == runExpired, h.result == runStopped && !h.valid:
+		e.priority = 1
 	}
-	s.total++
-	ahead := s.ahead[key]
-	// A time in the future says nothing about its holder, unless the node has seen it being written.
-	valid := current.valid(s.now.Add(ahead)) && (current.end.IsZero() || current.renewed.Sub(s.now.Add(ahead)) < 2*clockTolerance)
-	result, finished := lastRunOf(current, valid)
-	list := &s.others
-	if monitoring == lease.MonitorHolder && !valid {
-		list = &s.unheld
-	} else if lost || result == runFailed || result == runExpired || result == runStopped && !valid {
-		list = &s.troubled
-	}
-	if len(*list) == maxMonitored {
-		return
-	}
-	var series []prometheus.Metric
-	add := func(desc *prometheus.Desc, value float64, labels ...string) {
-		// The etcd port accepts names that are no valid labels.
-		if metric, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, value, append([]string{key.String(), string(monitoring)}, labels...)...); err == nil {
-			series = append(series, metric)
-		}
-	}
-	if valid {
-		add(hasHolderDesc, 1)
-	} else {
-		add(hasHolderDesc, 0)
-	}
-	if !current.renewed.IsZero() {
-		add(renewalDesc, seconds(current.renewed.Add(-ahead)))
-	}
-	if !finished.IsZero() {
-		add(lastRunDesc, seconds(finished.Add(-ahead)), string(result))
-	}
-	if lost {
-		add(lostDesc, 1)
-	}
-	if series != nil {
-		*list = append(*list, series)
-	}
+	s.leases = append(s.leases, e)
 }
 
-// series ends the survey.
-func (s *survey) series() []prometheus.Metric {
-	for _, key := range slices.SortedFunc(maps.Keys(s.lost), compareKeys) { // they do not exist
-		s.add(key, &stored{})
+func (s *survey) healthOf(key fsm.Key, current *stored) (h health) {
+	monitoring, labeled := current.monitoring()
+	if label, lost := s.lost[key]; lost && !labeled {
+		monitoring, h.lost = label.Monitor, true
 	}
-	leases := slices.Concat(s.unheld, s.troubled, s.others)
-	leases = leases[:min(len(leases), maxMonitored)]
-	return append(slices.Concat(leases...),
-		prometheus.MustNewConstMetric(monitoredDesc, prometheus.GaugeValue, float64(s.total)),
-		prometheus.MustNewConstMetric(omittedDesc, prometheus.GaugeValue, float64(s.total-len(leases))))
+	if h.monitoring = monitoring; monitoring != lease.Unmonitored {
+		now := s.now.Add(s.ahead[key])
+		// A time in the future says nothing about its holder, unless the node has seen it being written.
+		h.valid = current.valid(now) && (current.end.IsZero() || current.renewed.Sub(now) < 2*clockTolerance)
+		h.result, h.finished = lastRunOf(current, h.valid)
+	}
+	return h
+}
+
+// series ends the survey of a state.
+func (s *survey) series(state *fsm.State) (series []prometheus.Metric) {
+	for key := range s.lost {
+		if state.Get(key) == nil {
+			s.add(key, 0, &stored{})
+		}
+	}
+	total := len(s.leases)
+	// The etcd port accepts names that are no valid labels.
+	kept, _ := share(slices.DeleteFunc(s.leases, func(e entry) bool { return !utf8.ValidString(e.key.String()) }), maxMonitored)
+	for _, e := range kept {
+		current := open(state.Get(e.key))
+		h, ahead := s.healthOf(e.key, &current), s.ahead[e.key]
+		add := func(desc *prometheus.Desc, value float64, labels ...string) {
+			series = append(series, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, append([]string{e.key.String(), string(h.monitoring)}, labels...)...))
+		}
+		if h.valid {
+			add(hasHolderDesc, 1)
+		} else {
+			add(hasHolderDesc, 0)
+		}
+		if !current.renewed.IsZero() {
+			add(renewalDesc, seconds(current.renewed.Add(-ahead)))
+		}
+		if !h.finished.IsZero() {
+			add(lastRunDesc, seconds(h.finished.Add(-ahead)), string(h.result))
+		}
+		if h.lost {
+			add(lostDesc, 1)
+		}
+	}
+	return append(series,
+		prometheus.MustNewConstMetric(monitoredDesc, prometheus.GaugeValue, float64(total)),
+		prometheus.MustNewConstMetric(omittedDesc, prometheus.GaugeValue, float64(total-len(kept))))
 }
 
 // lastRunOf returns the last run that has ended, as far as the Lease tells. Without one, the time is zero.
@@ -237,7 +248,5 @@ func lastRunOf(s *stored, running bool) (_ result, finished time.Time) {
 	}
 	return runUnknown, s.renewed
 }
-
-func compareKeys(a, b fsm.Key) int { return strings.Compare(a.String(), b.String()) }
 
 func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }

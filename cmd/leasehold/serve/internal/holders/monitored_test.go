@@ -188,16 +188,13 @@ func TestSeriesAreBoundedAndLeasesWithoutAHolderComeFirst(t *testing.T) {
 		assert.Equal(t, count+2-maxMonitored, n.series("monitored_leases_omitted")[""])
 
 		for i := range count {
-			if n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf(fmt.Sprint("a", i))}); i == 0 {
-				time.Sleep(time.Second)
-			}
+			n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf(fmt.Sprint("a", i))})
 		}
 		assert.Less(t, len(n.lines()), count, "the log is limited too")
 		n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf("z")})
 		lost := n.series("lease_label_lost")
 		assert.Equal(t, maxMonitored, len(lost))
 		assert.Contains(t, lost, "ns/z true")
-		assert.Zero(t, lost["ns/a0 job"], "the oldest loss is forgotten")
 		assert.Equal(t, keptLost+3-maxMonitored, n.series("monitored_leases_omitted")[""])
 	})
 }
