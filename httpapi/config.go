@@ -55,6 +55,10 @@ type Config struct {
 	// Metrics is the registry for the handler's metrics; /metrics serves all of it. Nil means a new registry.
 	Metrics *prometheus.Registry
 
+	// CountLeases returns, by namespace, how many Leases are stored, and how many of them have a holder and have passed lease.End. It is for
+	// a program that scans the Leases at each scrape anyway. The handler only reads the maps. Nil means that each scrape decodes all Leases.
+	CountLeases func() (stored, expired map[string]int)
+
 	// Tracer makes the spans of requests for stored objects. Nil makes none.
 	Tracer trace.Tracer
 

@@ -75,6 +75,15 @@ func TestManyNamespacesMakeNoMoreThanAHundredSeries(t *testing.T) {
 	assert.Contains(t, lines, `leasehold_leases{namespace="(others)"} 3`)
 }
 
+func TestAProgramThatCountsTheLeasesReplacesTheScan(t *testing.T) {
+	d := openDoor(t, func(c *Config) {
+		c.CountLeases = func() (stored, expired map[string]int) { return map[string]int{"a": 3, "b": 1}, map[string]int{"a": 2} }
+	})
+	createLease(t, d, "c", "one", "")
+	assert.Equal(t, []string{`leasehold_leases{namespace="a"} 3`, `leasehold_leases{namespace="b"} 1`}, metricsOf(t, d, "leasehold_leases{"))
+	assert.Equal(t, []string{`leasehold_expired_leases{namespace="a"} 2`, `leasehold_expired_leases{namespace="b"} 0`}, metricsOf(t, d, "leasehold_expired_leases{"))
+}
+
 func TestEventsOfWatchesAreCounted(t *testing.T) {
 	d := openDoor(t)
 	createLease(t, d, "a", "one", "")

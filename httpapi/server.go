@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/discovery"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
 // server answers requests from one store. Its methods that take a request and return a response or an error are the
@@ -87,7 +86,7 @@ func New(config Config, store Store) (http.Handler, error) {
 	if s.metrics, err = newMetrics(config.Metrics, s.limits, s.follower); err != nil {
 		return nil, err
 	}
-	if err := config.Metrics.Register(newLeaseMetrics(store, append(kinds, namespaces.Whole), wallclock.Now)); err != nil {
+	if err := config.Metrics.Register(newLeaseMetrics(store, append(kinds, namespaces.Whole), config.CountLeases)); err != nil {
 		return nil, err
 	}
 	return s, nil

@@ -246,7 +246,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients, monitor})
 	elections := newElection(node, cluster.TimingOf(config.ElectionTimeout), ports.turns.remeasure)
 	parts.add("election observer", process.Background(ctx, elections.run))
-	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, room, config, logger)
+	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, monitor, room, config, logger)
 	if err != nil {
 		return err
 	}
@@ -285,7 +285,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 }
 
 // openDoor returns the handler of the API port.
-func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, room *budget, config Config, logger hclog.Logger) (http.Handler, error) {
+func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, monitor *holders.Monitor, room *budget, config Config, logger hclog.Logger) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	for _, collector := range collectors {
 		if err := registry.Register(collector); err != nil {
@@ -310,6 +310,7 @@ func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who 
 		Logger:        logger.Named("httpapi"),
 		Version:       version.Number,
 		Metrics:       registry,
+		CountLeases:   monitor.CountLeases,
 		MaxInFlight:   config.MaxInFlight,
 		MaxWatches:    config.MaxWatches,
 		QueueWait:     cluster.TimingOf(config.ElectionTimeout).QueueWait,

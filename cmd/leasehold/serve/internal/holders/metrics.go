@@ -47,10 +47,15 @@ type Metrics struct {
 	mu        sync.Mutex // guards takeovers
 	takeovers map[fsm.Key]takeovers
 
-	scanning        sync.Mutex // guards what follows
-	scanned         time.Time
-	active, expired int
-	series          []prometheus.Metric // of the monitored Leases
+	scanning sync.Mutex // guards last
+	last     census
+}
+
+// census is the result of a scan of all Leases. It is not changed afterwards.
+type census struct {
+	at              time.Time
+	stored, expired map[string]int // by namespace
+	series          []prometheus.Metric
 }
 
 // takeovers says until when the takeovers of one Lease count, as times since Metrics.started.
@@ -145,39 +150,46 @@ func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 			metrics <- metric
 		}
 	}
-	active, expired, series := m.scan()
-	for _, metric := range series {
+	for _, metric := range m.scan().series {
 		metrics <- metric
 	}
-	metrics <- prometheus.MustNewConstMetric(activeDesc, prometheus.GaugeValue, float64(active))
-	metrics <- prometheus.MustNewConstMetric(expiredDesc, prometheus.GaugeValue, float64(expired))
 }
 
-// scan counts the active and the recently expired Leases, and returns the series of the monitored ones.
-func (m *Metrics) scan() (active, expired int, series []prometheus.Metric) {
+// CountLeases is for httpapi.Config, so that a scrape scans the Leases only once.
+func (m *Metrics) CountLeases() (stored, expired map[string]int) {
+	c := m.scan()
+	return c.stored, c.expired
+}
+
+func (m *Metrics) scan() census {
 	m.scanning.Lock()
 	defer m.scanning.Unlock()
-	if time.Since(m.scanned) < scanInterval {
-		return m.active, m.expired, m.series
+	if time.Since(m.last.at) < scanInterval {
+		return m.last
 	}
 	m.mu.Lock()
 	takenOver := maps.Clone(m.takeovers)
 	m.mu.Unlock()
 	maps.DeleteFunc(takenOver, func(_ fsm.Key, t takeovers) bool { return time.Since(m.started) >= t.expiredUntil })
-	state, now, valid, expired := m.node.State(), wallclock.Now(), 0, len(takenOver)
-	survey := m.monitored.survey(now)
+	state, now, valid, recent := m.node.State(), wallclock.Now(), 0, len(takenOver)
+	survey, stored, expired := m.monitored.survey(now), make(map[string]int), make(map[string]int)
 	for object := range state.Scan(resource, "", "") {
 		current := open(object)
 		survey.add(object.Key, object.Created, &current)
-		if _, counted := takenOver[object.Key]; counted || len(current.holder) == 0 {
-			continue
-		}
-		if current.valid(now) {
+		stored[object.Key.Namespace]++
+		_, counted := takenOver[object.Key]
+		if held := current.valid(now); held && !counted {
 			valid++
-		} else if now.Sub(current.end) < expiryWindow {
-			expired++
+		} else if !held && len(current.holder) > 0 {
+			expired[object.Key.Namespace]++
+			if !counted && now.Sub(current.end) < expiryWindow {
+				recent++
+			}
 		}
 	}
-	m.scanned, m.active, m.expired, m.series = time.Now(), valid+expired, expired, survey.series(state)
-	return m.active, m.expired, m.series
+	series := append(survey.series(state),
+		prometheus.MustNewConstMetric(activeDesc, prometheus.GaugeValue, float64(valid+recent)),
+		prometheus.MustNewConstMetric(expiredDesc, prometheus.GaugeValue, float64(recent)))
+	m.last = census{time.Now(), stored, expired, series}
+	return m.last
 }

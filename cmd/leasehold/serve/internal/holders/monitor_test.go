@@ -378,3 +378,22 @@ func TestEachRecentlyExpiredLeaseCountsOnce(t *testing.T) {
 		assert.Empty(t, n.metric("recently_expired_leases"))
 	})
 }
+
+func TestTheScanOfAScrapeAlsoCountsLeasesByNamespace(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		n.edit("a/abandoned", acquiredBy("x"))
+		n.edit("a/released", acquiredBy(""))
+		n.edit("c/timeless", func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = new("x") })
+		time.Sleep(time.Hour)
+		n.edit("b/taken-over", acquiredBy("y"))
+		time.Sleep(time.Minute)
+		n.edit("b/taken-over", acquiredBy("z"))
+		time.Sleep(time.Minute)
+		n.edit("b/held", acquiredBy("x"))
+		n.series("active_leases")
+		n.edit("d/after-the-scan")
+		stored, expired := n.monitor.CountLeases()
+		assert.Equal(t, map[string]int{"a": 2, "b": 2, "c": 1}, stored)
+		assert.Equal(t, map[string]int{"a": 1, "b": 1}, expired)
+	})
+}
