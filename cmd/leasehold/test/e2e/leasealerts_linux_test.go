@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -96,6 +97,38 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	c.bash(commands("Stop monitoring a Lease", 1) + strings.ReplaceAll(commands("Stop monitoring a Lease", 0), "scheduler", "dying"))
 	require.NoError(t, lock("backup", "true").Run())
 	p.awaitAlerts()
+}
+
+func TestTheRuleForAJobIgnoresOtherClusters(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("promtool"); err != nil {
+		lackClient(t, "promtool is not installed")
+	}
+	const cases = `
+rule_files: [rules.yaml]
+evaluation_interval: 10m
+tests:
+  - name: the job fails in main
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{cluster="main", lease="default/backup", result="failed"}', values: 0x12}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{cluster="staging", lease="default/backup", result="succeeded"}', values: 0x12}
+    alert_rule_test:
+      - {alertname: BackupMissing, eval_time: 1h, exp_alerts: [{exp_labels: {severity: critical, cluster: main}}]}
+  - name: the job stops running in main
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{cluster="main", lease="default/backup", result="succeeded"}', values: 0x324}
+      - {series: 'leasehold_lease_last_run_timestamp_seconds{cluster="staging", lease="default/backup", result="succeeded"}', values: 0+300x324}
+    alert_rule_test:
+      - {alertname: BackupMissing, eval_time: 25h, exp_alerts: []}
+      - {alertname: BackupMissing, eval_time: 27h, exp_alerts: [{exp_labels: {severity: critical, cluster: main}}]}
+`
+	dir, rule := t.TempDir(), section(t, "lease-alerts.md", "Monitor a job").Code("yaml", "groups:\n")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(rule), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "cases.yaml"), []byte(cases), 0o600))
+	out, err := exec.Command("promtool", "test", "rules", filepath.Join(dir, "cases.yaml")).CombinedOutput()
+	assert.NoError(t, err, "%s", out)
 }
 
 func TestElectorsKeepTheMonitoringLabel(t *testing.T) {
