@@ -318,8 +318,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: More than 80% of the storage quota is used.
-          description: 'Cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota. At 100%, no Lease can be created.'
+          description: 'Cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota. At 100%, large namespaces cannot create Leases.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdquotanearlyused
+
+      # A store stops growing below its quota, when the next object does not fit. With a quota of 1 MiB, 5% are 51 KiB.
+      - alert: LeaseholdQuotaFull
+        expr: max by (cluster, namespace) (leasehold_stored_bytes{job="leasehold"} / leasehold_quota_bytes{job="leasehold"}) > 0.95
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The storage quota is full or almost full.
+          description: 'Cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota. New Leases are rejected, or soon will be.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/alerts.md#leaseholdquotafull
 
       - alert: LeaseholdDiskLow
         expr: |

@@ -617,6 +617,29 @@ tests:
         eval_time: 15m
         exp_samples: []
 
+  - name: LeaseholdQuotaFull fires if the next Lease does not fit into 1 MiB, and above the quota, but not at 90%
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_stored_bytes{job="leasehold", cluster="a", instance="a1"}', values: '943718x4 1035000x4 1110000x4 500000x5'}
+      - {series: 'leasehold_quota_bytes{job="leasehold", cluster="a", instance="a1"}', values: '1048576x20'}
+      - {series: 'leasehold_stored_bytes{job="leasehold", cluster="a", instance="a2"}', values: '943718x4 1035000x4 1110000x4 500000x5'}
+      - {series: 'leasehold_quota_bytes{job="leasehold", cluster="a", instance="a2"}', values: '2147483648x20'}
+      - {series: 'leasehold_stored_bytes{job="leasehold", cluster="b", instance="b1"}', values: '1110000x20'}
+      - {series: 'leasehold_quota_bytes{job="leasehold", cluster="b", instance="b1"}', values: '2147483648x20'}
+    promql_expr_test:
+      - expr: &QuotaFull sum without (alertname, alertstate, job) (ALERTS{alertstate="firing", alertname="LeaseholdQuotaFull"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: *QuotaFull
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="a", severity="critical"}', value: 1}]
+      - expr: *QuotaFull
+        eval_time: 14m
+        exp_samples: [{labels: '{cluster="a", severity="critical"}', value: 1}]
+      - expr: *QuotaFull
+        eval_time: 15m
+        exp_samples: []
+
   - name: LeaseholdDiskLow ignores a large disk with much space
     interval: 1m
     input_series:
