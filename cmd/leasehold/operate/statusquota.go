@@ -22,7 +22,7 @@ func fullest(nodes []admin.Node) (node *admin.Node, used float64) {
 	return node, used
 }
 
-// usageLine says how much of the quota is used and by which namespace, or is empty.
+// usageLine says how much of the quota is used, and by which namespace if one has a tenth of that. Without a quota it is empty.
 func usageLine(nodes []admin.Node) string {
 	n, _ := fullest(nodes)
 	if n == nil {
@@ -30,9 +30,10 @@ func usageLine(nodes []admin.Node) string {
 	}
 	line := fmt.Sprintf("stored: %s of %s", mebibytes(n.Usage.Bytes), mebibytes(n.Usage.Quota))
 	switch {
+	case 10*n.Usage.LargestBytes < n.Usage.Bytes: // after a leak over many namespaces, the largest is a bystander
 	case n.Usage.LargestNamespace != "":
 		line += fmt.Sprintf("; largest namespace: %q, %s", n.Usage.LargestNamespace, mebibytes(n.Usage.LargestBytes))
-	case 2*n.Usage.LargestBytes > n.Usage.Bytes && n.Usage.LargestBytes >= 1<<20:
+	case n.Usage.LargestBytes >= 1<<20:
 		line += "; Namespace objects use " + mebibytes(n.Usage.LargestBytes)
 	}
 	return line
@@ -44,7 +45,7 @@ func quotaCautions(nodes []admin.Node) []caution {
 		return nil
 	}
 	return []caution{{fmt.Sprintf("%.0f%% of the quota of %s is used", 100*used, n.ID),
-		n.ID + " rejects new and larger objects above its quota: delete objects, or raise --quota-bytes and add memory and disk space"}}
+		n.ID + " may reject new and larger objects above its quota: delete objects, or raise --quota-bytes and add memory and disk space"}}
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }
