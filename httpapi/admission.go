@@ -24,6 +24,7 @@ type admission struct {
 	large   *costlyParts  // nil for most requests
 	counted *atomic.Int64 // the counter of limits that includes the request, if any
 	over    atomic.Bool   // the handler has returned
+	gaveUp  bool          // the client canceled the request while it waited for a pool
 }
 
 type costlyParts struct {
@@ -100,7 +101,9 @@ func (q *request) take(pool *share.Pool, ticket *share.Ticket, weight int64) err
 	}
 	// An unread body uses up the window of its HTTP/2 connection, which the bodies of admitted requests need.
 	claim.Alone = q.http.ProtoMajor == 2 && q.writes && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
-	return pool.Take(q.context(), ticket, claim)
+	err := pool.Take(q.context(), ticket, claim)
+	q.gaveUp = err != nil && q.context().Err() != nil
+	return err
 }
 
 // account returns the user whose share the request takes. As at kube-apiserver, that is the user whose rights count.

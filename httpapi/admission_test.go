@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -257,4 +258,42 @@ func TestARefusalTakesAsLongAsAWait(t *testing.T) {
 	go get()
 	require.Eventually(t, func() bool { return l.paused.Load() == 1 }, patience, time.Millisecond)
 	assert.Equal(t, 429, d.do(t, "GET", leasesPath, "").StatusCode, "the pauses are bounded in number")
+}
+
+func TestAQueuedRequestThatItsClientCancelsIsNotCountedAsRejected(t *testing.T) {
+	for name, c := range map[string]struct {
+		query string
+		pool  func(*limits) *share.Pool
+	}{
+		"watch":           {"?watch=true", func(l *limits) *share.Pool { return l.watches }},
+		"list":            {"", func(l *limits) *share.Pool { return l.places }},
+		"list with place": {"", func(l *limits) *share.Pool { return l.costly }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			codes := make(chan int, 1)
+			d := openDoor(t, func(c *Config) {
+				c.MaxWatches, c.MaxInFlight, c.QueueWait, c.Deadline = 1, 1, time.Hour, 2*time.Hour
+				c.Responded = func(r LeaseResponse) { codes <- r.Code }
+			})
+			for i := range freeWalk + 1 {
+				d.store.change(t, fsm.OpCreate, "ns", fmt.Sprint("l", i), nil)
+			}
+			pool := c.pool(d.limits())
+			fill(t, pool)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			r, err := http.NewRequestWithContext(ctx, "GET", d.server.URL+leasesPath+c.query, nil)
+			require.NoError(t, err)
+			r.Header.Set("Authorization", "Bearer "+adminToken)
+			go d.client.Do(r)
+			awaitPool(t, pool, func(_ int64, waiting int) bool { return waiting == 1 })
+			cancel()
+			assert.Equal(t, 499, <-codes)
+			for series, value := range samples(t, d) {
+				if strings.Contains(series, `code="429"`) || strings.Contains(series, `code="5`) {
+					assert.Zero(t, value, series)
+				}
+			}
+		})
+	}
 }

@@ -32,6 +32,9 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		s.refuse(out, q, err)
+		if q.gaveUp {
+			out.code = 499 // nginx's "client closed request", for metrics and logs: a 429 or 504 would count as the server's failure
+		}
 		return
 	}
 	if answer.object != nil {
