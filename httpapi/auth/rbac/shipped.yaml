@@ -110,7 +110,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "leasehold:elector"}
 rules:
-- {verbs: [get, watch, create, update, patch], apiGroups: [coordination.k8s.io], resources: [leases]}
+- {verbs: [get, list, watch, create, update, patch], apiGroups: [coordination.k8s.io], resources: [leases]}
 - {verbs: [create, patch], apiGroups: ["", events.k8s.io], resources: [events]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

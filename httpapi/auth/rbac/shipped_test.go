@@ -121,14 +121,14 @@ func TestRulesAreWhatIsAllowed(t *testing.T) {
 	}
 }
 
-func TestAnElectorMayWatchLeasesButNotDeleteThem(t *testing.T) {
+func TestAnElectorMayListAndWatchLeasesButNotDeleteThem(t *testing.T) {
 	bound := policy(t, `
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {name: one, namespace: ns}
 roleRef: {kind: ClusterRole, name: "leasehold:elector"}
 subjects: [{kind: User, name: one}]`)
-	for verb, want := range map[string]bool{"get": true, "watch": true, "create": true, "update": true, "patch": true, "delete": false} {
+	for verb, want := range map[string]bool{"get": true, "list": true, "watch": true, "create": true, "update": true, "patch": true, "delete": false} {
 		allowed, _ := bound.Review(user("one"), &auth.Action{Verb: verb, Group: "coordination.k8s.io", Resource: "leases", Namespace: "ns"})
 		assert.Equal(t, want, allowed, verb)
 	}
