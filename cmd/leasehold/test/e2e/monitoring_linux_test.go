@@ -66,6 +66,7 @@ func TestAlertsFireOnFaultsAndPanelsHaveData(t *testing.T) {
 	awaitPanel("Changes of holder per minute", `> 0 and on (reason) leasehold_lease_holder_changes_total{reason="released"}`)
 	awaitPanel("Takeovers and failed runs in 30 minutes", `== 3 and on (lease) leasehold_lease_recent_takeovers{lease="default/leader"}`)
 	awaitPanel("Leases that expired in 10 minutes", "< 10")
+	awaitPanel("Leases in the largest namespaces", `== 22 and on (namespace) leasehold_leases{namespace="default"}`)
 	p.awaitValue(`leasehold_coordinated_elections_total{decision="trouble"} == 0`)
 	p.awaitAlerts()
 
