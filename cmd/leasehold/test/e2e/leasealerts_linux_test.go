@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -97,6 +99,53 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	c.bash(commands("Stop monitoring a Lease", 1) + strings.ReplaceAll(commands("Stop monitoring a Lease", 0), "scheduler", "dying"))
 	require.NoError(t, lock("backup", "true").Run())
 	p.awaitAlerts()
+}
+
+func TestOneCommandEndsTheMonitoringOfALeakWhetherOrNotItWasDeleted(t *testing.T) {
+	t.Parallel()
+	needKubectl(t)
+	c := newCluster(t, t.TempDir(), devtest.Ports(t))
+	c.size = 1
+	c.start(unpublished)
+	cleanUp := section(t, "lease-alerts.md", "Clean up after a leak").Blocks("sh")[0].Text
+	deleteAll := section(t, "inspect-leases.md", "Delete expired Leases").Blocks("sh")[0].Text
+	create := func(namespace, prefix string, count int) {
+		config := c.config(t, "node-1")
+		config.QPS = -1
+		leases := clientset(t, config).CoordinationV1().Leases(namespace)
+		var creates errgroup.Group
+		creates.SetLimit(16)
+		for i := range count {
+			creates.Go(func() error {
+				meta := metav1.ObjectMeta{Name: fmt.Sprint(prefix, i), Labels: map[string]string{"leasehold/monitor": "true"}}
+				_, err := leases.Create(t.Context(), &coordinationv1.Lease{ObjectMeta: meta}, metav1.CreateOptions{})
+				return err
+			})
+		}
+		require.NoError(t, creates.Wait())
+	}
+	awaitMetrics := func(lines ...string) {
+		t.Helper()
+		require.EventuallyWithT(t, func(collect *assert.CollectT) {
+			metrics := c.bash("kubectl get --raw /metrics")
+			for _, line := range lines {
+				assert.True(collect, strings.Contains(metrics, "\nleasehold_"+line+"\n"), line)
+			}
+		}, patience, 200*time.Millisecond)
+	}
+	const other = `lease_has_holder{lease="city/leader-0",monitor="true"} 0`
+	create("city", "leader-", 1)
+	create("ci", "namespace-deleted-", 50)
+	c.bash("kubectl delete namespace ci")
+	create("ci", "deleted-", 950)
+	c.bash(deleteAll)
+	create("ci", "stored-", 50)
+	awaitMetrics(other, "monitored_leases 1051", "monitored_leases_omitted 51", `leases{namespace="ci"} 50`)
+
+	c.bash(cleanUp)
+	awaitMetrics(other, "monitored_leases 1")
+	c.bash(deleteAll)
+	awaitMetrics(other, "monitored_leases 1", "objects 1")
 }
 
 func TestTheRuleForAJobIgnoresOtherClusters(t *testing.T) {
