@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/object"
@@ -32,11 +33,20 @@ type Controller struct {
 	writer  Writer
 	metrics *Metrics
 	logger  hclog.Logger
+	lines   *rate.Limiter // of limitedLogger
 }
 
 // New returns a controller that does nothing until it is run.
 func New(store Store, writer Writer, metrics *Metrics, logger hclog.Logger) *Controller {
-	return &Controller{store: store, writer: writer, metrics: metrics, logger: logger}
+	return &Controller{store: store, writer: writer, metrics: metrics, logger: logger, lines: rate.NewLimiter(rate.Every(10*time.Second), 100)}
+}
+
+// limitedLogger returns the logger for one line of a kind that each of thousands of dead candidates can cause. Debug logs have no limit.
+func (c *Controller) limitedLogger() hclog.Logger {
+	if c.logger.IsDebug() || c.lines.Allow() {
+		return c.logger
+	}
+	return hclog.NewNullLogger()
 }
 
 const (

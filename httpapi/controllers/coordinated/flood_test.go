@@ -1,10 +1,15 @@
 package coordinated
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	coordinationv1beta1 "k8s.io/api/coordination/v1beta1"
@@ -37,6 +42,25 @@ func TestAFloodOfCandidatesIsBounded(t *testing.T) {
 	assert.False(t, x.ignored)
 	assert.Len(t, e.contenders, 0, "the election has ended with the last that contended")
 	assert.Len(t, x.elections[leaseKey{"x", "lock"}].contenders, 500)
+}
+
+func TestDeadCandidatesDoNotFloodTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dead = 500
+		w := newWorld(t)
+		for i := range dead {
+			name := fmt.Sprint("dead-", i)
+			w.stand(name, "1.1.0", "1.1.0", func(o *coordinationv1beta1.LeaseCandidate) { o.Spec.LeaseName = name })
+		}
+		var log bytes.Buffer
+		ctx, cancel := context.WithTimeout(t.Context(), RemoveAfter+5*time.Minute)
+		defer cancel()
+		_ = New(w, byController{w}, w.metrics, hclog.New(&hclog.LoggerOptions{Output: &log})).Run(ctx)
+		assert.GreaterOrEqual(t, w.count("elections", "trouble", "no_answer"), dead)
+		assert.Equal(t, dead, w.count("removed", "done"))
+		assert.True(t, strings.Contains(log.String(), "[WARN]  cannot elect a leader: no candidate is responding: lease=x/dead-"))
+		assert.Less(t, strings.Count(log.String(), "\n"), dead)
+	})
 }
 
 // TestNothingIsKeptOfWhatIsGone creates and deletes many Leases and candidates.

@@ -92,9 +92,9 @@ func (c *Controller) tell(e *election, d *decision, now time.Time) {
 	switch d.trouble {
 	case disagree:
 		c.metrics.elections.WithLabelValues("trouble", "strategies_disagree").Inc()
-		c.logger.Warn("cannot elect a leader until the candidates of the newest version request the same strategy", "lease", lease)
+		c.limitedLogger().Warn("cannot elect a leader until the candidates of the newest version request the same strategy", "lease", lease)
 	case noAnswer:
 		c.metrics.elections.WithLabelValues("trouble", "no_answer").Inc()
-		c.logger.Warn("cannot elect a leader: no candidate is responding", "lease", lease, "candidates", len(e.contenders))
+		c.limitedLogger().Warn("cannot elect a leader: no candidate is responding", "lease", lease, "candidates", len(e.contenders))
 	}
 }

@@ -40,7 +40,7 @@ func (c *Controller) perform(ctx context.Context, a action) {
 	case outcome == "refused":
 		c.logger.Debug("write skipped because of a concurrent change", "doing", a.deed.String(), "of", lease)
 	case outcome == "failed":
-		c.logger.Warn("write failed; will retry", "doing", a.deed.String(), "of", lease, "error", err)
+		c.limitedLogger().Warn("write failed; will retry", "doing", a.deed.String(), "of", lease, "error", err)
 	case a.deed == ping:
 		c.logger.Debug("pinged a candidate", "candidate", lease)
 	case a.deed == elect:
@@ -50,9 +50,9 @@ func (c *Controller) perform(ctx context.Context, a action) {
 	case a.deed == clearP:
 		c.logger.Info("cleared the preferred holder", "lease", lease, "holder", a.before)
 	case a.deed == end:
-		c.logger.Info("deleted a lease that has no candidates and no holder", "lease", lease, "last holder", a.before)
+		c.limitedLogger().Info("deleted a lease that has no candidates and no holder", "lease", lease, "last holder", a.before)
 	case a.deed == remove:
-		c.logger.Info("removed a candidate that was not renewed", "candidate", lease, "for", RemoveAfter)
+		c.limitedLogger().Info("removed a candidate that was not renewed", "candidate", lease, "for", RemoveAfter)
 	}
 }
 
