@@ -193,10 +193,8 @@ func (r row) runsOut() bool { return r.left < r.duration/3 }
 // renewal returns the cell RENEWAL.
 func (r row) renewal(now time.Time) string {
 	switch {
-	case r.holder == "" && r.renewed.IsZero() && r.transitions > 0:
-		return "released"
 	case r.holder == "" && r.renewed.IsZero():
-		return "never held"
+		return "not held" // some clients clear the times when they release
 	case r.failed():
 		return "run FAILED " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
 	case r.stopped():

@@ -141,12 +141,21 @@ func TestALeaseLastsFromTheLaterOfItsTimes(t *testing.T) {
 		{"job", at(-20), none, "expired: expired 5s ago"},
 		{"job", at(-1), at(-3600), "held: on time"},
 		{"job", none, none, "held: never renewed"},
-		{"", at(-1), none, "free: never held"},
+		{"", at(-1), none, "free: not held"},
 	} {
 		l := sample("a/x", c.holder, 0)
 		l.since, l.renewed = c.acquired, c.renewed
 		r := boardOf(filter{}, l).rows()[0]
 		assert.Equal(t, c.want, r.rank.state()+": "+r.renewal(noon))
+	}
+}
+
+// The official Java client releases a Lease by clearing its holder and times, and a first holder makes no transition.
+func TestALeaseReleasedWithoutTimesIsNotCalledNeverHeld(t *testing.T) {
+	for _, transitions := range []int32{0, 3} {
+		r := boardOf(filter{}, &lease{key: "a/x", transitions: transitions}).rows()[0]
+		assert.Equal(t, "not held", r.renewal(noon))
+		assert.Equal(t, "free", r.record().State)
 	}
 }
 

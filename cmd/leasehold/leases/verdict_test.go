@@ -41,7 +41,7 @@ func TestVerdictSaysWhenNobodyIsWorking(t *testing.T) {
 		named, several, list string // alone, beside a held Lease of the same name, and without a name; empty means as before
 	}{
 		"released":     {sample("a/x", "", -7200), `^NO HOLDER: a/x \(released 2h ago\)$`, "", healthy},
-		"never held":   {&lease{key: "a/x"}, `^NO HOLDER: a/x \(never held\)$`, "", healthy},
+		"no times":     {&lease{key: "a/x"}, `^NO HOLDER: a/x \(not held\)$`, "", healthy},
 		"long expired": {sample("a/x", "h", -90000), `^EXPIRED: a/x \(expired 25h ago\)$`, "", healthy},
 		"succeeded":    {releasedBy("a/x", success), healthy, "", ""},
 		"stopped": {releasedBy("a/x", stop), "^STOPPED: the last run, 60s ago on h, was asked to stop and exited with status 143$",
