@@ -16,8 +16,8 @@ const orders = new Map([
 
 // applyFilter draws the controls, and returns the keys of the matching leases in order.
 export function applyFilter() {
-  const counts = {all: feed.leases.size, held: 0, vacant: 0, risk: 0, expired: 0, failed: 0, warning: 0, job: 0, new: 0, free: 0}, matches = [];
-  const words = (view.find ?? '').toLowerCase().split(/\s+/);
+  const counts = {all: feed.leases.size, held: 0, vacant: 0, risk: 0, expired: 0, failed: 0, warning: 0, job: 0, new: 0, released: 0, free: 0};
+  const words = (view.find ?? '').toLowerCase().split(/\s+/), matches = [];
   for (const lease of feed.leases.values()) {
     const {kind, rank, problem} = judge(lease, feed.asOf), isNew = hasNewHolder(lease, feed.asOf);
     counts[kind]++;

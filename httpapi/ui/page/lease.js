@@ -52,10 +52,10 @@ function judgeJob(lease, state, time) {
   return {kind: problem.kind, rank: ranks[problem.kind], text: problem.text + ago, problem};
 }
 
-function judgeRenewal({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate, transitions}, time) {
+function judgeRenewal({name, holder, shortHolder, acquireTime, lasts, renewed, renewedLate}, time) {
   const rank = shortHolder === name && !acquireTime ? ranks.heartbeat : ranks.held;
-  const unheld = transitions ? 'released' : 'never held';
-  if (!holder) return {kind: 'free', rank: ranks.free, text: renewed ? `released ${duration(time - renewed)} ago` : unheld};
+  const unheld = renewed ? `released ${duration(time - renewed)} ago` : 'not held';
+  if (!holder) return {kind: time - renewed < day ? 'released' : 'free', rank: ranks.free, text: unheld};
   if (!renewed) return {kind: 'held', rank: ranks.held, text: 'never renewed'};
   if (!lasts) return {kind: 'held', rank, text: 'no time limit'};
   const left = renewed + lasts - time;
@@ -66,7 +66,7 @@ function judgeRenewal({name, holder, shortHolder, acquireTime, lasts, renewed, r
   return {kind: 'held', rank, text: 'on time'};
 }
 
-export const hasNewHolder = (lease, time) => Boolean(lease.holder) && time - lease.acquired < 10 * minute;
+export const hasNewHolder = (lease, time) => time - lease.acquired < 10 * minute && isValid(judgeRenewal(lease, time));
 
 function parse(object) {
   const {metadata, spec = {}} = object, key = keyOf(object), holder = spec.holderIdentity ?? '';

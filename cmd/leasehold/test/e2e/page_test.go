@@ -19,7 +19,7 @@ func TestPageInABrowser(t *testing.T) {
 	rights, err := filepath.Abs(filepath.Join("javascript", "page", "rights.yaml"))
 	require.NoError(t, err)
 	c := startCluster(t, "--history-bytes", "1048576", "--rbac-path", rights, unpublished)
-	s.check(t, c, 15, "page/loading", "page/rules", "page/access", "page/using", "page/history", "page/jobs")
+	s.check(t, c, 16, "page/loading", "page/rules", "page/access", "page/using", "page/history", "page/jobs")
 	checks := 5
 	if os.Getenv("LEASEHOLD_E2E_PAGE") == "full" {
 		checks += 2 // those called slow in outages.js

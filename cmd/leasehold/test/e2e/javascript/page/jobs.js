@@ -22,7 +22,7 @@ export default {
     await tab.open('namespace=jobs');
     await tab.sees('#rows b', ['died', 'failed', 'lost', 'cleared', 'old', 'untidy', 'running', 'good']);
     await tab.sees('.state', /^expired .*\nrun failed .*\nlease lost .*\nno result .*\nno result 3 days ago\nleft processes .*\non time\nreleased .*$/);
-    await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 6', 'Unused 1']);
+    await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 6', 'Unused 0']);
     assert.match(await page.title(), /6 job problems/);
     for (const [name, facts] of Object.entries({
       failed: /Last run\nexited with status 3\n/,
@@ -56,7 +56,7 @@ export default {
     await tab.open('namespace=work');
     await tab.sees('#rows b', ['dead', 'down', 'evicted', 'crashing', 'deployed', 'led', 'job', 'stopped']);
     await tab.sees('.state', /^no holder for 3 days\nno holder for .*\nexpired .*\nprevious run failed\non time\non time\nreleased .*\nstopped .*$/);
-    await tab.sees('[data-kind=vacant], [data-kind=job], [data-kind=free]', ['No holder 2', 'Job problems 2', 'Unused 2']);
+    await tab.sees('[data-kind=vacant], [data-kind=job], [data-kind=free]', ['No holder 2', 'Job problems 2', 'Unused 0']);
     assert.match(await page.title(), /^2 with no holder/);
     for (const [name, facts] of Object.entries({
       evicted: /Last run\nwas evicted without a result/,
@@ -91,7 +91,8 @@ export default {
     await recorded('records/hostile', '', record({ exitStatus: 3, host: `<img src=x>\u202e${'W'.repeat(20_000)}`, finished: '9999-12-31T23:59:59.000000Z' }));
     await page.setViewportSize({ width: 320, height: 640 });
     await tab.open('namespace=records&lease=records/hostile');
-    await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 1', `Unused ${invalid.length}`]);
+    await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 1', 'Unused 0']);
+    await tab.sees('[data-kind=all]', [`All ${invalid.length + 1}`]);
     await tab.sees('dd', /^<img src=x>\\u202eW{241}…$/m);
     assert.equal(await page.$eval('#detail', (e) => e.scrollWidth - e.clientWidth), 0);
     await remove('records/hostile');

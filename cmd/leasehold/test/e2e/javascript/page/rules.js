@@ -30,6 +30,7 @@ const cases = [
   ['such a lock after its time', 20, [['list', 'a', 0, null]], 'expired 5 s ago: a 0, - 15'],
   ['such a lock after an elector', 61, [['list', 'a', 0, 5], ['replay', 'b', 60, 5]], 'on time: a 0, - 20, b 60'],
   ['a lease without times', 0, [['list', 'a', null, null]], 'never renewed: '],
+  ['a lease that is released without times', 0, [['list', '', null, null]], 'not held: '],
 ];
 
 export default {

@@ -24,6 +24,22 @@ export default {
     await tab.sees('#rows b', ['held']);
   }),
 
+  'a recent release is not unused, and an expired holder is not new': inTab(async (tab, page) => {
+    await hold('counts/finished', '');
+    await hold('counts/forgotten', '', { renewed: ago(90_000) });
+    await hold('counts/abandoned', 'a', { renewed: ago(300_000) });
+    await hold('counts/crashed', 'a', { renewed: ago(60), seconds: 15 });
+    await hold('counts/elected', 'b');
+    await tab.open('namespace=counts');
+    await tab.sees('[data-kind=new], [data-kind=free]', ['New holder 1', 'Unused 2']);
+    await tab.sees('#rows :has(> .since.new) b', ['elected']);
+    await page.click('[data-kind=new]');
+    await tab.sees('#rows b', ['elected']);
+    await page.click('[data-kind=free]');
+    await tab.sees('#rows b', ['forgotten', 'abandoned']);
+    await remove('counts/crashed');
+  }),
+
   'the keyboard is enough': inTab(async (tab, page) => {
     for (const name of ['one', 'pick-1', 'pick-2']) await hold(`keys/${name}`, 'a');
     await tab.open('namespace=keys');
