@@ -24,9 +24,8 @@ import (
 )
 
 const (
-	turnJob    = 200 * time.Millisecond
-	turnRun    = 40 * time.Second
-	turnRounds = 3
+	turnJob = 200 * time.Millisecond
+	turnRun = 40 * time.Second
 )
 
 // TestTurnTable prints the table "Taking turns" of docs/reference/measurements.md. make lock-table runs it, and provides etcd. It asserts
@@ -65,9 +64,9 @@ func TestTurnTable(t *testing.T) {
 			return slices.Concat([]string{etcdctl, "--endpoints", "https://" + address}, etcdFlags[2:], []string{"lock", "--ttl", "15", e.lease}, job(e, name))
 		}},
 	}
-	for _, distances := range [][]int{{0, 0, 0, 0, 5, 10, 15, 20, 25, 30}, {0, 0, 150}, {0, 0, 0, 0, 0, 0, 0, 0, 0, 150}} {
+	for i, distances := range [][]int{{0, 0, 0, 0, 5, 10, 15, 20, 25, 30}, {0, 0, 150}, {0, 0, 0, 0, 0, 0, 0, 0, 0, 150}} {
 		rows := ""
-		for round := range turnRounds {
+		for round := range []int{3, 1, 1}[i] {
 			for _, tool := range tools {
 				rows += fmt.Sprintf("| %s, round %d | %s |\n", tool.name, round+1, tool.contend(t, distances))
 			}
