@@ -19,7 +19,7 @@ const (
 	// reserveShare is the part of the quota by which the store may exceed it for namespaces that use little.
 	reserveShare = 16
 	// flightShare is the part of the quota that one node's writes in progress may add. A node does not see those of the others, so
-	// each further node can take the store above the quota by that much, or by one object. Four further nodes leave half of the reserve.
+	// each further node can take the store above the quota by that much, or by one object, and by smallGrowth for each update.
 	flightShare = 128
 	// smallGrowth is how many bytes an update may add without waiting for that share, so that renewals never queue behind creates.
 	smallGrowth = 1 << 10

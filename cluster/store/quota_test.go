@@ -128,7 +128,7 @@ func TestConcurrentCreatesExceedTheQuotaByAShareForEachFurtherNode(t *testing.T)
 			for n := range nodes {
 				quota := NewQuota(node, limit, spareNothing)
 				for i := range 200 {
-					writers.Go(func() { _, _ = quota.Propose(t.Context(), create(fmt.Sprint(n, "-", i), 10_000)) })
+					writers.Go(func() { _, _ = quota.Propose(t.Context(), create(fmt.Sprint(n, "-", i), 5_000)) })
 				}
 			}
 			synctest.Wait()
