@@ -21,6 +21,7 @@ const (
 	expiryWindow   = 10 * time.Minute
 
 	minTakeovers, maxTakeovers = 3, 50 // of a Lease that has a series
+	alertTakeovers             = 5     // the threshold of LeaseholdLeaseFlapping
 	maxSeries                  = 20
 	maxTracked, keptTracked    = 5000, 4000 // Leases with takeovers: at the first number, share keeps the second
 	// scanInterval is how long scrapes share one scan of all Leases.
@@ -29,7 +30,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often a Lease went to another holder without a release, or its run failed, in the last 30 minutes, up to 50. At most 20 Leases with at least 3 have a series. Namespaces share them, highest counts first. Identity Leases are excluded.",
+		"How often a Lease went to another holder without a release, or its run failed, in the last 30 minutes, up to 50. Leases with at least 3 have a series. If there are more than 20, namespaces share 20 series among those with at least 5. Identity Leases are excluded.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
@@ -142,7 +143,10 @@ func (m *Metrics) Describe(descs chan<- *prometheus.Desc) {
 func (m *Metrics) Collect(metrics chan<- prometheus.Metric) {
 	m.changes.Collect(metrics)
 	m.mu.Lock()
-	frequent, _ := share(m.recent(minTakeovers), maxSeries)
+	frequent := m.recent(minTakeovers)
+	if len(frequent) > maxSeries {
+		frequent, _ = share(m.recent(alertTakeovers), maxSeries)
+	}
 	m.mu.Unlock()
 	for _, f := range frequent {
 		// The etcd port accepts names that are no valid labels.

@@ -349,7 +349,7 @@ func TestTakeoversHaveBoundedSeriesAndMemory(t *testing.T) {
 			n.hold("worst", strconv.Itoa(i))
 		}
 		for i := range 8 * maxTracked {
-			n.hold(strconv.Itoa(i/4), strconv.Itoa(i))
+			n.hold(strconv.Itoa(i/6), strconv.Itoa(i))
 		}
 		series := n.metric("lease_recent_takeovers")
 		assert.Len(t, series, maxSeries)

@@ -120,6 +120,16 @@ func TestFlappingLeasesDoNotHideTheCrashLoopsOfOtherNamespaces(t *testing.T) {
 	})
 }
 
+func TestLeasesThatRaiseNoAlertDoNotHideCrashLoops(t *testing.T) {
+	withLeaks(t, 2*maxSeries, func(n *testNode, name string) { takeOver(n, name, 4) }, func(n *testNode) {
+		for i := range 15 {
+			takeOver(n, fmt.Sprint("pay/", i), 6)
+		}
+	}, func(t *testing.T, n *testNode, _ []string) {
+		assert.Len(t, ofPay(n.series("lease_recent_takeovers")), 15)
+	})
+}
+
 func TestManyTakeoversDoNotResetTheCountsOfOtherNamespaces(t *testing.T) {
 	withLeaks(t, 2*maxTracked, func(n *testNode, name string) { takeOver(n, name, 1) }, func(n *testNode) {
 		for i := range 4 {
