@@ -101,13 +101,13 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	p.awaitAlerts()
 }
 
-func TestOneCommandEndsTheMonitoringOfALeakWhetherOrNotItWasDeleted(t *testing.T) {
+func TestTheMonitoringOfALeakEndsWhetherOrNotItWasDeleted(t *testing.T) {
 	t.Parallel()
 	needKubectl(t)
 	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 1
-	c.start(unpublished)
-	cleanUp := section(t, "lease-alerts.md", "Clean up after a leak").Blocks("sh")[0].Text
+	c.start(unpublished, "--quota-bytes=2097152")
+	cleanUp := section(t, "lease-alerts.md", "Clean up after a leak").Blocks("sh")
 	deleteAll := section(t, "inspect-leases.md", "Delete expired Leases").Blocks("sh")[0].Text
 	create := func(namespace, prefix string, count int) {
 		config := c.config(t, "node-1")
@@ -139,11 +139,26 @@ func TestOneCommandEndsTheMonitoringOfALeakWhetherOrNotItWasDeleted(t *testing.T
 	c.bash("kubectl delete namespace ci")
 	create("ci", "deleted-", 950)
 	c.bash(deleteAll)
-	create("ci", "stored-", 50)
+	create("ci", "stored-", 49)
+	c.bash(`kubectl apply -f - <<<'{"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": {"leaseDurationSeconds": 15},
+		"metadata": {"namespace": "ci", "name": "applied", "labels": {"leasehold/monitor": "true"}}}'`)
 	awaitMetrics(other, "monitored_leases 1051", "monitored_leases_omitted 51", `leases{namespace="ci"} 50`)
 
-	c.bash(cleanUp)
-	awaitMetrics(other, "monitored_leases 1")
+	c.bash(cleanUp[1].Text)
+	awaitMetrics(other, "monitored_leases 1", `leases{namespace="ci"} 50`)
+	assert.Equal(t, "15", c.bash("kubectl -n ci get lease applied -o jsonpath={.spec.leaseDurationSeconds}"), "the Lease has lost a field")
+
+	// This leak fills the quota.
+	create("ci", "second-", 20)
+	for size := 250 << 10; size > 0; {
+		meta := metav1.ObjectMeta{GenerateName: "large-", Annotations: map[string]string{"a": strings.Repeat("x", size)}}
+		if _, err := c.leases(t, 1, "ci").Create(t.Context(), &coordinationv1.Lease{ObjectMeta: meta}, metav1.CreateOptions{}); err != nil {
+			require.ErrorContains(t, err, "exceeded quota")
+			size /= 4
+		}
+	}
+	awaitMetrics("monitored_leases 21")
+	c.bash(cleanUp[0].Text)
 	c.bash(deleteAll)
 	awaitMetrics(other, "monitored_leases 1", "objects 1")
 }
