@@ -41,6 +41,7 @@ type waiter struct {
 	renewed bool          // another holder has shown that it is alive
 	turnAt  time.Time     // until when others come first
 
+	restarted        bool      // the wait began after failed work, which may have been this replica's
 	overwrittenUntil time.Time // until when a holder may work whose Lease was deleted or overwritten
 
 	// Other clients keep the mark of a holder that they replace. From staleAt on, that holder's work has stopped, unless it has acquired
@@ -147,6 +148,7 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 			former = w.duration
 		}
 		w.overwrittenUntil = w.seen.Add(former)
+		w.logger.Info("The Lease was deleted, or changed without a release, so its former holder gets time to stop", "wait", former.Round(time.Second))
 	}
 	stale := mark == w.staleMark && !w.seen.Before(w.staleAt)
 	switch {
@@ -171,29 +173,35 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 
 // overwrites reports whether current was not written by an election that continues from last.
 func overwrites(last, current *coordinationv1.Lease) bool {
-	switch by := holder(current); {
-	case last.ResourceVersion == "":
+	was, by, mark := holder(last), holder(current), current.Annotations[markKey]
+	switch {
+	case last.ResourceVersion == "", was != "" && was == by:
 		return false
 	case current.ResourceVersion == "", current.UID != last.UID, transitions(current) < transitions(last):
 		return true
-	case transitions(current) > transitions(last), holder(last) == "", holder(last) == by:
+	case was == "":
 		return false
-	default: // the release of a holder with a mark keeps its acquireTime
-		return by != "" || last.Annotations[markKey] == holder(last) && !current.Spec.AcquireTime.Equal(last.Spec.AcquireTime)
+	case by != "": // a placeholder, or a takeover without a release
+		return transitions(current) == transitions(last) || mark == was
 	}
+	// A holder with a mark keeps its acquireTime when it releases.
+	return last.Annotations[markKey] == was && mark == "" && current.Spec.AcquireTime == nil
 }
 
 // turnPause returns how long a released Lease is left to those that have waited for more terms. The wait of its last holder stands for the
 // length of the queue. See docs/decisions/0030-waiters-take-turns.md.
 func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause time.Duration) {
-	last, term := releasedRun(current), transitions(current)
-	if last == nil || last.Stopped || last.Waited < w.waited {
+	last, term := lastRun(current), transitions(current)
+	if first {
+		w.restarted = last.failed()
+	}
+	if holder(current) != "" || last == nil || !last.Started.Equal(current.Spec.AcquireTime) || last.Stopped || last.Waited < w.waited {
 		return 0
 	}
 	switch {
-	case last.ExitStatus != 0 && !last.LeaseLost && (first || term%8 == 7):
+	case last.failed() && w.restarted && (first || oneIn(8, term)):
 		pause = pollersFirst
-	case last.Waited > 0 && term%8 == 7, term%32 == 31:
+	case last.Waited > 0 && oneIn(8, term), oneIn(32, term):
 		pause = distantFirst
 	case last.Waited > 0:
 		pause = turnStep
@@ -206,6 +214,12 @@ func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause tim
 		w.logger.Info("The last term has failed, so other standbys come first", "wait", pause.Round(retryPause))
 	}
 	return pause
+}
+
+// oneIn selects one term in n, the same for all waiters. Multiples of the golden ratio leave no long gaps, and unlike a remainder, they
+// cannot coincide with a cycle of contenders.
+func oneIn(n uint32, term int32) bool {
+	return uint32(term)*0x9e3779b9 > math.MaxUint32-math.MaxUint32/n
 }
 
 // freeAt returns when the waiter may take the Lease, unless it changes.

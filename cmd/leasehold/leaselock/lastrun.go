@@ -58,11 +58,13 @@ func (r *run) record(lease *coordinationv1.Lease) {
 	}
 }
 
-// releasedRun returns the record of the release that has freed the Lease, or nil.
-func releasedRun(lease *coordinationv1.Lease) *run {
-	var r run
-	if holder(lease) != "" || json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil || !r.Started.Equal(lease.Spec.AcquireTime) {
+// lastRun returns the recorded run, or nil.
+func lastRun(lease *coordinationv1.Lease) (r *run) {
+	if json.Unmarshal([]byte(lease.Annotations[lastRunKey]), &r) != nil {
 		return nil
 	}
-	return &r
+	return r
 }
+
+// failed does not count a lost Lease, which says nothing against the work. r may be nil.
+func (r *run) failed() bool { return r != nil && r.ExitStatus != 0 && !r.LeaseLost && !r.Stopped }

@@ -180,6 +180,7 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	if last != nil && overwrites(last, current) {
 		w.overwrittenUntil = w.seen + cmp.Or(former, w.Duration) // a holder may have come unseen
+		w.Tell("the Lease was deleted, or changed without a release; waiting up to %v for its former holder to stop", cmp.Or(former, w.Duration).Round(time.Second))
 	}
 	stale := mark == w.staleMark && w.seen >= w.staleAt
 	switch {
@@ -207,16 +208,19 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 
 // overwrites reports whether current was not written by an election that continues from last.
 func overwrites(last, current *coordinationv1.Lease) bool {
-	switch by := holder(current); {
-	case last.ResourceVersion == "":
+	was, by, mark := holder(last), holder(current), current.Annotations[markKey]
+	switch {
+	case last.ResourceVersion == "", was != "" && was == by:
 		return false
 	case current.ResourceVersion == "", current.UID != last.UID, transitions(current) < transitions(last):
 		return true
-	case transitions(current) > transitions(last), holder(last) == "", holder(last) == by:
+	case was == "":
 		return false
-	default: // the release of a holder with a mark keeps its acquireTime
-		return by != "" || last.Annotations[markKey] == holder(last) && !current.Spec.AcquireTime.Equal(last.Spec.AcquireTime)
+	case by != "": // a placeholder, or a takeover without a release
+		return transitions(current) == transitions(last) || mark == was
 	}
+	// A holder with a mark keeps its acquireTime when it releases.
+	return last.Annotations[markKey] == was && mark == "" && current.Spec.AcquireTime == nil
 }
 
 // turnPause returns how long a released Lease is left to those that have waited for more terms. The wait of its last holder stands for the
@@ -227,7 +231,7 @@ func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause tim
 		return 0
 	}
 	switch {
-	case last.Failed() && first, last.Waited > 0 && term%8 == 7, term%32 == 31:
+	case last.Failed() && first, last.Waited > 0 && oneIn(8, term), oneIn(32, term):
 		pause = distantFirst
 	case last.Waited > 0:
 		pause = turnStep
@@ -237,6 +241,12 @@ func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause tim
 		pause -= max(time.Since(last.Finished.Time), 0)
 	}
 	return pause
+}
+
+// oneIn selects one term in n, the same for all waiters. Multiples of the golden ratio leave no long gaps, and unlike a remainder, they
+// cannot coincide with a cycle of contenders.
+func oneIn(n uint32, term int32) bool {
+	return uint32(term)*0x9e3779b9 > math.MaxUint32-math.MaxUint32/n
 }
 
 // freeAt returns when the waiter may take the Lease, unless it changes.

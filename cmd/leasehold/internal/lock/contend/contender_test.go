@@ -235,6 +235,21 @@ func TestAStandbyOutlastsBriefRejections(t *testing.T) {
 	}
 }
 
+func TestAWaiterSaysWhyItWaitsForADeletedLease(t *testing.T) {
+	simulate(t, func(t *testing.T, s *store) {
+		a, _ := s.contender("a", sound)
+		_, err := a.Acquire(t.Context(), Forever)
+		require.NoError(t, err)
+		b, _ := s.contender("b", sound)
+		var last string
+		b.Tell = func(format string, args ...any) { last = fmt.Sprintf(format, args...) }
+		time.AfterFunc(second, s.delete)
+		_, err = b.Acquire(t.Context(), Forever)
+		require.NoError(t, err)
+		assert.Equal(t, "the Lease was deleted, or changed without a release; waiting up to 15s for its former holder to stop", last)
+	})
+}
+
 func TestAWaitBeyondItsLimitSaysHowLongItLasts(t *testing.T) {
 	simulate(t, func(t *testing.T, s *store) {
 		a, _ := s.contender("a", sound)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
@@ -70,6 +71,7 @@ func (w *world) keepsItsTime(a, b elector, overwrite func(coordinationv1.LeaseSp
 	for _, way := range []way{healthy, blind} {
 		for _, spec := range []coordinationv1.LeaseSpec{
 			{LeaseTransitions: new(int32(0))}, // as the first leader's
+			{LeaseTransitions: new(int32(100))},
 			{},
 			{HolderIdentity: new(""), LeaseDurationSeconds: new(int32(1))},
 			{HolderIdentity: new("placeholder"), LeaseDurationSeconds: new(int32(1))},
@@ -167,10 +169,24 @@ var scenarios = map[string]func(w *world, a, b elector){
 		w.keepsItsTime(a, b, w.replace)
 	},
 	"a leader that is cut off keeps its time beside a placeholder of one second": func(w *world, a, b elector) {
+		for transitions := range int32(2) {
+			leader, standby := w.pair(a, b, healthy)
+			leader.set(silent)
+			w.edit(func(spec *coordinationv1.LeaseSpec) {
+				holderBecomes("evicted", 1)(spec)
+				*spec.LeaseTransitions += transitions
+			})
+			w.takesOver(standby, duration-instant, duration+instant)
+			standby.finish <- nil
+			<-standby.done
+		}
+	},
+	"an edit that keeps the holder does not delay its release": func(w *world, a, b elector) {
 		leader, standby := w.pair(a, b, healthy)
-		leader.set(silent)
-		w.edit(holderBecomes("evicted", 1))
-		w.takesOver(standby, duration-instant, duration+instant)
+		w.edit(func(spec *coordinationv1.LeaseSpec) { spec.LeaseTransitions = nil })
+		w.after(second)
+		leader.finish <- nil
+		w.takesOver(standby, 0, 2*instant)
 	},
 	"an event that is older than a read does not delay a handover": func(w *world, a, b elector) {
 		first, next := w.pair(a, a, healthy)
@@ -198,7 +214,10 @@ var scenarios = map[string]func(w *world, a, b elector){
 	},
 	"a leader that someone has cleared confirms that it has stopped": func(w *world, a, b elector) {
 		leader, standby := w.pair(a, b, healthy)
-		w.edit(holderBecomes("", 1))
+		w.edit(func(spec *coordinationv1.LeaseSpec) { // as the late release of client-go does
+			holderBecomes("", 1)(spec)
+			spec.AcquireTime = new(metav1.NowMicro())
+		})
 		w.takesOver(standby, stopping-instant, stopping+2*instant)
 		assert.ErrorIs(w.t, leader.result(), leaselock.ErrLost)
 	},
@@ -356,7 +375,7 @@ func TestFailingReplicasLeaveATermToAStandbyThatPolls(t *testing.T) {
 						w.loop(lead, healthy, lasting, errFailed)
 					}
 					w.after(time.Minute)
-					w.takesOver(w.start("standby", standby, blind), 0, 16*(lasting+longestPause)+2*poll)
+					w.takesOver(w.start("standby", standby, blind), 0, 26*(lasting+longestPause)+2*poll)
 				})
 			}
 		}

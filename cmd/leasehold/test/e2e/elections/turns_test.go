@@ -129,7 +129,42 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 	"a waiter gets a turn beside one contender that returns at once": func(w *world, a, b elector) {
 		w.loops(a, a, 0)
 		w.after(second)
-		w.takesOver(w.start("waiter", b, away(150*ms)), 0, 33*(job+40*ms))
+		w.takesOver(w.start("waiter", b, away(150*ms)), 0, 56*(job+40*ms))
+	},
+	"a distant waiter gets a turn beside contenders that alternate in a fixed cycle": func(w *world, a, b elector) {
+		for start := range int32(4) {
+			w.replace(coordinationv1.LeaseSpec{LeaseTransitions: &start})
+			ctx, stop := context.WithCancel(w.t.Context())
+			var near sync.WaitGroup
+			for _, restart := range []time.Duration{0, 300 * ms} {
+				near.Go(func() {
+					for r := (&replica{link: &link{store: w.store, way: healthy}, duration: duration}); sleep(ctx, restart); {
+						_ = a(ctx, r, func(context.Context, uint64, time.Duration) error { time.Sleep(job); return nil })
+					}
+				})
+			}
+			w.after(3 * second)
+			waiter := w.start("waiter", b, away(150*ms))
+			w.takesOver(waiter, 0, 20*second)
+			stop()
+			waiter.stop()
+			near.Wait()
+			<-waiter.done
+		}
+	},
+	"a standby takes over after a single failure, in whichever term": func(w *world, a, b elector) {
+		for start := range int32(16) {
+			w.replace(coordinationv1.LeaseSpec{LeaseTransitions: &start})
+			former, leader := w.pair(a, a, healthy)
+			former.stop()
+			require.Same(w.t, leader, w.after(stopping+second))
+			standby := w.start("standby", b, healthy)
+			w.after(second)
+			leader.finish <- errFailed
+			w.takesOver(standby, 0, longestPause)
+			standby.finish <- nil
+			<-standby.done
+		}
 	},
 	"a distant standby takes over from one failing replica": func(w *world, a, b elector) {
 		w.loop(a, healthy, 3*second, errFailed)
@@ -155,7 +190,8 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 	"a Lease without contention is taken at once, with a read and a write": func(w *world, a, b elector) {
 		w.queue(a).finish <- nil
 		w.after(longestPause)
-		for range 20 {
+		for range 64 {
+			w.after(300 * ms)
 			before := w.requested()
 			r := w.start("alone", b, blind)
 			w.takesOver(r, 0, 4*ms)
@@ -163,6 +199,18 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 			r.finish <- nil
 			<-r.done
 		}
+	},
+	"a lone contender that returns at once pauses in one term of 32": func(w *world, a, b elector) {
+		paused := 0
+		for i := range 320 {
+			r := w.start("alone", []elector{a, b}[i%2], blind)
+			if w.after(4*ms) == nil {
+				paused++
+			}
+			r.finish <- nil
+			<-r.done
+		}
+		assert.InDelta(w.t, 10, paused, 1)
 	},
 	"waiters that have left delay the next by less than a second": func(w *world, a, b elector) {
 		var left []*replica
