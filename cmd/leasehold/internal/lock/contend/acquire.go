@@ -180,7 +180,9 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 	}
 	if last != nil && overwrites(last, current) {
 		w.overwrittenUntil = w.seen + cmp.Or(former, w.Duration) // a holder may have come unseen
-		w.Tell("the Lease was deleted, or changed without a release; waiting up to %v for its former holder to stop", cmp.Or(former, w.Duration).Round(time.Second))
+		if by == "" {
+			w.Tell("the Lease was deleted or replaced; waiting up to %v for its former holder to stop", (w.overwrittenUntil - w.seen).Round(time.Second))
+		}
 	}
 	stale := mark == w.staleMark && w.seen >= w.staleAt
 	switch {
@@ -208,19 +210,18 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 
 // overwrites reports whether current was not written by an election that continues from last.
 func overwrites(last, current *coordinationv1.Lease) bool {
-	was, by, mark := holder(last), holder(current), current.Annotations[markKey]
+	was, by, wasMark, mark := holder(last), holder(current), last.Annotations[markKey], current.Annotations[markKey]
 	switch {
-	case last.ResourceVersion == "", was != "" && was == by:
+	case last.ResourceVersion == "", was != "" && was == by && wasMark == mark:
 		return false
 	case current.ResourceVersion == "", current.UID != last.UID, transitions(current) < transitions(last):
 		return true
 	case was == "":
 		return false
-	case by != "": // a placeholder, or a takeover without a release
-		return transitions(current) == transitions(last) || mark == was
+	case wasMark == was && last.Spec.AcquireTime != nil && current.Spec.AcquireTime == nil: // its own release would keep that
+		return true
 	}
-	// A holder with a mark keeps its acquireTime when it releases.
-	return last.Annotations[markKey] == was && mark == "" && current.Spec.AcquireTime == nil
+	return by != "" && (transitions(current) == transitions(last) || mark == was) // a placeholder, or a takeover without a release
 }
 
 // turnPause returns how long a released Lease is left to those that have waited for more terms. The wait of its last holder stands for the

@@ -246,7 +246,7 @@ func TestAWaiterSaysWhyItWaitsForADeletedLease(t *testing.T) {
 		time.AfterFunc(second, s.delete)
 		_, err = b.Acquire(t.Context(), Forever)
 		require.NoError(t, err)
-		assert.Equal(t, "the Lease was deleted, or changed without a release; waiting up to 15s for its former holder to stop", last)
+		assert.Equal(t, "the Lease was deleted or replaced; waiting up to 15s for its former holder to stop", last)
 	})
 }
 

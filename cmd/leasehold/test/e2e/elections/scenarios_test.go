@@ -75,6 +75,7 @@ func (w *world) keepsItsTime(a, b elector, overwrite func(coordinationv1.LeaseSp
 			{},
 			{HolderIdentity: new(""), LeaseDurationSeconds: new(int32(1))},
 			{HolderIdentity: new("placeholder"), LeaseDurationSeconds: new(int32(1))},
+			{HolderIdentity: new("placeholder"), LeaseDurationSeconds: new(int32(1)), LeaseTransitions: new(int32(1))},
 		} {
 			leader, standby := w.pair(a, b, way)
 			leader.set(silent)
@@ -183,7 +184,7 @@ var scenarios = map[string]func(w *world, a, b elector){
 	},
 	"an edit that keeps the holder does not delay its release": func(w *world, a, b elector) {
 		leader, standby := w.pair(a, b, healthy)
-		w.edit(func(spec *coordinationv1.LeaseSpec) { spec.LeaseTransitions = nil })
+		w.edit(func(spec *coordinationv1.LeaseSpec) { spec.LeaseTransitions, spec.AcquireTime = nil, nil })
 		w.after(second)
 		leader.finish <- nil
 		w.takesOver(standby, 0, 2*instant)
