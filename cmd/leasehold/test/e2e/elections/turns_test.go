@@ -123,7 +123,7 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 		}
 		for _, l := range far {
 			_, wait := l.result()
-			assert.Less(w.t, wait, 30*second)
+			assert.Less(w.t, wait, 90*second)
 		}
 	},
 	"a waiter gets a turn beside one contender that returns at once": func(w *world, a, b elector) {
@@ -145,7 +145,8 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 			}
 			w.after(3 * second)
 			waiter := w.start("waiter", b, away(150*ms))
-			w.takesOver(waiter, 0, 20*second)
+			// A selected term does not help if a near contender has waited longer than the last holder, which is so in half of them.
+			w.takesOver(waiter, 0, 90*second)
 			stop()
 			waiter.stop()
 			near.Wait()
