@@ -136,7 +136,7 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 			w.replace(coordinationv1.LeaseSpec{LeaseTransitions: &start})
 			ctx, stop := context.WithCancel(w.t.Context())
 			var near sync.WaitGroup
-			for _, restart := range []time.Duration{0, 300 * ms} {
+			for _, restart := range []time.Duration{100 * ms, 300 * ms} { // these starve the waiter if oneIn uses a remainder
 				near.Go(func() {
 					for r := (&replica{link: &link{store: w.store, way: healthy}, duration: duration}); sleep(ctx, restart); {
 						_ = a(ctx, r, func(context.Context, uint64, time.Duration) error { time.Sleep(job); return nil })
@@ -145,7 +145,7 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 			}
 			w.after(3 * second)
 			waiter := w.start("waiter", b, away(150*ms))
-			// A selected term does not help if a near contender has waited longer than the last holder, which is so in half of them.
+			// Not every term that oneIn selects lets the waiter in: a near contender may have waited longer than the last holder.
 			w.takesOver(waiter, 0, 90*second)
 			stop()
 			waiter.stop()
