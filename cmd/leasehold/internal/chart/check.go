@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -145,6 +146,10 @@ func (c *check) prepareMembers(ctx context.Context, out io.Writer, limit time.Ti
 			remove, err = c.plan(now)
 		}
 		if err == nil && len(remove) == 0 {
+			if stuck := c.stuck(now); len(stuck) > 0 { // by revision, so that repeating the command deletes no corrected Pod
+				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes may replace only %s. After this change is applied, replace the others:\n"+
+					"  kubectl -n %s delete pod -l 'controller-revision-hash in (%s)'\n", c.pod(c.replicas-1), c.namespace, strings.Join(stuck, ","))
+			}
 			return nil
 		}
 		if err == nil {
@@ -187,9 +192,8 @@ func (c *check) observe(ctx context.Context) (now release, client *admin.Client,
 	nodes := admin.AskNodes(ctx, contexts)
 	var ready []kubeconfig.Context
 	for _, item := range pods.Items {
-		p := pod{template: c.version(item.Annotations, item.Spec)}
-		p.updated = item.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation] &&
-			item.Labels["controller-revision-hash"] == set.Status.UpdateRevision
+		p := pod{template: c.version(item.Annotations, item.Spec), revision: item.Labels["controller-revision-hash"]}
+		p.updated = item.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation] && p.revision == set.Status.UpdateRevision
 		if p.updated && p.template == c.template { // an admission webhook may rewrite the image in Pods, but not in the StatefulSet
 			now.template = c.template
 		}

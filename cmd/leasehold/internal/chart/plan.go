@@ -15,7 +15,7 @@ import (
 const maxReplicas = 9
 
 const (
-	minReady   = 12 * time.Second // the StatefulSet's minReadySeconds, and a margin for clocks
+	minReady   = 12 * time.Second // a drain that waits for the disruption budget retries within this time
 	stuckAfter = 30 * time.Second // a rollout that changes no Pod for this long is waiting for one
 )
 
@@ -41,10 +41,11 @@ type release struct {
 
 type pod struct {
 	template  string
-	updated   bool // it has the StatefulSet's current revision
-	available bool // Kubernetes has reported it ready for minReady
-	running   bool // Kubernetes reports it ready, or its node reports data
-	serving   bool // its node is ready, and the Pod is not terminating
+	revision  string // the label controller-revision-hash
+	updated   bool   // it has the StatefulSet's current revision
+	available bool   // Kubernetes has reported it ready for minReady
+	running   bool   // Kubernetes reports it ready, or its node reports data
+	serving   bool   // its node is ready, and the Pod is not terminating
 }
 
 func (c change) pod(ordinal int) string { return c.name + "-" + strconv.Itoa(ordinal) }
@@ -68,7 +69,7 @@ func (c change) plan(now release) (remove []string, err error) {
 	rolls, shrinks := c.template != now.template, c.replicas < now.replicas
 	switch {
 	case c.replicas == 0 && shrinks:
-		return nil, errors.New("restore.enabled would stop the running nodes: uninstall the release and delete its volumes first")
+		return nil, errors.New("restore.enabled would stop the running nodes: set restore.enabled=false to keep them")
 	case !own && len(now.pods) > 0:
 		return nil, fmt.Errorf("the running Pods would be replaced by a new, empty cluster named %s: keep fullnameOverride, or set selectByName for a second cluster", c.name)
 	case c.replicas == 0:
@@ -129,12 +130,28 @@ func (c change) unsettled(now release) error {
 		switch p, exists := now.pods[c.pod(i)]; {
 		case exists && !p.updated && now.quiet < stuckAfter:
 			return fmt.Errorf("%w: an earlier rollout is about to restart %s", errUnsettled, c.pod(i))
-		// With the feature gate MaxUnavailableStatefulSet, all outdated Pods that are not available are deleted together.
+		// A waiting drain would evict a Pod after this check, and before the rollout begins. Also, with the feature gate
+		// MaxUnavailableStatefulSet, all outdated Pods that are not ready are deleted together.
 		case p.serving && !p.available && p.template != c.template:
 			return fmt.Errorf("%w: Kubernetes has not seen %s ready for %s", errUnsettled, c.pod(i), minReady)
 		}
 	}
 	return nil
+}
+
+// stuck returns the revisions of failing Pods that the rollout would not reach: it waits for the last Pod, which needs a quorum to become
+// ready. No running Pod has one of these revisions.
+func (c change) stuck(now release) (revisions []string) {
+	for i := range c.replicas {
+		switch p, exists := now.pods[c.pod(i)]; {
+		case !exists || p.template == c.template:
+		case p.running || now.members != nil:
+			return nil
+		case i < c.replicas-1 && !slices.Contains(revisions, p.revision):
+			revisions = append(revisions, p.revision)
+		}
+	}
+	return revisions
 }
 
 func describe(voters int, down []string) string {

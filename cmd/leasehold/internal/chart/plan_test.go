@@ -2,6 +2,7 @@ package chart
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ func releaseOf(pods string) release {
 	voters, ready := 0, 0
 	for i, state := range pods {
 		name, up := change{name: "l"}.pod(i), strings.ContainsRune("unos", state)
-		p := pod{template: "now", updated: true, available: up, running: up, serving: up}
+		p := pod{template: "now", revision: fmt.Sprint("r", i), updated: true, available: up, running: up, serving: up}
 		member := cluster.MemberStatus{ID: name, Role: "voter", Responding: up}
 		switch state {
 		case 'o':
@@ -99,6 +100,27 @@ func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
 		} else {
 			assert.ErrorContains(t, err, test.err, name)
 		}
+	}
+}
+
+func TestOnlyPodsThatTheRolloutCannotReachAreNamedForDeletion(t *testing.T) {
+	for name, test := range map[string]struct {
+		pods     string
+		replicas int
+		template string
+		stuck    string
+	}{
+		"fix of an installation":            {pods: "ppp", replicas: 3, template: "next", stuck: "r0 r1"},
+		"fix that adds replicas":            {pods: "p", replicas: 3, template: "next", stuck: "r0"},
+		"fix of a single replica":           {pods: "p", replicas: 1, template: "next"},
+		"fix after all nodes have crashed":  {pods: "ddd", replicas: 3, template: "next", stuck: "r0 r1"},
+		"installation":                      {pods: "", replicas: 3, template: "next"},
+		"new user before the Pods are up":   {pods: "ppp", replicas: 3, template: "now"},
+		"upgrade with a quorum":             {pods: "duuuu", replicas: 5, template: "next"},
+		"an outdated Pod is still running":  {pods: "dud", replicas: 3, template: "next"},
+		"the last Pod is outdated and runs": {pods: "ddu", replicas: 3, template: "next"},
+	} {
+		assert.Equal(t, test.stuck, strings.Join(change{"l", test.replicas, test.template}.stuck(releaseOf(test.pods)), " "), name)
 	}
 }
 

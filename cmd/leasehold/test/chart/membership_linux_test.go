@@ -80,7 +80,7 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 	for values, want := range map[string]string{
 		"image: {tag: next}": "first bring back " + c.nodes[0].name,
 		"replicas: 1":        "none of the remaining Pods is ready",
-		restoring:            "would stop the running nodes",
+		restoring:            "would stop the running nodes: set restore.enabled=false",
 	} {
 		c.nodes[1].await(t, func() error { // during an election, the hook fails for another reason
 			hook := c.check(t, []string{"--wait=0"}, noDelay, values)

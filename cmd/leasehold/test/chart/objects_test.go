@@ -179,6 +179,22 @@ func TestHelmNeitherSkipsARestoreNorMixesItWithOldVolumes(t *testing.T) {
 	assert.ErrorContains(t, err, "first delete the PersistentVolumeClaims data-"+name+"-2")
 }
 
+func TestTheHookDeletesTheJobOfARestoreUnlessHelmPrunesIt(t *testing.T) {
+	const deletes = "--rerun=" + name + "-restore"
+	assert.Contains(t, podsOf(t, hooks(render(t)), "Job")[0].Spec.Containers[0].Args, deletes)
+	all, err := renderIn(t, existing{"Job": "status: {succeeded: 1}"})
+	require.NoError(t, err)
+	assert.NotContains(t, podsOf(t, hooks(all), "Job")[0].Spec.Containers[0].Args, deletes, "an interrupted upgrade needs the Job again")
+}
+
+func TestHelmPrintsTheWarningsOfAHookThatSucceeds(t *testing.T) {
+	assert.Contains(t, only[batchv1.Job](t, hooks(render(t)), "Job").Annotations["helm.sh/hook-output-log-policy"], "hook-succeeded")
+}
+
+func TestARolloutDoesNotPauseWhileTheBudgetAllowsAnEviction(t *testing.T) {
+	assert.Zero(t, only[appsv1.StatefulSet](t, render(t), "StatefulSet").Spec.MinReadySeconds)
+}
+
 func TestOnlyFalseDisablesTheQuorumCheck(t *testing.T) {
 	assert.Len(t, podsOf(t, hooks(render(t, "quorumCheck: null")), "Job"), 1, "as with --reuse-values from an older chart")
 	assert.Empty(t, podsOf(t, hooks(render(t, "quorumCheck: false")), "Job"))
@@ -215,8 +231,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"fullnameOverride: a.b":                         "cannot name the objects",
 		"config: {listen: ':1'}":                        "config.listen: the chart sets this flag",
 		"restore: {enabled: true}":                      "needs restore.volume",
-		restoring + "\nbootstrap: false":                "needs bootstrap=true",
-		restoring:                                       "would stop the running nodes",
+		restoring:                                       "would stop the running nodes: set restore.enabled=false",
 		"join: {enabled: true}":                         "set join.frontProxyCA",
 		"join: {apiServices: true}":                     "join.enabled=true",
 		"join: {caBundle: -----BEGIN PRIVATE KEY-----}": "/join/caBundle",

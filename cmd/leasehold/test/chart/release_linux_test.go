@@ -146,7 +146,8 @@ func TestAReleaseCanBeginWithABackup(t *testing.T) {
 	claim := only[corev1.PersistentVolumeClaim](t, c.objects, "PersistentVolumeClaim")
 	assert.Contains(t, c.claims, claim.Name)
 	assert.Equal(t, "keep", claim.Annotations["helm.sh/resource-policy"])
-	c.apply(t, "replicas: 4")
+	c.apply(t, "{replicas: 4, bootstrap: false}")
+	c.api.locked(func() { assert.NotContains(t, c.api.jobs, name+"-restore", "its Pod would keep the claim") })
 	c.startNodes(t)
 	c.nodes[3].answers(t, leases(t, c.user(t, "admin"), "/lock"), http.StatusOK, "")
 
@@ -182,6 +183,9 @@ func TestTheHookRejectsValuesWithWhichANodeCannotStart(t *testing.T) {
 		assert.Contains(t, hook.log.String(), want)
 	}
 	c.check(t, nil, audit, volume).succeeds(t)
+	hook := c.check(t, nil, strings.Replace(withClients, "leasehold:elector", "leasehold:electer", 1))
+	hook.succeeds(t)
+	assert.Contains(t, hook.log.String(), `there is no ClusterRole "leasehold:electer"`)
 	c.check(t, nil, names, "extraEnv: [{name: LEASEHOLD_REQUESTHEADER_CLIENT_CA_FILE, value: /ca}, {name: B, valueFrom: {secretKeyRef: {name: new, key: b}}}]").succeeds(t)
 	c.check(t, nil, "{bootstrap: false, config: {join-as-nonvoter: true}}", `extraEnv:
 - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -113,9 +113,9 @@ type installation struct{ *controlPlane }
 
 func installWithCertManager(t *testing.T) *installation {
 	c := &installation{controlPlane: newControlPlane(t)}
-	c.shell(t, `kubectl create namespace team-a && helm install leasehold docs/deploy/chart --wait --wait-for-jobs \
-		--set 'certificates.source=cert-manager,proxy.enabled=true,config.shutdown-delay=0s' \
-		--set 'users.app={system:masters},userNamespaces.app={team-a},users.gone={system:masters},revoked={user gone}'`)
+	c.shell(t, `echo '{certificates: {source: cert-manager}, proxy: {enabled: true}, config: {shutdown-delay: 0s},
+  users: {app: [system:masters], gone: [system:masters]}, userNamespaces: {app: [team-a]}, revoked: [user gone]}' > ~/values.yaml &&
+		kubectl create namespace team-a && helm install leasehold docs/deploy/chart --values ~/values.yaml --wait --wait-for-jobs`)
 	create := c.request(t, c.api.secret(t, "leasehold-user-admin"), "")
 	create.method, create.body = "POST", `{"metadata": {"name": "lock"}, "spec": {"holderIdentity": "first"}}`
 	c.pods["leasehold-0"].answers(t, create, http.StatusConflict, "AlreadyExists")
@@ -125,6 +125,7 @@ func installWithCertManager(t *testing.T) *installation {
 // replacement returns the documented commands, and the arguments of the last, which runs leasehold in the first Pod.
 func replacement(t *testing.T) (commands, inPod []string) {
 	block := manual.Read(t, repository, "docs/reference/helm-chart.md").Section("Replace the CAs with cert-manager").Code("sh", "")
+	block = strings.Replace(block, "values.yaml", "~/values.yaml", 1) // the working directory is the checkout
 	outside, inside, found := strings.Cut(block, " &&\n  kubectl exec leasehold-0 -- /leasehold ")
 	require.True(t, found)
 	return strings.Split(outside, " &&\n  "), strings.Fields(inside)

@@ -45,7 +45,8 @@ template:
       {{- end }}
       - --pod=$(HOOK_POD)
       - --rerun={{ $name }}{{ include "leasehold.pkiJobSuffix" . }}
-      {{- if .Values.restore.enabled }}
+      {{- /* Even a completed Job keeps its volume from being deleted. Helm prunes it, but tools without lookup may not. */}}
+      {{- if or .Values.restore.enabled (not (lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore"))) }}
       - --rerun={{ $name }}-restore
       {{- end }}
       - --running-dir=/etc/leasehold-running
@@ -122,6 +123,6 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 {{ include "leasehold.checkMetadata" (list . (print "-check-" (print $job $files | sha256sum | trunc 8)) 0) }}
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
 spec: {{- $job | nindent 2 }}
 {{- end }}

@@ -21,14 +21,11 @@
 {{- if not .Values.restore.volume }}
 {{- fail "restore.enabled needs restore.volume, the volume that holds the backup" }}
 {{- end }}
-{{- if not .Values.bootstrap }}
-{{- fail "restore.enabled needs bootstrap=true: a restore forms a new cluster" }}
-{{- end }}
 {{- if $running }}
-{{- fail "restore.enabled would stop the running nodes: uninstall the release and delete its volumes first" }}
+{{- fail "restore.enabled would stop the running nodes: set restore.enabled=false to keep them" }}
 {{- end }}
 {{- with $others }}
-{{- fail (printf "restore.enabled: the old data would serve again; first delete the PersistentVolumeClaims %s" (join ", " .)) }}
+{{- fail (printf "restore.enabled: the old data would serve again. Set restore.enabled=false to keep it, or first delete the PersistentVolumeClaims %s" (join ", " .)) }}
 {{- end }}
 {{- if and .Release.IsInstall $job }}
 {{- fail (printf "delete the Job %s-restore of an earlier restore: it would not run again" $name) }}

@@ -123,7 +123,7 @@ spec:
   serviceName: {{ $name }}-peers
   # No pod is ready before the others run.
   podManagementPolicy: Parallel
-  minReadySeconds: 10
+  # No minReadySeconds: it would delay the rollout but not a drain, so both would stop a Pod.
   selector:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template: {{- toYaml $template | nindent 4 }}

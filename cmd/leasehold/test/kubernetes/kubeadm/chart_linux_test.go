@@ -1,6 +1,7 @@
 package kubeadm
 
 import (
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,8 +15,10 @@ const adminVolume = "projected: {sources: [{configMap: {name: leasehold-client}}
 func TestChart(t *testing.T) {
 	c := startChartTest(t)
 	for _, part := range []podPart{
+		{"CorrectedInstall", c.correctedInstall},
 		{"Install", c.install},
 		{"Drain", c.drain},
+		{"DrainDuringRollout", c.drainDuringRollout},
 		{"DeadWorker", c.deadWorker},
 		{"FullHosts", c.fullHosts},
 		{"Credentials", c.credentials},
@@ -25,6 +28,7 @@ func TestChart(t *testing.T) {
 		{"Scale", c.scale},
 		{"Restore", c.restore},
 		{"Rendered", c.rendered},
+		{"RenderedRestore", c.renderedRestore},
 		{"FormerRelease", c.formerRelease},
 	} {
 		if !t.Run(part.name, part.run) {
@@ -40,8 +44,29 @@ func (c *chartTest) startAdminElectors(t *testing.T) *electors {
 	return c.startElectors(t, "leasehold", adminVolume, withClientGo, withLeaselock)
 }
 
+// correctedInstall corrects one mistake after another: no Pod can be created, none fits on a host, and only one does.
+func (c *chartTest) correctedInstall(t *testing.T) {
+	c.resetRelease(t)
+	c.setValues(t, `{image: {repository: registry.example.org/leashold, pullPolicy: Never}, resources: {requests: {cpu: 100}},
+  antiAffinity: {topologyKey: kubernetes.io/os}, rights: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: a},
+    roleRef: {kind: ClusterRole, name: "leasehold:electer"}, subjects: [{kind: User, name: a}]}]}`)
+	c.fails(t, strings.Replace(readChartSection(t, "Install")[0], "--wait", "--wait --timeout 15s", 1))
+	var printed string
+	for _, correction := range []string{"image: {repository: " + chartRepository + "}", "resources: null", "antiAffinity: null"} {
+		c.eventually(t, "kubectl get pod leasehold-0 leasehold-1 leasehold-2")
+		c.setValues(t, correction)
+		out := c.follow(t, "If Helm times out")
+		assert.Contains(t, out, `there is no ClusterRole "leasehold:electer"`)
+		printed = capture(t, out, `(kubectl .* delete pod .*)`)
+		c.succeeds(t, printed)
+	}
+	c.awaitHealthy(t, 3)
+	assert.Contains(t, c.succeeds(t, printed), "No resources found", "the command must not delete a corrected Pod")
+	assert.NotContains(t, c.follow(t, "If Helm times out"), "delete pod")
+}
+
 func (c *chartTest) install(t *testing.T) {
-	c.resetNamespace(t, "leasehold")
+	c.resetRelease(t)
 	assert.Contains(t, c.follow(t, "Install"), "healthy: all 3 nodes are ready")
 	c.startAdminElectors(t)
 }
@@ -58,6 +83,38 @@ func (c *chartTest) drain(t *testing.T) {
 			c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d host%d", worker, next))
 			c.succeeds(t, "kubectl wait pods -l app.kubernetes.io/component=node --for condition=PodScheduled --timeout 2m")
 		}
+		c.awaitHealthy(t, 3)
+	})
+}
+
+// drainDuringRollout keeps each drained worker cordoned until the rollout has gone as far as it can without that worker's Pod.
+func (c *chartTest) drainDuringRollout(t *testing.T) {
+	const drain = "kubectl drain host%d --ignore-daemonsets --timeout 5m"
+	e := c.startAdminElectors(t)
+	for _, pods := range []struct{ replaced, drained int }{{2, 0}, {2, 1}, {1, 2}} {
+		worker, mark := c.workerOf(t, fmt.Sprint("leasehold-", pods.drained)), rand.Text()
+		updated := func(ordinal int) string {
+			return fmt.Sprintf("kubectl wait pod/leasehold-%d --for jsonpath={.metadata.annotations.rollout}=%s", ordinal, mark)
+		}
+		e.keepsLeases(t, func() {
+			c.setValues(t, fmt.Sprintf("podAnnotations: {rollout: %q}", mark))
+			c.succeeds(t, helmUpgrade)
+			c.eventually(t, updated(pods.replaced))
+			c.succeeds(t, fmt.Sprintf(drain, worker))
+			for i := 2; i > pods.drained; i-- {
+				c.eventually(t, fmt.Sprintf("%s; kubectl wait pod/leasehold-%d --for condition=Ready", updated(i), i))
+			}
+			c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d; kubectl rollout status statefulset/leasehold --timeout 5m", worker))
+			c.awaitHealthy(t, 3)
+		})
+	}
+	// The drain and the hook both wait for a new Pod. The hook must see the eviction.
+	e.keepsLeases(t, func() {
+		worker := c.workerOf(t, "leasehold-0")
+		c.succeeds(t, "kubectl delete pod leasehold-1")
+		assert.Contains(t, c.fails(t, fmt.Sprintf(drain, worker)+" --pod-selector app.kubernetes.io/component=node > /dev/null 2>&1 &\n"+
+			helmUpgrade+"--set podAnnotations.rollout=rejected"), "first bring back leasehold-0")
+		c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d", worker))
 		c.awaitHealthy(t, 3)
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	helmUpgrade = "helm upgrade leasehold docs/deploy/chart --reset-then-reuse-values "
+	helmUpgrade = "helm upgrade leasehold docs/deploy/chart --values values.yaml "
 	inFirstPod  = "kubectl exec leasehold-0 -- /leasehold "
 	restoreFlag = "--set restore.enabled=true,restore.volume.secret.secretName=backup"
 )
@@ -59,8 +59,10 @@ func (c *chartTest) unsafeUpgrade(t *testing.T) {
 func (c *chartTest) scale(t *testing.T) {
 	c.startAdminElectors(t).keepsLeases(t, func() {
 		// Five Pods share three workers. The first change also replaces the proxies, and the second has to wait for its rollout.
-		c.succeeds(t, helmUpgrade+"--set antiAffinity.required=false,proxy.resources.requests.cpu=60m")
-		c.succeeds(t, helmUpgrade+"--set-string podAnnotations.second=true --wait")
+		c.setValues(t, "{antiAffinity: {required: false}, proxy: {resources: {requests: {cpu: 60m}}}}")
+		c.succeeds(t, helmUpgrade)
+		c.setValues(t, `podAnnotations: {second: "true"}`)
+		c.succeeds(t, helmUpgrade+"--wait")
 		c.awaitHealthy(t, 3)
 		running := func() string {
 			return c.processes(t, "leasehold-0 leasehold-1 leasehold-2") + c.processes(t, "-l app.kubernetes.io/component=proxy-leasehold")
@@ -70,13 +72,14 @@ func (c *chartTest) scale(t *testing.T) {
 			c.follow(t, "Scale the cluster")
 			c.awaitVoters(t, 5)
 			c.succeeds(t, "helm rollback leasehold --wait")
+			c.setValues(t, "replicas: null")
 			c.awaitVoters(t, 3)
 		}
 		assert.Equal(t, before, running())
 	})
 }
 
-// credentials takes the documented lock in another namespace, before and after a renewal.
+// credentials takes the documented lock in another namespace, before and after a renewal. The upgrade that adds the user times out.
 func (c *chartTest) credentials(t *testing.T) {
 	const lock = `kubectl create -n team-a -f - <<E
 apiVersion: v1
@@ -98,9 +101,12 @@ kubectl -n team-a delete pod app
 kubectl -n team-a get secret leasehold-user-app -o jsonpath={.data} | sha256sum`
 	script := fmt.Sprintf(lock, chartRepository, version.Number, strings.Replace(adminVolume, "admin", "app", 1))
 	c.resetNamespace(t, "team-a")
-	c.follow(t, "Connect a client")
+	c.withNotReadyWorker(t, func() {
+		c.setValues(t, readChartValues(t, "Connect a client"))
+		assert.Contains(t, c.fails(t, strings.TrimSpace(readChartSection(t, "Connect a client")[0])+" --timeout 40s"), "DaemonSet")
+	})
 	first := c.succeeds(t, script)
-	c.succeeds(t, helmUpgrade)
+	c.follow(t, "Connect a client")
 	assert.Equal(t, first, c.succeeds(t, script), "an upgrade keeps the delivered Secret")
 	c.succeeds(t, `kubectl delete secret leasehold-user-app; job=$(kubectl create job renew-$RANDOM --from=cronjob/leasehold-pki -o name)
 kubectl wait $job --for condition=Complete --timeout 2m`)
@@ -148,7 +154,8 @@ func (c *chartTest) lostVolumes(t *testing.T) {
 	assert.IsIncreasing(t, append(revisions, c.revision(t)))
 }
 
-// restore restores a scheduled backup after a typing error, and then a saved one, once with a Job that is deleted early. The clients keep running.
+// restore restores a scheduled backup after a typing error, and then a saved one: once with a Job that is deleted early, and once with
+// bootstrap=false and a NotReady worker. The clients keep running.
 func (c *chartTest) restore(t *testing.T) {
 	const uninstall = "helm uninstall leasehold; kubectl delete pvc data-leasehold-{0..8} --ignore-not-found; kubectl delete secret backup --ignore-not-found"
 	before := c.revision(t)
@@ -158,19 +165,23 @@ func (c *chartTest) restore(t *testing.T) {
 	misspelled := func() {
 		c.fails(t, strings.Replace(readChartSection(t, "Restore a backup")[0], "secret.secretName=backup", "persistentVolumeClaim.claimName=backups", 1))
 		assert.Contains(t, c.succeeds(t, "kubectl logs job/leasehold-restore"), file)
-		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false --no-hooks"), "would start without the backup")
+		assert.Contains(t, c.fails(t, helmUpgrade+"--no-hooks"), "would start without the backup")
 		c.succeeds(t, "kubectl annotate pvc data-leasehold-0 leasehold/restore-") // this leaves the hook's check
-		assert.Contains(t, c.fails(t, helmUpgrade+"--set restore.enabled=false"), "has failed; read its log")
+		assert.Contains(t, c.fails(t, helmUpgrade), "has failed; read its log")
 		c.follow(t, "Repeat a restore", "FILE", file)
 	}
 	withoutJob := func() {
 		install, start, _ := strings.Cut(readChartSection(t, "Restore a backup")[0], "&&\n")
 		c.succeeds(t, install+"\nkubectl delete job leasehold-restore")
 		c.succeeds(t, capture(t, c.fails(t, start), "If it did succeed, run `(.*)`, and repeat this command with --no-hooks"))
-		c.succeeds(t, strings.Replace(start, "--wait", "--wait --no-hooks", 1))
+		c.succeeds(t, strings.Replace(start, "values.yaml", "values.yaml --no-hooks", 1))
+	}
+	afterDisaster := func() {
+		c.setValues(t, "bootstrap: false")
+		c.withNotReadyWorker(t, func() { c.follow(t, "Restore a backup") })
 	}
 	e := c.startAdminElectors(t)
-	for _, steps := range []func(){misspelled, withoutJob, func() { c.follow(t, "Restore a backup") }} {
+	for _, steps := range []func(){misspelled, withoutJob, afterDisaster} {
 		c.succeeds(t, uninstall)
 		steps()
 		c.awaitVoters(t, 3)
@@ -178,15 +189,18 @@ func (c *chartTest) restore(t *testing.T) {
 		assert.True(t, c.hasMarker(t))
 		assert.Greater(t, c.revision(t), before)
 	}
-	assert.Contains(t, c.fails(t, "helm rollback leasehold 1"), "would stop the running nodes")
+	assert.Contains(t, c.fails(t, "helm rollback leasehold 1"), "would stop the running nodes: set restore.enabled=false")
 }
 
-// rendered manages a release without Helm's hooks or lookups, beginning with a single replica.
+// applyRendered returns the script that replaces values.yaml, and applies the release without Helm's hooks or lookups.
+func applyRendered(t *testing.T, values string) string {
+	return fmt.Sprintf("echo '{image: {repository: %s}, proxy: {enabled: true}, antiAffinity: {required: false}, %s}' > values.yaml\n%s",
+		chartRepository, values, readChartSection(t, "Apply rendered manifests")[0])
+}
+
+// rendered begins with a single replica.
 func (c *chartTest) rendered(t *testing.T) {
-	apply := func(values string) string {
-		return fmt.Sprintf("echo '{image: {repository: %s}, proxy: {enabled: true}, antiAffinity: {required: false}, %s}' > values.yaml\n%s",
-			chartRepository, values, readChartSection(t, "Apply rendered manifests")[0])
-	}
+	apply := func(values string) string { return applyRendered(t, values) }
 	c.resetNamespace(t, "leasehold")
 	c.succeeds(t, apply("replicas: 1"))
 	c.eventually(t, inFirstPod+"status --wait 1m; kubectl rollout status daemonsets --timeout 1m")
@@ -207,17 +221,40 @@ func (c *chartTest) rendered(t *testing.T) {
 	})
 }
 
-// formerRelease upgrades v0.5.0's chart and image, and rolls back.
-func (c *chartTest) formerRelease(t *testing.T) {
-	c.resetNamespace(t, "leasehold")
-	c.succeeds(t, "helm install leasehold "+formerChart+" --wait --set proxy.enabled=true,image.repository="+chartRepository+",image.tag="+formerTag)
-	c.startAdminElectors(t).keepsLeases(t, func() {
-		c.follow(t, "Upgrade", "VERSION", version.Number+",priorityClassName=system-cluster-critical")
-		c.follow(t, "Replace one volume")
+// renderedRestore deletes the restored volume for a second restore, and then to replace it. Nothing prunes the restore's Job.
+func (c *chartTest) renderedRestore(t *testing.T) {
+	c.revision(t)
+	c.succeeds(t, "kubectl delete secret backup --ignore-not-found; kubectl create secret generic backup --from-file leases.backup")
+	for range 2 {
+		c.succeeds(t, "kubectl delete statefulset leasehold --cascade=foreground; kubectl delete pvc data-leasehold-{0..8} --ignore-not-found --timeout 1m")
+		c.succeeds(t, applyRendered(t, "restore: {enabled: true, volume: {secret: {secretName: backup}}}"))
+		c.succeeds(t, applyRendered(t, "replicas: 3"))
 		c.awaitVoters(t, 3)
-		c.succeeds(t, "helm rollback leasehold --wait")
-		c.awaitHealthy(t, 3)
-	})
+	}
+	c.follow(t, "Replace one volume", "leasehold-1", "leasehold-0", "leasehold-0", "leasehold-1")
+	c.awaitVoters(t, 3)
+	assert.True(t, c.hasMarker(t))
+}
+
+// formerRelease upgrades the chart and the image of each former release, which has no values file, and rolls back.
+func (c *chartTest) formerRelease(t *testing.T) {
+	export := capture(t, readPage(t, "operations/helm.md").section("Upgrade").Text, "`(helm get values [^`]*)`")
+	for _, former := range formerReleases {
+		t.Run(former.name, func(t *testing.T) {
+			c.resetNamespace(t, "leasehold")
+			c.succeeds(t, fmt.Sprintf("helm install leasehold ./%[1]s --wait --set proxy.enabled=true,image.repository=%[2]s,image.tag=%[1]s", former.name, chartRepository))
+			c.startAdminElectors(t).keepsLeases(t, func() {
+				c.succeeds(t, export)
+				c.setValues(t, "{image: {tag: "+version.Number+"}, priorityClassName: system-cluster-critical}")
+				c.follow(t, "Upgrade")
+				assert.Empty(t, c.succeeds(t, "kubectl get statefulset leasehold -o jsonpath={.spec.minReadySeconds}"))
+				c.follow(t, "Replace one volume")
+				c.awaitVoters(t, 3)
+				c.succeeds(t, "helm rollback leasehold --wait")
+				c.awaitHealthy(t, 3)
+			})
+		})
+	}
 }
 
 // revoke revokes a copy of the administrator's certificate while another user holds Leases, and then rolls back.
@@ -232,11 +269,12 @@ func (c *chartTest) revoke(t *testing.T) {
 		pods = "leasehold-0 leasehold-1 leasehold-2"
 	)
 	c.awaitHealthy(t, 3)
-	c.succeeds(t, helmUpgrade+"--wait --wait-for-jobs --set 'users.holder={system:masters}'\n"+fmt.Sprintf(save, "lost"))
+	c.setValues(t, "users: {holder: [system:masters]}")
+	c.succeeds(t, helmUpgrade+"--wait --wait-for-jobs\n"+fmt.Sprintf(save, "lost"))
 	before := c.processes(t, pods)
 	c.startElectors(t, "leasehold", strings.Replace(adminVolume, "admin", "holder", 1), withClientGo, withLeaselock).keepsLeases(t, func() {
 		c.succeeds(t, fmt.Sprintf(ask, "lost", "LeaseList"))
-		assert.Contains(t, c.follow(t, "Revoke a certificate"), `user "admin"`)
+		assert.Contains(t, c.follow(t, "Revoke a certificate", "TIME", c.succeeds(t, "date -u +%FT%TZ")), `user "admin"`)
 		c.succeeds(t, "helm rollback leasehold --wait --wait-for-jobs\n"+fmt.Sprintf(save, "new"))
 		c.eventually(t, fmt.Sprintf(ask, "lost", "must be logged in"))
 		c.succeeds(t, fmt.Sprintf(ask, "new", "LeaseList"))

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	"sigs.k8s.io/yaml"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
 )
@@ -16,10 +18,6 @@ import (
 const (
 	// chartRepository is the one in helm.md. The checkout's image has the tag version.Number.
 	chartRepository = "registry.example.org/leasehold"
-	// The release v0.5.0: its commit, its chart's directory on the hosts, and its image's tag, which must differ from the checkout's.
-	formerCommit = "66babb417897aedf9eaa31e081d2a3329b276442"
-	formerChart  = "former-chart"
-	formerTag    = "v0.5.0-released"
 	// otherTag is a second tag of the checkout's image.
 	otherTag = "other"
 	// chartShell selects a copy of the kubeconfig, since helm.md changes its namespace.
@@ -27,6 +25,13 @@ const (
 )
 
 var workers = []int{2, 3, 4}
+
+// formerReleases has the commit of each. The name is its chart's directory on the hosts, and its image's tag, which must differ from the
+// checkout's.
+var formerReleases = []struct{ name, commit string }{
+	{"v0.5.0-released", "66babb417897aedf9eaa31e081d2a3329b276442"},
+	{"v0.6.0-released", "fcf012401c24391452a41cdd8b01f3297ed221bb"},
+}
 
 // chartTest is a cluster with workers. Its scripts run on host1, with the CLI, the chart in docs/deploy/chart, and the namespace leasehold.
 type chartTest struct{ *cluster }
@@ -44,13 +49,16 @@ func startChartTest(t *testing.T) *chartTest {
 	for host := 1; host <= 4; host++ {
 		c.on(t, host, fmt.Sprintf("ctr -n k8s.io images tag --force %[1]s:%s %[1]s:%[3]s", chartRepository, version.Number, otherTag))
 	}
-	c.importImage(t, c.formerImage(t, chartRepository+":"+formerTag, formerCommit), 1, 2, 3, 4)
+	for _, former := range formerReleases {
+		c.importImage(t, c.formerImage(t, chartRepository+":"+former.name, former.commit), 1, 2, 3, 4)
+		extract(t, former.commit+":docs/deploy/chart", c.shared(former.name))
+	}
 	c.importImage(t, c.electorsImage(t), 1)
 	local(t, "cp", filepath.Join(current.context, releaseBinary), c.shared("cli"))
 	c.on(t, 1, `install cli /usr/bin/leasehold; rm -rf cli docs; mkdir docs; kubectl uncordon host2 host3 host4
+		kubectl delete node not-ready --ignore-not-found
 		cp admin.conf chart.conf; kubectl --kubeconfig chart.conf config set-context --current --namespace leasehold`)
 	local(t, "cp", "-r", filepath.Join(repository, "docs/deploy"), c.shared("docs"))
-	extract(t, formerCommit+":docs/deploy/chart", c.shared(formerChart))
 	c.do(t, "volumes")
 	return c
 }
@@ -65,13 +73,49 @@ func (c *chartTest) resetNamespace(t *testing.T, name string) {
 		kubectl -n %[1]s wait --for create serviceaccount/default`, name))
 }
 
-// follow runs each block under a heading of helm.md, and returns the last one's output. placeholders are pairs of a word and its value.
+// follow edits values.yaml as a section of helm.md says, runs its blocks, and returns the last one's output. placeholders are pairs of a
+// word and its value.
 func (c *chartTest) follow(t *testing.T, heading string, placeholders ...string) (out string) {
 	t.Helper()
+	fill := strings.NewReplacer(placeholders...).Replace
+	c.setValues(t, fill(readChartValues(t, heading)))
 	for _, block := range readChartSection(t, heading) {
-		out = c.succeeds(t, strings.NewReplacer(placeholders...).Replace(block))
+		out = c.succeeds(t, fill(block))
 	}
 	return out
+}
+
+// resetRelease empties the release's namespace, and leaves only the values of the section "Install" in values.yaml.
+func (c *chartTest) resetRelease(t *testing.T) {
+	t.Helper()
+	c.resetNamespace(t, "leasehold")
+	require.NoError(t, os.WriteFile(c.shared("values.yaml"), []byte(readChartValues(t, "Install")), 0o644))
+}
+
+// setValues merges YAML into values.yaml. null removes a key.
+func (c *chartTest) setValues(t *testing.T, values string) {
+	t.Helper()
+	if values == "" {
+		return
+	}
+	file, err := os.ReadFile(c.shared("values.yaml"))
+	require.NoError(t, err)
+	file, err = yaml.YAMLToJSON(file)
+	require.NoError(t, err)
+	patch, err := yaml.YAMLToJSON([]byte(values))
+	require.NoError(t, err)
+	file, err = jsonpatch.MergePatch(file, patch)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(c.shared("values.yaml"), file, 0o644))
+	t.Logf("values.yaml: %s", file)
+}
+
+// withNotReadyWorker adds a Node without a kubelet during the steps.
+func (c *chartTest) withNotReadyWorker(t *testing.T, steps func()) {
+	t.Helper()
+	c.succeeds(t, "kubectl create -f - <<< '---\n{apiVersion: v1, kind: Node, metadata: {name: not-ready, labels: {kubernetes.io/os: linux}}}'")
+	steps()
+	c.succeeds(t, "kubectl delete node not-ready")
 }
 
 // succeeds requires that all commands of a script succeed, and returns their output.

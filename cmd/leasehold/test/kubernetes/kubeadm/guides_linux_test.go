@@ -25,7 +25,7 @@ func TestPagesHaveTheStepsThatTheTestsRun(t *testing.T) {
 	t.Run("Aggregated", func(t *testing.T) { readAggregatedGuide(t) })
 	t.Run("Chart", func(t *testing.T) {
 		for heading := range chartSections {
-			readChartSection(t, heading)
+			assert.NotContains(t, strings.Join(readChartSection(t, heading), ""), "reuse-values", "it would undo an upgrade that has timed out")
 		}
 	})
 }
@@ -127,7 +127,17 @@ func readAggregatedGuide(t *testing.T) aggregatedGuide {
 var chartSections = map[string]int{
 	"Install": 1, "Connect a client": 1, "From your workstation": 1, "Upgrade": 1, "Scale the cluster": 1, "Save a backup": 1,
 	"Schedule backups": 1, "Replace one volume": 1, "Recover from a lost quorum": 1, "Restore a backup": 1, "Apply rendered manifests": 1,
-	"Revoke a certificate": 1, "Set a priority": 1, "Repeat a restore": 1,
+	"Revoke a certificate": 1, "Set a priority": 1, "Repeat a restore": 1, "If Helm times out": 1,
+}
+
+// readChartValues returns what a section of helm.md adds to values.yaml.
+func readChartValues(t *testing.T, heading string) (values string) {
+	for _, block := range readPage(t, "operations/helm.md").section(heading).FindBlocks("yaml") {
+		if strings.HasPrefix(block.Text, "# values.yaml\n") {
+			values += block.Text
+		}
+	}
+	return values
 }
 
 func readChartSection(t *testing.T, heading string) []string {
