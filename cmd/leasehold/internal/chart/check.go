@@ -146,9 +146,10 @@ func (c *check) prepareMembers(ctx context.Context, out io.Writer, limit time.Ti
 			remove, err = c.plan(now)
 		}
 		if err == nil && len(remove) == 0 {
-			if stuck := c.stuck(now); len(stuck) > 0 { // by revision, so that repeating the command deletes no corrected Pod
-				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes may replace only %s. After this change is applied, replace the others:\n"+
-					"  kubectl -n %s delete pod -l 'controller-revision-hash in (%s)'\n", c.pod(c.replicas-1), c.namespace, strings.Join(stuck, ","))
+			// Helm 4 prints the log as one quoted line. Selecting by revision makes the command safe to repeat.
+			if stuck := c.stuck(now); len(stuck) > 0 {
+				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes may replace only %s. If the others are still not ready after this change, "+
+					"run `kubectl -n %s delete pod -l 'controller-revision-hash in (%s)'` to replace them\n", c.pod(c.replicas-1), c.namespace, strings.Join(stuck, ","))
 			}
 			return nil
 		}

@@ -15,7 +15,7 @@ import (
 // releaseOf has the template "now", and a letter for each Pod:
 //
 //	u up    d down    s just ready    m missing    n up, but a non-voter    p pending, and never a member
-//	o up with the template "old"
+//	o up with the template "old"    x down with it
 func releaseOf(pods string) release {
 	now := release{template: "now", replicas: len(pods), pods: map[string]pod{}, noQuorum: errors.New("no leader")}
 	voters, ready := 0, 0
@@ -24,7 +24,7 @@ func releaseOf(pods string) release {
 		p := pod{template: "now", revision: fmt.Sprint("r", i), updated: true, available: up, running: up, serving: up}
 		member := cluster.MemberStatus{ID: name, Role: "voter", Responding: up}
 		switch state {
-		case 'o':
+		case 'o', 'x':
 			p.template, p.updated = "old", false
 		case 's':
 			p.available = false
@@ -37,7 +37,7 @@ func releaseOf(pods string) release {
 		if state != 'p' {
 			now.members = append(now.members, member)
 		}
-		voters += strings.Count("udsmo", string(state))
+		voters += strings.Count("udsmox", string(state))
 		ready += strings.Count("uos", string(state))
 	}
 	if 2*ready <= voters {
@@ -117,6 +117,7 @@ func TestOnlyPodsThatTheRolloutCannotReachAreNamedForDeletion(t *testing.T) {
 		"installation":                      {pods: "", replicas: 3, template: "next"},
 		"new user before the Pods are up":   {pods: "ppp", replicas: 3, template: "now"},
 		"upgrade with a quorum":             {pods: "duuuu", replicas: 5, template: "next"},
+		"only the failing Pod is outdated":  {pods: "xuu", replicas: 3, template: "now"},
 		"an outdated Pod is still running":  {pods: "dud", replicas: 3, template: "next"},
 		"the last Pod is outdated and runs": {pods: "ddu", replicas: 3, template: "next"},
 	} {

@@ -44,20 +44,21 @@ func (c *chartTest) startAdminElectors(t *testing.T) *electors {
 	return c.startElectors(t, "leasehold", adminVolume, withClientGo, withLeaselock)
 }
 
-// correctedInstall corrects one mistake after another: no Pod can be created, none fits on a host, and only one does.
+// correctedInstall corrects one mistake after another: a misspelled image, requests that fit no host, and a missing Secret.
 func (c *chartTest) correctedInstall(t *testing.T) {
 	c.resetRelease(t)
 	c.setValues(t, `{image: {repository: registry.example.org/leashold, pullPolicy: Never}, resources: {requests: {cpu: 100}},
-  antiAffinity: {topologyKey: kubernetes.io/os}, rights: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: a},
+  extraVolumes: [{name: a, secret: {secretName: missing}}], extraVolumeMounts: [{name: a, mountPath: /a}],
+  rights: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: a},
     roleRef: {kind: ClusterRole, name: "leasehold:electer"}, subjects: [{kind: User, name: a}]}]}`)
 	c.fails(t, strings.Replace(readChartSection(t, "Install")[0], "--wait", "--wait --timeout 15s", 1))
 	var printed string
-	for _, correction := range []string{"image: {repository: " + chartRepository + "}", "resources: null", "antiAffinity: null"} {
+	for _, correction := range []string{"image: {repository: " + chartRepository + "}", "resources: null", "{extraVolumes: null, extraVolumeMounts: null}"} {
 		c.eventually(t, "kubectl get pod leasehold-0 leasehold-1 leasehold-2")
 		c.setValues(t, correction)
 		out := c.follow(t, "If Helm times out")
-		assert.Contains(t, out, `there is no ClusterRole "leasehold:electer"`)
-		printed = capture(t, out, `(kubectl .* delete pod .*)`)
+		assert.Contains(t, out, "grants no permissions because there is no ClusterRole")
+		printed = capture(t, out, "run `(kubectl .* delete pod .*)`")
 		c.succeeds(t, printed)
 	}
 	c.awaitHealthy(t, 3)
