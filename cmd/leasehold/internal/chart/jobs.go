@@ -73,8 +73,12 @@ func (c *check) awaitRestore(ctx context.Context, limit time.Time) error {
 func (c *check) deleteJob(ctx context.Context, name string, limit time.Time) error {
 	var found job
 	err := c.api.do(ctx, http.MethodGet, c.jobPath(name), &found)
-	if end := found.end(); err == nil && c.created.Sub(found.Metadata.CreationTimestamp.Time) < 10*time.Second &&
-		(end.Type == "" || end.LastTransitionTime.After(c.created)) {
+	end := found.end()
+	spare := c.created.Sub(found.Metadata.CreationTimestamp.Time) < 10*time.Second && (end.Type == "" || end.LastTransitionTime.After(c.created))
+	if name == c.name+"-restore" && c.replicas > 0 { // not part of this change; it is deleted to release its volume
+		spare = end.Type != "Complete"
+	}
+	if err == nil && spare {
 		return nil
 	}
 	if err == nil {
