@@ -42,7 +42,7 @@ users:
   admin: [system:masters]
 # Existing namespaces that get a user's Secret and the ConfigMap NAME-client, such as {app: [team-a]}. The chart renews the copies.
 userNamespaces: {}
-# RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path).
+# RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path). A change restarts the pods one by one.
 rights: []
 # Certificates to revoke: a SHA-256 fingerprint, "user NAME TIME" or "user NAME". They stay revoked when they leave this list.
 revoked: []

@@ -76,7 +76,7 @@ func (c *check) deleteJob(ctx context.Context, name string, limit time.Time) err
 	end := found.end()
 	spare := c.created.Sub(found.Metadata.CreationTimestamp.Time) < 10*time.Second && (end.Type == "" || end.LastTransitionTime.After(c.created))
 	if name == c.name+"-restore" && c.replicas > 0 { // not part of this change; it is deleted to release its volume
-		spare = end.Type != "Complete"
+		spare = end.Type == ""
 	}
 	if err == nil && spare {
 		return nil

@@ -29,7 +29,7 @@ func TestHookDeletesOnlyJobsOfEarlierChanges(t *testing.T) {
 		"the nodes start long after a restore":    {"leasehold-restore", 3, old, "Complete", true},
 		"the nodes start right after a restore":   {"leasehold-restore", 3, recent, "Complete", true},
 		"the nodes were applied during a restore": {"leasehold-restore", 3, old, "", false},
-		"the nodes were applied after a failure":  {"leasehold-restore", 3, old, "Failed", false},
+		"a mistaken restore of running nodes":     {"leasehold-restore", 3, old, "Failed", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := check{change: change{name: "leasehold", replicas: test.replicas}, created: time.Unix(1e9, 0)}

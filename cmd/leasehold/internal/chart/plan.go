@@ -74,7 +74,9 @@ func (c change) plan(now release) (remove []string, err error) {
 		return nil, fmt.Errorf("the running Pods would be replaced by a new, empty cluster named %s: keep fullnameOverride, or set selectByName for a second cluster", c.name)
 	case c.replicas == 0:
 		return nil, nil
-	case now.members == nil && (rolls && running || shrinks):
+	case now.members == nil && shrinks && !running:
+		return nil, fmt.Errorf("replicas cannot be lowered without a quorum; if the release has never been ready, uninstall it and install it again: %w", now.noQuorum)
+	case now.members == nil && (rolls || shrinks) && running:
 		return nil, fmt.Errorf("the change restarts or deletes Pods, and the cluster has no quorum or is unreachable: %w", now.noQuorum)
 	case now.members == nil:
 		return nil, nil

@@ -57,6 +57,7 @@ func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
 	}{
 		"installation":                         {pods: "", replicas: 3, template: "next"},
 		"fix of an installation":               {pods: "ppp", replicas: 3, template: "next"},
+		"shrinking an installation":            {pods: "ppppp", replicas: 3, template: "now", err: "never been ready, uninstall it"},
 		"shrinking while all Pods are down":    {pods: "ddd", replicas: 1, template: "now", err: "no leader"},
 		"upgrade right after the installation": {pods: "sss", replicas: 3, template: "next", err: "has not seen l-0 ready"},
 		"rollback after a Pod was rejected":    {pods: "oom", quiet: time.Minute, replicas: 3, template: "old"},

@@ -225,6 +225,8 @@ func (c *chartTest) rendered(t *testing.T) {
 func (c *chartTest) renderedRestore(t *testing.T) {
 	c.revision(t)
 	c.succeeds(t, "kubectl delete secret backup --ignore-not-found; kubectl create secret generic backup --from-file leases.backup")
+	// With that Secret, the mistaken restore of the previous part starts, and fails on the used volume.
+	c.succeeds(t, "kubectl wait job/leasehold-restore --for condition=Failed --timeout 3m\n"+applyRendered(t, "replicas: 3"))
 	for range 2 {
 		c.succeeds(t, "kubectl delete statefulset leasehold --cascade=foreground; kubectl delete pvc data-leasehold-{0..8} --ignore-not-found --timeout 1m")
 		c.succeeds(t, applyRendered(t, "restore: {enabled: true, volume: {secret: {secretName: backup}}}"))
