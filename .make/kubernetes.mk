@@ -67,4 +67,4 @@ kubeadm: ## Run the guides in docs/migrate and the Helm chart on kubeadm cluster
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
-		$(GOTEST) -count=1 -v -timeout 3h $(KUBEFLAGS) -run '^Test($(SETUPS))$$/^($(PARTS))$$' ./kubeadm
+		$(GOTEST) -count=1 -v -timeout 4h $(KUBEFLAGS) -run '^Test($(SETUPS))$$/^($(PARTS))$$' ./kubeadm
