@@ -16,7 +16,7 @@ jobs:
   run:
     name: ${{ inputs.steps }}
     runs-on: ${{ inputs.runner }}
-    timeout-minutes: 180
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
         with:
