@@ -60,6 +60,8 @@ func acceptExample(t *testing.T, language, text string) (kind string, err error)
 		}
 	case strings.Contains(text, "job_name:"), strings.Contains(text, "- alert:"):
 		return "Prometheus", nil // another program's
+	case strings.HasPrefix(text, "# values.yaml\n"):
+		return "Helm", nil // make chart-test renders these
 	case strings.HasPrefix(text, "projected:"):
 		return "volume", yaml.UnmarshalStrict([]byte(text), &corev1.VolumeSource{})
 	case strings.HasPrefix(text, "initContainers:"):

@@ -14,6 +14,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
 )
 
 func TestCommandsInAPodFindTheRevocationList(t *testing.T) {
@@ -243,4 +245,15 @@ func TestBadValuesAreRefused(t *testing.T) {
 
 func selects(selector, all map[string]string) bool {
 	return labels.SelectorFromSet(selector).Matches(labels.Set(all))
+}
+
+func TestTheChartAcceptsTheValuesInTheGuide(t *testing.T) {
+	var values []string
+	for _, block := range manual.Read(t, repository, "docs/operations/helm.md").FindBlocks("yaml") {
+		if strings.HasPrefix(block.Text, "# values.yaml\n") {
+			values = append(values, strings.Replace(block.Text, "TIME", "2026-01-31T12:00:00Z", 1))
+			render(t, values...)
+		}
+	}
+	assert.NotEmpty(t, values)
 }
