@@ -13,12 +13,8 @@ type endpoint func(t target, r *http.Request, vars map[string]string) target
 
 // about returns the target with the kind and the key that the path names.
 func (t target) about(k *decide.Kind, vars map[string]string) target {
-	return t.named(k, vars["namespace"], vars["name"])
-}
-
-func (t target) named(k *decide.Kind, namespace, name string) target {
 	t.kind, t.group, t.version = k, k.Group, k.Version
-	t.key = k.Key(namespace, name)
+	t.key = k.Key(vars["namespace"], vars["name"])
 	return t
 }
 

@@ -12,32 +12,28 @@ import (
 // one serves the path of a single object.
 func (s *server) one(k *decide.Kind) endpoint {
 	return func(t target, r *http.Request, vars map[string]string) target {
-		return s.byMethod(t.about(k, vars), r)
-	}
-}
-
-// byMethod completes the target of a single object.
-func (s *server) byMethod(t target, r *http.Request) target {
-	switch r.Method {
-	case http.MethodGet:
-		t = t.by("get", s.get)
-	case http.MethodPut:
-		t = t.by("update", s.update)
-	case http.MethodPatch:
-		t = t.by("patch", s.patch)
-	case http.MethodDelete:
-		t = t.by("delete", s.delete)
-	default:
-		return t.unsupported()
-	}
-	if t.key.Namespace == "" {
-		t.answer = func(*request) (*response, error) { return nil, badRequest("Namespace parameter required.") }
-	} else if faults := content.IsPathSegmentName(t.key.Name); len(faults) > 0 {
-		t.answer = func(q *request) (*response, error) {
-			return nil, badRequest("Name parameter invalid: %q: %s", q.key.Name, strings.Join(faults, ";"))
+		t = t.about(k, vars)
+		switch r.Method {
+		case http.MethodGet:
+			t = t.by("get", s.get)
+		case http.MethodPut:
+			t = t.by("update", s.update)
+		case http.MethodPatch:
+			t = t.by("patch", s.patch)
+		case http.MethodDelete:
+			t = t.by("delete", s.delete)
+		default:
+			return t.unsupported()
 		}
+		if t.key.Namespace == "" {
+			t.answer = func(*request) (*response, error) { return nil, badRequest("Namespace parameter required.") }
+		} else if faults := content.IsPathSegmentName(t.key.Name); len(faults) > 0 {
+			t.answer = func(q *request) (*response, error) {
+				return nil, badRequest("Name parameter invalid: %q: %s", q.key.Name, strings.Join(faults, ";"))
+			}
+		}
+		return t
 	}
-	return t
 }
 
 // some serves the path of a namespace's objects.

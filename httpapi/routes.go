@@ -21,7 +21,6 @@ import (
 type routes struct {
 	router    *mux.Router
 	endpoints map[string]endpoint
-	lease     func(t target, r *http.Request, namespace, name string) target // the endpoint of what matchLease matches
 }
 
 // newRoutes registers all paths. API paths may end with a slash. A double slash is accepted only where it is registered. Paths are
@@ -46,12 +45,6 @@ func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, 
 		t.add(root+"/watch"+some+"/{name}", s.watchOnly(k))
 		t.add(root+"/watch"+some, s.watchOnly(k))
 		t.add(root+"/watch/"+k.Resource.Resource, s.watchOnly(k))
-
-		if root+some == leasePrefix+"{namespace}/leases" {
-			t.lease = func(t target, r *http.Request, namespace, name string) target {
-				return s.byMethod(t.named(k, namespace, name), r)
-			}
-		}
 	}
 
 	s.addNamespaces(t, namespaces)
@@ -88,10 +81,7 @@ func (t *routes) addExactly(path string, e endpoint) {
 // find returns what the path and the method of a request ask for.
 func (t *routes) find(r *http.Request) target {
 	found := target{verb: strings.ToLower(r.Method)}
-	if namespace, name, ok := matchLease(r.URL.Path); ok {
-		found.known = true
-		found = t.lease(found, r, namespace, name)
-	} else if match := new(mux.RouteMatch); t.router.Match(r, match) {
+	if match := new(mux.RouteMatch); t.router.Match(r, match) {
 		found.known = true
 		found = t.endpoints[match.Route.GetName()](found, r, match.Vars)
 	} else {
@@ -103,16 +93,6 @@ func (t *routes) find(r *http.Request) target {
 	}
 	found.writes = mutates(found.verb) && found.key.Resource != ""
 	return found
-}
-
-const leasePrefix = "/apis/coordination.k8s.io/v1/namespaces/"
-
-// matchLease returns the variables in the path of one Lease. It spares a renewal the router's regular expressions and its map.
-func matchLease(path string) (namespace, name string, ok bool) {
-	rest, isAPI := strings.CutPrefix(path, leasePrefix)
-	namespace, rest, _ = strings.Cut(rest, "/")
-	name, isLease := strings.CutPrefix(rest, "leases/")
-	return namespace, name, isAPI && isLease && namespace != "" && name != "" && !strings.Contains(name, "/")
 }
 
 // index answers / with the paths that do not belong to a resource, and sends browsers to the page.
