@@ -4,6 +4,7 @@
 
 SEEDS  ?= 1000
 SEED   ?= 1
+FLAGS   =
 FAULTS ?= one-node,dns,flood
 HOSTS  ?= 5000
 LIMIT  ?= 1s
@@ -13,8 +14,8 @@ FLEET   = --workload holders --hosts $(HOSTS) --nemesis leader-killed,leader-fro
 # A run of the workload lock, with more than 1,000 hand-overs.
 LOCKS  := --workload lock --nemesis kill,partition,pause,packet,transfer --overlap 1 --time-limit 5m --rate 50 --clients 10
 
-jepsen: build ## Test a cluster under faults for four minutes; the reports are under store/ (jepsen/README.md)
-	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer --time-limit 4m --rate 500
+jepsen: build ## Test a cluster under faults for four minutes, with power losses if run as root; the reports are under store/ (jepsen/README.md; FLAGS)
+	bin/jepsen run --workload mixed --nemesis kill,partition,pause,packet,transfer,power-loss-one,power-loss-all --time-limit 4m --rate 500 $(FLAGS)
 
 smoke: build instrumented ## Run the chaos harness briefly with each workload, an upgrade, power losses and a seeded bug (as root)
 	.ci/smoke
@@ -42,6 +43,7 @@ jepsen-night: build electors instrumented ## Run the chaos harness for several h
 	bin/jepsen run --workload holders --direct-electors bin/electors --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
 	bin/jepsen run $(LOCKS) --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 	bin/jepsen selftest --slow --seeds 10 --ledger jepsen/ledger.jsonl
+	$(MAKE) jepsen FLAGS='--bin bin/leasehold-instrumented --env LEASEHOLD_SEEDED_BUG=nosync' | grep -A 1 '^broken: *An acknowledged write is never lost'
 	bin/jepsen sim --hours 720 --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 
 sim: build ## Test fsm and cluster in the simulator; traces of failures are in store/sim (SEEDS, starting at SEED; LEDGER=FILE records the run)

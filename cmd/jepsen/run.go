@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
+	"github.com/leasehold/leasehold/jepsen/report"
 )
 
 func runCommand() *cobra.Command {
@@ -89,7 +90,15 @@ func printOutcome(cmd *cobra.Command, outcome jepsen.Outcome) error {
 	if figures := outcome.Figures.String(); figures != "" {
 		fmt.Fprintln(cmd.OutOrStdout(), figures)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s\n%s %s; see %s\n", outcome.Coverage, strings.ToUpper(string(outcome.Report.Verdict)), outcome.Report.Sentence,
+	results, err := report.ReadResults(outcome.Dir)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), outcome.Coverage)
+	for _, g := range results.Guarantees {
+		fmt.Fprintf(cmd.OutOrStdout(), "%-12s %s\n%-12s %s\n", g.Status+":", g.Text, "", g.Evidence)
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s %s; see %s\n", strings.ToUpper(string(outcome.Report.Verdict)), outcome.Report.Sentence,
 		filepath.Join(outcome.Dir, "index.html"))
 	return errorUnlessPass(outcome.Report.Verdict)
 }

@@ -34,6 +34,7 @@ func judgeElections(l *log) Result {
 			r.broke("E1", proof, "leaseTransitions of %s went from %d to %d with %s without a takeover", e.Key, before.Transitions, e.Transitions, e)
 		}
 	}
+	r.testedIf(takeovers > 0, "E1")
 	r.result.Note = strconv.Itoa(takeovers) + " takeovers"
 	return r.done()
 }
@@ -89,6 +90,7 @@ func judgeTenures(l *log) Result {
 	r.result.Note = "no two electors ever overlapped"
 	for _, key := range slices.Sorted(maps.Keys(perKey)) {
 		beliefs := perKey[key]
+		r.testedIf(len(beliefs) > 1, "E2")
 		slices.SortStableFunc(beliefs, func(a, b belief) int { return cmp.Compare(a.from, b.from) })
 		for i := range beliefs {
 			for j := i + 1; j < len(beliefs) && beliefs[j].from < beliefs[i].to; j++ {

@@ -16,8 +16,8 @@ const (
 	starved = int64(2 * time.Second)
 	// rollingRestart is the kind of fault that names all nodes, but excuses no loss: only one is down at a time.
 	rollingRestart = "all-restarted"
-	// outage is the kind of fault after which clients only have to recover. Its losses are counted, but not judged.
-	outage = "all-killed"
+	// allKilled is the kind of fault after which clients only have to recover. Its losses are counted, but not judged.
+	allKilled = "all-killed"
 )
 
 // HoldersOptions describe a run of the workload holders where the history does not.
@@ -121,7 +121,7 @@ func (j *holdersJudge) judgeLosses(e *holder) {
 	j.result.Checked += len(e.renewals)
 	for _, loss := range e.losses() {
 		renewed := lastBefore(e.renewals, func(t int64) bool { return t > loss.Time })
-		if w := j.turnAt(loss.Time); j.faultyNodes(renewed, loss.Time) > 1 || w != nil && w.Kind == outage {
+		if w := j.turnAt(loss.Time); j.faultyNodes(renewed, loss.Time) > 1 || w != nil && w.Kind == allKilled {
 			continue
 		}
 		proof := between(renewed, loss.Time, loss.Index).about(e.key)

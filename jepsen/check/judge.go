@@ -82,6 +82,8 @@ func gravity(f *Finding) int {
 		return 0
 	case "V2", "A1", "A2", "A3":
 		return 1
+	case "harness": // checkers can disagree about a history that is already known to be broken
+		return 3
 	}
 	return 2
 }

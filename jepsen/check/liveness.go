@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/outage"
 )
 
 // The cluster, each node without a fault, and each heartbeat lease is never without an answer for longer than a bound (D5). The time counts
@@ -19,6 +20,7 @@ func judgeLiveness(l *log) Result {
 	r := l.reporter("liveness", "D5")
 	var acks []int64 // times of answers
 	var unserved []*operation
+	var writes []*history.Operation
 	for _, op := range l.ops {
 		if op.Settled == history.Never && l.h.End-op.Invoked > int64(l.options.Patience) {
 			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "%s, called at %s, was never answered nor given up in %s", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
@@ -26,7 +28,7 @@ func judgeLiveness(l *log) Result {
 		if !history.Writes(op.F) {
 			continue
 		}
-		r.result.Checked++
+		writes = append(writes, op.Operation)
 		if op.Served() {
 			acks = append(acks, op.Returned)
 		} else {
@@ -40,18 +42,20 @@ func judgeLiveness(l *log) Result {
 	}
 	slices.Sort(acks)
 	r.judgeOutages(append(acks, l.lastWrite), unserved)
+	longest := outage.Longest(outage.Find(writes, l.h.End))
+	r.result.Checked = len(writes)
+	r.result.Note = "longest time without an acknowledged write: " + length(longest.To-longest.From) + " from " + seconds(longest.From) + " on"
+	if names := r.faults.names(longest.From, longest.To); len(names) > 0 {
+		r.result.Note += ", during " + joinFaults(names)
+	}
 	return r.done()
 }
 
-// judgeOutages judges the times between acknowledged writes, and notes the longest. Only writes that failed at a node without a fault prove
+// judgeOutages judges the times between acknowledged writes. Only writes that failed at a node without a fault prove
 // an outage: if there are few clients, all of them may ask a node that is down for a long time.
 func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 	recovery := r.options.Recovery.Nanoseconds()
-	var worst, at int64
 	for i, to := range acks[1:] {
-		if to-acks[i] > worst {
-			worst, at = to-acks[i], acks[i]
-		}
 		from, failed := r.faults.stableSince(acks[i], to), 0
 		if to-from <= recovery {
 			continue
@@ -64,13 +68,6 @@ func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 		if failed > 0 {
 			r.broke("D5", between(from, to), "no write was acknowledged for %s from %s on although a majority of nodes was untouched; after %s of it %d writes still failed at untouched nodes",
 				length(to-from), seconds(from), r.options.Recovery, failed)
-		}
-	}
-	r.result.Note = "longest time without an acknowledged write: " + length(worst)
-	if worst > 0 {
-		r.result.Note += " from " + seconds(at) + " on"
-		if names := r.faults.names(at, at+worst); len(names) > 0 {
-			r.result.Note += ", " + joinFaults(names)
 		}
 	}
 }
@@ -111,7 +108,6 @@ func judgeHeartbeats(l *log) Result {
 	r := l.reporter("heartbeat", "D5")
 	period := l.options.Heartbeat.Nanoseconds()
 	if period <= 0 {
-		r.result.Note = "no heartbeats in this run"
 		return r.done()
 	}
 	renewed := make(map[*object][]int64)

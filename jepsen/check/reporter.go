@@ -75,11 +75,8 @@ func (r *reporter) done() Result {
 	if r.result.Checked == 0 {
 		r.result.Unseen = r.result.Judges
 	}
-	switch {
-	case r.result.Checked == 0 && r.result.Verdict == Pass:
-		r.result.Verdict = Unseen
-	case r.result.Checked > 0 && len(r.result.Unseen) > 0:
-		r.result.Note = strings.TrimPrefix(r.result.Note+"; nothing to judge "+strings.Join(r.result.Unseen, ", ")+" by", "; ")
+	if r.result.Checked == 0 && r.result.Verdict == Pass {
+		r.result.Verdict, r.result.Note = Unseen, ""
 	}
 	r.result.Seconds = time.Since(r.begun).Seconds()
 	return r.result

@@ -31,7 +31,7 @@ type Result struct {
 	Judges   []string  `json:"judges"` // guarantees
 	Verdict  Verdict   `json:"verdict"`
 	Checked  int       `json:"checked"`            // operations, events or samples judged
-	Unseen   []string  `json:"unseen,omitempty"`   // the guarantees of Judges for which the history had nothing to judge
+	Unseen   []string  `json:"unseen,omitempty"`   // the guarantees of Judges for which the run lacked the operations or the faults
 	Findings []Finding `json:"findings,omitempty"` // the first ones, by time
 	More     int       `json:"more,omitempty"`     // findings left out
 	Seconds  float64   `json:"seconds"`            // time it took

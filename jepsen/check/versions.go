@@ -52,6 +52,8 @@ func buildLog(h *history.History, options Options) (*log, Result) {
 	l.findCovered()
 	b.resolveUnknown()
 	b.result.Checked = len(l.entries)
+	b.tested("V1", "V2", "A1", "A2", "A3", "A4")
+	b.testedIf(len(b.resent) > 0, "V5")
 	return l, b.done()
 }
 

@@ -18,8 +18,9 @@ func judgeWrites(l *log) Result {
 		if e.disputed {
 			continue
 		}
-		r.result.Checked++
+		r.count("O6")
 		if e.writer != nil {
+			r.tested(writeGuarantees[e.writer.F])
 			r.judgePreconditions(e)
 			r.judgeContent(e)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/outage"
 )
 
 // Gap is the longest time in which clients waited for a kind of operation at a node, and the store answered none.
@@ -18,34 +19,26 @@ type Gap struct {
 	Asked  int `json:"asked"`
 	Served int `json:"served"`
 
-	gaps []interval // all that are long enough to be seen in a picture
+	gaps []outage.Interval // all that are long enough to be seen in a picture
 }
 
-type interval struct{ from, to int64 }
-
-// Gaps finds the longest gap of each kind of operation, for all nodes together and for each node. A gap begins at a call, or at an answer
-// while other calls wait. It ends at the next answer; failed calls do not end it. So a time without calls is no gap.
+// Gaps finds the longest gap of each kind of operation, for all nodes together and for each node. Idle time is not part of any gap.
 func Gaps(h *history.History) []Gap {
 	type row struct{ node, f string }
-	instants := make(map[row][]int64) // four times the time, plus what happened
+	rows := make(map[row][]*history.Operation)
 	for i := range h.Operations {
 		op := &h.Operations[i]
-		end := min(op.Settled, h.End)*4 + failure
-		if op.Served() {
-			end = op.Returned*4 + answer
-		}
-		for _, r := range []row{{"", op.F}, {op.Node, op.F}} {
-			instants[r] = append(instants[r], op.Invoked*4+call, end)
-			if op.Node == "" {
-				break
-			}
+		for _, r := range slices.Compact([]row{{"", op.F}, {op.Node, op.F}}) {
+			rows[r] = append(rows[r], op)
 		}
 	}
-	gaps := make([]Gap, 0, len(instants))
-	for r, times := range instants {
-		g := Gap{Node: r.node, F: r.f}
-		g.sweep(times, min(h.End/(chartRight-chartLeft), noticed))
-		gaps = append(gaps, g)
+	gaps, visible := make([]Gap, 0, len(rows)), min(h.End/(chartRight-chartLeft), noticed)
+	for r, ops := range rows {
+		all := outage.Find(ops, h.End)
+		longest := outage.Longest(all)
+		gaps = append(gaps, Gap{Node: r.node, F: r.f, From: longest.From, Long: longest.To - longest.From, Asked: len(ops),
+			Served: len(slices.DeleteFunc(ops, func(op *history.Operation) bool { return !op.Served() })),
+			gaps:   slices.DeleteFunc(all, func(i outage.Interval) bool { return i.To-i.From <= visible })})
 	}
 	slices.SortFunc(gaps, func(a, b Gap) int {
 		return cmp.Or(strings.Compare(a.Node, b.Node), cmp.Compare(slices.Index(operations[:], a.F), slices.Index(operations[:], b.F)), strings.Compare(a.F, b.F))
@@ -64,49 +57,7 @@ func describeGap(g Gap, windows []history.Window, nodes int) string {
 		shared := min(w.Stop, g.From+g.Long) - max(w.Start, g.From)
 		during.addIf(shared > 0 && w.Error == "", w.Name, " (", where, " for ", span(shared), ")")
 	}
-	return g.F + " " + span(g.Long) + ", during " + cmp.Or(during.String(), "no fault")
-}
-
-// What happens at an instant. Calls sort first, so that no operation is answered before it was called.
-const (
-	call = iota
-	answer
-	failure
-)
-
-// sweep goes through a row's instants, and keeps the gaps that are longer than visible.
-func (g *Gap) sweep(times []int64, visible int64) {
-	slices.Sort(times)
-	waiting, open, began := 0, false, int64(0)
-	note := func(end int64) {
-		if end-began > g.Long {
-			g.From, g.Long = began, end-began
-		}
-		if end-began > visible {
-			g.gaps = append(g.gaps, interval{began, end})
-		}
-	}
-	for _, t := range times {
-		now := t / 4
-		switch t % 4 {
-		case call:
-			g.Asked++
-			waiting++
-			if !open {
-				open, began = true, now
-			}
-		case answer:
-			g.Served++
-			waiting--
-			note(now)
-			open, began = waiting > 0, now
-		default:
-			waiting--
-		}
-	}
-	if open && len(times) > 0 {
-		note(times[len(times)-1] / 4)
-	}
+	return span(g.Long) + " for " + g.F + " requests, during " + cmp.Or(during.String(), "no fault")
 }
 
 const (
@@ -117,8 +68,8 @@ const (
 
 // availability draws when each node answered each kind of operation, and for how long it did not.
 func availability(gaps []Gap, h *history.History) []byte {
-	ch := chart{title: "When nothing was answered", note: "coloured where clients waited and none got an answer; a conflict or similar refusal counts as an answer",
-		legend: []swatch{{"served", "no long wait"}, {"g1", "no answer for half a second"}, {"g2", "no answer for two seconds"}}}
+	ch := chart{title: "Outages", note: "colored where clients sent requests and none was served; a 404 or 409 counts as served, and idle time is not counted",
+		legend: []swatch{{"served", "served or idle"}, {"g1", "not served for half a second"}, {"g2", "not served for two seconds"}}}
 	for node, rows := range groups(gaps, func(g Gap) string { return g.Node }) {
 		p := plot{name: cmp.Or(node, "any node"), draw: func(c *canvas) {
 			for i, g := range rows {
@@ -139,16 +90,16 @@ func (c *canvas) gapRow(y float64, g Gap, most int) {
 	if g.Served > 0 {
 		c.rect("served", c.left, c.right, y, 11)
 	}
-	slices.SortFunc(g.gaps, func(a, b interval) int { return cmp.Compare(b.to-b.from, a.to-a.from) })
+	slices.SortFunc(g.gaps, func(a, b outage.Interval) int { return cmp.Compare(b.To-b.From, a.To-a.From) })
 	for _, one := range g.gaps[:min(len(g.gaps), most)] {
-		class, long := "g0", one.to-one.from
+		class, long := "g0", one.To-one.From
 		if long >= harmful {
 			class = "g2"
 		} else if long >= noticed {
 			class = "g1"
 		}
-		end := c.tooltip("no answer from " + at(one.from) + " for " + span(long))
-		c.rect(class, c.x(one.from), c.x(one.to), y, 11)
+		end := c.tooltip("not served from " + at(one.From) + " for " + span(long))
+		c.rect(class, c.x(one.From), c.x(one.To), y, 11)
 		end()
 	}
 }

@@ -23,20 +23,25 @@ var pageText string
 // page holds the data of index.html.
 type page struct {
 	Results
-	Unchecked []string // checkers, each with the guarantees by which it judged nothing
-	Wait      string   // the longest gap of any kind of operation
-	Steps     []step
-	Around    bool // the steps only happened at about the time of the finding
-	Swim      template.HTML
-	InForce   []history.Window
-	Keys      []keyHistory
-	Raw       []*quoted
-	RawCut    int
-	Others    []check.Finding
-	More      int
-	Files     []string
-	Logs      []string
-	Never     int64
+	Checks  []checkRow
+	Wait    string // the longest gap of any kind of operation
+	Steps   []step
+	Around  bool // the steps only happened at about the time of the finding
+	Swim    template.HTML
+	InForce []history.Window
+	Keys    []keyHistory
+	Raw     []*quoted
+	RawCut  int
+	Others  []check.Finding
+	More    int
+	Files   []string
+	Logs    []string
+	Never   int64
+}
+
+type checkRow struct {
+	Promise
+	Status string
 }
 
 const mostOthers = 50
@@ -44,9 +49,9 @@ const mostOthers = 50
 // writePage writes index.html.
 func writePage(out io.Writer, dir string, h *history.History, results Results) error {
 	p := page{Results: results, Never: history.Never}
-	for _, r := range results.Results {
-		if len(r.Unseen) > 0 {
-			p.Unchecked = append(p.Unchecked, r.Checker+" ("+strings.Join(r.Unseen, ", ")+")")
+	for _, c := range promises {
+		if status := results.status(c.Code); c.Code != "harness" || status == broken {
+			p.Checks = append(p.Checks, checkRow{c, status})
 		}
 	}
 	var longest int64
@@ -113,6 +118,7 @@ func artefacts(dir, pattern string) []string {
 
 var templateFuncs = template.FuncMap{
 	"at": at, "span": span, "grouped": english.Number, "plural": english.Count, "join": strings.Join, "promise": promise, "clip": clip,
+	"upper":       strings.ToUpper,
 	"family":      familyOf,
 	"details":     func(w history.Window) string { return strings.TrimSpace(strings.TrimPrefix(describeFault(&w), w.Name)) },
 	"duration":    func(seconds float64) string { return span(int64(seconds * 1e9)) },

@@ -143,7 +143,7 @@ func TestGapsAreOfWhoeverWaited(t *testing.T) {
 	}
 	assert.Equal(t, map[string]Gap{
 		" update":  {F: "update", From: 20 * second, Long: 4 * second, Asked: 6, Served: 4},
-		"a update": {Node: "a", F: "update", From: 20 * second, Long: 11 * second, Asked: 4, Served: 2},
+		"a update": {Node: "a", F: "update", From: 20 * second, Long: 2 * second, Asked: 4, Served: 2}, // idle from 22 to 30
 		"b update": {Node: "b", F: "update", From: 2 * second, Long: second, Asked: 2, Served: 2},
 		" get":     {F: "get", From: 40 * second, Long: 10 * second, Asked: 1},
 		"b get":    {Node: "b", F: "get", From: 40 * second, Long: 10 * second, Asked: 1},

@@ -23,6 +23,7 @@ type Results struct {
 	Faults     []Faults             `json:"faults,omitempty"`
 	Gaps       []Gap                `json:"gaps,omitempty"`
 	First      *check.Finding       `json:"first,omitempty"` // the most important finding
+	Guarantees []Guarantee          `json:"guarantees,omitempty"`
 }
 
 // FaultCount returns the number of faults of all kinds.
@@ -61,6 +62,7 @@ func summarize(h *history.History, verdict check.Report, run Run) Results {
 	for i := range h.Streams {
 		r.Events += len(h.Streams[i].Changes)
 	}
+	r.assess(h)
 	return r
 }
 

@@ -77,7 +77,7 @@ func TestFilesOfARunAreServed(t *testing.T) {
 	h := handler(t)
 	page := ask(t, h, "/runs/20261201T010000Z-b/")
 	assert.Equal(t, "text/html; charset=utf-8", page.Header().Get("Content-Type"))
-	assert.Contains(t, page.Body.String(), "Every promise that was checked held")
+	assert.Contains(t, page.Body.String(), "Reads are linearizable on every node.")
 	assert.Equal(t, http.StatusMovedPermanently, ask(t, h, "/runs/20261201T010000Z-b").Code)
 	assert.Equal(t, "image/svg+xml", ask(t, h, "/runs/20261201T010000Z-b/lag.svg").Header().Get("Content-Type"))
 	log := ask(t, h, "/runs/20261201T010000Z-b/nodes/node-1/stderr.log")

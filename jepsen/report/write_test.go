@@ -46,10 +46,10 @@ func TestAStaleReadIsExplainedOnTop(t *testing.T) {
 	s := good(300)
 	dir := folder(t, s, staleRead(s))
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "FAIL", "nine milliseconds after node-3 had acknowledged", "The first broken promise",
+	inOrder(t, page, "FAIL", "nine milliseconds after node-3 had acknowledged", "Reads are linearizable", "BROKEN", "The first violation",
 		"never older than a write that was acknowledged before", "partition-leader-1</span>at node-2, from 10.000 s to 13.000 s", `<svg`, "update → 9005", "read: 9001", "Step by step",
 		"create jepsen-a/lease-stale", "update jepsen-a/lease-stale, if still at revision 9001", `class="decisive"`, "read jepsen-a/lease-stale",
-		"All that is known of jepsen-a/lease-stale", "9001", "9005", "35-1", "history.jsonl?line=", "Run it again", "--seed 42", "Checkers", "latency.svg", "Faults", "kill-leader", "nodes/node-1/stderr.log")
+		"Versions of jepsen-a/lease-stale", "9001", "9005", "35-1", "history.jsonl?line=", "Run it again", "--seed 42", "latency.svg", "Faults", "kill-leader", "Checkers", "nodes/node-1/stderr.log")
 	assert.Contains(t, page, `&#34;rv&#34;:&#34;9001&#34;`, "the lines themselves are quoted")
 	assert.Equal(t, 3, strings.Count(page, `<pre class="answer">`), "each call is quoted with its answer")
 	assert.Contains(t, page, "with uncommitted changes")
@@ -59,24 +59,16 @@ func TestAStaleReadIsExplainedOnTop(t *testing.T) {
 func TestAGapInAWatchIsExplained(t *testing.T) {
 	s := good(300)
 	dir := folder(t, s, watchGap(s))
-	inOrder(t, read(t, dir, "index.html"), "between two events that it delivered lies no other", "ADDED 9100", "MODIFIED 9102", "update → 9101", "Step by step",
+	inOrder(t, read(t, dir, "index.html"), "skips no matching change", "ADDED 9100", "MODIFIED 9102", "update → 9101", "Step by step",
 		"its watch is sent ADDED", "200, revision 9101", "its watch is sent MODIFIED")
 }
 
 func TestAGoodRunSaysWhatItShows(t *testing.T) {
 	dir := folder(t, good(300), func(map[string]int64) check.Report { return goodVerdict() })
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "PASS", "Every promise that was checked held", "300 operations", "12 faults", "Checkers", "register", "elections")
-	assert.NotContains(t, page, "broken promise")
-	assert.NotContains(t, page, "Not looked at")
-}
-
-func TestAGoodRunSaysOnTopWhatWasNotChecked(t *testing.T) {
-	verdict := goodVerdict()
-	verdict.Results[0].Unseen = []string{"O3"}
-	verdict.Results = append(verdict.Results, check.Result{Checker: "coordination", Judges: []string{"C1", "C2"}, Unseen: []string{"C1", "C2"}, Verdict: check.Unseen})
-	dir := folder(t, good(300), func(map[string]int64) check.Report { return verdict })
-	inOrder(t, read(t, dir, "index.html"), "Not looked at", "register (O3); coordination (C1, C2).", "without a response", ", during ", "Checkers", "NOT LOOKED AT")
+	inOrder(t, page, "PASS", "300 operations", "12 faults", "Reads are linearizable", "HELD", "The longest outage", ", during ", "Checkers", "register", "elections")
+	assert.NotContains(t, page, "BROKEN")
+	assert.NotContains(t, page, "first violation")
 }
 
 func TestThePageListsTheFaultsOfOnlyTheLongestGap(t *testing.T) {
@@ -85,7 +77,7 @@ func TestThePageListsTheFaultsOfOnlyTheLongestGap(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, writePage(&page, t.TempDir(), h, Results{Gaps: gaps}))
 	assert.Equal(t, 1, strings.Count(page.String(), "kill-all-1"))
-	assert.Contains(t, page.String(), "update 3.00 s, during kill-all-1")
+	assert.Contains(t, page.String(), "3.00 s for update requests, during kill-all-1")
 }
 
 func TestTheJumpOfARestoreIsNoLag(t *testing.T) {
@@ -103,8 +95,8 @@ func TestAGapIsToldWithTheFaultsInIt(t *testing.T) {
 	windows := []history.Window{window("before", 0, 10*second, ""), window("pause-all-1", 8*second, 14*second, "", "n1", "n2", "n3"),
 		window("failed", 11*second, 12*second, "no"), window("kill-one-1", 20*second, history.Never, "", "n2")}
 	gap := Gap{F: history.Update, From: 10 * second, Long: 12 * second}
-	assert.Equal(t, "update 12.00 s, during pause-all-1 (all nodes for 4.00 s), kill-one-1 (n2 for 2.00 s)", describeGap(gap, windows, 3))
-	assert.Equal(t, "update 12.00 s, during no fault", describeGap(gap, nil, 3))
+	assert.Equal(t, "12.00 s for update requests, during pause-all-1 (all nodes for 4.00 s), kill-one-1 (n2 for 2.00 s)", describeGap(gap, windows, 3))
+	assert.Equal(t, "12.00 s for update requests, during no fault", describeGap(gap, nil, 3))
 }
 
 func TestAProcessThatEndedByItselfIsToldWithItsLastLines(t *testing.T) {
@@ -114,7 +106,7 @@ func TestAProcessThatEndedByItselfIsToldWithItsLastLines(t *testing.T) {
 	run.Exits = []Exit{{Node: "node-2", At: 3 * second, What: "node-2 ended by itself in its life 4 (exit status 1)", Last: []string{"[INFO] serving", "[ERROR] no <space> left"}, Expected: true},
 		{Node: "node-3", At: 4 * second, What: "node-3 ended by itself in its life 1 (signal: killed): it printed nothing"}}
 	require.NoError(t, Write(dir, h, goodVerdict(), run))
-	inOrder(t, read(t, dir, "index.html"), "Processes that ended by themselves", "3.000 s", "node-2", "yes", "in its life 4 (exit status 1)", "[INFO] serving\n", "no &lt;space&gt; left", "4.000 s", "node-3", ">no<", "it printed nothing")
+	inOrder(t, read(t, dir, "index.html"), "Nodes that exited", "3.000 s", "node-2", "yes", "in its life 4 (exit status 1)", "[INFO] serving\n", "no &lt;space&gt; left", "4.000 s", "node-3", ">no<", "it printed nothing")
 	r, err := ReadResults(dir)
 	require.NoError(t, err)
 	assert.Equal(t, run.Exits, r.Run.Exits)
@@ -217,7 +209,7 @@ func TestTwoHoldersAreShownSideBySide(t *testing.T) {
 	s := good(300)
 	dir := folder(t, s, twoHolders(s))
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "no two of them believe at the same time", "elector-1", "elector-2", "Step by step", "19.000 s", "23.000 s", "elector-1", "until it yields", "22.000 s", "never", "elector-2", "until the end of the run")
+	inOrder(t, page, "no two electors believe at the same time", "elector-1", "elector-2", "Step by step", "19.000 s", "23.000 s", "elector-1", "until it yields", "22.000 s", "never", "elector-2", "until the end of the run")
 }
 
 func TestAFindingWithoutLinesShowsItsTime(t *testing.T) {

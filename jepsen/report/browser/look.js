@@ -74,7 +74,9 @@ async function listed(page) {
 }
 
 async function explained(page, run, window) {
-  const faults = [...await seen(page, '.verdict', 'FAIL'), ...await seen(page, 'h1', run.sentence), ...await seen(page, '#first h2', 'The first broken promise'), ...await seen(page, '#first dd')]
+  const faults = [...await seen(page, '.verdict', 'FAIL'), ...await seen(page, 'h1', run.sentence), ...await seen(page, '#guarantees .broken', 'BROKEN')]
+  await page.locator('#guarantees a').first().click()
+  faults.push(...await seen(page, '#first h2', 'The first violation'), ...await seen(page, '#first dd'))
   if (window !== 'phone') faults.push(...await seen(page, 'svg.swim .bar.decisive, svg.swim .badge.decisive')) // there the lanes are below, and can be pushed sideways
   faults.push(...await fits(page), ...await page.evaluate(() => {
     const faults = []

@@ -1,0 +1,142 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/english"
+	"github.com/leasehold/leasehold/jepsen/history"
+)
+
+// Guarantee is what a run shows about one guarantee.
+type Guarantee struct {
+	Text     string `json:"text"`
+	Status   string `json:"status"`   // "held", "broken" or "not checked"
+	Evidence string `json:"evidence"` // what was checked, the first violation, or what the run lacked and how to get it
+}
+
+const held, broken, notChecked = "held", "broken", "not checked"
+
+// claim is a guarantee of the README. It counts as checked only if the run had a fault that could break it.
+type claim struct {
+	text string
+	// A violation of any of codes or related breaks the claim. The checks in codes need the fault, and the first one must have run.
+	codes, related string
+	fault          string                    // names the faults for which canBreak is true
+	canBreak       func(history.Window) bool // is called only for faults that had a visible effect
+	unit, command  string                    // a key of exposure's result; a command that checks the claim
+}
+
+var claims = []claim{
+	{"An acknowledged write is never lost, even if all nodes lose power.", "D1 D2 W11", "",
+		"power loss of all nodes", faultIs("power-loss-all"), "acknowledged write", "make jepsen as root, or sudo bin/jepsen run --mode root --nemesis power-loss-all"},
+	{"Reads are linearizable on every node.", "O5 O7 L1 D3", "O1 O2 O3 O4 O6 L2 L3 L4 L5",
+		"pause or partition between nodes", func(w history.Window) bool { return faultIs("partition", "pause")(w) && w.Kind != "partition-client" }, "read", "make jepsen"},
+	{"resourceVersions only rise.", "V3 V2 V4", "V1 V5",
+		"kill, restart or power loss", faultIs("kill", "power-loss-one", "power-loss-all"), "acknowledged write", "make jepsen"},
+	{"A watch can resume on any node without a gap.", "W6", "W1 W2 W3 W4 W5 W7 W8 W9 W10",
+		"kill, restart, power loss or partition", faultIs("kill", "power-loss-one", "power-loss-all", "partition"), "watch event", "make jepsen"},
+	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "interrupted write", "make jepsen"},
+	{"A healthy holder keeps its Lease when one node fails.", "H1 H2", "",
+		"failure of one node", func(w history.Window) bool { return w.Family != "load" && w.Kind != "all-killed" }, "acknowledged write", "make holders"},
+	{"A healthy holder keeps its Lease while another user floods the cluster.", "H1", "", "flood", faultIs("load"), "acknowledged write", "make holders"},
+	{"The cluster serves again once a majority of the nodes is healthy.", "D5", "I1", "fault", anyFault, "acknowledged write", "make jepsen"},
+}
+
+func anyFault(history.Window) bool { return true }
+
+// faultIs matches the faults of some kinds or families.
+func faultIs(names ...string) func(history.Window) bool {
+	return func(w history.Window) bool { return slices.Contains(names, w.Kind) || slices.Contains(names, w.Family) }
+}
+
+// exposure counts the operations that could have shown a violation.
+func exposure(h *history.History, r *Results) map[string]int {
+	n := map[string]int{"watch event": r.Events, "acknowledged write": r.Counts["writes.acked"]}
+	for i := range h.Operations {
+		if op := &h.Operations[i]; !history.Writes(op.F) && op.Served() {
+			n["read"]++
+		} else if history.Writes(op.F) && op.Outcome == history.Info && op.Answer != nil && op.Answer.Code != 0 {
+			n["interrupted write"]++ // without a response, the node had no chance to report a wrong outcome
+		}
+	}
+	return n
+}
+
+// assess sets r.Guarantees, the broken ones first. It adds the checks whose fault the run lacked to Unseen.
+func (r *Results) assess(h *history.History) {
+	counts, findings := exposure(h, r), slices.DeleteFunc(r.Findings(), func(f check.Finding) bool { return f.Verdict != check.Broken })
+	hadFault, listed := make(map[string]bool), make(map[string]bool) // by code
+	var others []Guarantee
+	for _, c := range claims {
+		codes, all := strings.Fields(c.codes), strings.Fields(c.codes+" "+c.related)
+		faults := slices.DeleteFunc(slices.Clone(h.Windows), func(w history.Window) bool { return w.Effect == "" || !c.canBreak(w) })
+		for i, code := range all {
+			listed[code], hadFault[code] = true, hadFault[code] || i >= len(codes) || len(faults) > 0 && counts[c.unit] > 0
+		}
+		violation := slices.IndexFunc(findings, func(f check.Finding) bool { // two claims share H1, whose findings name their fault
+			return slices.Contains(all, f.Guarantee) && (f.Guarantee != "H1" || strings.Contains(f.Sentence, "flood-") == (c.fault == "flood"))
+		})
+		g, advice := Guarantee{Text: c.text, Status: notChecked}, " To check it, run "+c.command
+		switch {
+		case violation >= 0:
+			r.Guarantees = append(r.Guarantees, Guarantee{c.text, broken, findings[violation].Sentence})
+			continue
+		case !r.ran(codes[0]):
+			g.Evidence = "This workload does not test it." + advice
+		case len(faults) == 0:
+			g.Evidence = "The run had no " + c.fault + " with a visible effect." + advice
+		case counts[c.unit] == 0:
+			g.Evidence = "The run had no " + c.unit + "." + advice
+		case !r.conclusive():
+			g.Evidence = "The run is invalid or undecided, so it proves nothing."
+		default:
+			var kinds []string
+			for kind, windows := range groups(faults, kindOf) {
+				kinds = append(kinds, fmt.Sprint(len(windows), " ", kind))
+			}
+			if len(kinds) > 4 {
+				kinds = []string{english.Count(len(kinds), "kind")}
+			}
+			g.Status, g.Evidence = held, fmt.Sprintf("No violation in %s, under %s that could break it (%s).",
+				english.Count(counts[c.unit], c.unit), english.Count(len(faults), "fault"), strings.Join(kinds, ", "))
+		}
+		others = append(others, g)
+	}
+	for _, f := range findings {
+		if !listed[f.Guarantee] {
+			listed[f.Guarantee], hadFault[f.Guarantee] = true, true
+			r.Guarantees = append(r.Guarantees, Guarantee{promise(f.Guarantee).Text, broken, f.Sentence})
+		}
+	}
+	r.Guarantees, r.Results = append(r.Guarantees, others...), slices.Clone(r.Results)
+	for i, result := range r.Results {
+		r.Results[i].Unseen = slices.DeleteFunc(slices.Clone(result.Judges), func(code string) bool {
+			return !slices.Contains(result.Unseen, code) && (hadFault[code] || !listed[code])
+		})
+	}
+}
+
+// ran reports whether a checker had something to check for a code. The checker linear only repeats other checks, for some objects.
+func (r *Results) ran(code string) bool {
+	return slices.ContainsFunc(r.Results, func(c check.Result) bool {
+		return c.Checker != "linear" && slices.Contains(c.Judges, code) && !slices.Contains(c.Unseen, code)
+	})
+}
+
+// conclusive reports whether the absence of a violation proves anything.
+func (r *Results) conclusive() bool {
+	return !slices.ContainsFunc(r.Findings(), func(f check.Finding) bool { return f.Verdict != check.Broken })
+}
+
+// status returns the status of one check. It is valid after assess.
+func (r *Results) status(code string) string {
+	if slices.ContainsFunc(r.Findings(), func(f check.Finding) bool { return f.Guarantee == code && f.Verdict == check.Broken }) {
+		return broken
+	} else if r.ran(code) && r.conclusive() {
+		return held
+	}
+	return notChecked
+}
