@@ -30,7 +30,7 @@ func TestTheStatusFindsTheNodeOfThisMachine(t *testing.T) {
 	require.NoError(t, os.WriteFile("admin.kubeconfig", nil, 0o600))
 	_, err = program.Run(t, "status", "--wait", "1h")
 	require.ErrorContains(t, err, "add --kubeconfig admin.kubeconfig")
-	asked := "the node of " + here + " responded"
+	asked := "the node that uses " + here + " responded"
 	_, err = program.Run(t, "status", "--config", config)
 	require.ErrorContains(t, err, asked)
 	t.Setenv("LEASEHOLD_DATA_DIR", here)

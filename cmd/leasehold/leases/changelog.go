@@ -37,7 +37,7 @@ func newChangeLog(b *board, out, messages io.Writer, json bool) *changeLog {
 func (log *changeLog) changed(b *board, keys []string) error {
 	if live := b.trouble == nil; live != log.live {
 		log.live = live
-		notice := "live again"
+		notice := "watch reconnected"
 		if !live {
 			notice = notLive(b)
 		}

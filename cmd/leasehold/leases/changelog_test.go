@@ -67,7 +67,7 @@ func TestNothingExpiresDuringACutOrWhileTheWatchCatchesUp(t *testing.T) {
 	assert.Empty(t, s.send(update{kind: cut, at: at(58), err: errors.New("down")}))
 	assert.Empty(t, s.send(update{kind: opened, at: at(60)}))
 	assert.Empty(t, s.write(60, "one", 2)+s.write(60, "one", 59))
-	assert.Equal(t, "2026-01-02T12:01:01Z   live again\n", s.idle(61, 62))
+	assert.Equal(t, "2026-01-02T12:01:01Z   watch reconnected\n", s.idle(61, 62))
 	assert.Empty(t, s.idle(200, 200)+s.write(200, "one", 199)+s.idle(201, 202), "nor after the process was suspended")
 }
 

@@ -148,10 +148,10 @@ func (c *client) page(ctx context.Context, namespace string, query url.Values, t
 	}
 	defer body.Close()
 	if err := json.NewDecoder(body).Decode(&p); err != nil {
-		return p, fmt.Errorf("read the Leases of %s: %w", c.servers[0].URL, cmp.Or(context.Cause(ctx), err))
+		return p, fmt.Errorf("failed to read Leases from %s: %w", c.servers[0].URL, cmp.Or(context.Cause(ctx), err))
 	}
 	if p.Kind != "LeaseList" {
-		return p, fmt.Errorf("the response of %s is not a list of Leases", c.servers[0].URL)
+		return p, fmt.Errorf("the response from %s is not a list of Leases", c.servers[0].URL)
 	}
 	return p, nil
 }

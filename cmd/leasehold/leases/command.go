@@ -36,7 +36,7 @@ With the NAME of a Lease that "leasehold lock" uses, it also shows the last run:
 
 It works with Leasehold and with any Kubernetes cluster, and needs only permission to list and watch Leases. It lists all namespaces by
 default. The exit status is 0 if the Leases could be read, whatever their state.`,
-		Example: `  # List the Leases of all namespaces, those at risk first
+		Example: `  # List the Leases of all namespaces, those about to expire first
   leasehold leases
 
   # Did last night's job run, where, and did it succeed?
@@ -69,12 +69,12 @@ default. The exit status is 0 if the Leases could be read, whatever their state.
 	o.kube.Add(command)
 	flags := command.Flags()
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "list only this namespace (default all)")
-	flags.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "list all Leases of all namespaces, also the node heartbeats that are on time")
+	flags.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "list all Leases in all namespaces, including healthy node heartbeats, which are hidden by default")
 	flags.StringVarP(&o.selector, "selector", "l", "", "label selector, as in kubectl")
 	flags.StringVar(&o.holder, "holder", "", "list only Leases whose holder contains this text")
 	flags.BoolVar(&o.expired, "expired", false, "list only expired Leases")
 	flags.StringVarP(&o.output, "output", "o", "table", "output format: table or json")
-	flags.BoolVarP(&o.watch, "watch", "w", false, "keep the table current until q or Ctrl-C; in a pipe or with -o json, print a line for each change")
+	flags.BoolVarP(&o.watch, "watch", "w", false, "update the table until you press q or Ctrl-C; in a pipe or with -o json, print a line for each change")
 	return command
 }
 

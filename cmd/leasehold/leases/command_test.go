@@ -113,7 +113,7 @@ func TestWatchNoticesAHangAndResumesWithoutLosingAChange(t *testing.T) {
 	server.Depose("a", "x")() // a new list would miss this holder
 	undo()
 	await("(?s)a/x +leaseholdtest.*released")
-	await("live again")
+	await("watch reconnected")
 }
 
 func TestWatchListsAgainIfItCannotResume(t *testing.T) {
@@ -164,7 +164,7 @@ func TestFiltersAddUpAcrossPages(t *testing.T) {
 		"a/y":                    `RENEWAL\ny .*\n$`,
 		"-n b y":                 `^no lease is named b/y\n$`,
 		"--expired":              `RENEWAL\nb/x .*\n$`,
-		"--expired --holder one": `^none of 3 leases matches\n$`,
+		"--expired --holder one": `^3 leases found, but none matches the filters\n$`,
 		"--holder tw -o json":    `(?s)"resourceVersion": "\d+".*"state": "expired"`,
 	} {
 		assert.Regexp(t, want, program.MustRun(t, append([]string{"leases", file}, strings.Fields(flags)...)...), flags)

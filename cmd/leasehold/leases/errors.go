@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-var errWentBack = errors.New("the server's resourceVersion decreased, as after a restore")
+var errWentBack = errors.New("the server's resourceVersion decreased; it may have been restored from a backup")
 
 // refusal is a server's error, sent as an answer or as an event of a watch.
 type refusal metav1.Status

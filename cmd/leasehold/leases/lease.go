@@ -178,11 +178,11 @@ func (r row) doubt() string {
 	switch {
 	case r.vacant():
 	case r.holder == placeholder:
-		return "was taken from its holder, which may still be working; a standby waits until it expires"
+		return "was taken from its holder by an eviction; that holder may still be running, so standbys wait until the Lease expires"
 	case r.expires().IsZero():
-		return "never expires, so its holder may be dead"
+		return "never expires, so it does not show whether its holder is alive"
 	case !r.timed && r.ahead > r.duration:
-		return "was renewed " + span(r.ahead) + " in the future; check its holder's clock, or use --watch"
+		return "has a renewal time " + span(r.ahead) + " in the future; check its holder's clock, or use --watch"
 	}
 	return ""
 }

@@ -69,7 +69,7 @@ and 1 node heartbeat, on time (list with -A)
 }
 
 func TestNarrowTerminalGetsTwoLinesForEachLease(t *testing.T) {
-	assert.Equal(t, `EXPIRED: 3, the last 9m ago
+	assert.Equal(t, `EXPIRED: 3, most recently 9m ago
 
 node/w-2
   w-2                                 expired 9m ago
@@ -82,12 +82,12 @@ a/old                                             6h
 
 func TestVerdictSpeaksOfWhatTheFiltersLeave(t *testing.T) {
 	for want, b := range map[string]*board{
-		"no leases yet":             boardOf(filter{}),
-		"no lease has these labels": boardOf(filter{selector: "a"}),
-		"none of 8 leases matches":  fleet(filter{holder: "cp-", expired: true}),
+		"no leases yet":                                         boardOf(filter{}),
+		"no lease has these labels":                             boardOf(filter{selector: "a"}),
+		"8 leases found, but none matches the filters":          fleet(filter{holder: "cp-", expired: true}),
 		"healthy: 2 leases, 1 renewed on time and none at risk": fleet(filter{holder: "cp-"}),
 		"healthy: 1 lease expired more than a day ago":          fleet(filter{holder: "report", expired: true}),
-		"EXPIRED: 1, the last 12m ago":                          fleet(filter{holder: "rep"}),
+		"EXPIRED: 1, most recently 12m ago":                     fleet(filter{holder: "rep"}),
 		"AT RISK: a/y has 2s left, and 1 more":                  boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
 	} {
 		assert.Equal(t, want, verdict(b, b.rows()))

@@ -50,7 +50,7 @@ func verdict(b *board, rows []row) string {
 		if b.filter.expired {
 			count[expired] = len(rows)
 		}
-		return fmt.Sprintf("EXPIRED: %d, the last %s ago", count[expired], span(-rows[0].left))
+		return fmt.Sprintf("EXPIRED: %d, most recently %s ago", count[expired], span(-rows[0].left))
 	case count[blocked] > 0:
 		return fmt.Sprintf("BLOCKED: %s cannot terminate %s on %s%s", b.name(rows[0]), printable.Line(rows[0].unkillable.String()),
 			printable.Line(rows[0].shortHolder), andMore(count[blocked]))
@@ -81,9 +81,9 @@ func notLive(b *board) string {
 func nothing(b *board) string {
 	switch {
 	case len(b.leases) == 1:
-		return "the only lease does not match"
+		return "1 lease found, but it does not match the filters"
 	case len(b.leases) > 1:
-		return fmt.Sprintf("none of %d leases matches", len(b.leases))
+		return fmt.Sprintf("%d leases found, but none matches the filters", len(b.leases))
 	case b.filter.name != "" && b.filter.selector == "":
 		return "no lease is named " + strings.TrimPrefix(b.filter.namespace+"/"+b.filter.name, "/")
 	case b.filter.selector != "":

@@ -66,7 +66,7 @@ func TestVerdictSaysWhenNobodyIsWorking(t *testing.T) {
 		"rolling deployment": {after(stop, -1, sample("a/x", "h", 0)), healthy, "", ""},
 
 		"slightly ahead": {sample("a/x", "h", 14), healthy, "", ""},
-		"far ahead":      {sample("a/x", "h", 7200), "^UNKNOWN: a/x was renewed 2h in the future", "", healthy},
+		"far ahead":      {sample("a/x", "h", 7200), "^UNKNOWN: a/x has a renewal time 2h in the future", "", healthy},
 		"evicted":        {sample("a/x", "evicted", 0), "^UNKNOWN: a/x was taken from its holder", "", healthy},
 		"never renewed":  {monitored(always, &lease{key: "a/x", holder: "h"}), "^UNKNOWN: a/x never expires", "", ""},
 	} {

@@ -68,7 +68,7 @@ func (t *backupTarget) save(cmd *cobra.Command, write func(io.Writer) error) (ba
 	if t.file == standardStream {
 		manifest, err := backup.Send(cmd.OutOrStdout(), write)
 		if err != nil {
-			err = fmt.Errorf("save to standard output: %w", err)
+			err = fmt.Errorf("failed to write the backup to standard output: %w", err)
 		}
 		return manifest, cmd.ErrOrStderr(), err
 	}

@@ -35,7 +35,7 @@ To replace a dead node, while a majority of the nodes is still running:
      and the steps that it prints. HOST can be new or the same:
        leasehold init --join HOST --replace ID
   3. Wait until "leasehold cluster members" shows the new node as a voter
-     that is 0 behind.
+     with 0 in the BEHIND column.
 
 To add a node, omit --replace. For a static Pod, step 2 is "leasehold cluster remove ID", and then "leasehold kubernetes manifest".
 
@@ -122,7 +122,7 @@ func removeCommand() *cobra.Command {
 Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
 
 The node's certificate stays valid, so it can join again with an empty data directory. To retire or replace its host, start with
-"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", which also revoke it. If only its data is lost or corrupt, use "leasehold repair" instead.`,
+"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", which also revoke the certificate. If only its data is lost or corrupt, use "leasehold repair" instead.`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

@@ -115,7 +115,7 @@ func TestFromEtcdKeepsVersionsAndRaisesTheRevision(t *testing.T) {
 	require.Equal(t, 1, state.Len())
 	assert.Equal(t, revision, state.Get(fsm.Key{Resource: "leases", Namespace: "ns", Name: "a"}).Revision)
 	assert.Equal(t, revision+1+1e9, state.Revision())
-	assert.Contains(t, program.Messages(t, "snapshot", "from-etcd", "-", "--etcd-prefix", "/other"), "no key below /other/")
+	assert.Contains(t, program.Messages(t, "snapshot", "from-etcd", "-", "--etcd-prefix", "/other"), "no keys under /other/")
 }
 
 func TestPathsAndPrefixesArePrintedEscaped(t *testing.T) {

@@ -40,7 +40,7 @@ func (f *etcdFlags) register(flags *pflag.FlagSet) {
 	f.etcdctl.StringVar(&f.cert, "cert", "", "client certificate file for etcd")
 	f.etcdctl.StringVar(&f.key, "key", "", "private key file for --cert")
 	f.etcdctl.DurationVar(&f.timeout, "command-timeout", 30*time.Second, "timeout for each etcd request")
-	f.etcdctl.VisitAll(func(flag *pflag.Flag) { flag.Usage += "; also $" + etcdctlVariable(flag) })
+	f.etcdctl.VisitAll(func(flag *pflag.Flag) { flag.Usage += "; can also be set with $" + etcdctlVariable(flag) })
 	flags.AddFlagSet(f.etcdctl)
 	flags.StringVar(&f.prefix, "etcd-prefix", etcd.DefaultPrefix, "kube-apiserver's --etcd-prefix")
 }

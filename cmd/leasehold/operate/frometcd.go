@@ -76,7 +76,7 @@ func saveFromEtcd(cmd *cobra.Command, client *etcdClient, target *backupTarget) 
 	}
 	fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from etcd at revision %d\n", target.name(), manifest.Objects, manifest.Revision, revision)
 	if manifest.Objects == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no key below %s: check --endpoints and --etcd-prefix\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no keys under %s: check --endpoints and --etcd-prefix\n",
 			printable.Line(strings.Join(client.keys.Prefixes(), " or ")))
 	}
 	return nil
@@ -88,7 +88,7 @@ func readEtcdState(ctx context.Context, client *etcdClient) (*fsm.State, uint64,
 	revision, err := client.list(ctx, func(kv *mvccpb.KeyValue) error {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
 		if err != nil {
-			return fmt.Errorf("%q: %w; stored objects like this one must be rewritten or deleted", kv.Key, err)
+			return fmt.Errorf("%q: %w; rewrite or delete this object in etcd, and any others like it", kv.Key, err)
 		}
 		object.Revision, object.Created = uint64(kv.ModRevision), uint64(kv.CreateRevision)
 		state = state.With(object)

@@ -26,7 +26,7 @@ const (
 )
 
 const backWarning = `warning: the Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
-warning: every informer lists the Leases again, and kube-controller-manager sees no heartbeats until it has. With many thousands of nodes,
+warning: every informer will relist the Leases, and kube-controller-manager sees no heartbeats during its relist. With many thousands of nodes,
          raise its --node-monitor-grace-period first.
 warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node that has just failed stays Ready.
 `
@@ -91,7 +91,7 @@ func (s *moveStep) command(command *cobra.Command, done func(*cobra.Command, etc
 			err = done(cmd, status)
 		}
 		if cmd.Context().Err() != nil {
-			return errors.New("interrupted: run the command again, or `leasehold move status`")
+			return errors.New("interrupted: run the command again, or check the state with `leasehold move status`")
 		}
 		return err
 	}
@@ -172,7 +172,7 @@ func tellDone(cmd *cobra.Command, status etcd.MoveStatus) error {
 func tellStore(out io.Writer, status etcd.MoveStatus) {
 	fmt.Fprintf(out, "the Leases are in %s", printable.Line(status.Store))
 	if status.PauseSeconds > 0 {
-		fmt.Fprintf(out, "; the pause was %s", seconds(status.PauseSeconds))
+		fmt.Fprintf(out, "; Lease requests were paused for %s", seconds(status.PauseSeconds))
 	}
 	fmt.Fprintln(out)
 }
@@ -181,11 +181,11 @@ func moveStartCommand() *cobra.Command {
 	var step moveStep
 	command := step.command(&cobra.Command{
 		Use:   "start",
-		Short: "Start a migration: relay to etcd and copy the Leases",
-		Long: `Start a migration. Leasehold relays the requests on its etcd port to the main etcd, which still stores the Leases, and keeps a
-copy of them. Leasehold must have no Leases of its own, and its nodes need --move-etcd-endpoints.
+		Short: "Start a migration: proxy requests to etcd and copy the Leases",
+		Long: `Start a migration. Leasehold proxies the requests on its etcd port to the Kubernetes cluster's main etcd, and keeps a copy
+of the Leases, which etcd still stores. Leasehold must have no Leases of its own, and its nodes need --move-etcd-endpoints.
 
-Next, restart one kube-apiserver at a time with the override from "leasehold kubernetes patch", and run "leasehold move cut".`,
+Next, restart one kube-apiserver at a time with the --etcd-servers-overrides from "leasehold kubernetes patch", and run "leasehold move cut".`,
 		Example: `  # Start a migration
   leasehold move start --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
@@ -194,8 +194,8 @@ Next, restart one kube-apiserver at a time with the override from "leasehold kub
 		}
 		return tellDone(cmd, status)
 	})
-	command.Flags().BoolVar(&step.request.Force, "force", false, "start even if no Lease is being renewed in etcd, as when no kube-apiserver is running")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "migrate LeaseCandidates too, for the override coordination.k8s.io/*")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "start even if no Lease is being renewed in etcd, for example if no kube-apiserver is running")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also migrate LeaseCandidates; use it if --etcd-servers-overrides names coordination.k8s.io/*")
 	return command
 }
 
@@ -214,7 +214,7 @@ Next, run "leasehold move seal". To undo the cutover, use "leasehold move back".
   # Cut over without the kube-apiserver of the retired host4
   leasehold move cut --gone host4 --kubeconfig admin.kubeconfig`,
 	}, tellDone)
-	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "host or identity Lease of a kube-apiserver that is permanently retired")
+	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "do not wait for this permanently removed kube-apiserver, given by its host name or the name of its identity Lease")
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
 	return command
 }
@@ -225,16 +225,16 @@ func moveBackCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "back",
 		Short: "Roll back: store the Leases in etcd again",
-		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold relays to it until "leasehold move finish".
+		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until "leasehold move finish".
 
 First restart one kube-apiserver at a time without its watch cache for Leases ("leasehold kubernetes patch config --watch-cache=false").
-Afterwards restart them without both flags ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
+Afterwards restart them without that setting and --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
 
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 
-Every informer lists the Leases again, and kube-controller-manager sees no node heartbeats until it has. With many thousands of nodes,
-raise its --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node that
-has just failed stays Ready.`,
+Every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
+nodes, raise its --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node
+that has just failed stays Ready.`,
 		Example: `  # Roll back to etcd
   leasehold move back --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
@@ -272,10 +272,10 @@ func moveFinishCommand() *cobra.Command {
 	return step.command(&cobra.Command{
 		Use:   "finish",
 		Short: "Finish a rollback, or cancel a migration before the cutover",
-		Long: `Stop relaying to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
+		Long: `Stop proxying requests to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
 migration before "leasehold move cut". A completed migration to Leasehold does not need this command.
 
-First restart all kube-apiservers without the override. The command waits until none has written through Leasehold for 30 seconds.`,
+First restart all kube-apiservers without --etcd-servers-overrides. The command waits until none has written through Leasehold for 30 seconds.`,
 		Example: `  # Finish a rollback
   leasehold move finish --kubeconfig admin.kubeconfig`,
 	}, tellDone)

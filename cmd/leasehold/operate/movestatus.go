@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
-var errMoveAlarm = errors.New("an alarm is active")
+var errMoveAlarm = errors.New("a migration alarm is active")
 
 func moveStatusCommand() *cobra.Command {
 	var client admin.Client

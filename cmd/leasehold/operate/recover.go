@@ -31,7 +31,7 @@ const whichRecoveryHelp = `Choose the command by what was lost:
 
 // replacementHelp is part of the help of recover and snapshot restore.
 const replacementHelp = `The old data is moved to replaced-TIME/ in the data directory. If the command is interrupted, run it again. Proxies and clients
-need no change, and fencing tokens keep rising if this host's clock is correct. Old nodes stop serving when they reach this one.
+need no change, and fencing tokens keep rising if this host's clock is correct. Old nodes stop serving once they connect to this node.
 
 Then return to three voters: run "leasehold repair --config" on each old host that still works, and replace the others with
 "leasehold init --join HOST --replace ID".`
@@ -51,17 +51,17 @@ members had are lost, and writes that were never acknowledged may appear. If you
 
 To recover, on the survivor that "leasehold status" names:
 
-  1. Stop the node. Leave other survivors running: the command refuses if
+  1. Stop the node. Leave other survivors running: the command fails if
      they have a newer log or can form a quorum.
   2. Run this command with the node's serve.yaml.
   3. Start the node. It serves as a cluster of one.
 
 ` + replacementHelp + `
 
-Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. This form only reads --from. If
---initial-cluster names only this node, the command refuses while any former member runs, and the node checks them again when it first
-starts, which must be within an hour. Otherwise nothing is checked: start the other members with empty data directories, and give all the
-same --initial-cluster.`,
+Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. The --from directory is not
+modified. If --initial-cluster names only this node, the command fails while any old member is running. Start the node within an hour; it
+repeats that check at its first start. If --initial-cluster names several nodes, old members are not checked: start the other nodes with
+empty data directories and the same --initial-cluster.`,
 		Example: `  # Make this host's stopped node a new cluster
   leasehold recover --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,
@@ -84,7 +84,7 @@ same --initial-cluster.`,
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "data directory of the surviving node, which must be stopped; with --config, one to use instead of the node's own, such as its replaced-TIME")
+	command.Flags().StringVar(&from, "from", "", "data directory to recover from, whose node must be stopped; with --config, it defaults to the node's own, but can be a replaced-TIME/ directory")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")
@@ -111,8 +111,8 @@ To restore:
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
 those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
 
-Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories,
-and give all the same --initial-cluster. This form asks no other node, and stops none, unless you add --former-members.`,
+Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
+and the same --initial-cluster. In this mode, old nodes are neither checked nor made to stop serving, unless you add --former-members.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -152,8 +152,8 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags.StringVar(&f.dir, dir, "", "without --config: data directory to prepare, which must be new or empty")
 	flags.StringVar(&f.id, "id", "", "without --config: ID of this node, which must be the lowest in --initial-cluster")
 	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
-	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members that neither the file nor the data directory lists")
-	flags.Uint64Var(&f.bump, "revision-bump", 0, "begin at the data's revision plus this amount (default: begin at the Unix time in microseconds)")
+	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members that are not listed in --config or in the data directory")
+	flags.Uint64Var(&f.bump, "revision-bump", 0, "start the new cluster at the old data's revision plus this amount (default: start at the current Unix time in microseconds)")
 	flags.BoolVar(&f.force, "force", false, "continue even if other nodes have a leader or newer data, which is then lost")
 }
 
@@ -164,7 +164,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	}
 	for _, at := range f.former {
 		if !r.InPlace && (len(f.initial) != 1 || f.force) {
-			return r, errors.New("--former-members needs --config, or else an --initial-cluster that names only this node and no --force")
+			return r, errors.New("--former-members needs --config, unless --initial-cluster names only this node and --force is not set")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)
@@ -211,14 +211,14 @@ func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.Recov
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", printable.Line(note))
 	}
 	if r.InPlace && inPod() {
-		fmt.Fprintf(out, "%s now starts by itself, and the other Pods join it\n", id)
+		fmt.Fprintf(out, "%s now starts automatically, and the other Pods join it\n", id)
 	} else if r.InPlace {
 		fmt.Fprintf(out, "now start %s as usual: it serves alone until you repair or replace the other nodes\n", id)
 	} else if len(r.Node.Initial) == 1 {
 		fmt.Fprintf(out, "now start %s with --data-dir %s and the same --initial-cluster, and then any other nodes with empty data directories and --join\n",
 			id, printable.ShellWord(dir))
 	} else {
-		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; give all the same --initial-cluster\n",
+		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; use the same --initial-cluster on all nodes\n",
 			id, printable.ShellWord(dir))
 	}
 	return nil

@@ -58,11 +58,11 @@ at its next start. It deletes nothing. It changes nothing if the data is intact,
 If it fails, run it again.
 
 After a recovery or a restore, the command also adds an old node to the new cluster. That needs --config but no kubeconfig, and the old
-files go to replaced-TIME/. To give up the new cluster instead, stop its node, start the old ones, and run this command on the new node's
+files go to replaced-TIME/. To abandon the new cluster instead, stop its node, start the old ones, and run this command on the new node's
 host with --abandon-recovery and a kubeconfig.
 
-With --check, the command changes nothing, and exits with 0 only if it has something to repair. With --config, the node may still be
-running. The check then only looks for a cluster that has replaced the node's own, so a script can use it before it stops the node. With
+With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible. With --check and --config, the node
+may still be running; the command then only checks whether there is a recovered or restored cluster for the node to join. With --check and
 --abandon-recovery, it only checks that the node is stopped or has no other members, and that the new cluster is not running elsewhere.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
@@ -72,7 +72,7 @@ running. The check then only looks for a cluster that has replaced the node's ow
   leasehold repair --data-dir /var/lib/leasehold --id n3 --data-is-lost \
     --kubeconfig admin.kubeconfig
 
-  # Add this host's node to the cluster that has replaced its own
+  # Add this host's old node to the new cluster after a recovery or restore
   leasehold repair --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, _ []string) error {
@@ -96,8 +96,8 @@ running. The check then only looks for a cluster that has replaced the node's ow
 	flags.StringVar(&r.id, "id", "", "the node's ID, as for serve")
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
 	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
-	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: give up the cluster that was recovered or restored on this node, and rejoin the old one")
-	flags.BoolVar(&r.check, "check", false, "change nothing, and exit with 0 only if the node needs a repair and can get one")
+	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: discard the cluster that was recovered or restored on this node, and rejoin the old one")
+	flags.BoolVar(&r.check, "check", false, "change nothing, and exit with 0 only if a repair is needed and possible")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
 	configOr(command, &r.config, "data-dir", "id")
 	return command
@@ -108,7 +108,7 @@ func (r *repairing) run(ctx context.Context) error {
 	if errors.Is(err, cluster.ErrSound) {
 		advice, member := r.ofSound(ctx)
 		if member && r.abandon && !r.check { // a repeated procedure goes on to start the node
-			r.say("nothing to abandon: %s is a member of the cluster that serves, and has not recovered or restored it; %s", r.id, advice)
+			r.say("nothing to abandon: %s is a member of the running cluster, and no recovery or restore was run on it; %s", r.id, advice)
 			return nil
 		}
 		return fmt.Errorf("nothing was done: --data-dir: %w; %s", err, advice)
@@ -141,7 +141,7 @@ func (r *repairing) run(ctx context.Context) error {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
 	if owner := held.Owner(); owner != r.id && slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return m.ID == owner }) {
-		return fmt.Errorf("nothing was done: --id: %s holds the data of %s", r.dir, owner)
+		return fmt.Errorf("nothing was done: --id: %s contains the data of node %s", r.dir, owner)
 	}
 	join := r.join
 	if join == nil {
@@ -177,8 +177,8 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("unless you are completing or abandoning a recovery or restore, %s (if its log then reports another data directory or a restore, "+
-			"the data is from another cluster: %s; failed to check this with the cluster: %v)", start, away, err), false
+		return fmt.Sprintf("unless you are completing or abandoning a recovery or restore, %s. If it then logs an error about another data directory or a restore, "+
+			"the data is from another cluster: %s. The cluster could not be queried to check this: %v", start, away, err), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)
 	i := memberIndex(members, r.id)
@@ -186,12 +186,12 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	case err != nil:
 		return err.Error(), false
 	case i < 0:
-		return fmt.Sprintf("but %s is not a member of the cluster of %s: to add it, %s and start the node with `leasehold serve --join %s`",
+		return fmt.Sprintf("however, %s is not a member of the cluster (%s): to add it, %s and start the node with `leasehold serve --join %s`",
 			r.id, memberIDs(members), away, printable.ShellWord(strings.Join(peerAddresses(members, r.id), ","))), false
 	case members[i].Incarnation == own:
 		return start, true
 	}
-	return fmt.Sprintf("but the cluster of %s has another data directory on record for %s, so this data is from another cluster or from before a restore: "+
+	return fmt.Sprintf("however, the cluster (%s) has a different data directory on record for %s, so this data is from another cluster or from before a restore: "+
 		"start %s with the other directory; if that is lost, %s and run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
 }
 
@@ -243,13 +243,13 @@ func (r *repairing) silent(ctx context.Context, members []cluster.MemberStatus) 
 func (r *repairing) sameCluster(held *cluster.Repair, members []cluster.MemberStatus) error {
 	err := held.BelongsTo(members)
 	if errors.Is(err, cluster.ErrNoCluster) && held.Fault() == nil {
-		r.say("assuming that the node belongs to the cluster of %s: an empty directory does not identify its cluster", memberIDs(members))
+		r.say("assuming that the node belongs to the cluster with members %s: an empty directory does not identify its cluster", memberIDs(members))
 		return nil
 	}
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("--kubeconfig: cannot confirm that %s belongs to the cluster of %s: %w; if this is the right cluster, "+
+	return fmt.Errorf("--kubeconfig: cannot confirm that %s belongs to the cluster with members %s: %w; if this is the right cluster, "+
 		"run `leasehold cluster remove %s` if it is still a member, "+
 		"move the contents of the directory elsewhere, and start %s with --join", r.dir, memberIDs(members), err, printable.ShellWord(r.id), r.id)
 }
@@ -257,14 +257,14 @@ func (r *repairing) sameCluster(held *cluster.Repair, members []cluster.MemberSt
 // remove removes the node from the cluster, unless it is no member.
 func (r *repairing) remove(ctx context.Context, members []cluster.MemberStatus) error {
 	if memberIndex(members, r.id) < 0 {
-		r.say("skipping the removal: %s is not a member of the cluster of %s", r.id, memberIDs(members))
+		r.say("skipping the removal: %s is not a member of the cluster (members: %s)", r.id, memberIDs(members))
 		return nil
 	}
 	var left admin.MemberList
 	if err := r.ask.do(ctx, http.MethodDelete, admin.MembersPath+"/"+url.PathEscape(r.id), nil, &left); err != nil {
 		return fmt.Errorf("%s was not changed; the cluster did not confirm the removal of %s: %w; run the same command again once that is fixed", r.dir, r.id, err)
 	}
-	r.say("removed: the cluster of %s continues without %s", memberIDs(left.Members), r.id)
+	r.say("removed: the cluster (%s) continues without %s", memberIDs(left.Members), r.id)
 	return nil
 }
 

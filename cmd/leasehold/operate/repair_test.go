@@ -87,7 +87,7 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"GET " + admin.MembersPath, "DELETE " + admin.MembersPath + "/n2"}, c.asked)
 	assert.Contains(t, said, "found: "+filepath.Join(dir, "raft.db"))
-	assert.Contains(t, said, "removed: the cluster of n1, n3 continues without n2")
+	assert.Contains(t, said, "removed: the cluster (n1, n3) continues without n2")
 	assert.Contains(t, said, "rejoins through h1:7543 or h3:7543")
 	assert.Contains(t, said, "moved: the old files of "+dir)
 	assert.NoFileExists(t, filepath.Join(dir, "raft.db"))
@@ -98,7 +98,7 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	// The operator may run the command again, without knowing that it has succeeded.
 	said, err = c.repair(t, "--data-dir", dir, "--id", "n2", "--join", "h9:7543")
 	require.NoError(t, err)
-	assert.Contains(t, said, "n2 is not a member of the cluster of n1, n3")
+	assert.Contains(t, said, "n2 is not a member of the cluster (members: n1, n3)")
 	assert.Contains(t, said, "rejoins through h9:7543")
 	assert.Len(t, c.asked, 3)
 }

@@ -57,12 +57,12 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		r.say(canRepair, r.id)
 		return nil
 	case kept != "":
-		r.say("moved the old data to %s; any writes that the other cluster lacks are only there", kept)
+		r.say("moved the old data to %s; it is the only copy on this node of any writes that the cluster being joined does not have", kept)
 	}
 	if !r.abandon {
 		r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
 	} else if err := r.run(ctx); err != nil { // the old cluster still lists the node's former directory
-		return fmt.Errorf("%s has given up its cluster, but cannot join yet: %s; fix that and run the same command again",
+		return fmt.Errorf("%s has abandoned the recovered cluster, but cannot rejoin the old one yet: %s; fix that and run the same command again",
 			r.id, strings.TrimPrefix(err.Error(), "nothing was done: "))
 	}
 	return nil
@@ -70,8 +70,8 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 
 const (
 	abandonPage  = `"Abandon a recovery" in ` + recoveryPage
-	canRepair    = "%s needs a repair, and can get one; nothing was changed"
-	ifNewCluster = "if there is one, wait until it is ready, or give its peer address with --join"
+	canRepair    = "%s needs a repair and can be repaired; nothing was changed"
+	ifNewCluster = "if a recovered or restored cluster exists, wait until it is ready, or give its peer address with --join"
 )
 
 // checkAlone returns nil if stopping the node takes a voter from no other member, and the new cluster is not known to be elsewhere.
@@ -83,7 +83,7 @@ func (r *repairing) checkAlone(ctx context.Context, node cluster.Directory, runn
 			return err
 		}
 		if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 1 }) {
-			return fmt.Errorf("the cluster of %s has other members, so either the node has rejoined, or the new cluster has grown; see %s", r.id, abandonPage)
+			return fmt.Errorf("%s is not the only member of its cluster: either it has already rejoined the old cluster, or other nodes have joined the new one; see %s", r.id, abandonPage)
 		}
 	} else if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, false); err == nil {
 		return fmt.Errorf("the new cluster is running on another host, not on %s: run this command where you recovered or restored it; see %s", r.id, abandonPage)
@@ -98,7 +98,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		for _, n := range nodes {
 			if n.ID == r.id && n.Ready {
-				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair; if that is an old cluster beside a new one, stop all its nodes first", r.id)
+				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair; if a recovery or restore has replaced that cluster, stop all the old nodes first", r.id)
 			} else if n.ID == r.id {
 				for _, member := range n.Members {
 					node.Join = append(node.Join, member.Address)
@@ -111,7 +111,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		return err
 	}
 	if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, r.dataLost); errors.Is(err, cluster.ErrRefused) {
-		return fmt.Errorf("%s is running: %w; %s; to check for any other repair, stop it first", r.id, err, ifNewCluster)
+		return fmt.Errorf("%s is running: %w; %s; to check for corrupt or lost data, stop the node first", r.id, err, ifNewCluster)
 	} else if err := cmp.Or(err, idle()); err != nil { // it may have joined while a silent host delayed the check
 		return err
 	}

@@ -39,8 +39,8 @@ func moveSealCommand() *cobra.Command {
 		Long: `Save the old Leases in the main etcd to FILE, then overwrite them with a value that kube-apiserver cannot decode. Run it after
 "leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
 
-A kube-apiserver that loses its override then fails, instead of electing a second leader. Its error names Leasehold and the fix; run this
-command again to add that message to the seal of an older release.
+If a kube-apiserver then loses its --etcd-servers-overrides, its Lease requests fail instead of electing a second leader. The error
+mentions Leasehold and the fix. If an older release sealed the Leases, run this command again to add that error message.
 
 Leases that are created after the cutover are not protected. The kube-apiservers' identity Leases stay readable, so that such a
 kube-apiserver raises an alarm.` + staticPodHelp,
@@ -85,14 +85,14 @@ func (s *sealing) run(cmd *cobra.Command) error {
 		return client.explain(err)
 	}
 	if string(found.Gate) != status.Gate {
-		return fmt.Errorf("rejected: etcd at %s has %q at %s, and Leasehold expects %q: check --endpoints and --etcd-prefix",
+		return fmt.Errorf("rejected: etcd at %s has the value %q in the migration gate key %s, but Leasehold expects %q: check --endpoints and --etcd-prefix",
 			client.endpoints, found.Gate, client.main.GateKey(), status.Gate)
 	}
 	readable, sealed, err := client.main.Survey(ctx, status.Candidates, found.Now)
 	if err != nil {
 		return client.explain(err)
 	}
-	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects of %s; %d are already sealed\n",
+	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects under %s; %d are already sealed\n",
 		printable.Line(client.endpoints), len(readable), printable.Line(sealedRange(client, status)), len(sealed))
 	if s.dryRun {
 		return nil
@@ -120,7 +120,7 @@ func (s *sealing) status(ctx context.Context) (status etcd.MoveStatus, err error
 	switch err = askMove(ctx, &s.leasehold, http.MethodGet, nil, &status); {
 	case err != nil:
 	case status.Phase != fsm.Own.String() || !etcd.Gate(status.Gate).IsClosed():
-		err = fmt.Errorf("rejected: the main etcd has no record of a cutover to this Leasehold cluster (no closed gate). "+
+		err = fmt.Errorf("rejected: the main etcd has no record of a cutover to this Leasehold cluster (the migration gate is not closed). "+
 			"The Leases are in %s; next: %s", status.Store, status.Next)
 	}
 	return status, err
@@ -158,14 +158,14 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 	if filekind.Of(s.target.file) == filekind.Backup {
 		manifest, saved, err := backup.Read(s.target.file)
 		if !s.target.force && (err != nil || manifest.Node != sealNode) {
-			return fmt.Errorf("%s is a different backup: choose another file, or add --force", s.target.file)
+			return fmt.Errorf("%s is an existing backup that is corrupt or was not saved by `leasehold move seal`: choose another file, or add --force", s.target.file)
 		}
 		if err == nil && manifest.Node == sealNode {
 			earlier = savedValues(client, saved, sealed)
 		}
 	}
 	if lacking := len(sealed) - len(earlier); lacking > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed with another file; keep that file to unseal them\n", lacking)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed by an earlier run and saved to another file; keep that file to unseal them\n", lacking)
 	}
 	for _, kv := range append(earlier, readable...) {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
@@ -217,7 +217,7 @@ These are the values from the time of the cutover. To write newer ones to etcd, 
 				return err
 			}
 			if manifest.Node != sealNode {
-				return fmt.Errorf("%s was not saved by move seal: `leasehold snapshot to-etcd` writes any backup to etcd", args[0])
+				return fmt.Errorf("%s was not saved by `leasehold move seal`: to write a regular backup to etcd, use `leasehold snapshot to-etcd`", args[0])
 			}
 			client, err := openEtcd(&flags, cmd.ErrOrStderr())
 			if err != nil {
@@ -242,7 +242,7 @@ func unseal(cmd *cobra.Command, client *etcdClient, saved *fsm.State) error {
 		return client.explain(err)
 	}
 	if found.Gate == "" && len(readable)+len(sealed) == 0 {
-		return fmt.Errorf("etcd at %s has no gate and no key below %s: check --endpoints and --etcd-prefix", client.endpoints, client.main.Prefix("leases"))
+		return fmt.Errorf("etcd at %s has no record of a migration and no keys under %s: check --endpoints and --etcd-prefix", client.endpoints, client.main.Prefix("leases"))
 	}
 	values, shown := savedValues(client, saved, sealed), &progress{to: cmd.ErrOrStderr()}
 	if len(values) > 0 {

@@ -68,7 +68,7 @@ from any node that is ready, or only from the server of --context.` + staticPodH
 		},
 	}
 	client.Kubeconfig.Add(command)
-	command.Flags().Lookup("context").Usage = "name of the kubeconfig context whose server is read (default any node that is ready)"
+	command.Flags().Lookup("context").Usage = "kubeconfig context of the server to read the backup from (default any node that is ready)"
 	target.register(command.Flags())
 	return command
 }

@@ -90,6 +90,6 @@ exit status is 1. A node that lacks the keys of an OIDC issuer does not count as
 	addOutput(command, &output)
 	command.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every two seconds until you press q or Ctrl-C")
 	command.Flags().DurationVar(&wait, "wait", 0, "how long to wait for all nodes to be ready, such as 30s or 2m")
-	command.Flags().StringVar(&waitFor, "wait-for", "", "ID of the only node that --wait waits for, if others are known to be down")
+	command.Flags().StringVar(&waitFor, "wait-for", "", "with --wait: wait only for the node with this ID, for example if others are known to be down")
 	return command
 }

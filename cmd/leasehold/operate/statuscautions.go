@@ -40,11 +40,11 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 		}
 		if len(n.ReplacedFiles) > 0 {
 			all = append(all, caution{n.ID + " needs a restart to see replaced files",
-				fmt.Sprintf("%s still sees the previous %s, because its container mounts single files that were replaced on the host: restart the container",
+				fmt.Sprintf("%s still sees the old contents of %s, because these files are mounted individually into its container and were replaced on the host: restart the container",
 					n.ID, strings.Join(n.ReplacedFiles, ", "))})
 		}
 		if len(flags) > 0 {
-			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s), and its previous %s still apply", n.ID, strings.Join(flags, ", "), kept),
+			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s) because a file is invalid, but its previous %s still apply", n.ID, strings.Join(flags, ", "), kept),
 				strings.Join(details, "\n\n")})
 		}
 	}
@@ -118,7 +118,7 @@ func overlaps(nodes []admin.Node) []caution {
 			details = append(details, strings.Join(byFlags[flags][reason], ", ")+": "+reason)
 		}
 		slices.Sort(ids)
-		all = append(all, caution{fmt.Sprintf("%s overlap on %s", flags, strings.Join(ids, ", ")), strings.Join(details, "\n\n")})
+		all = append(all, caution{fmt.Sprintf("the CAs in %s overlap on %s", flags, strings.Join(ids, ", ")), strings.Join(details, "\n\n")})
 	}
 	return all
 }

@@ -36,7 +36,7 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		{func(nodes []admin.Node) {
 			nodes[1].Unusable = []admin.UnusableFile{{Flag: "rbac-path", Reason: "roles.yaml: line 3"}}
 		},
-			"a restart of n2 would fail (--rbac-path), and its previous permissions still apply", "roles.yaml: line 3"},
+			"a restart of n2 would fail (--rbac-path) because a file is invalid, but its previous permissions still apply", "roles.yaml: line 3"},
 		{func(nodes []admin.Node) { nodes[0].ReviewFailure, nodes[2].ReviewFailure = "refused", "Unauthorized" },
 			"authorization reviews fail on n1, n3", "Unauthorized"},
 		{func(nodes []admin.Node) {
@@ -46,7 +46,7 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		{func(nodes []admin.Node) {
 			nodes[0].Overlaps = []admin.Overlap{{Flags: [2]string{"client-ca-file", "peer-ca-file"}, Reason: "both hold the root"}}
 			nodes[2].Overlaps = nodes[0].Overlaps
-		}, "--client-ca-file and --peer-ca-file overlap on n1, n3", "n1, n3: both hold the root"},
+		}, "the CAs in --client-ca-file and --peer-ca-file overlap on n1, n3", "n1, n3: both hold the root"},
 		{func(nodes []admin.Node) { nodes[0].Clocks = map[string]float64{"n2": 0.9, "n3": -3.25} }, "the clock of n1 differs by 3.2 s from that of n3", "synchronize"},
 		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(3*24*time.Hour + time.Minute) }, "the server certificate of n3 expires in 3 days", "/etc/server.crt"},
 		{func(nodes []admin.Node) { nodes[2].Certificates[0].Expires = now.Add(-time.Hour) }, "the server certificate of n3 has expired", "/etc/server.crt"},

@@ -27,7 +27,7 @@ func clientCautions(nodes []admin.Node, now time.Time) (all []caution) {
 		if at := n.ClientCertificateExpires; !at.IsZero() && at.Sub(now) < expiry.ClientNotice(n.ClientNotBefore, at) {
 			all = append(all, caution{"the client certificate of this kubeconfig " + ends(at, now),
 				fmt.Sprintf("the client certificate of this kubeconfig %s: renew it with `leasehold kubeconfig --user %s --force`, "+
-					"or all that are due with `leasehold pki renew --clients`",
+					"or renew all expiring client certificates with `leasehold pki renew --clients`",
 					endsAt(at, now), printable.ShellWord(cmp.Or(string(n.ClientUser), "NAME")))})
 			if byUser[n.ClientUser.String()].Expires.Equal(at) {
 				delete(byUser, n.ClientUser.String())
@@ -49,6 +49,6 @@ func clientCautions(nodes []admin.Node, now time.Time) (all []caution) {
 	for _, c := range clients {
 		fmt.Fprintf(&detail, "the client certificate of user \"%s\" %s (last used %s)\n", c.User, endsAt(c.Expires, now), c.LastUsed.UTC().Format(time.RFC3339))
 	}
-	detail.WriteString("run `leasehold pki renew --clients`, or for one `leasehold kubeconfig --user NAME --force`, and copy the new files to the clients")
+	detail.WriteString("run `leasehold pki renew --clients` (or `leasehold kubeconfig --user NAME --force` for a single user), and copy the new files to the clients")
 	return append(all, caution{short, detail.String()})
 }

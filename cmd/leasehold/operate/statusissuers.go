@@ -15,7 +15,7 @@ func issuerCautions(nodes []admin.Node) (all []caution) {
 		noKeys        bool
 		short, detail string
 	}{
-		{true, "OIDC keys are missing on ", "%s has no keys of %s, and rejects its tokens: %s"},
+		{true, "OIDC keys are missing on ", "%s has no signing keys for the OIDC issuer %s, and rejects its tokens: %s"},
 		{false, "OIDC keys cannot be refreshed on ", "%s still uses the last keys that it fetched from %s: %s"},
 	} {
 		var ids, details []string
@@ -39,7 +39,7 @@ func checkIssuerKeys(nodes []admin.Node, only string) error {
 	for _, n := range nodes {
 		for _, p := range n.IssuerProblems {
 			if p.KeysElsewhere && (only == "" || n.ID == only) {
-				return fmt.Errorf("%s has no keys of the issuer %q: do not restart other nodes until it has, or remove the issuer from the configuration", printable.Line(n.ID), p.URL)
+				return fmt.Errorf("%s has no signing keys for the OIDC issuer %q: wait until it has fetched them before you restart other nodes, or remove the issuer from the configuration", printable.Line(n.ID), p.URL)
 			}
 		}
 	}

@@ -22,6 +22,6 @@ func TestWaitStopsOnlyAtANodeThatLacksKeysWhichOthersHave(t *testing.T) {
 
 	nodes[2].IssuerProblems[0].KeysElsewhere = true
 	assert.False(t, final(nodes, nil, ""))
-	assert.ErrorContains(t, checkReady(nodes, ""), "n3 has no keys")
+	assert.ErrorContains(t, checkReady(nodes, ""), "n3 has no signing keys")
 	assert.NoError(t, checkReady(nodes, "n2"))
 }

@@ -45,5 +45,5 @@ func TestStatusDoesNotSayThatAFullStoreRejectsEveryNamespace(t *testing.T) {
 	assert.Equal(t, "stored: 104.0 MiB of 100.0 MiB", usageLine([]admin.Node{n}))
 	warning := quotaCautions([]admin.Node{n})[0]
 	assert.Equal(t, "104% of the quota of n1 is used", warning.short)
-	assert.Contains(t, warning.detail, "n1 may reject new and larger objects above its quota")
+	assert.Contains(t, warning.detail, "n1 may reject writes that create or enlarge objects")
 }

@@ -35,7 +35,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	older := slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.LogEnd.Index > 0 })
 	if len(older) > 0 {
 		advice += fmt.Sprintf("If that is impossible, upgrade and restart %s, and run this command again to see which node to recover from.\n", joinIDs(older))
-		return "", advice + "Older versions do not report their last log entry. Do not choose by APPLIED, which falls when a node restarts."
+		return "", advice + "Older versions do not report their last log entry. Do not choose by APPLIED, which can decrease when a node restarts."
 	}
 	advice += fmt.Sprintf("If that is impossible, recover from %s, which has the newest log of the nodes that responded (term %d, index %d).\n",
 		newest.ID, newest.LogEnd.Term, newest.LogEnd.Index)
@@ -44,7 +44,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		advice += fmt.Sprintf("Writes that reached only %s would be lost, so first start any node that still has its data, and check again.\n", strings.Join(unheard, ", "))
 	}
 	if empty := slices.DeleteFunc(unheard, func(id string) bool { return slices.Contains(silent, id) }); len(empty) > 0 {
-		advice += fmt.Sprintf("%s responded without a log of this cluster. If a repair has moved that to replaced-TIME, it may be newer: see %s.\n",
+		advice += fmt.Sprintf("%s responded without a log for this cluster. If `leasehold repair` moved that log to replaced-TIME/, it may be newer: see %s.\n",
 			strings.Join(empty, ", "), abandonPage)
 	}
 	if newest.Reverted && newest.ConfigFile != "" {
@@ -86,7 +86,7 @@ func recoverSteps(n admin.Node) string {
 		return fmt.Sprintf("To recover, stop %s, run this command on its host, and start it again:\n  leasehold recover --config %s", n.ID, printable.ShellWord(string(n.ConfigFile)))
 	}
 	own, _ := memberOf(n, n.ID)
-	return fmt.Sprintf("%s has no configuration file; see \"Without a configuration file\" in docs/reference/recovery.md for the steps around this command:\n"+
+	return fmt.Sprintf("%s has no configuration file; see \"Without a configuration file\" in docs/reference/recovery.md for the steps before and after this command:\n"+
 		"  leasehold recover --from OLD-DIR --to DATA-DIR --id %s --initial-cluster %s --the-others-are-lost",
 		n.ID, printable.ShellWord(n.ID), printable.ShellWord(n.ID+"="+cmp.Or(own.Address, "HOST:PORT")))
 }

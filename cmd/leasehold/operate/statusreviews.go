@@ -19,7 +19,7 @@ func reviewCautions(nodes []admin.Node) []caution {
 	if len(ids) == 0 {
 		return nil
 	}
-	details = append(details, "requests that need a review get 503: check that the kubeconfig names the load balancer of all kube-apiservers, "+
+	details = append(details, "requests that need a SubjectAccessReview fail with 503: check that the kubeconfig names the load balancer of all kube-apiservers, "+
 		"that its credentials are valid, and that its user has the role system:auth-delegator")
 	return []caution{{"authorization reviews fail on " + strings.Join(ids, ", "), strings.Join(details, "\n\n")}}
 }

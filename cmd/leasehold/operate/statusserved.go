@@ -16,9 +16,9 @@ const rejectionsListed = 10
 var rejectionRemedies = map[admin.Rejection]string{
 	{Code: http.StatusUnauthorized}:                 "401: the credentials have expired, or were revoked or removed: give the client new ones, or stop it",
 	{Code: http.StatusForbidden}:                    "403: the user lacks a permission, or the quota is full: check recent changes to the RBAC manifests in --rbac-path",
-	{Code: http.StatusTooManyRequests}:              "429: the node is at a limit, which its log names: reduce the client's load, or raise the limit",
+	{Code: http.StatusTooManyRequests}:              "429: the node has reached a limit (its log says which): reduce the client's load, or raise the limit",
 	{Code: http.StatusUnauthorized, EtcdPort: true}: "401 on the etcd port: the certificate is revoked or has expired: give the client a new one, or stop it",
-	{Code: http.StatusForbidden, EtcdPort: true}:    "403 on the etcd port: add the name to --etcd-client-names and restart the nodes, or stop the client",
+	{Code: http.StatusForbidden, EtcdPort: true}:    "403 on the etcd port: add the client certificate's name to --etcd-client-names and restart the nodes, or stop the client",
 }
 
 // rejectionCautions returns one caution for all known clients that the nodes reject.
@@ -52,7 +52,7 @@ func rejectionCautions(nodes []admin.Node) []caution {
 		remedies = append(remedies, rejectionRemedies[admin.Rejection{Code: r.Code, EtcdPort: r.EtcdPort}])
 	}
 	if len(all) > rejectionsListed {
-		lines = append(lines, "-o json lists more")
+		lines = append(lines, "use -o json to see more rejected requests")
 	}
 	slices.Sort(remedies)
 	return []caution{{short, strings.Join(append(lines, slices.Compact(remedies)...), "\n")}}

@@ -51,7 +51,7 @@ func settingCautions(nodes []admin.Node) (all []caution) {
 		short := fmt.Sprintf("%s different %s for %s than %s",
 			subject(slices.Concat(first.Groups[1:]...), "has", "have"), what, strings.Join(flags, ", "), strings.Join(first.Groups[0], ", "))
 		all = append(all, caution{short,
-			short + effect + ": remove any override for single nodes from pki/config/ID/, " +
+			short + effect + ": remove any per-node overrides from pki/config/ID/, " +
 				"and run `leasehold config deliver`; if `leasehold init` did not create the cluster, " + manually})
 	}
 	return all

@@ -15,7 +15,7 @@ const recoveryPage = "docs/operations/disaster-recovery.md"
 func split(nodes []admin.Node) (sentence, remedy string) {
 	const splitBrain = "If clients can reach more than one of these clusters, a Lease can have two holders. Check that the kubeconfig lists the right nodes.\n" +
 		"Then stop the nodes of the cluster that you do not want to keep. Clients lose the writes that only that cluster has.\n" +
-		"To keep the newer cluster, see \"Bring back the other hosts\", and otherwise " + abandonPage + "."
+		"To keep the newer cluster, see \"Bring back the other hosts\". To keep the older one, see " + abandonPage + "."
 	current, replaced := partitionReplaced(nodes)
 	remedy = splitBrain
 	if len(replaced) > 0 && len(clusterIDs(current)) <= 1 {
@@ -23,14 +23,14 @@ func split(nodes []admin.Node) (sentence, remedy string) {
 	}
 	switch ids, former := clusterIDs(nodes), formerServing(nodes); {
 	case former != "":
-		return "DIFFERENT CLUSTERS: " + describeClusters(nodes) + "; another cluster serves on former hosts, at " + former, splitBrain
+		return "DIFFERENT CLUSTERS: " + describeClusters(nodes) + "; another cluster is still serving at the addresses of former members: " + former, splitBrain
 	case len(ids) > 1:
 		return "DIFFERENT CLUSTERS: " + describeClusters(nodes), remedy
 	case len(replaced) > 0:
 		return "REPLACED: " + describeClusters(nodes) + "; no node of the new cluster reported its status", remedy
 	}
 	if a, b := unrelatedLeaders(nodes); a != "" {
-		return fmt.Sprintf("DIFFERENT CLUSTERS: %s and %s both lead, with different members", a, b), splitBrain
+		return fmt.Sprintf("DIFFERENT CLUSTERS: %s and %s are both leaders, with different member lists", a, b), splitBrain
 	}
 	if reports := logConflicts(nodes); len(reports) > 0 {
 		return "LOG CONFLICT: " + strings.Join(reports, "; "),
@@ -100,7 +100,7 @@ func describeClusters(nodes []admin.Node) string {
 }
 
 func rejoinAdvice(replaced []admin.Node) string {
-	advice := "To add a node of the replaced cluster to the new one, stop it, run its command on its host, and start it again:"
+	advice := "To add a node of the replaced cluster to the new one, stop it, run the command below on its host, and start it again:"
 	for _, n := range replaced {
 		step := "it has no configuration file, so move the contents of its data directory away, and start it with --join"
 		if n.ConfigFile != "" {
@@ -108,8 +108,8 @@ func rejoinAdvice(replaced []admin.Node) string {
 		}
 		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}
-	return advice + fmt.Sprintf("\nThis drops the writes that only the replaced cluster has, such as those since the backup or the recovery. To keep those and drop\n"+
-		"the new cluster's instead, stop its nodes, and repeat the recovery with --force on %s; see %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
+	return advice + fmt.Sprintf("\nThis discards the writes that only the replaced cluster has, such as those since the backup or the recovery. To keep them and discard\n"+
+		"the new cluster's writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s; see %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
 }
 
 // unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the

@@ -14,7 +14,7 @@ import (
 // healthyPrefix begins the verdict on a cluster whose members are all ready.
 const healthyPrefix = "healthy: "
 
-const updateKubeconfig = "update it with `leasehold kubeconfig --user NAME --force`"
+const updateKubeconfig = "update the kubeconfig with `leasehold kubeconfig --user NAME --force`"
 
 // initID matches the IDs that init gives to nodes. The context of n4 is node-4.
 var initID = regexp.MustCompile(`^n\d+$`)
@@ -65,7 +65,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ") + ", unless a node below is about to start alone, as after a recovery"
+			awaited = "start " + strings.Join(s.silent, ", ") + ", unless a node listed below is about to start as a single-node cluster after a recovery"
 		}
 		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:

@@ -65,7 +65,7 @@ with a resourceVersion above etcd's revision are written, because the others may
 	}
 	flags.register(command.Flags())
 	command.Flags().BoolVar(&scope.prune, "prune", false, "also delete Leases in etcd that are not in the backup")
-	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "write and prune LeaseCandidates like Leases")
+	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "also write all LeaseCandidates, and with --prune, delete those that are not in the backup")
 	command.Flags().BoolVar(&force, "force", false, "write even if etcd has no namespaces or Leases under --etcd-prefix, or --prune would delete all Leases")
 	return command
 }
@@ -116,7 +116,7 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 			"if they were migrated to Leasehold too, add --lease-candidates\n", diff.leftCandidates)
 	}
 	if uint64(diff.revision) < state.Revision() {
-		fmt.Fprintf(out, "etcd was at revision %d, below the backup's %d: after the switch, restart every client that watches Leases\n", diff.revision, state.Revision())
+		fmt.Fprintf(out, "etcd was at revision %d, below the backup's %d: once kube-apiserver uses etcd again, restart every client that watches Leases\n", diff.revision, state.Revision())
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func (c *Client) Request(ctx context.Context, method, path string, body, into an
 		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 		answer, err := askAt(httptrace.WithClientTrace(ctx, trace), at, method, path, body)
 		if err != nil && connected.Load() && !isTLSAlert(err) && method != http.MethodGet && path != MovePath {
-			return fmt.Errorf("%s did not respond, and may have applied the change (see `leasehold cluster members`): %w", at.Name, err)
+			return fmt.Errorf("%s did not respond, but may have applied the change (check with `leasehold cluster members`): %w", at.Name, err)
 		}
 		if err != nil {
 			silent = append(silent, fmt.Errorf("%s: %w", at.Name, err))

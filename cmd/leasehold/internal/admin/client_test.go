@@ -45,7 +45,7 @@ func TestAChangeWithAnUnknownOutcomeIsNotSentAgain(t *testing.T) {
 		{http.MethodGet, MembersPath}: 2, {http.MethodPost, MovePath}: 2,
 	} {
 		err := client.Request(t.Context(), request[0], request[1], nil, nil)
-		assert.ErrorContains(t, err, map[int32]string{1: "node-2 did not respond, and may have applied the change", 2: "no node responded"}[want], request)
+		assert.ErrorContains(t, err, map[int32]string{1: "node-2 did not respond, but may have applied the change", 2: "no node responded"}[want], request)
 		assert.Equal(t, want, received.Swap(0), request)
 	}
 }

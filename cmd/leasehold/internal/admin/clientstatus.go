@@ -72,7 +72,7 @@ func askNode(ctx context.Context, at kubeconfig.Context) (NodeStatus, error) {
 		err = wrapped.Err // the URL is printed beside it
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return NodeStatus{}, fmt.Errorf("no response within %s: the host may be down, or the process or the network may be hanging", Timeout)
+		return NodeStatus{}, fmt.Errorf("no response within %s: the host may be down or unreachable, or the process may be hung", Timeout)
 	}
 	if err != nil {
 		return NodeStatus{}, err

@@ -125,12 +125,12 @@ func AskLocally(ctx context.Context, dir string) ([]Node, error) {
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		said, _ := io.ReadAll(io.LimitReader(response.Body, 4<<10)) // it only explains
-		return nil, starting{fmt.Errorf("--data-dir: the node of %s responded with %d: %s",
+		return nil, starting{fmt.Errorf("--data-dir: the node that uses %s responded with %d: %s",
 			printable.Line(dir), response.StatusCode, printable.Line(strings.TrimSpace(string(said))))}
 	}
 	var nodes []Node
 	if err := json.NewDecoder(response.Body).Decode(&nodes); err != nil {
-		return nil, starting{fmt.Errorf("--data-dir: failed to read the response of the node of %s: %w", printable.Line(dir), err)}
+		return nil, starting{fmt.Errorf("--data-dir: failed to read the response from the node that uses %s: %w", printable.Line(dir), err)}
 	}
 	for i := range nodes {
 		if strings.HasSuffix(nodes[i].Error, cluster.ErrNotTold.Error()) {

@@ -36,10 +36,10 @@ func explainTrust(err error) error {
 			ErrUntrusted, printable.Line(strings.Join(ca.Names(leaf), ", ")), printable.Line(names.Host), issueCommand(leaf, names.Host))
 	case errors.As(refused.Err, &authority):
 		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig; check that this is the right cluster, "+
-			"then create a new kubeconfig with `leasehold kubeconfig --force` where that CA's key is",
+			"then create a new kubeconfig with `leasehold kubeconfig --force` on the host that has that CA's key",
 			ErrUntrusted, leaf.Issuer.CommonName)
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
-		return fmt.Errorf("%w: it expired at %s; run `leasehold pki renew` and its script, or renew only this one with `%s` and install it on the node",
+		return fmt.Errorf("%w: it expired at %s; run `leasehold pki renew` and `leasehold config deliver`, or renew only this certificate with `%s` and install it",
 			ErrUntrusted, leaf.NotAfter.UTC().Format(time.RFC3339), issueCommand(leaf))
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Errorf("%w: it is not valid until %s: check the clocks of the node and of this host", ErrUntrusted, leaf.NotBefore.UTC().Format(time.RFC3339))

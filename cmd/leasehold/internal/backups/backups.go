@@ -83,7 +83,7 @@ func (fixedState) Ready() error        { return nil }
 
 // Collectors returns the metrics of the backups.
 func (b *Schedule) Collectors() []prometheus.Collector {
-	interval := prometheus.GaugeOpts{Name: "leasehold_backup_interval_seconds", Help: "Time between two backups: --backup-interval."}
+	interval := prometheus.GaugeOpts{Name: "leasehold_backup_interval_seconds", Help: "Interval between scheduled backups, as set by --backup-interval."}
 	return []prometheus.Collector{b.success, b.failures, prometheus.NewGaugeFunc(interval, b.config.Interval.Seconds)}
 }
 

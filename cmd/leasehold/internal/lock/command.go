@@ -49,11 +49,11 @@ type options struct {
 const long = `Run a command while holding a Lease, so that only one host runs it at a time: a distributed lock for cron jobs and services.
 
 lock waits for the Lease, starts the command, and releases the Lease when the command and its child processes have exited. If it cannot
-renew the Lease, it terminates them before another host can start. The command gets a fencing token in LEASE_TOKEN. To see where the last
-run was and whether it succeeded, use "leasehold leases NAME".
+renew the Lease, it terminates them before another host can acquire it. The command gets a fencing token in LEASE_TOKEN. To see where it
+last ran and whether it succeeded, use "leasehold leases NAME".
 
-It works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. To create such a
-client on Leasehold, run "leasehold kubeconfig --user USER --lock NAME". A renewed kubeconfig is reloaded without a restart.
+It works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. On Leasehold,
+"leasehold kubeconfig --user USER --lock NAME" creates a user with these permissions. A renewed kubeconfig is reloaded without a restart.
 
 The exit status is the command's, or 128 + the signal that terminated it, except for:
     0   --once skipped the command
@@ -117,17 +117,17 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
 		"Lease duration: how long others wait after the holder stops renewing, in whole seconds from 15s to 24h")
-	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for a holder that is alive, such as 0 or 5m, before exiting with 75 (default no limit)")
+	flags.DurationVar(&o.wait, "wait", 0, "how long to wait while another client keeps renewing the Lease, such as 0 or 5m; then exit with status 75 (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long to keep the Lease and wait for child processes after the command has exited, also after a stop signal; then they are terminated")
+		"how long child processes may keep running after the command exits, even after a stop signal; the Lease is held until they exit or are terminated")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
-		"when the command exits by itself, leave processes in other sessions running without the Lease, such as gpg-agent or a shared ssh connection")
+		"if the command exits on its own, leave its detached (setsid) processes running without the Lease, such as gpg-agent or a shared ssh connection")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
-		"group forwards signals to the command's process group; command forwards them to the command only, and a standby ignores HUP, USR1 and USR2")
+		`where to forward signals: "group" (the command's process group) or "command" (only the command; HUP, USR1 and USR2 are ignored while waiting for the Lease)`)
 	flags.StringVar(&o.once, "once", "",
 		"run at most once for each key, such as a date, even if the run fails; each key must sort after the previous one")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
-	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the context's, else default)")
+	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	return command
 }
 

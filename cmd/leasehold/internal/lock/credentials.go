@@ -152,7 +152,7 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	if !slices.ContainsFunc(contexts, func(next kubeconfig.Context) bool {
 		return slices.ContainsFunc(c.contexts, func(current kubeconfig.Context) bool { return current.URL == next.URL })
 	}) {
-		return false, errors.New("it names none of the former servers, so it may be another cluster; restart leasehold lock to use it")
+		return false, errors.New("the new kubeconfig lists none of the previous servers, so it may be for another cluster; restart leasehold lock to use it")
 	}
 	if err := use(contexts); err != nil {
 		return false, err
@@ -178,7 +178,7 @@ func (c *credentials) awaitReading(digest string) (*reading, error) {
 		if time.Since(r.began) < readPatience {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("its credential plugin has not returned within %v", readPatience)
+		return nil, fmt.Errorf("the credential plugin did not finish within %v", readPatience)
 	}
 	if time.Since(r.began) >= readPatience { // a file that it newly names may have changed too
 		c.next = nil
@@ -238,7 +238,7 @@ func (w *wrapper) watchCredentials(ctx context.Context, c *credentials) {
 		}
 		changed, err := c.reload(func(contexts []kubeconfig.Context) error { return w.server.Replace(ctx, contexts) })
 		if failures.shouldWarn(err) && ctx.Err() == nil {
-			w.warn("warning: did not reload the kubeconfig, because it or a file that it names does not work: %v", err)
+			w.warn("warning: failed to reload the kubeconfig; still using the previous one: %v", err)
 		}
 		if changed {
 			w.tell("reloaded the kubeconfig")

@@ -112,7 +112,7 @@ func (s *scene) badRenewal() {
 		config.Contexts["other"] = &api.Context{Cluster: "missing"}
 	})
 	s.write(strings.TrimPrefix(flag, "--kubeconfig="), s.kubeconfig(s.address())) // it works, but at another address
-	a.awaitOutput("may be another cluster")
+	a.awaitOutput("may be for another cluster")
 	s.signal(syscall.SIGUSR1, s.last("A").pid)
 	assert.Zero(s.t, a.status())
 }

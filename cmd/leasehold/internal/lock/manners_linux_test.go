@@ -37,7 +37,7 @@ func (s *scene) statuses() {
 	s.expect(`env -u PATH "$(command -v leasehold)" lock $LEASE -- echo found`, 0, `^found\n$`)
 	s.expect(`LISTEN_PID=$$ WATCHDOG_PID=1 exec $L -- sh -c 'echo $((LISTEN_PID - $$)) $WATCHDOG_PID'`, 0, `^0 1\n$`)
 	s.expect(`$L -- ./plain`, 0, `^no interpreter named\n$`)
-	s.expect(`$L --once 0 -- ./orphan || { echo $?; $L --once 0 -- echo ran; }`, 0, `cannot run "./orphan": its interpreter.*\n127\nran\n$`)
+	s.expect(`$L --once 0 -- ./orphan || { echo $?; $L --once 0 -- echo ran; }`, 0, `cannot run "./orphan": failed to run its interpreter.*\n127\nran\n$`)
 	s.expect(`leasehold -n default lock $LEASE -- sh -c 'exit 3'`, 3, `^$`)
 	s.expect(`$L -q --once 1 -- true && $L -q --once 1 -- false`, 0, `^$`)
 }

@@ -86,7 +86,7 @@ func printVersion(out io.Writer, b build, output string) error {
 		lines = append(lines, "commit "+b.Commit)
 	}
 	if b.Instrumented {
-		lines = append(lines, "instrumented: for the chaos harness only")
+		lines = append(lines, "instrumented build: for fault injection tests only")
 	}
 	lines = append(lines, "Kubernetes API "+b.Kubernetes, b.Go+" "+b.Platform)
 	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))

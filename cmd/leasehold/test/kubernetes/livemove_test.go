@@ -34,7 +34,7 @@ func moveThereAndBack(t *testing.T, r release, etcd string) {
 	c.leasehold.move(t, "start", fmt.Sprint("--lease-candidates=", c.candidates))
 	c.step(t, "start")
 	c.roll(t, toLeasehold)
-	assert.Contains(t, c.leasehold.move(t, "cut"), "the pause was")
+	assert.Contains(t, c.leasehold.move(t, "cut"), "Lease requests were paused for")
 	c.awaitInformers(t)
 	c.requireSameLeases(t, c.leasehold.client(t, 1))
 	c.step(t, "cut")
@@ -42,7 +42,7 @@ func moveThereAndBack(t *testing.T, r release, etcd string) {
 	c.step(t, "seal")
 
 	c.roll(t, withoutCache)
-	assert.Contains(t, c.leasehold.move(t, "back", "--settle", c.listTime.String()), "the pause was")
+	assert.Contains(t, c.leasehold.move(t, "back", "--settle", c.listTime.String()), "Lease requests were paused for")
 	c.awaitInformers(t)
 	c.step(t, "back")
 	c.roll(t, toEtcd)

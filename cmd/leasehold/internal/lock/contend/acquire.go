@@ -262,7 +262,7 @@ func (w *waiter) reportSilence() {
 	w.silent = by
 	left := (w.grace - silence).Round(time.Second)
 	if w.Now()-w.began+left > w.wait {
-		w.Warn("the holder %q has not renewed for %v; waiting up to %v more for the Lease to expire, beyond --wait", by, silence.Round(time.Second), left)
+		w.Warn("the holder %q has not renewed for %v; waiting up to %v more for the Lease to expire, even though that exceeds --wait", by, silence.Round(time.Second), left)
 	} else {
 		w.Tell("the holder %q has not renewed for %v; waiting up to %v more for the Lease to expire", by, silence.Round(time.Second), left)
 	}

@@ -122,7 +122,7 @@ func (c *Cluster) probe(ctx context.Context, uid *types.UID) error {
 		return err
 	}
 	if known := ptr.Deref(uid, ""); known != "" && known != lease.UID {
-		return errors.New("it reaches a different Lease, so it may be another cluster")
+		return errors.New("the Lease has a different UID with the new kubeconfig, which may be for another cluster")
 	}
 	if lease.ResourceVersion == "" {
 		return nil

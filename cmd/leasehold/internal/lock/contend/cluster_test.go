@@ -122,7 +122,7 @@ func TestAReplacementMustReachTheSameLeaseAndBeAbleToUpdateIt(t *testing.T) {
 	}))
 	defer readOnly.Close()
 	assert.True(t, apierrors.IsForbidden(c.Replace(t.Context(), contextsFor(t, user, readOnly.URL))))
-	assert.ErrorContains(t, c.Replace(t.Context(), contextsFor(t, &api.AuthInfo{Token: other.BearerToken}, other.Host)), "a different Lease")
+	assert.ErrorContains(t, c.Replace(t.Context(), contextsFor(t, &api.AuthInfo{Token: other.BearerToken}, other.Host)), "a different UID")
 	require.NoError(t, c.Replace(t.Context(), contextsFor(t, user, config.Host)))
 	_, err = c.Write(t.Context(), created)
 	assert.NoError(t, err, "the dry run has changed nothing")

@@ -35,9 +35,9 @@ const (
 
 var (
 	ErrBusy     = errors.New("the Lease is still held")
-	ErrDone     = errors.New("already started")
-	ErrLaterKey = errors.New("a later --once key is stored")
-	ErrTaken    = errors.New("the Lease was taken or deleted")
+	ErrDone     = errors.New("a run has already started")
+	ErrLaterKey = errors.New("the Lease already records a later --once key")
+	ErrTaken    = errors.New("the Lease was taken or deleted by another client")
 
 	// ErrChanged means that a write named a version that is not the current one.
 	ErrChanged = errors.New("the Lease has changed")

@@ -261,7 +261,7 @@ func TestAWaitBeyondItsLimitSaysHowLongItLasts(t *testing.T) {
 		b.Warn = func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 		_, err = b.Acquire(t.Context(), 2*second)
 		require.NoError(t, err)
-		assert.Equal(t, []string{`the holder "a" has not renewed for 6s; waiting up to 59m54s more for the Lease to expire, beyond --wait`}, warnings)
+		assert.Equal(t, []string{`the holder "a" has not renewed for 6s; waiting up to 59m54s more for the Lease to expire, even though that exceeds --wait`}, warnings)
 	})
 }
 

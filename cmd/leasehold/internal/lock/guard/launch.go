@@ -34,7 +34,7 @@ func launch(link *os.File, command []string) error {
 		err = syscall.Exec("/bin/sh", append([]string{"sh", path}, command[1:]...), os.Environ())
 	}
 	if err == syscall.ENOENT {
-		err = fmt.Errorf("its interpreter: %w", err)
+		err = fmt.Errorf("failed to run its interpreter: %w", err)
 	}
 	return runError{command[0], err}
 }
