@@ -72,20 +72,20 @@ func (b *Builder) Add(e Event) error {
 	case Count:
 		b.h.Censuses = append(b.h.Censuses, e)
 	default:
-		return fmt.Errorf("unknown type %q", e.Type)
+		return fmt.Errorf("unknown event type %q", e.Type)
 	}
 	return nil
 }
 
 func (b *Builder) invoke(e Event) error {
 	if _, busy := b.open[e.Process]; busy {
-		return fmt.Errorf("process %s calls while it has a call open", e.Process)
+		return fmt.Errorf("process %s invokes an operation while its previous operation is still pending", e.Process)
 	}
 	if _, busy := b.streams[e.Process]; busy {
-		return fmt.Errorf("process %s calls while it has a watch open", e.Process)
+		return fmt.Errorf("process %s invokes an operation while its watch is still open", e.Process)
 	}
 	if e.Request == nil {
-		return fmt.Errorf("process %s calls %s without a request", e.Process, e.F)
+		return fmt.Errorf("process %s invokes %s without a request", e.Process, e.F)
 	}
 	if e.F == Watch {
 		b.streams[e.Process] = len(b.h.Streams)
@@ -113,7 +113,7 @@ func (b *Builder) complete(e Event) error {
 	}
 	i, ok := b.open[e.Process]
 	if !ok {
-		return fmt.Errorf("process %s answers without a call", e.Process)
+		return fmt.Errorf("process %s has a response but no pending operation", e.Process)
 	}
 	delete(b.open, e.Process)
 	op := &b.h.Operations[i]
@@ -127,7 +127,7 @@ func (b *Builder) complete(e Event) error {
 func (b *Builder) stream(e Event) error {
 	i, ok := b.streams[e.Process]
 	if !ok {
-		return fmt.Errorf("process %s has no watch open", e.Process)
+		return fmt.Errorf("process %s has a watch event but no open watch", e.Process)
 	}
 	s := &b.h.Streams[i]
 	if e.Type == End {
@@ -136,7 +136,7 @@ func (b *Builder) stream(e Event) error {
 		return nil
 	}
 	if e.Change == nil {
-		return fmt.Errorf("process %s saw nothing", e.Process)
+		return fmt.Errorf("process %s has a watch event without a change", e.Process)
 	}
 	s.Changes = append(s.Changes, Arrival{Index: e.Index, Time: e.Time, Change: e.Change})
 	return nil
@@ -144,7 +144,7 @@ func (b *Builder) stream(e Event) error {
 
 func (b *Builder) fault(e Event) error {
 	if e.Fault == nil {
-		return errors.New("a fault without a description")
+		return errors.New("fault event has no description")
 	}
 	if e.Type == Start {
 		b.windows[e.Fault.Name] = len(b.h.Windows)
@@ -153,7 +153,7 @@ func (b *Builder) fault(e Event) error {
 	}
 	i, ok := b.windows[e.Fault.Name]
 	if !ok {
-		return fmt.Errorf("fault %s stops and never started", e.Fault.Name)
+		return fmt.Errorf("fault %s has a stop event but no start event", e.Fault.Name)
 	}
 	w := &b.h.Windows[i]
 	w.Stop, w.Effect, w.Struck = e.Time, e.Fault.Effect, e.Fault.Struck

@@ -36,11 +36,11 @@ func Write(out io.Writer, events []Event) error {
 	buffered := bufio.NewWriterSize(out, 64<<10)
 	for i := range events {
 		if err := writeLine(buffered, events[i]); err != nil {
-			return fmt.Errorf("write history: %w", err)
+			return fmt.Errorf("failed to write the history: %w", err)
 		}
 	}
 	if err := buffered.Flush(); err != nil {
-		return fmt.Errorf("write history: %w", err)
+		return fmt.Errorf("failed to write the history: %w", err)
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (r *Recorder) Record(e Event) Event {
 	r.last = e.Time
 	if r.out != nil {
 		if err := writeLine(r.out, e); err != nil && r.err == nil {
-			r.err = fmt.Errorf("write history: %w", err)
+			r.err = fmt.Errorf("failed to write the history: %w", err)
 		}
 	}
 	if r.follow != nil {
@@ -86,7 +86,7 @@ func (r *Recorder) Flush() error {
 		return nil
 	}
 	if err := r.out.Flush(); err != nil && r.err == nil {
-		r.err = fmt.Errorf("write history: %w", err)
+		r.err = fmt.Errorf("failed to write the history: %w", err)
 	}
 	return r.err
 }

@@ -21,21 +21,21 @@ type accident = rareState
 const (
 	growth        accident = "cluster grown"
 	removal       accident = "cluster shrunk"
-	replacement   accident = "member replaced under its ID"
+	replacement   accident = "member replaced by a new node with the same ID"
 	relocation    accident = "member moved to a new address"
 	emptied       accident = "member started with an empty directory"
 	cloneOfOne    accident = "clone of one member started"
 	cloneOfAll    accident = "clones of all members started"
 	secondCluster accident = "node of a second cluster started in a member's place"
-	contest       accident = "several transfers requested at once"
+	contest       accident = "several leadership transfers requested at once"
 	rivalry       accident = "two voters asked to lead the same term"
-	rollback      accident = "members rolled back to older images"
+	rollback      accident = "members reverted to older disk images"
 	leaderRevert  accident = "leader reverted to an earlier log"
 	slowDisks     accident = "leader lost while all disks are slow"
-	narrowCatchUp accident = "follower caught up over a narrow link"
-	twoRelocated  accident = "two members moved at once"
+	narrowCatchUp accident = "follower caught up over a low-bandwidth link"
+	twoRelocated  accident = "two members moved to new addresses at once"
 	recovery      accident = "cluster replaced by a recovery"
-	twoRecoveries accident = "recovery beside an earlier one"
+	twoRecoveries accident = "second recovery of an already recovered cluster"
 	drill         accident = "recovery drill at a new address"
 	revocation    accident = "member revoked"
 )
@@ -190,7 +190,7 @@ func (t *trial) empty(i *instance) {
 	undo := t.displace(empty)
 	silent := func() error {
 		if t.call(empty.name, 200*ms, barrier) == nil {
-			return fmt.Errorf("%s serves from an empty directory, although its cluster can reach it", empty.name)
+			return fmt.Errorf("%s serves requests from an empty data directory, although its cluster can reach it", empty.name)
 		}
 		return nil
 	}
@@ -200,7 +200,7 @@ func (t *trial) empty(i *instance) {
 	if faults && len(f.initial) == 1 {
 		t.endOutage()
 		sleep(t.ctx, 3*time.Second)
-		t.await(time.Now().Add(patience), "after the last fault", silent)
+		t.await(time.Now().Add(patience), "check failed after the last fault", silent)
 	} else {
 		for end := time.Now().Add(spread(t.rand.Float64(), time.Second, 6*time.Second)); time.Now().Before(end) && sleep(t.ctx, 200*ms); {
 			t.fail(silent())
@@ -248,7 +248,7 @@ func (t *trial) mixClusters(i *instance) {
 		node.release()
 	}
 	stray := nodes[0]
-	t.await(time.Now().Add(patience), "a second cluster does not form", func() error { return t.call(stray.name, time.Second, t.put("foreign", 0)) })
+	t.await(time.Now().Add(patience), "the second cluster failed to form", func() error { return t.call(stray.name, time.Second, t.put("foreign", 0)) })
 	t.hold(stray)
 	if stray.moveTo(i.address()); t.rand.IntN(2) == 0 {
 		stray.nextFlags.Store(i.nextFlags.Load())
@@ -324,13 +324,13 @@ func (t *trial) slowAllDisks() {
 	t.hold(leader)
 	defer leader.release()
 	began := time.Now()
-	t.await(began.Add(limit), fmt.Sprintf("after %s with fsyncs of %s", limit, fsync.Round(ms)), func() error {
+	t.await(began.Add(limit), fmt.Sprintf("timed out after %s with an fsync latency of %s", limit, fsync.Round(ms)), func() error {
 		if t.oracle.lastLeader() == leader.name && t.hasQuorum() {
-			return errors.New("no leader is elected")
+			return errors.New("no new leader was elected")
 		}
 		return nil
 	})
-	t.note("all", "elected on slow disks", fsync, time.Since(began))
+	t.note("all", "elected a leader on slow disks", fsync, time.Since(began))
 	t.awaitMajority(patience + limit)
 }
 

@@ -36,7 +36,7 @@ func withTest(f func(*testing.T)) error {
 	go testing.Main(everything, []testing.InternalTest{{Name: "simulation", F: simulation}}, nil, nil)
 	<-ended
 	if !returned {
-		return errors.New("the simulation did not come to its end")
+		return errors.New("the simulation did not run to completion")
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func inBubble(t *testing.T, f func()) (failure error) {
 			return
 		}
 		if left := left(); len(left) > 0 {
-			failure = fmt.Errorf("the bubble ended badly: %v\n%s", cause, strings.Join(left[:min(len(left), maxLeft)], "\n\n"))
+			failure = fmt.Errorf("the synctest bubble has leftover goroutines: %v\n%s", cause, strings.Join(left[:min(len(left), maxLeft)], "\n\n"))
 		}
 	}()
 	synctest.Test(t, func(*testing.T) { f() })

@@ -29,10 +29,10 @@ func (t *clientTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	there, back := t.testbed.network.link(nemesis.Client, t.node), t.testbed.network.link(t.node, nemesis.Client)
 	if err := there.pass(ctx); err != nil {
 		t.late(there, request)
-		return nil, fmt.Errorf("send to %s: %w", t.node, err)
+		return nil, fmt.Errorf("failed to send the request to %s: %w", t.node, err)
 	}
 	if there.resets() || back.resets() {
-		return nil, fmt.Errorf("send to %s: %w", t.node, errReset)
+		return nil, fmt.Errorf("failed to send the request to %s: %w", t.node, errReset)
 	}
 	proc := t.testbed.enter(t.node)
 	if proc == nil {
@@ -55,7 +55,7 @@ func (t *clientTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	var head [1]byte
 	if _, err := body.Read(head[:]); err != nil {
 		_ = c.Close()
-		return nil, fmt.Errorf("answer of %s: %w", t.node, err)
+		return nil, fmt.Errorf("failed to read the response from %s: %w", t.node, err)
 	}
 	return &http.Response{StatusCode: w.code, Proto: "HTTP/2.0", ProtoMajor: 2, Header: w.sent, Body: c, ContentLength: -1, Request: r}, nil
 }

@@ -143,7 +143,7 @@ func (t *trial) awaitExit(n *trialNode) {
 	case <-removed:
 		n.note("was removed:", n.node.RemovedBy())
 		if !n.oracle.removed(n.server()) {
-			n.check(fmt.Errorf("is a member, but believes that it was removed: %w", n.node.RemovedBy()))
+			n.check(fmt.Errorf("node is still a member, but reports that it was removed: %w", n.node.RemovedBy()))
 		}
 		n.toldRemoved.Store(true)
 		n.reachIf(!n.foreign, memberRemoved)
@@ -166,7 +166,7 @@ func (n *trialNode) exit(reason error) {
 	if errors.Is(reason, cluster.ErrWiped) && n.trial.strayJoined(n.nodeID) {
 		n.preempted.Store(true)
 	} else if !full && !n.oracle.removed(n.server()) {
-		n.check(fmt.Errorf("is healthy, but exits: %w", reason))
+		n.check(fmt.Errorf("node exited although it is healthy: %w", reason))
 	}
 	signal(n.exited)
 }

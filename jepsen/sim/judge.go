@@ -46,7 +46,7 @@ func (p plan) judge(bed outcome) check.Report {
 		processes.Findings = append(processes.Findings, check.Finding{Guarantee: "D5", Verdict: check.Broken, Sentence: sentence, Time: bed.history.End})
 	}
 	for _, exit := range bed.exits {
-		broke(exit + ", though nothing was wrong with its disk")
+		broke(exit + ", although its disk had no fault")
 	}
 	if bed.unhealed != nil {
 		broke(bed.unhealed.Error())

@@ -112,7 +112,7 @@ func (o *oracle) campaigns(server raft.ServerAddress) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !slices.ContainsFunc(o.proposed, func(c configuration) bool { return hasVoter(c.servers, server) }) {
-		return errors.New("starts an election, but no configuration has made its directory a voter")
+		return errors.New("node started an election, but no Raft configuration lists its data directory as a voter")
 	}
 	return nil
 }

@@ -90,9 +90,9 @@ func (t *moveTrial) run() {
 		if left, failures = left[done:], failures+1; done > 0 {
 			failures = 0
 		}
-		t.eventually("the move", t.recovered)
+		t.eventually("the migration", t.recovered)
 	}
-	t.eventually("the last list", func() error { return t.clients.list(t.ctx, direct, 0, nil) })
+	t.eventually("the final list request", func() error { return t.clients.list(t.ctx, direct, 0, nil) })
 	if t.ctx.Err() == nil {
 		t.fail(t.history.judge())
 	}
@@ -123,7 +123,7 @@ func (t *moveTrial) insist(command string) {
 	defer end()
 	t.tasks.Go(func() { t.clients.work(ctx) })
 	if err := t.operate(ctx, command, false); err != nil {
-		t.fail(fmt.Errorf("%s is stuck without faults in the state %s: %w", command, t.where.state(), err))
+		t.fail(fmt.Errorf("move %s is stuck in state %s although no fault is active: %w", command, t.where.state(), err))
 	}
 }
 
@@ -181,7 +181,7 @@ func (t *moveTrial) seal(ctx context.Context) error {
 func (t *moveTrial) recovered() error {
 	switch state := t.where.state(); {
 	case state.pauses() || state == relayEnded:
-		return fmt.Errorf("its state is still %s", state)
+		return fmt.Errorf("the migration is still in state %s", state)
 	case !state.serves():
 		return nil
 	}
@@ -200,7 +200,7 @@ func (t *moveTrial) eventually(what string, step func() error) {
 	for err := step(); err != nil && sleep(t.ctx, 200*ms); err = step() {
 		if time.Now().After(deadline) {
 			t.noteStatuses()
-			t.fail(fmt.Errorf("%s is stuck %s after the last fault: %w", what, patience, err))
+			t.fail(fmt.Errorf("%s is still stuck %s after the last fault: %w", what, patience, err))
 		}
 	}
 }

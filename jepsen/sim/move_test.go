@@ -68,7 +68,7 @@ func TestALongRunOfMovesMustCrashALeaderInEveryState(t *testing.T) {
 		r.Add(Bubble{Report: check.Report{Verdict: check.Pass, Counts: counts}})
 	}
 	r.Conclude()
-	assert.Contains(t, r.Sentence, "FAIL no seed reached: leader crashed in: Leaving, gate open;")
+	assert.Contains(t, r.Sentence, "FAIL no seed reached these required states: leader crashed in: Leaving, gate open;")
 }
 
 func TestTheHistoryOfAMoveIsJudgedByWhatClientsSaw(t *testing.T) {
@@ -80,10 +80,10 @@ func TestTheHistoryOfAMoveIsJudgedByWhatClientsSaw(t *testing.T) {
 		then    func(*moveHistory)
 		finding string
 	}{
-		"a lost write":               {func(h *moveHistory) { h.accepted(h.write("k", "a", "b")); read(h, "a") }, "no order explains a read of a"},
+		"a lost write":               {func(h *moveHistory) { h.accepted(h.write("k", "a", "b")); read(h, "a") }, "no valid order includes a read of a"},
 		"two successors":             {func(h *moveHistory) { h.accepted(h.write("k", "a", "b")); h.accepted(h.write("k", "a", "c")) }, "not linearizable"},
-		"a refused write is stored":  {func(h *moveHistory) { h.refused(h.write("k", "a", "b")); read(h, "b") }, "although that write was refused"},
-		"a key vanishes":             {func(h *moveHistory) { read(h, absent) }, "no order explains a read of absent"},
+		"a refused write is stored":  {func(h *moveHistory) { h.refused(h.write("k", "a", "b")); read(h, "b") }, "although that write was rejected"},
+		"a key vanishes":             {func(h *moveHistory) { read(h, absent) }, "no valid order includes a read of absent"},
 		"an unknown write is undone": {func(h *moveHistory) { h.write("k", "a", "b"); read(h, "b"); read(h, "a") }, "not linearizable"},
 		"an unknown write is late":   {func(h *moveHistory) { h.write("k", "a", "b"); read(h, "a"); read(h, "b") }, ""},
 		"an unknown write is lost":   {func(h *moveHistory) { h.write("k", "a", "b"); h.write("k", "a", absent); read(h, "a") }, ""},

@@ -279,7 +279,7 @@ func (a *apiServer) learn(key string, kv *mvccpb.KeyValue) {
 // saw checks that only the way back gives a value a second version. It returns the value that this one has replaced.
 func (a *apiServer) saw(kv *mvccpb.KeyValue) (replaced string) {
 	if t := a.trial; !t.etcd.rewrote(kv.ModRevision) {
-		t.fail(t.oracle.agree(fact{what: "the version of", name: nameOf(kv)}, kv.ModRevision))
+		t.fail(t.oracle.agree(fact{what: "the mod revision of", name: nameOf(kv)}, kv.ModRevision))
 	}
 	return a.trial.history.saw(nameOf(kv))
 }
@@ -294,7 +294,7 @@ func (a *apiServer) caughtUp() error {
 		defer a.mu.Unlock()
 		for _, i := range a.informers {
 			if !maps.Equal(i.values, present.values) {
-				behind = fmt.Errorf("an informer at revision %d differs from the list at %d", i.revision, present.revision)
+				behind = fmt.Errorf("an informer's cache at revision %d differs from the list at revision %d", i.revision, present.revision)
 			}
 		}
 	})

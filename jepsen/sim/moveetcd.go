@@ -190,7 +190,7 @@ func (c *etcdConn) Invoke(ctx context.Context, method string, request, reply any
 		c.permitTxn(request)
 		response, err = c.txn(ctx, request)
 	default:
-		err = fmt.Errorf("%s calls %s of the main etcd", c.who, method)
+		err = fmt.Errorf("%s made an unexpected call to the main etcd: %s", c.who, method)
 		c.trial.fail(err)
 	}
 	if errors.Is(err, rpctypes.ErrGRPCCompacted) {
@@ -225,11 +225,11 @@ func (c *etcdConn) txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResp
 		t.note("etcd", "refuses", c.who, describeTxn(request))
 		return nil, rpctypes.ErrGRPCNoSpace
 	case 1:
-		t.note("etcd", "loses its answer to", c.who, describeTxn(request))
+		t.note("etcd", "drops its response to", c.who, describeTxn(request))
 		t.count("faults.loss")
 		_, _ = c.apply(request)
 	default:
-		t.note("etcd", "has yet to get from", c.who, describeTxn(request))
+		t.note("etcd", "delays a write from", c.who, describeTxn(request))
 		t.count("faults.delay")
 		c.hold(request)
 	}
@@ -241,7 +241,7 @@ func (c *etcdConn) permit(key, end []byte) {
 	from, to := string(key), string(end)
 	moves := slices.ContainsFunc(append(keyspace.Prefixes(), ownPrefix), func(prefix string) bool { return strings.HasPrefix(from, prefix) })
 	if !(moves && to <= leaseEnd && to != "\x00" || from == compactionKey && to == "") {
-		c.trial.fail(fmt.Errorf("%s asks the main etcd for the keys from %q to %q", c.who, from, to))
+		c.trial.fail(fmt.Errorf("%s accessed a forbidden key range in the main etcd: %q to %q", c.who, from, to))
 	}
 }
 
@@ -258,7 +258,7 @@ func (c *etcdConn) permitTxn(request *pb.TxnRequest) {
 		case op.GetRequestTxn() != nil:
 			c.permitTxn(op.GetRequestTxn())
 		case string(op.GetRequestPut().Key) == compactionKey:
-			c.trial.fail(fmt.Errorf("%s writes %s in the main etcd", c.who, compactionKey))
+			c.trial.fail(fmt.Errorf("%s wrote the read-only key %s in the main etcd", c.who, compactionKey))
 		default:
 			c.permit(op.GetRequestPut().Key, nil)
 		}
@@ -268,7 +268,7 @@ func (c *etcdConn) permitTxn(request *pb.TxnRequest) {
 // NewStream implements grpc.ClientConnInterface.
 func (c *etcdConn) NewStream(ctx context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
 	if method != pb.Watch_Watch_FullMethodName {
-		c.trial.fail(fmt.Errorf("%s calls %s of the main etcd", c.who, method))
+		c.trial.fail(fmt.Errorf("%s made an unexpected call to the main etcd: %s", c.who, method))
 	}
 	return &etcdStream{ctx: ctx, conn: c, watches: c.Watch()}, c.travel(ctx, "send", method)
 }

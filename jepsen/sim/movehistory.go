@@ -90,7 +90,7 @@ func (h *moveHistory) judge() error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		if !porcupine.CheckOperations(register, byKey[key]) {
-			return fmt.Errorf("%s is not linearizable: no order explains %v", key, culprit(byKey[key]))
+			return fmt.Errorf("the history of %s is not linearizable: no valid order includes %v", key, culprit(byKey[key]))
 		}
 	}
 	return nil
@@ -111,7 +111,7 @@ func (h *moveHistory) effective() (steps []step, err error) {
 		case s.from == s.to:
 			steps = append(steps, s)
 		case s.refused && s.to != absent && seen > 0:
-			return nil, fmt.Errorf("%s got %s, although that write was refused", s.key, s.to)
+			return nil, fmt.Errorf("key %s had the value %s, although that write was rejected", s.key, s.to)
 		case s.refused:
 		case s.to == absent && s.end == math.MaxInt64:
 			deletions = append(deletions, s)

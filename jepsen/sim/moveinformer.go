@@ -61,14 +61,14 @@ func (i *informer) watch(ctx context.Context, via string) {
 		case response.Canceled:
 			t.note(via, "cancels a watch after", i.revision, "compacted at", response.CompactRevision)
 			if t.reach(watchCompacted); response.CompactRevision == 0 {
-				t.fail(fmt.Errorf("%s cancels a watch without \"compacted\": %s", via, response.CancelReason))
+				t.fail(fmt.Errorf("%s canceled a watch for a reason other than compaction: %s", via, response.CancelReason))
 			}
 			i.change(func() { i.revision = 0 })
 			return
 		case response.Created:
 		default:
 			if err := i.take(via, response); err != nil {
-				t.fail(fmt.Errorf("a watch at %s from %d is not exact: %w", via, create.StartRevision, err))
+				t.fail(fmt.Errorf("the watch on %s from revision %d delivered incorrect events: %w", via, create.StartRevision, err))
 			}
 		}
 	}
@@ -86,12 +86,12 @@ func (i *informer) take(via string, response *pb.WatchResponse) error {
 		t.count("events")
 		t.note(via, "sends the event", event.Kv.ModRevision, key, to, "after", after)
 		if reached = event.Kv.ModRevision; reached <= after || from != i.values[key] {
-			return fmt.Errorf("after revision %d %s has %s, and revision %d changes it from %q to %q", after, key, i.values[key], reached, from, to)
+			return fmt.Errorf("at revision %d key %s is %s, but revision %d changes it from %q to %q", after, key, i.values[key], reached, from, to)
 		}
 		i.change(func() { i.values[key] = to })
 	}
 	if reached < after {
-		return fmt.Errorf("its progress goes back from revision %d to %d", after, reached)
+		return fmt.Errorf("the watch's progress went backwards from revision %d to %d", after, reached)
 	}
 	if reached-after > 1e9 {
 		t.reach(watchCrossedCut)

@@ -43,11 +43,11 @@ func (s moveState) serves() bool {
 const countMoves = "moves"
 
 const (
-	watchCrossedCut  rareState = "watch continued across a cut"
-	watchCompacted   rareState = "watch told to list anew"
-	lateWriteVoided  rareState = "late write to etcd refused by the gate"
+	watchCrossedCut  rareState = "watch continued across a cutover"
+	watchCompacted   rareState = "watch canceled by compaction"
+	lateWriteVoided  rareState = "late write to etcd rejected by the migration gate"
 	lateWriteApplied rareState = "late write to etcd applied"
-	copyOutlasted    rareState = "etcd compacted what a node asked for"
+	copyOutlasted    rareState = "etcd compacted a revision that a node requested"
 )
 
 func leaderCrashed(in moveState) rareState { return rareState("leader crashed in: " + in) }
@@ -159,7 +159,7 @@ func (t *moveTrial) shift(change func(*whereabouts)) {
 		w.mu.Unlock()
 	}
 	if state == "" {
-		t.fail(fmt.Errorf("the gate is %q in phase %s of epoch %d", gate, record.Phase, record.Epoch))
+		t.fail(fmt.Errorf("unexpected migration gate value %q in phase %s of epoch %d", gate, record.Phase, record.Epoch))
 	}
 	if round := t.round.Load(); round != nil && rand.Float64() < t.course.Strike {
 		t.bed.spawn(func(context.Context) {

@@ -55,7 +55,7 @@ func (t *trial) underFaults(work func(context.Context) error) {
 		giveUp()
 	}
 	if <-working.Done(); err != nil {
-		t.fail(fmt.Errorf("the operator is stuck after the last fault: %w", err))
+		t.fail(fmt.Errorf("the simulated operator is stuck after the last fault: %w", err))
 	}
 	if !interrupt || unfinished {
 		t.outage()
@@ -175,7 +175,7 @@ func (t *trial) join(ctx context.Context, id, address string) error {
 	i := t.newMember(id, address)
 	for i.release(); i.member() && !t.oracle.votes(i.server()); {
 		if !sleep(ctx, 50*ms) {
-			return fmt.Errorf("%s does not become a voter", i.name)
+			return fmt.Errorf("%s did not become a voter", i.name)
 		}
 		if i.preempted.Swap(false) {
 			_ = t.requestRemoval(id) // after a failure, the node is rejected again
@@ -212,7 +212,7 @@ func (t *trial) requestRemoval(id string) error {
 func (t *trial) removedOnRequest() error {
 	for _, i := range t.instancesWith(func(i *instance) bool { return !i.foreign && !i.leaving.Load() }) {
 		if t.oracle.removed(i.server()) && !t.strayJoined(i.nodeID) {
-			return fmt.Errorf("applies the removal of %s, which nobody requested", i.name)
+			return fmt.Errorf("member %s was removed, but nobody requested its removal", i.name)
 		}
 	}
 	return nil

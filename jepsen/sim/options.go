@@ -70,15 +70,15 @@ type Result struct {
 func (o Options) validate() error {
 	switch {
 	case o.Seeds < 0:
-		return errors.New("seeds must not be below 0")
+		return errors.New("--seeds must not be negative")
 	case o.Move && o.Seeds == 0:
-		return errors.New("trials of the move need a number of seeds")
+		return errors.New("--move requires --seeds")
 	case o.Hours <= 0 && o.Seeds == 0:
-		return errors.New("hours of simulated time must be above 0")
+		return errors.New("--hours must be positive")
 	case o.Nodes < 0 || o.Nodes == 1 || o.Nodes == 2:
-		return errors.New("a cluster to do harm to has 3 nodes or more")
+		return errors.New("--nodes must be at least 3")
 	case o.Rate < 0 || o.Bubble < 0:
-		return errors.New("rate and bubble must not be below 0")
+		return errors.New("--rate and --bubble must not be negative")
 	}
 	return nil
 }

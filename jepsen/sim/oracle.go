@@ -71,7 +71,7 @@ func (o *oracle) first(f fact, value any) (recorded any, known bool) {
 
 func (o *oracle) agree(f fact, value any) error {
 	if recorded, _ := o.first(f, value); recorded != value {
-		return fmt.Errorf("%v is %v, and was %v before", f, value, recorded)
+		return fmt.Errorf("conflicting observations: %v is %v, but was %v earlier", f, value, recorded)
 	}
 	return nil
 }
@@ -100,12 +100,12 @@ func (o *oracle) sent(by string, req *raft.AppendEntriesRequest) (err error) {
 	o.leaders[req.Term], o.lastTerm = leader, max(o.lastTerm, req.Term)
 	o.mu.Unlock()
 	if leader != by {
-		return fmt.Errorf("leads term %d, which %s has led", req.Term, leader)
+		return fmt.Errorf("node is leader in term %d, but %s was already leader in that term", req.Term, leader)
 	}
 	before := req.PrevLogTerm
 	for _, e := range req.Entries {
 		if e.Term > req.Term {
-			return fmt.Errorf("sends entry %d of term %d as the leader of term %d", e.Index, e.Term, req.Term)
+			return fmt.Errorf("node sent entry %d of term %d while it was leader in the earlier term %d", e.Index, e.Term, req.Term)
 		}
 		err = cmp.Or(err, o.agree(fact{what: "the term before entry", number: e.Index, term: e.Term}, before))
 		before = e.Term
@@ -150,7 +150,7 @@ func (o *oracle) durable(e *raft.Log) error {
 		voters = min(voters, len(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })))
 	}
 	if copies := o.copies[[2]uint64{e.Index, e.Term}]; 2*copies <= voters {
-		return fmt.Errorf("applies entry %d while %d of %d disks have it", e.Index, copies, voters)
+		return fmt.Errorf("node applied entry %d, which only %d of %d voters have on disk", e.Index, copies, voters)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (o *oracle) snapshotTaken(index, membersIndex uint64) error {
 	defer o.mu.Unlock()
 	for _, change := range o.changes {
 		if membersIndex < change && change <= index {
-			return fmt.Errorf("a snapshot up to entry %d lacks the change of members in entry %d", index, change)
+			return fmt.Errorf("a snapshot up to entry %d is missing the membership change in entry %d", index, change)
 		}
 	}
 	return nil
@@ -196,7 +196,7 @@ func (o *oracle) installed(on string, req *raft.InstallSnapshotRequest) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("sends the snapshot up to entry %d a third time, although %s has acknowledged it", req.LastLogIndex, on)
+	return fmt.Errorf("leader sent the snapshot up to entry %d a third time, although %s has acknowledged it", req.LastLogIndex, on)
 }
 
 func (o *oracle) hasMembers(members []cluster.Member) error {
@@ -207,7 +207,7 @@ func (o *oracle) hasMembers(members []cluster.Member) error {
 	}
 	slices.SortFunc(members, func(a, b cluster.Member) int { return strings.Compare(a.ID, b.ID) })
 	if !slices.EqualFunc(members, o.members, same) {
-		return fmt.Errorf("its members are %v, those of the log %v", members, o.members)
+		return fmt.Errorf("node reports the members %v, but the log has the members %v", members, o.members)
 	}
 	return nil
 }
@@ -224,7 +224,7 @@ func (o *oracle) saw(key fsm.Key, revision uint64, value []byte) error {
 	o.mu.Lock()
 	o.newest[key] = max(o.newest[key], revision)
 	o.mu.Unlock()
-	return cmp.Or(o.agree(revisionOf(value), revision), o.agree(fact{what: "the write of revision", number: revision}, string(value)))
+	return cmp.Or(o.agree(revisionOf(value), revision), o.agree(fact{what: "the value written at revision", number: revision}, string(value)))
 }
 
 func revisionOf(value []byte) fact { return fact{what: "the revision of", name: string(value)} }
@@ -234,7 +234,7 @@ func (o *oracle) replaced(key fsm.Key, revision, by uint64) error {
 	if revision == 0 && key == fleeting {
 		return nil
 	}
-	return o.agree(fact{what: "the successor of", name: key.Name, number: revision}, by)
+	return o.agree(fact{what: "the write that replaced", name: key.Name, number: revision}, by)
 }
 
 // wrote checks a definite answer to a write. The zero result stands for an error that promised that nothing was done.
@@ -244,7 +244,7 @@ func (o *oracle) wrote(before revisions, command fsm.Command, result fsm.Result)
 	}
 	for _, revision := range before {
 		if result.Revision <= revision {
-			return fmt.Errorf("a write got revision %d after a client had seen %d", result.Revision, revision)
+			return fmt.Errorf("a write got revision %d, but a client had already seen revision %d", result.Revision, revision)
 		}
 	}
 	err := o.saw(command.Key, result.Revision, command.Object)
@@ -259,7 +259,7 @@ func (o *oracle) read(before revisions, state *fsm.State) (err error) {
 	for key, revision := range before {
 		object := state.Get(key)
 		if state.Revision() < revision || object == nil && key != fleeting || object != nil && object.Revision < revision {
-			return fmt.Errorf("a read at revision %d lacks revision %d of %s, which a client had seen", state.Revision(), revision, key.Name)
+			return fmt.Errorf("stale read: revision %d is missing revision %d of %s, which a client had already seen", state.Revision(), revision, key.Name)
 		}
 	}
 	for object := range state.All() {
@@ -271,7 +271,7 @@ func (o *oracle) read(before revisions, state *fsm.State) (err error) {
 // watched checks the event that a watch delivers after a revision.
 func (o *oracle) watched(after uint64, event fsm.Event) error {
 	if event.Revision != after+1 {
-		return fmt.Errorf("a watch delivers revision %d after %d", event.Revision, after)
+		return fmt.Errorf("a watch skipped or reordered events: revision %d followed revision %d", event.Revision, after)
 	}
 	var previous uint64
 	if event.Previous != nil {

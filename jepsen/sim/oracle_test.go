@@ -25,30 +25,30 @@ func TestTheOracleRejectsEachContradiction(t *testing.T) {
 	snapshot := &raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 5}
 
 	for want, contradict := range map[string]func(*oracle) error{
-		"entry 5 in term 2 is":      func(o *oracle) error { return o.stored(entry(5, 2, "other")) },
-		"leads term 2, which a has": func(o *oracle) error { return o.sent("b", &raft.AppendEntriesRequest{Term: 2}) },
-		"as the leader of term 2": func(o *oracle) error {
+		"entry 5 in term 2 is": func(o *oracle) error { return o.stored(entry(5, 2, "other")) },
+		"a was already leader": func(o *oracle) error { return o.sent("b", &raft.AppendEntriesRequest{Term: 2}) },
+		"leader in the earlier term 2": func(o *oracle) error {
 			return o.sent("a", &raft.AppendEntriesRequest{Term: 2, Entries: entry(6, 3, "")})
 		},
 		"the term before entry 5": func(o *oracle) error {
 			return o.sent("a", &raft.AppendEntriesRequest{Term: 2, PrevLogTerm: 1, Entries: entry(5, 2, "")})
 		},
 		"the term of applied entry 5": func(o *oracle) error { return o.applied(entry(5, 3, "")[0]) },
-		"while 1 of 3 disks": func(o *oracle) error {
+		"only 1 of 3 voters": func(o *oracle) error {
 			o.written("a", entry(6, 2, ""))
 			o.written("a", entry(6, 2, ""))
 			return o.durable(entry(6, 2, "")[0])
 		},
-		"lacks the change of members":  func(o *oracle) error { return o.snapshotTaken(5, 1) },
-		"sends the snapshot up to":     func(o *oracle) error { return o.installed("b", snapshot) },
-		"its members are":              func(o *oracle) error { return o.hasMembers([]cluster.Member{{ID: "a", Voter: true}}) },
-		"the successor of a":           func(o *oracle) error { return o.wrote(nil, create("second holder"), accepted(11)) },
-		"the revision of first is 11":  func(o *oracle) error { return o.wrote(nil, update("first"), accepted(11)) },
-		"the revision of first is non": func(o *oracle) error { return o.wrote(nil, update("first"), fsm.Result{}) },
-		"the write of revision 10":     func(o *oracle) error { return o.wrote(nil, update("other"), accepted(10)) },
-		"after a client had seen 10":   func(o *oracle) error { return o.wrote(o.known(), update("other"), accepted(9)) },
-		"lacks revision 10":            func(o *oracle) error { return o.read(o.known(), new(fsm.State)) },
-		"revision 12 after 10":         func(o *oracle) error { return o.watched(10, fsm.Event{Revision: 12}) },
+		"missing the membership change": func(o *oracle) error { return o.snapshotTaken(5, 1) },
+		"sent the snapshot up to":       func(o *oracle) error { return o.installed("b", snapshot) },
+		"node reports the members":      func(o *oracle) error { return o.hasMembers([]cluster.Member{{ID: "a", Voter: true}}) },
+		"the write that replaced a":     func(o *oracle) error { return o.wrote(nil, create("second holder"), accepted(11)) },
+		"the revision of first is 11":   func(o *oracle) error { return o.wrote(nil, update("first"), accepted(11)) },
+		"the revision of first is non":  func(o *oracle) error { return o.wrote(nil, update("first"), fsm.Result{}) },
+		"written at revision 10":        func(o *oracle) error { return o.wrote(nil, update("other"), accepted(10)) },
+		"already seen revision 10":      func(o *oracle) error { return o.wrote(o.known(), update("other"), accepted(9)) },
+		"is missing revision 10":        func(o *oracle) error { return o.read(o.known(), new(fsm.State)) },
+		"12 followed revision 10":       func(o *oracle) error { return o.watched(10, fsm.Event{Revision: 12}) },
 	} {
 		o := newOracle()
 		require.NoError(t, o.applied(&raft.Log{Index: 4, Term: 2, Type: raft.LogConfiguration, Data: members}))

@@ -61,14 +61,14 @@ func (s settings) with(life nemesis.StartOptions) (*settings, error) {
 			bytes, err = strconv.ParseInt(value, 10, 64)
 			s.TrailingBytes = min(s.TrailingBytes, bytes)
 		default:
-			err = fmt.Errorf("%w: simulated nodes do not know it", nemesis.ErrUnsupported)
+			err = fmt.Errorf("%w: simulated nodes do not support this flag", nemesis.ErrUnsupported)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("flag %s: %w", flag, err)
 		}
 	}
 	if len(life.Env) > 0 {
-		return nil, fmt.Errorf("%w: simulated nodes have no environment", nemesis.ErrUnsupported)
+		return nil, fmt.Errorf("%w: simulated nodes do not support environment variables", nemesis.ErrUnsupported)
 	}
 	return &s, nil
 }

@@ -61,7 +61,7 @@ func (m siteMachine) compare() {
 		index, hash := m.machine.Hash()
 		m.node.progress.applied.Store(index)
 		m.node.everApplied.Store(max(index, m.node.everApplied.Load()))
-		m.node.check(m.node.oracle.agree(fact{what: "the state's hash at entry", number: index}, hash))
+		m.node.check(m.node.oracle.agree(fact{what: "the state hash at entry", number: index}, hash))
 		if m.node.trial.onChange.Load() != nil { // the operator is at work
 			for _, member := range m.machine.Members() {
 				m.node.oracle.first(memberRecord(member.Incarnation), true)
@@ -93,7 +93,7 @@ func (l siteLog) StoreLogs(entries []*raft.Log) error {
 	if !l.node.dead() {
 		l.node.check(l.node.oracle.stored(entries))
 		if first := entries[0]; !l.node.foreign && first.Index <= l.node.progress.applied.Load() && l.node.oracle.overruled(first) {
-			l.node.trial.fail(fmt.Errorf("%s: overwrites entry %d, which it has applied", l.node.id, first.Index)) // also after a rollback
+			l.node.trial.fail(fmt.Errorf("%s overwrote log entry %d, which it had already applied", l.node.id, first.Index)) // also after a rollback
 		}
 	}
 	if onChange := l.node.trial.onChange.Load(); onChange != nil && !l.node.dead() &&
@@ -147,7 +147,7 @@ func (v *checkedVotes) Set(key, value []byte) error {
 func (v *checkedVotes) Get(key []byte) ([]byte, error) {
 	value, err := v.StableStore.Get(key)
 	if string(key) == voteCandidateKey && len(value) > 0 && !v.node.oracle.voted(v.node.id, string(value), v.term) {
-		v.node.check(fmt.Errorf("remembers a vote for %s in term %d, which it has not cast", value, v.term))
+		v.node.check(fmt.Errorf("node has a stored vote for %s in term %d that it never cast", value, v.term))
 	}
 	return value, err
 }
@@ -160,7 +160,7 @@ type siteSnapshots struct {
 func (s siteSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64,
 	transport raft.Transport) (raft.SnapshotSink, error) {
 	defer s.node.around("Create")()
-	s.node.note("begins a snapshot up to", index, "term", term)
+	s.node.note("starts a snapshot up to", index, "term", term)
 	s.node.check(s.node.oracle.snapshotTaken(index, membersIndex))
 	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, transport)
 	sleep(s.node.ctx, ms+s.node.trial.plan.Sync)

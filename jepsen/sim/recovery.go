@@ -21,7 +21,7 @@ func (t *trial) recovered(survivor *instance, forced bool) *instance {
 		seed = cluster.Simulation{}.Recovered
 	}
 	next := t.newInstance(survivor.nodeID, *survivor.nextFlags.Load(), true, nil)
-	t.await(time.Now().Add(patience), survivor.name+" has no state", func() error {
+	t.await(time.Now().Add(patience), survivor.name+" has no state to recover from", func() error {
 		return t.call(survivor.name, time.Second, func(ctx context.Context, p *process) error {
 			err := p.node.Barrier(ctx)
 			next.seed.Store(seed(p.node))
@@ -72,10 +72,10 @@ func (t *trial) recoverAlone(voters []*instance) {
 		t.bed.network.freeze(i.name, -1)
 	}
 
-	t.await(time.Now().Add(2*patience), "after a recovery", func() error {
+	t.await(time.Now().Add(2*patience), "check failed after a recovery", func() error {
 		serving := slices.DeleteFunc(slices.Clone(successors), func(i *instance) bool { return t.call(i.name, time.Second, t.continues) != nil })
 		if len(serving) != 1 {
-			return fmt.Errorf("%d recovered nodes serve", len(serving))
+			return fmt.Errorf("%d recovered nodes serve requests, expected 1", len(serving))
 		}
 		return t.allReplaced(lost)
 	})
@@ -86,7 +86,7 @@ func (t *trial) recoverAlone(voters []*instance) {
 	for _, i := range lost {
 		i.release()
 	}
-	t.await(time.Now().Add(patience), "after a restart without the successor", func() error { return t.allReplaced(lost) })
+	t.await(time.Now().Add(patience), "check failed after a restart with the recovered node down", func() error { return t.allReplaced(lost) })
 	if len(successors) == 1 && len(lost) > 0 {
 		t.returnEmpty(lost, successors[0])
 	}
@@ -99,7 +99,7 @@ func (t *trial) recoverTwice(voters []*instance) {
 	isDrill := t.rand.IntN(3) == 0
 	first, second := t.recovered(voters[0], isDrill), t.recovered(voters[len(voters)-1], false)
 	serves := func(i *instance) {
-		t.await(time.Now().Add(patience), i.name+" after a recovery", func() error { return t.call(i.name, time.Second, t.continues) })
+		t.await(time.Now().Add(patience), i.name+" is stuck after a recovery", func() error { return t.call(i.name, time.Second, t.continues) })
 	}
 	t.rolledBack.Store(true)
 	old := t.instancesWith((*instance).up)
@@ -129,7 +129,7 @@ func (t *trial) recoverTwice(voters []*instance) {
 	}
 	sleep(t.ctx, patience)
 	if t.call(second.name, time.Second, barrier) == nil {
-		t.fail(fmt.Errorf("%s serves without the writes of %s", second.name, first.name))
+		t.fail(fmt.Errorf("%s serves requests, but is missing the writes of the earlier recovered node %s", second.name, first.name))
 	}
 	serves(first)
 }
@@ -143,11 +143,11 @@ func (t *trial) returnBeside(old []*instance, successor *instance) {
 	for _, i := range old {
 		i.release()
 	}
-	t.await(time.Now().Add(2*patience), "beside the old cluster", func() error {
+	t.await(time.Now().Add(2*patience), "the recovered node did not detect that the old cluster still serves", func() error {
 		return t.call(successor.name, time.Second, func(ctx context.Context, p *process) error {
 			reported := p.node.Summary().FormerServing
 			if i := slices.IndexFunc(old, func(i *instance) bool { return !slices.Contains(reported, i.address()) }); i >= 0 {
-				return fmt.Errorf("%s reports %v, and not %s", successor.name, reported, old[i].name)
+				return fmt.Errorf("%s reports the old nodes %v as serving, but not %s", successor.name, reported, old[i].name)
 			}
 			return t.continues(ctx, p)
 		})
@@ -165,9 +165,9 @@ func (t *trial) returnEmpty(lost []*instance, successor *instance) {
 	sleep(t.ctx, pick(t.rand, 0, peersStored))
 	successor.release()
 	sleep(t.ctx, peersStored)
-	t.await(time.Now().Add(patience), "after a recovery", func() error {
+	t.await(time.Now().Add(patience), "check failed after a recovery", func() error {
 		if t.call(empty.name, time.Second, barrier) == nil {
-			return fmt.Errorf("%s serves from an empty directory", empty.name)
+			return fmt.Errorf("%s serves requests from an empty data directory", empty.name)
 		}
 		return t.call(successor.name, time.Second, t.continues)
 	})
@@ -179,7 +179,7 @@ func (t *trial) continues(ctx context.Context, p *process) error {
 		return err
 	}
 	if revision := p.node.State().Revision(); revision < uint64(t.began.UnixMicro()) {
-		t.fail(fmt.Errorf("%s continues at revision %d", p.id, revision))
+		t.fail(fmt.Errorf("%s resumed at revision %d, which the recovery did not advance to the current time", p.id, revision))
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (t *trial) allReplaced(nodes []*instance) (err error) {
 	for _, i := range nodes {
 		err = errors.Join(err, t.call(i.name, time.Second, func(ctx context.Context, p *process) error {
 			if p.node.Summary().ReplacedBy == "" || p.node.Barrier(ctx) == nil {
-				return fmt.Errorf("%s has not stopped", i.name)
+				return fmt.Errorf("%s has not stopped serving although its cluster was replaced", i.name)
 			}
 			return nil
 		}))

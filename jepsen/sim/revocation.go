@@ -52,10 +52,10 @@ func (t *trial) revokeMember(voters []*instance) {
 	t.disturb(round, t.callNodes)
 	t.withoutFaults(time.Duration(len(revoked)) * closedWithin)
 	for _, i := range voters[1:] {
-		t.await(time.Now().Add(patience), i.name+" after a revocation", func() error { return t.call(i.name, time.Second, t.read) })
+		t.await(time.Now().Add(patience), i.name+" is stuck after a certificate revocation", func() error { return t.call(i.name, time.Second, t.read) })
 	}
 	if t.call(victim.name, time.Second, barrier) == nil {
-		t.fail(fmt.Errorf("%s serves after a revocation", victim.name))
+		t.fail(fmt.Errorf("%s still serves requests after its certificate was revoked", victim.name))
 	}
 	if wrongList || t.rand.IntN(3) == 0 {
 		undo()
@@ -71,9 +71,9 @@ func (t *trial) retire(victim *instance, others []*instance) {
 	t.hold(victim)
 	t.fail(t.remove(ctx, victim))
 	victim.release()
-	t.await(time.Now().Add(patience), victim.name+" is revoked", func() error {
+	t.await(time.Now().Add(patience), victim.name+" has a revoked certificate", func() error {
 		if !victim.toldRemoved.Load() && !t.knowsNobody(victim) {
-			return errors.New("it has not learned of its removal")
+			return errors.New("the node has not detected its removal from the cluster")
 		}
 		return nil
 	})

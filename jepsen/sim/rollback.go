@@ -44,7 +44,7 @@ func (t *trial) rollBack(voters []*instance) {
 
 	if t.oracle.quorum(intact) {
 		for _, i := range slices.Concat(intact, images) {
-			t.await(time.Now().Add(patience), i.name+" is stuck after the rollback of a minority", func() error { return t.call(i.name, time.Second, barrier) })
+			t.await(time.Now().Add(patience), i.name+" is stuck after a minority's disk revert", func() error { return t.call(i.name, time.Second, barrier) })
 		}
 	}
 	since := newOracle()
@@ -52,14 +52,14 @@ func (t *trial) rollBack(voters []*instance) {
 		_ = t.call(i.name, 300*ms, func(ctx context.Context, p *process) error {
 			if !i.foreign {
 				if err := t.oracle.read(acknowledged, p.node.State()); err != nil {
-					t.fail(fmt.Errorf("%s loses its newer state after a rollback of others: %w", i.name, err))
+					t.fail(fmt.Errorf("%s lost its newer state after other nodes were reverted to older disk images: %w", i.name, err))
 				}
 			}
 			if err := p.node.Barrier(ctx); err != nil {
 				return err
 			}
 			if err := since.read(since.known(), p.node.State()); err != nil {
-				t.fail(fmt.Errorf("%s disagrees with another node after a rollback: %w", i.name, err))
+				t.fail(fmt.Errorf("%s disagrees with another node after a revert to older disk images: %w", i.name, err))
 			}
 			return t.put("b", 0)(ctx, p)
 		})
@@ -114,12 +114,12 @@ func (t *trial) revertLeader(voters []*instance) {
 	read := func(ctx context.Context, p *process) error {
 		err := p.node.Barrier(ctx)
 		if err == nil && p.node.State().Get(lost.Key) == nil {
-			t.fail(fmt.Errorf("%s lacks a write that a reverted leader had acknowledged", p.id))
+			t.fail(fmt.Errorf("%s is missing a write that the leader acknowledged before its disk was reverted", p.id))
 		}
 		return err
 	}
 	for _, i := range append(followers, leader.instance) {
-		t.await(time.Now().Add(patience), i.name+" is stuck after the revert of a leader", func() error {
+		t.await(time.Now().Add(patience), i.name+" is stuck after the leader's disk was reverted", func() error {
 			if err := t.call(i.name, time.Second, read); i != leader.instance || !leader.dead() { // it exits if it has stored another entry
 				return err
 			}

@@ -40,7 +40,7 @@ func run(ctx context.Context, t *testing.T, o Options) (Result, error) {
 	began := time.Now()
 	for b, err := range bubbles(ctx, t, o) {
 		if err != nil {
-			return r, fmt.Errorf("bubble of seed %d: %w", b.Seed, err)
+			return r, fmt.Errorf("simulation with seed %d: %w", b.Seed, err)
 		}
 		r.Add(b)
 		r.Took = time.Since(began)
@@ -153,7 +153,7 @@ func (r *Result) Conclude() {
 	if r.Took > 0 {
 		times = r.Simulated.Seconds() / r.Took.Seconds()
 	}
-	r.Sentence = fmt.Sprintf("%s simulated in %s (%.0f times life): %d operations, %d events, %d faults, %d elections, %d restarts, %d snapshots",
+	r.Sentence = fmt.Sprintf("%s simulated in %s (%.0fx real time): %d operations, %d events, %d faults, %d elections, %d restarts, %d snapshots",
 		r.Simulated.Round(time.Second), r.Took.Round(time.Second), times, r.Operations, r.Events, faults, r.Elections, r.Restarts, r.Snapshots)
 	if r.Reached != nil {
 		r.Sentence = fmt.Sprintf("%d seeds, %s", r.Bubbles, r.Sentence)
@@ -164,7 +164,7 @@ func (r *Result) Conclude() {
 		r.Sentence = fmt.Sprintf("FAIL seed %d: %s; %s", first.Seed, first.Report.Sentence, r.Sentence)
 	case len(missed) > 0:
 		r.Verdict = check.Invalid
-		r.Sentence = fmt.Sprintf("FAIL no seed reached: %s; %s", strings.Join(missed, "; "), r.Sentence)
+		r.Sentence = fmt.Sprintf("FAIL no seed reached these required states: %s; %s", strings.Join(missed, "; "), r.Sentence)
 	default:
 		r.Sentence = "PASS " + r.Sentence
 	}

@@ -16,7 +16,7 @@ import (
 
 // A fault can fail a trial in other ways first: without the claim, a late seal makes the next cut wait for ever. The search goes on then.
 func TestSeededFaultsOfTheMoveAreCaught(t *testing.T) {
-	wrongData := regexp.MustCompile("not linearizable|not exact|an informer .* differs|although that write was refused|the version of")
+	wrongData := regexp.MustCompile("not linearizable|delivered incorrect events|an informer's cache .* differs|although that write was rejected|the mod revision of")
 	for name, fault := range map[string]*bool{
 		"move-ungated-write": &seeded.MoveUngatedWrite,
 		"move-ungated-read":  &seeded.MoveUngatedRead,

@@ -60,7 +60,7 @@ func (p plan) run(stop context.Context) (outcome, error) {
 // what could not be healed, and failure what kept the simulation from working.
 func (p plan) exercise(stop context.Context, bed *testbed, recorder *history.Recorder) (unhealed, failure error) {
 	if err := bed.awaitReady(patience); err != nil {
-		return fmt.Errorf("at the beginning: %w", err), nil
+		return fmt.Errorf("the cluster failed to start: %w", err), nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -19,7 +19,7 @@ func (b *testbed) Nodes() []string { return b.nodes }
 func (b *testbed) Supports(c nemesis.Capability) error {
 	switch c {
 	case nemesis.CanSetClock:
-		return fmt.Errorf("%w: all simulated nodes have one clock", nemesis.ErrUnsupported)
+		return fmt.Errorf("%w: all simulated nodes share one clock", nemesis.ErrUnsupported)
 	}
 	return nil
 }
@@ -47,16 +47,16 @@ func (b *testbed) ask(ctx context.Context, node string, hash bool) (history.Samp
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := b.network.link(nemesis.Client, node).pass(ctx); err != nil {
-		return history.Sample{}, fmt.Errorf("ask %s: %w", node, err)
+		return history.Sample{}, fmt.Errorf("failed to get the status of %s: %w", node, err)
 	}
 	p := b.enter(node)
 	if p == nil {
-		return history.Sample{}, fmt.Errorf("ask %s: %w", node, errRefused)
+		return history.Sample{}, fmt.Errorf("failed to get the status of %s: %w", node, errRefused)
 	}
 	defer p.requests.Done()
 	sample := p.sample(hash)
 	if err := b.network.link(node, nemesis.Client).pass(ctx); err != nil {
-		return history.Sample{}, fmt.Errorf("ask %s: %w", node, err)
+		return history.Sample{}, fmt.Errorf("failed to get the status of %s: %w", node, err)
 	}
 	return sample, nil
 }
@@ -149,7 +149,7 @@ func (b *testbed) Transfer(ctx context.Context, to string) error {
 		}
 		problems = append(problems, err)
 	}
-	return fmt.Errorf("no node handed over: %w", errors.Join(problems...))
+	return fmt.Errorf("failed to transfer leadership: %w", errors.Join(problems...))
 }
 
 // transferTime is how long one node may take for that.
@@ -183,14 +183,14 @@ func (b *testbed) Damage(node string, d nemesis.Damage, seed uint64) (string, er
 	case err != nil:
 		return "", err
 	case m.proc != nil:
-		return "", fmt.Errorf("%s is up", node)
+		return "", fmt.Errorf("%s is still running", node)
 	case d != nemesis.Wipe:
 		return "", fmt.Errorf("%w: simulated disks have no files", nemesis.ErrUnsupported)
 	}
 	m.wiped = true
 	m.disk = m.disk.with(newDisk(m.disk.base, seed).content)
 	m.incarnation = fmt.Sprintf("%s, made with %d", node, seed)
-	return "took everything away", nil
+	return "removed everything", nil
 }
 
 // Keep copies the disk of a node that is down.

@@ -133,7 +133,7 @@ func (b *testbed) exited(of *process, reason error) {
 		return // it was dead already
 	}
 	if !m.mayExit {
-		b.exits = append(b.exits, fmt.Sprintf("%s ended its process: %v", m.id, reason))
+		b.exits = append(b.exits, fmt.Sprintf("%s exited: %v", m.id, reason))
 	}
 	b.remove(m)
 }
@@ -179,7 +179,7 @@ func (b *testbed) thaw(m *machine) {
 func (b *testbed) machine(node string) (*machine, error) {
 	m := b.machines[node]
 	if m == nil {
-		return nil, fmt.Errorf("there is no node %q", node)
+		return nil, fmt.Errorf("unknown node %q", node)
 	}
 	return m, nil
 }

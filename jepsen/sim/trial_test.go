@@ -94,7 +94,7 @@ func TestATrialFindsAHealthyNodeThatExits(t *testing.T) {
 		exit := config.Exit
 		time.AfterFunc(time.Second, func() { exit(cluster.ErrWiped) })
 	})
-	assert.Contains(t, sentence, "is healthy, but exits")
+	assert.Contains(t, sentence, "exited although it is healthy")
 }
 
 // misreading changes each value before it applies it.
@@ -118,7 +118,7 @@ func TestATrialFindsAReplicaThatDiffers(t *testing.T) {
 			}
 		}
 	})
-	assert.Regexp(t, "the state's hash|the write of revision", sentence)
+	assert.Regexp(t, "the state hash|the value written at revision", sentence)
 }
 
 func TestALongRunMustReachEveryRareState(t *testing.T) {
@@ -140,7 +140,7 @@ func TestALongRunMustReachEveryRareState(t *testing.T) {
 	assert.Equal(t, check.Pass, conclude(due-1, commandRepeated).Verdict)
 	blind := conclude(due, commandRepeated)
 	assert.Equal(t, check.Invalid, blind.Verdict)
-	assert.Contains(t, blind.Sentence, "FAIL no seed reached: command repeated in the log;")
+	assert.Contains(t, blind.Sentence, "FAIL no seed reached these required states: command repeated in the log;")
 }
 
 func TestWritesApplyOnceWhileSessionsAreRevertedAndEnded(t *testing.T) {

@@ -104,7 +104,7 @@ func (t *trial) writeThrough(ctx context.Context, p *process, propose func(conte
 	t.note(p.id, "answers", strings.TrimSpace(value), command.Key.Name, result, err)
 	t.blame(p, t.oracle.wrote(before, command, result))
 	if err == nil && result.Outcome != fsm.Accepted {
-		return fmt.Errorf("a write is rejected: %v", result.Outcome)
+		return fmt.Errorf("a write was rejected: %v", result.Outcome)
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (t *trial) writeWatched(ctx context.Context, p *process) error {
 	go func() { written <- t.write(ctx, p) }()
 	reached, err := t.follow(ctx, p, cursor, cursor+1)
 	if err == nil && reached == cursor {
-		err = errors.New("a watch delivers nothing")
+		err = errors.New("a watch delivered no event after a write")
 	}
 	return cmp.Or(<-written, err)
 }
@@ -149,7 +149,7 @@ func (t *trial) expectLeaderNews(p *process) (check func()) {
 		case <-changed:
 			t.reach(leaderSignalled)
 		default:
-			t.blame(p, errors.New("the leader changed without a signal"))
+			t.blame(p, errors.New("the leader changed, but no leader-change notification was sent"))
 		}
 	}
 }

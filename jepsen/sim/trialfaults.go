@@ -100,7 +100,7 @@ func (t *trial) revertSession(round context.Context, id string, within time.Dura
 	})
 	t.beginWrite(id)
 	sleep(round, spread(rand.Float64(), ms, within))
-	t.note(id, "resumes an earlier session")
+	t.note(id, "is reverted to an in-memory snapshot of its session")
 	revert()
 	t.beginWrite(id)
 }

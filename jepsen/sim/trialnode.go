@@ -205,7 +205,7 @@ func (n *trialNode) tryImage() {
 		err = cluster.Simulation{Vary: n.trial.constant}.TryStores(image.dir, n.check)
 	}
 	if err != nil {
-		n.check(fmt.Errorf("could not start after a crash: %w", err))
+		n.check(fmt.Errorf("node would fail to restart after a crash: %w", err))
 	}
 }
 
@@ -272,7 +272,7 @@ func (l siteLogger) log(message string, args []any) {
 		l.node.reachIf(strings.Contains(message, "no longer trusted"), revokedClosed)
 		l.node.reachIf(message == "rejected a join", revokedJoin)
 		if strings.Contains(message, "revert to a VM snapshot") {
-			l.node.check(fmt.Errorf("has lost no entry, but logs %q", message))
+			l.node.check(fmt.Errorf("node has lost no log entry, but logged %q", message))
 		}
 		return
 	}

@@ -121,13 +121,13 @@ func (w *wire) accepted(e *exchange, name string, term uint64) error {
 	from, to := w.node, e.to.Load()
 	switch before, after := e.term.Load(), to.progress.term.Load(); {
 	case from.foreign != to.foreign:
-		err := fmt.Errorf("%s accepts a call (%s) of %s, and only one of them belongs to the cluster", to.id, name, from.id)
+		err := fmt.Errorf("%s accepted an RPC (%s) from %s, although they belong to different clusters", to.id, name, from.id)
 		to.check(err)
 		return err
 	case term < before || term > after:
-		return fmt.Errorf("%s accepts a call (%s) of term %d while its own term goes from %d to %d", to.id, name, term, before, after)
+		return fmt.Errorf("%s accepted an RPC (%s) with term %d while its own term went from %d to %d", to.id, name, term, before, after)
 	case from.oracle.superseded(to.server(), e.applied):
-		return fmt.Errorf("counts a response (%s) of %s, whose replacement it has applied", name, to.id)
+		return fmt.Errorf("node accepted a response (%s) from %s after applying the replacement of that member", name, to.id)
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func carry[Req, Resp any](w *wire, name string, send func(raft.ServerID, raft.Se
 	err := send(id, at, &req, &response)
 	t.exchanges.Delete(number)
 	if e.late || n.pass("answer", name) {
-		n.note("loses a call:", name, "to", id, "delivered", !e.late)
+		n.note("loses an RPC:", name, "to", id, "delivered", !e.late)
 		t.count("faults.loss")
 		if round := t.round.Load(); round != nil && rand.N(4) == 0 { // the caller may learn of it only by its timeout
 			n.wait(*round, spread(rand.Float64(), 20*ms, callTimeout))

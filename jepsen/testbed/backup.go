@@ -27,7 +27,7 @@ func (t *Testbed) Save(ctx context.Context) error {
 			if err == nil {
 				return nil
 			}
-			errs = append(errs[:min(len(errs), len(t.order)-1)], fmt.Errorf("backup from %s: %w", name, err))
+			errs = append(errs[:min(len(errs), len(t.order)-1)], fmt.Errorf("failed to take a backup from %s: %w", name, err))
 		}
 		wait.For(ctx, membersPause)
 	}
@@ -57,7 +57,7 @@ func (t *Testbed) Rebuild(ctx context.Context) (string, error) {
 	}
 	t.epoch.Add(1)
 	for _, name := range t.order {
-		err := t.whileDown("new files for", name, func(n *node) error {
+		err := t.whileDown("replace the files of", name, func(n *node) error {
 			n.joins = false
 			if err := empty(n.data()); err != nil || name != first {
 				return err

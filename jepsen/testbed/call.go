@@ -22,7 +22,7 @@ func (t *Testbed) call(ctx context.Context, timeout time.Duration, name, method,
 // send is call with a body in JSON, which may be nil.
 func (t *Testbed) send(ctx context.Context, timeout time.Duration, name, method, path string, body io.Reader, read func(io.Reader) error) (code int, err error) {
 	if t.nodes[name] == nil {
-		return 0, fmt.Errorf("there is no node %q", name)
+		return 0, fmt.Errorf("unknown node %q", name)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -18,25 +18,25 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanStallDisk:
 		return supportsTracing()
 	case c == nemesis.CanSetClock && !strings.Contains(t.Version(), "instrumented"):
-		reason = "only an instrumented server reads its clock where the harness can set it"
+		reason = "setting the clock requires an instrumented server build"
 	case c == nemesis.CanScaleTimeouts && !t.hasFlag("--election-timeout"):
-		reason = "this server has no flag --election-timeout"
+		reason = "this server does not support --election-timeout"
 	case c == nemesis.CanRotate && !t.hasFlag("--publish-identity"): // this flag is newer than the loading of certificates
-		reason = "this server does not load certificates while it runs"
+		reason = "this server cannot reload certificates while running"
 	case c == nemesis.CanExchange && t.options.Former == "":
 		reason = "no binary of an earlier version was given (--former-bin)"
 	case c == nemesis.CanRebuild && (!t.hasFlag("--backup-dir") || t.options.Former != ""):
-		reason = "this server, or an earlier version beside it, knows no backups"
+		reason = "backups require a server with --backup-dir, and cannot be used with --former-bin"
 	case c == nemesis.CanChangeMembers && t.mode == Proxy:
-		reason = "in mode proxy no address of a node holds for all the others"
+		reason = "in proxy mode a node has no single address that all other nodes can use"
 	case c == nemesis.CanFailDNS && t.names == nil:
-		reason = "the nodes have no DNS names in mode proxy, or if they are members of etcd"
+		reason = "nodes have no DNS names in proxy mode or when testing etcd"
 	case c == nemesis.CanLosePackets && t.mode == Proxy:
-		reason = "mode proxy passes streams on and sees no packets that it could lose"
+		reason = "proxy mode forwards TCP streams, so it cannot drop packets"
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk) && t.mode != Root:
-		reason = fmt.Sprintf("in mode %s nodes have no disks of their own", t.mode)
+		reason = fmt.Sprintf("nodes have no separate filesystems in %s mode", t.mode)
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk || c == nemesis.CanLosePackets) && t.options.Direct:
-		reason = "the nodes use the network and the disk directly"
+		reason = "the nodes use the network and the disk directly, without fault injection"
 	default:
 		return nil
 	}

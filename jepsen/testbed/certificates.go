@@ -95,7 +95,7 @@ func newCertificate(template x509.Certificate, ca *certificate) (*certificate, e
 	template.NotBefore, template.NotAfter = time.Now().AddDate(0, 0, -1), time.Now().AddDate(1, 0, 0)
 	der, err := x509.CreateCertificate(rand.Reader, &template, ca.cert, &key.PublicKey, ca.key)
 	if err != nil {
-		return nil, fmt.Errorf("sign certificate of %s: %w", template.Subject.CommonName, err)
+		return nil, fmt.Errorf("failed to sign the certificate of %s: %w", template.Subject.CommonName, err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	return &certificate{cert, key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}, err

@@ -36,7 +36,7 @@ func (t *Testbed) Client(node string) *http.Client { return t.nodes[node].client
 func (t *Testbed) Token() string { return t.token }
 
 // errSecondAttempt ends a request that net/http would send again, as it does with some requests when a connection breaks.
-var errSecondAttempt = errors.New("the connection broke, and the request is not sent again")
+var errSecondAttempt = errors.New("connection lost; the request is not retried")
 
 // oneAttempt makes each request use only one connection.
 type oneAttempt struct{ *http.Transport }

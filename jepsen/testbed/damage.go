@@ -27,7 +27,7 @@ const (
 
 // Damage changes the files of a node that is down, and returns what it did. The seed makes all its random choices.
 func (t *Testbed) Damage(name string, d nemesis.Damage, seed uint64) (done string, err error) {
-	err = t.whileDown(fmt.Sprintf("damage %s of", d), name, func(n *node) (err error) {
+	err = t.whileDown(fmt.Sprintf("corrupt the files (%s) of", d), name, func(n *node) (err error) {
 		done, err = damage(n.data(), d, rand.New(rand.NewPCG(seed, 0)))
 		return err
 	})
@@ -51,7 +51,7 @@ func damage(data string, d nemesis.Damage, random *rand.Rand) (string, error) {
 		last := used[len(used)-1]
 		end := last.at + last.size
 		length := end/4 + random.Int64N(end-end/4)
-		return fmt.Sprintf("cut %s from %d used bytes to %d", filepath.Base(path), end, length), os.Truncate(path, length)
+		return fmt.Sprintf("truncated %s from %d used bytes to %d", filepath.Base(path), end, length), os.Truncate(path, length)
 	case nemesis.FlipSnapshotBit:
 		state, err := newestSnapshot(data)
 		if err != nil {
@@ -65,7 +65,7 @@ func damage(data string, d nemesis.Damage, random *rand.Rand) (string, error) {
 	case nemesis.Wipe:
 		return "removed everything", empty(data)
 	}
-	return "", fmt.Errorf("no such damage is known: %w", nemesis.ErrUnsupported)
+	return "", fmt.Errorf("unknown kind of file corruption: %w", nemesis.ErrUnsupported)
 }
 
 // extent is a part of a file, in bytes.
@@ -101,7 +101,7 @@ func segments(data string) (paths []string) {
 func usedPages(path string) ([]extent, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, PreLoadFreelist: true, Timeout: time.Second})
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w", boltFile, err)
+		return nil, fmt.Errorf("failed to read %s: %w", boltFile, err)
 	}
 	defer db.Close()
 	size := int64(db.Info().PageSize)
@@ -120,7 +120,7 @@ func usedPages(path string) ([]extent, error) {
 		return nil
 	})
 	if err == nil && len(used) == 0 {
-		err = errors.New("it holds nothing yet")
+		err = errors.New("the database contains no data yet")
 	}
 	return used, err
 }

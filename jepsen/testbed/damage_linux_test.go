@@ -20,7 +20,7 @@ func TestDamageIsDecidedByItsSeedAndCanBeTakenBack(t *testing.T) {
 	b := alone(t, testbed.Proxy)
 	b.create("n1", "kept")
 	_, err := b.Damage("n1", nemesis.FlipBit, 1)
-	require.ErrorContains(t, err, "the node runs")
+	require.ErrorContains(t, err, "the node is still running")
 	require.NoError(t, b.Kill("n1"))
 	require.NoError(t, b.Keep("n1"))
 	segments, err := filepath.Glob(filepath.Join(b.DataDir("n1"), "segments", "*.wal"))

@@ -12,7 +12,7 @@ import (
 // Deprecated: convert the name to a Mode. Open checks it.
 func ParseMode(name string) (Mode, error) {
 	if !slices.Contains([]Mode{Auto, Root, UserNS, Proxy}, Mode(name)) {
-		return "", fmt.Errorf("%q is no mode: choose auto, root, userns or proxy", name)
+		return "", fmt.Errorf("unknown mode %q; must be auto, root, userns or proxy", name)
 	}
 	return Mode(name), nil
 }
@@ -41,7 +41,7 @@ func (t *Testbed) Exchange(name string) (version string, err error) {
 		return "", err
 	}
 	back := false
-	err = t.withNode("exchange the version of", name, func(n *node) error {
+	err = t.withNode("switch the version of", name, func(n *node) error {
 		if back = n.binary != t.options.Former; back {
 			n.binary = t.options.Former
 		}

@@ -22,7 +22,7 @@ func TestParseModeTakesOnlyModes(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, testbed.Proxy, mode)
 	_, err = testbed.ParseMode("docker")
-	assert.ErrorContains(t, err, "is no mode")
+	assert.ErrorContains(t, err, "unknown mode")
 }
 
 func TestDeprecatedMethodsWork(t *testing.T) {

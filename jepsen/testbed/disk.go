@@ -17,7 +17,7 @@ func (t *Testbed) PowerLoss(names ...string) error {
 	var errs []error
 	for _, step := range []func(*image) error{(*image).shutDown, (*image).remount} { // all disks lose power before any comes back
 		for _, name := range names {
-			errs = append(errs, t.withNode("power loss of", name, func(n *node) error { return step(n.image) }))
+			errs = append(errs, t.withNode("simulate a power loss on", name, func(n *node) error { return step(n.image) }))
 		}
 	}
 	return errors.Join(errs...)

@@ -37,7 +37,7 @@ func (i *image) unmount() (err error) {
 		return !errors.Is(err, unix.EBUSY)
 	})
 	if err != nil {
-		return fmt.Errorf("unmount %s: %w", i.mount, err)
+		return fmt.Errorf("failed to unmount %s: %w", i.mount, err)
 	}
 	i.mounted = false
 	return nil
@@ -81,7 +81,7 @@ func (i *image) shutDown() error {
 	}
 	defer root.Close()
 	if err := unix.IoctlSetPointerInt(int(root.Fd()), shutDownRequest, noLogFlush); err != nil {
-		return fmt.Errorf("shut down the filesystem on %s: %w", i.mount, err)
+		return fmt.Errorf("failed to shut down the filesystem on %s: %w", i.mount, err)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (i *image) applyFull() error {
 		case errors.Is(err, unix.ENOSPC):
 			piece /= 2
 		case !errors.Is(err, unix.EINTR):
-			return fmt.Errorf("take space: %w", err)
+			return fmt.Errorf("failed to allocate disk space: %w", err)
 		}
 	}
 	return file.Sync()
@@ -130,7 +130,7 @@ func mountImage(file, target string) error {
 	for range 100 { // another process may take the free device first
 		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
-			return fmt.Errorf("find a loop device: %w", err)
+			return fmt.Errorf("failed to find a free loop device: %w", err)
 		}
 		device := fmt.Sprintf("/dev/loop%d", number)
 		loop, err := os.OpenFile(device, os.O_RDWR, 0)
@@ -148,11 +148,11 @@ func mountImage(file, target string) error {
 		}
 		loop.Close() // the mount holds it now; without one it is free again
 		if err != nil {
-			return fmt.Errorf("mount %s by %s: %w", file, device, err)
+			return fmt.Errorf("failed to mount %s using %s: %w", file, device, err)
 		}
 		return nil
 	}
-	return fmt.Errorf("mount %s: no loop device is free", file)
+	return fmt.Errorf("failed to mount %s: no loop device is free", file)
 }
 
 // newImage creates and mounts a disk of size bytes below dir.

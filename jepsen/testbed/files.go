@@ -10,7 +10,7 @@ import (
 
 // Keep copies the files of a node that is down. The copy replaces an earlier one.
 func (t *Testbed) Keep(name string) error {
-	return t.whileDown("keep the files of", name, func(n *node) error { return replaceTree(n.kept(), n.data()) })
+	return t.whileDown("copy the files of", name, func(n *node) error { return replaceTree(n.kept(), n.data()) })
 }
 
 // Restore gives a node that is down the copied files back.

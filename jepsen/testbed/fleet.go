@@ -30,7 +30,7 @@ func (t *Testbed) openFiles() (int, error) {
 	}
 	hosts, most := t.options.Front.Hosts, int(min(files.Cur, 1<<30))
 	if hosts > most*2/3 {
-		return 0, fmt.Errorf("%d hosts need a limit of %d open files, and it is %d", hosts, hosts*3/2, most)
+		return 0, fmt.Errorf("%d hosts require an open file limit (ulimit -n) of %d, but the limit is %d", hosts, hosts*3/2, most)
 	}
 	return most, nil
 }
@@ -100,7 +100,7 @@ func (t *Testbed) StartClient(name string, argv ...string) (io.ReadWriteCloser, 
 	}
 	if err != nil {
 		c.thread.close()
-		return nil, errors.Join(fmt.Errorf("start %s: %w", name, err), c.File.Close())
+		return nil, errors.Join(fmt.Errorf("failed to start %s: %w", name, err), c.File.Close())
 	}
 	return c, nil
 }

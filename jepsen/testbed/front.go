@@ -172,7 +172,7 @@ func (t *Testbed) startInFront(name string, argv ...string) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("start %s: %w", name, err)
+		return fmt.Errorf("failed to start %s: %w", name, err)
 	}
 	t.front.processes = append(t.front.processes, p)
 	return nil
@@ -185,7 +185,7 @@ func (t *Testbed) awaitFront(ctx context.Context, name, path string) error {
 	for !t.serves(ctx, client, path) {
 		for _, p := range t.front.processes {
 			if !p.running() {
-				return fmt.Errorf("%s has ended (%s); its log is in %s", p.cmd.Path, p.cmd.ProcessState, t.frontDir())
+				return fmt.Errorf("%s has exited (%s); its log is in %s", p.cmd.Path, p.cmd.ProcessState, t.frontDir())
 			}
 		}
 		if !wait.For(ctx, 100*time.Millisecond) {
@@ -244,7 +244,7 @@ func (t *Testbed) StreamClient(ctx context.Context, name string, argv ...string)
 	defer theirs.Close()
 	p, err := startConnected(t.front.thread, argv, t.options.environment(), t.frontLog(name), theirs, func(*process) {})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("start %s: %w", name, err), output.Close())
+		return nil, errors.Join(fmt.Errorf("failed to start %s: %w", name, err), output.Close())
 	}
 	context.AfterFunc(ctx, func() { _ = p.signal(syscall.SIGKILL) }) // the signal fails only if the process has ended
 	return output, nil

@@ -17,7 +17,7 @@ const queueLength = 30000
 func interfaceUp(name string, address *netip.Addr, mtu uint32) error {
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return fmt.Errorf("socket for interface %s: %w", name, err)
+		return fmt.Errorf("failed to open a socket for interface %s: %w", name, err)
 	}
 	defer unix.Close(socket)
 	request, err := unix.NewIfreq(name)
@@ -43,7 +43,7 @@ func interfaceUp(name string, address *netip.Addr, mtu uint32) error {
 func openTunnel(name string, address netip.Addr, mtu uint32) (*os.File, error) {
 	descriptor, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, fmt.Errorf("open /dev/net/tun: %w", err)
+		return nil, fmt.Errorf("failed to open /dev/net/tun: %w", err)
 	}
 	request, err := unix.NewIfreq(name)
 	if err == nil {
@@ -55,7 +55,7 @@ func openTunnel(name string, address netip.Addr, mtu uint32) (*os.File, error) {
 	}
 	if err != nil {
 		unix.Close(descriptor)
-		return nil, fmt.Errorf("make interface %s: %w", name, err)
+		return nil, fmt.Errorf("failed to create interface %s: %w", name, err)
 	}
 	return os.NewFile(uintptr(descriptor), "/dev/net/tun"), nil
 }

@@ -80,17 +80,17 @@ func (t *Testbed) leaseStores(ctx context.Context) (urls []string, err error) {
 	}
 	if t.runsEtcd() {
 		version, err := t.etcdVersion(ctx)
-		t.front.route = fmt.Sprintf("through kube-apiserver, which lists the members of etcd (%s)", version)
+		t.front.route = fmt.Sprintf("through kube-apiserver, which connects directly to the etcd members (%s)", version)
 		if err != nil || t.options.Front.HAProxy == "" {
 			return urls, err
 		}
-		t.front.route, t.front.balanced = fmt.Sprintf("through kube-apiserver and HAProxy to the members of etcd (%s)", version), true
+		t.front.route, t.front.balanced = fmt.Sprintf("through kube-apiserver and HAProxy to the etcd members (%s)", version), true
 		url, err := t.startHAProxy(ctx)
 		return []string{url}, err
 	}
 	help, err := t.run(ctx, t.options.Binary, "proxy", "--help")
 	if err != nil || !strings.Contains(help, "--forward-port ") {
-		t.front.route = "through kube-apiserver, which lists the nodes, because this server's proxy has no --forward-port"
+		t.front.route = "through kube-apiserver, which connects directly to the nodes because this leasehold proxy has no --forward-port"
 		return urls, err
 	}
 	t.front.route, t.front.balanced = "through kube-apiserver and leasehold proxy --forward-port", true
@@ -116,7 +116,7 @@ func (t *Testbed) Carrier(ctx context.Context) (string, error) {
 		}
 	}
 	if carrier == "" {
-		return "", errors.New("kube-apiserver sent nothing to any node for a second")
+		return "", errors.New("kube-apiserver sent no traffic to any node for one second")
 	}
 	return carrier, nil
 }

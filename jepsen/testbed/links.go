@@ -46,13 +46,13 @@ func (t *Testbed) Link(from, to string, c nemesis.Condition) error {
 	known := func(end string) bool { return end == nemesis.Client || t.nodes[end] != nil }
 	switch {
 	case !known(from) || !known(to):
-		return fmt.Errorf("link from %s to %s: there is no such node", from, to)
+		return fmt.Errorf("link from %s to %s: unknown node", from, to)
 	case from == to:
-		return fmt.Errorf("link from %s to itself: nothing passes there", from)
+		return fmt.Errorf("invalid link from %s to itself", from)
 	case t.options.Direct && c != nemesis.Condition{}:
-		return fmt.Errorf("link from %s to %s: the connection is direct: %w", from, to, nemesis.ErrUnsupported)
+		return fmt.Errorf("link from %s to %s: faults cannot be injected into direct connections: %w", from, to, nemesis.ErrUnsupported)
 	case c.Loss < 0 || c.Loss > 1:
-		return fmt.Errorf("link from %s to %s: a loss of %v is no share between 0 and 1", from, to, c.Loss)
+		return fmt.Errorf("link from %s to %s: invalid packet loss %v; must be between 0 and 1", from, to, c.Loss)
 	case c.Delay < 0 || c.Jitter < 0:
 		return fmt.Errorf("link from %s to %s: delay and jitter cannot be negative", from, to)
 	}

@@ -54,14 +54,14 @@ func (t *Testbed) Member(ctx context.Context, name string) (bool, error) {
 		if err == nil && len(answer.Members) > 0 {
 			return slices.Contains(answer.Members, member{name}), nil
 		}
-		errs = append(errs, cmp.Or(err, fmt.Errorf("%s names no members", other)))
+		errs = append(errs, cmp.Or(err, fmt.Errorf("%s returned an empty member list", other)))
 	}
 	return false, errors.Join(errs...)
 }
 
 // Renew gives a node that is down an empty directory. From then on the node asks the others to let it join.
 func (t *Testbed) Renew(name string) error {
-	return t.whileDown("renew", name, func(n *node) error {
+	return t.whileDown("empty the data directory of", name, func(n *node) error {
 		n.joins = true
 		return empty(n.data())
 	})

@@ -22,7 +22,7 @@ const (
 
 // resolve returns the mode to use, which for Auto is the strongest that Enter has made possible, and why no stronger one is.
 func (m Mode) resolve() (mode Mode, why string, err error) {
-	const outside = "the program was not run in namespaces of its own"
+	const outside = "the harness was not started in its own Linux namespaces"
 	why = os.Getenv(whyVariable)
 	switch {
 	case m == Auto && inside() == "":
@@ -34,5 +34,5 @@ func (m Mode) resolve() (mode Mode, why string, err error) {
 	case m == Root || m == UserNS:
 		return "", "", fmt.Errorf("mode %s: %s; %s", m, outside, why)
 	}
-	return "", "", fmt.Errorf("%q is no mode: choose auto, root, userns or proxy", m)
+	return "", "", fmt.Errorf("unknown mode %q; must be auto, root, userns or proxy", m)
 }

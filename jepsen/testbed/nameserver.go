@@ -62,7 +62,7 @@ func (t *Testbed) startNameServer() (err error) {
 		s.restore, err = mountOver("/etc/resolv.conf", file)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("use a DNS server of the harness: %w", err), s.conn.Close())
+		return errors.Join(fmt.Errorf("failed to set up the harness's DNS server: %w", err), s.conn.Close())
 	}
 	t.names = s
 	t.options.Env = append([]string{"GODEBUG=netdns=go"}, t.options.Env...) // the C library might ask a daemon of the machine

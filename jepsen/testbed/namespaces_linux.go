@@ -26,7 +26,7 @@ func reexec(mode Mode, environment ...string) (*exec.Cmd, error) {
 	switch mode {
 	case Root:
 		if os.Geteuid() != 0 {
-			return nil, errors.New("it needs root")
+			return nil, errors.New("root privileges are required")
 		}
 		cmd.SysProcAttr.Cloneflags = unix.CLONE_NEWNET | unix.CLONE_NEWNS
 	case UserNS:
@@ -34,7 +34,7 @@ func reexec(mode Mode, environment ...string) (*exec.Cmd, error) {
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Geteuid(), Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getegid(), Size: 1}}
 	default:
-		return nil, fmt.Errorf("%q has no namespaces", mode)
+		return nil, fmt.Errorf("mode %q does not use Linux namespaces", mode)
 	}
 	return cmd, nil
 }
@@ -91,7 +91,7 @@ func prepareNamespaces(mode Mode) error {
 	if mode == Root {
 		// Without this, mounts made here would also appear outside.
 		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-			return fmt.Errorf("keep mounts private: %w", err)
+			return fmt.Errorf("failed to make mounts private: %w", err)
 		}
 	}
 	return interfaceUp("lo", nil, 0)
@@ -100,7 +100,7 @@ func prepareNamespaces(mode Mode) error {
 // mountOver replaces a file by another until undo is called. The process must be in the mount namespace that Enter has made.
 func mountOver(target, source string) (undo func() error, err error) {
 	if err := unix.Mount(source, target, "", unix.MS_BIND, ""); err != nil {
-		return nil, fmt.Errorf("mount over %s: %w", target, err)
+		return nil, fmt.Errorf("failed to bind-mount over %s: %w", target, err)
 	}
 	return func() error { return unix.Unmount(target, unix.MNT_DETACH) }, nil
 }

@@ -82,7 +82,7 @@ func (t *Testbed) Start(ctx context.Context, name string, options nemesis.StartO
 		case !n.process.running():
 			return t.start(n, options)
 		case len(options.Flags)+len(options.Env) > 0:
-			return errors.New("it runs already, and cannot be given other flags")
+			return errors.New("the node is already running, so its flags and environment cannot be changed")
 		}
 		return nil
 	})
@@ -96,7 +96,7 @@ func (t *Testbed) start(n *node, options nemesis.StartOptions) error {
 	if t.runsEtcd() {
 		argv = slices.Concat(t.memberCommand(n), t.options.Flags)
 	}
-	heading := fmt.Sprintf("=== life %d of %s begins at %s", number, n.id, time.Now().UTC().Format(time.RFC3339Nano))
+	heading := fmt.Sprintf("=== start %d of %s at %s", number, n.id, time.Now().UTC().Format(time.RFC3339Nano))
 	if err := errors.Join(appendLine(n.stderr(), heading), appendLine(n.argv(), strings.Join(slices.Concat(options.Env, argv), " "))); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (t *Testbed) reportExit(n *node, p *process, life int) {
 		return
 	}
 	exit := Exit{Node: n.id, Life: life, Fate: p.cmd.ProcessState.String(), Tail: logTail(n.stderr(), 20)}
-	t.options.Logger.Warn("node ended by itself", "node", n.id, "life", life, "fate", exit.Fate)
+	t.options.Logger.Warn("node exited on its own", "node", n.id, "life", life, "fate", exit.Fate)
 	if t.options.OnExit != nil {
 		t.options.OnExit(exit)
 	}

@@ -48,11 +48,11 @@ type Exit struct {
 
 // String returns a description in one line.
 func (e Exit) String() string {
-	last := "it printed nothing"
+	last := "no output"
 	if len(e.Tail) > 0 {
 		last = e.Tail[len(e.Tail)-1]
 	}
-	return fmt.Sprintf("%s ended by itself in its life %d (%s): %s", e.Node, e.Life, e.Fate, last)
+	return fmt.Sprintf("%s exited on its own after start %d (%s): %s", e.Node, e.Life, e.Fate, last)
 }
 
 // maxNodes is far below the limits of addresses and ports. No cluster under test is larger.
@@ -64,17 +64,17 @@ func (o *Options) validate() error {
 	info, err := os.Stat(o.Binary)
 	switch {
 	case o.Nodes < 1 || o.Nodes > maxNodes:
-		return fmt.Errorf("%d nodes: choose 1 to %d", o.Nodes, maxNodes)
+		return fmt.Errorf("invalid number of nodes %d; must be 1 to %d", o.Nodes, maxNodes)
 	case o.Dir == "":
-		return errors.New("no directory is named")
+		return errors.New("a directory is required")
 	case o.RoundTrip < 0:
-		return fmt.Errorf("a round trip of %s is negative", o.RoundTrip)
+		return fmt.Errorf("invalid round-trip time %s; must not be negative", o.RoundTrip)
 	case o.Direct && o.RoundTrip > 0:
-		return errors.New("a round trip cannot be added to direct connections")
+		return errors.New("round-trip latency cannot be added to direct connections")
 	case err != nil:
-		return fmt.Errorf("the server's binary: %w", err)
+		return fmt.Errorf("invalid server binary: %w", err)
 	case info.IsDir() || info.Mode()&0o111 == 0:
-		return fmt.Errorf("the server's binary: %s is no program", o.Binary)
+		return fmt.Errorf("invalid server binary: %s is not an executable file", o.Binary)
 	}
 	if o.Binary, err = filepath.Abs(o.Binary); err != nil {
 		return err

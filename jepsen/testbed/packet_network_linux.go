@@ -85,7 +85,7 @@ func (w *packetNetwork) createEndpoints() error {
 		p.thread = startNodeThread()
 		err := p.thread.do(func() (err error) {
 			if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-				return fmt.Errorf("make a network namespace: %w", err)
+				return fmt.Errorf("failed to create a network namespace: %w", err)
 			}
 			if err := interfaceUp("lo", nil, 0); err != nil {
 				return err

@@ -16,7 +16,7 @@ type port struct {
 // reservePort reserves any free port.
 func reservePort() (*port, error) {
 	fail := func(call string, err error) (*port, error) {
-		return nil, fmt.Errorf("reserve a port of 127.0.0.1: %w", os.NewSyscallError(call, err))
+		return nil, fmt.Errorf("failed to reserve a port on 127.0.0.1: %w", os.NewSyscallError(call, err))
 	}
 	syscall.ForkLock.RLock() // so that no child inherits it
 	holder, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)

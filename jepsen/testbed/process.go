@@ -71,7 +71,7 @@ func (p *process) running() bool {
 // signal sends a signal. If the process has ended, it does nothing, and never signals another process with the same number.
 func (p *process) signal(s syscall.Signal) error {
 	if err := p.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("signal %s to process %d: %w", s, p.pid(), err)
+		return fmt.Errorf("failed to send signal %s to process %d: %w", s, p.pid(), err)
 	}
 	return nil
 }

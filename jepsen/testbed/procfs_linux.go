@@ -18,7 +18,7 @@ func awaitStopped(p *process) error {
 		return state == 'T' || state == 't' || !p.running()
 	}
 	if !wait.Poll(context.Background(), time.Millisecond, killedWithin, stopped) {
-		return fmt.Errorf("process %d does not stop", p.pid())
+		return fmt.Errorf("process %d did not pause after SIGSTOP", p.pid())
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (t *Testbed) Kill(names ...string) error {
 	}
 	for _, p := range dying {
 		if p != nil && !p.await(killedWithin) {
-			err = errors.Join(err, fmt.Errorf("process %d does not die of SIGKILL", p.pid()))
+			err = errors.Join(err, fmt.Errorf("process %d did not exit after SIGKILL", p.pid()))
 		}
 	}
 	return err
@@ -61,12 +61,12 @@ func (t *Testbed) Stop(ctx context.Context, name string) error {
 	select {
 	case <-p.ended:
 	case <-ctx.Done():
-		return fmt.Errorf("stop %s: %w", name, ctx.Err())
+		return fmt.Errorf("failed to stop %s: %w", name, ctx.Err())
 	case <-time.After(stoppedWithin):
-		return fmt.Errorf("stop %s: it did not end within %s", name, stoppedWithin)
+		return fmt.Errorf("failed to stop %s: it did not exit within %s", name, stoppedWithin)
 	}
 	if p.err != nil && !t.runsEtcd() { // etcd ends by raising the signal again
-		return fmt.Errorf("stop %s: it ended with %w", name, p.err)
+		return fmt.Errorf("%s did not shut down cleanly: %w", name, p.err)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (t *Testbed) Stop(ctx context.Context, name string) error {
 func (t *Testbed) Pause(names ...string) error {
 	processes, err := t.signal(syscall.SIGSTOP, names...)
 	if err == nil && len(processes) == 0 {
-		err = fmt.Errorf("pause: none of %v runs", names)
+		err = fmt.Errorf("failed to pause %v: none of these nodes is running", names)
 	}
 	for _, p := range processes {
 		err = errors.Join(err, awaitStopped(p))
@@ -94,7 +94,7 @@ func (t *Testbed) signal(s syscall.Signal, names ...string) (processes map[strin
 	processes = map[string]*process{}
 	for _, name := range names {
 		if t.nodes[name] == nil {
-			return nil, fmt.Errorf("there is no node %q", name)
+			return nil, fmt.Errorf("unknown node %q", name)
 		}
 		if p := t.current(name); p != nil {
 			processes[name] = p

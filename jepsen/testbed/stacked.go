@@ -79,7 +79,7 @@ func (t *Testbed) signalAPIServer(s syscall.Signal, name string) error {
 func (t *Testbed) balanceAPIServers(ctx context.Context) (err error) {
 	version, errVersion := t.etcdVersion(ctx)
 	files, errFiles := t.openFiles()
-	t.front.route = fmt.Sprintf("through HAProxy to a kube-apiserver beside each member of etcd (%s)", version)
+	t.front.route = fmt.Sprintf("through HAProxy to one kube-apiserver per etcd member (%s)", version)
 	t.front.address, err = t.frontAddress()
 	if err := errors.Join(err, errVersion, errFiles); err != nil {
 		return err

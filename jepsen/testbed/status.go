@@ -39,7 +39,7 @@ func (t *Testbed) Sample(ctx context.Context, name string) (history.Sample, erro
 		return history.Sample{}, err
 	}
 	if t.epoch.Load() != epoch {
-		return history.Sample{}, fmt.Errorf("status of %s: it answered while a new cluster was formed", name)
+		return history.Sample{}, fmt.Errorf("discarded the status of %s: the cluster was rebuilt during the request", name)
 	}
 	return history.Sample{
 		Role: status.Role, Leader: status.Leader, Term: status.Term, Revision: status.Revision, Commit: status.CommitIndex,
@@ -52,7 +52,7 @@ func (t *Testbed) Sample(ctx context.Context, name string) (history.Sample, erro
 func (t *Testbed) Transfer(ctx context.Context, to string) error {
 	leader, err := t.leader(ctx)
 	if err != nil {
-		return fmt.Errorf("transfer leadership: %w", err)
+		return fmt.Errorf("failed to transfer leadership: %w", err)
 	}
 	if t.runsEtcd() {
 		return t.transferMember(ctx, leader, to)
@@ -63,7 +63,7 @@ func (t *Testbed) Transfer(ctx context.Context, to string) error {
 	}
 	code, err := t.call(ctx, transferTimeout, leader, http.MethodPost, path, nil)
 	if code == http.StatusNotFound {
-		return fmt.Errorf("transfer leadership: this server has no %s: %w", transferPath, nemesis.ErrUnsupported)
+		return fmt.Errorf("failed to transfer leadership: this server has no endpoint %s: %w", transferPath, nemesis.ErrUnsupported)
 	}
 	return err
 }
@@ -77,7 +77,7 @@ func (t *Testbed) leader(ctx context.Context) (string, error) {
 		}
 	}
 	if leader == "" {
-		return "", errors.New("no node says that it leads")
+		return "", errors.New("no node reports that it is the leader")
 	}
 	return leader, nil
 }

@@ -26,7 +26,7 @@ const detachWithin = 3 * time.Second
 // supportsTracing returns an error with the reason if strace cannot change the system calls of a process here.
 func supportsTracing() error {
 	if _, err := exec.LookPath("strace"); err != nil {
-		return fmt.Errorf("slow and failing disks need strace, which is not installed: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("disk latency and disk errors require strace, which is not installed: %w", nemesis.ErrUnsupported)
 	}
 	scope, err := os.ReadFile("/proc/sys/kernel/yama/ptrace_scope")
 	if err != nil {
@@ -34,7 +34,7 @@ func supportsTracing() error {
 	}
 	level, err := strconv.Atoi(strings.TrimSpace(string(scope)))
 	if err != nil || level > 2 || level > 0 && os.Geteuid() != 0 {
-		return fmt.Errorf("slow and failing disks need strace, which may not look into processes here (ptrace_scope is %s): %w",
+		return fmt.Errorf("disk latency and disk errors require strace, which is not permitted to attach to processes (ptrace_scope is %s): %w",
 			strings.TrimSpace(string(scope)), nemesis.ErrUnsupported)
 	}
 	return nil
@@ -62,7 +62,7 @@ func straceArgs(d nemesis.Disk) []string {
 // Disk sets what happens when a node syncs or writes. It stays after a restart. It slows down everything that the node does, because strace
 // inspects each system call.
 func (t *Testbed) Disk(name string, d nemesis.Disk) error {
-	return t.withNode("set the disk of", name, func(n *node) error {
+	return t.withNode("set the disk faults of", name, func(n *node) error {
 		if err := supportsTracing(); err != nil && d != (nemesis.Disk{}) {
 			return err
 		}
@@ -98,13 +98,13 @@ func (t *Testbed) attachTracer(n *node) error {
 		case traced.await(2 * time.Millisecond):
 			return nil // the process has ended, so there is nothing to trace
 		case !tracer.running():
-			return fmt.Errorf("strace ended: %s: %s", tracer.cmd.ProcessState.String(), strings.Join(logTail(log, 3), "; "))
+			return fmt.Errorf("strace exited: %s: %s", tracer.cmd.ProcessState.String(), strings.Join(logTail(log, 3), "; "))
 		case allTraced(traced.pid(), tracer.pid()):
 			t.watchers.Go(func() { reapTracer(traced, tracer) })
 			return nil
 		}
 	}
-	return errors.Join(errors.New("strace does not attach to the process"), n.detachTracer())
+	return errors.Join(errors.New("strace failed to attach to the process"), n.detachTracer())
 }
 
 // detachTracer detaches strace from the process. The caller holds n.mu.
@@ -121,7 +121,7 @@ func (n *node) detachTracer() error {
 	if err := tracer.signal(syscall.SIGKILL); err != nil || tracer.await(killedWithin) {
 		return err
 	}
-	return fmt.Errorf("strace, process %d, does not end", tracer.pid())
+	return fmt.Errorf("strace (process %d) did not exit", tracer.pid())
 }
 
 // reapTracer kills the tracer of a process that has ended by itself, because strace may hold on to such a process and hide its end. It returns

@@ -68,13 +68,13 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 		return err
 	}
 	if t.stacked() && !t.options.Direct {
-		return fmt.Errorf("a fleet with kube-apiserver allows neither network faults nor a round trip: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("a fleet test with kube-apiserver does not support network faults or added latency: %w", nemesis.ErrUnsupported)
 	}
 	if t.behindKubernetes() && !t.stacked() && (t.mode == Proxy || t.options.Direct) {
-		return fmt.Errorf("a kube-apiserver needs mode root or userns, in which each node has its own address: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("kube-apiserver requires root or userns mode, in which each node has its own address: %w", nemesis.ErrUnsupported)
 	}
 	if (t.options.Etcd || t.behindKubernetes()) && !t.hasFlag("--etcd-listen") {
-		return errors.New("this server, or an earlier version beside it, has no etcd port")
+		return errors.New("the server binary or --former-bin does not support --etcd-listen")
 	}
 	for k := range t.options.Nodes {
 		t.order = append(t.order, fmt.Sprintf("n%d", k+1))
@@ -95,7 +95,7 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 	}
 	for _, id := range t.order {
 		if err := errors.Join(t.addNode(id), t.pinServers(t.net.thread(id))); err != nil {
-			return fmt.Errorf("create %s: %w", id, err)
+			return fmt.Errorf("failed to create %s: %w", id, err)
 		}
 		for _, other := range t.others(id) {
 			t.setLink(direction{id, other}, nemesis.Condition{})
@@ -136,7 +136,7 @@ func (t *Testbed) AwaitReady(ctx context.Context, names ...string) error {
 				break
 			}
 			if !t.Alive(name) {
-				return fmt.Errorf("%s does not run; its log ends with:\n%s", name, t.logEnd(name))
+				return fmt.Errorf("%s is not running; its log ends with:\n%s", name, t.logEnd(name))
 			}
 			if !wait.For(ctx, 20*time.Millisecond) {
 				return fmt.Errorf("waiting for %s to serve: %w; its log ends with:\n%s", name, ctx.Err(), t.logEnd(name))
@@ -156,7 +156,7 @@ func (t *Testbed) Close() error { return t.closeOnce() }
 func (t *Testbed) close() error {
 	errs := []error{t.closeFront(), t.names.close()}
 	for name := range t.nodes {
-		errs = append(errs, t.withNode("end strace of", name, (*node).detachTracer))
+		errs = append(errs, t.withNode("detach strace from", name, (*node).detachTracer))
 	}
 	errs = append(errs, t.Kill(slices.Collect(maps.Keys(t.nodes))...))
 	t.watchers.Wait()
@@ -175,7 +175,7 @@ func (t *Testbed) close() error {
 func (t *Testbed) whileDown(what, name string, do func(*node) error) error {
 	return t.withNode(what, name, func(n *node) error {
 		if n.process.running() {
-			return errors.New("the node runs")
+			return errors.New("the node is still running")
 		}
 		return do(n)
 	})
@@ -185,12 +185,12 @@ func (t *Testbed) whileDown(what, name string, do func(*node) error) error {
 func (t *Testbed) withNode(what, name string, do func(*node) error) error {
 	n, ok := t.nodes[name]
 	if !ok {
-		return fmt.Errorf("there is no node %q", name)
+		return fmt.Errorf("unknown node %q", name)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := do(n); err != nil {
-		return fmt.Errorf("%s %s: %w", what, name, err)
+		return fmt.Errorf("failed to %s %s: %w", what, name, err)
 	}
 	return nil
 }

@@ -44,8 +44,8 @@ func TestClusterServesAndKeepsItsDataThroughAKillOfAll(t *testing.T) {
 
 	log, err := os.ReadFile(filepath.Join(b.Dir("n1"), "stderr.log"))
 	require.NoError(t, err)
-	assert.Equal(t, 1, strings.Count(string(log), "=== life 1 of n1 begins"))
-	assert.Equal(t, 1, strings.Count(string(log), "=== life 2 of n1 begins"))
+	assert.Equal(t, 1, strings.Count(string(log), "=== start 1 of n1 at"))
+	assert.Equal(t, 1, strings.Count(string(log), "=== start 2 of n1 at"))
 	argv, err := os.ReadFile(filepath.Join(b.Dir("n1"), "argv"))
 	require.NoError(t, err)
 	assert.Contains(t, string(argv), "serve --id n1 ")
@@ -60,7 +60,7 @@ func TestANewClusterBeginsWithABackupOfTheOld(t *testing.T) {
 	before, err := b.Sample(t.Context(), "n1")
 	require.NoError(t, err)
 	_, err = b.Rebuild(t.Context())
-	require.ErrorContains(t, err, "the node runs")
+	require.ErrorContains(t, err, "the node is still running")
 
 	require.NoError(t, b.Kill(b.Nodes()...))
 	told, err := b.Rebuild(t.Context())
@@ -91,7 +91,7 @@ func TestNodeThatEndsByItselfIsReported(t *testing.T) {
 	assert.Equal(t, "n1", b.exits[0].Node)
 	assert.Equal(t, 2, b.exits[0].Life)
 	assert.Contains(t, b.exits[0].String(), "--history-age: must be at least 75s, got 1s")
-	assert.ErrorContains(t, b.AwaitReady(t.Context(), "n1"), "n1 does not run")
+	assert.ErrorContains(t, b.AwaitReady(t.Context(), "n1"), "n1 is not running")
 }
 
 func TestStopEndsInGoodOrderAlsoWhatIsPaused(t *testing.T) {

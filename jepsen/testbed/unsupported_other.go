@@ -16,7 +16,7 @@ func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgi
 func awaitStopped(*process) error { return nil }
 func stateOf(int) byte            { return 0 }
 
-func probe(Mode) error             { return errors.New("only Linux has the namespaces for it") }
+func probe(Mode) error             { return errors.New("this mode requires Linux namespaces") }
 func runInside(Mode, string) error { return nemesis.ErrUnsupported }
 func prepareNamespaces(Mode) error { return nemesis.ErrUnsupported }
 

@@ -31,7 +31,7 @@ func (t *Testbed) Upgrade(name string) (version string, err error) {
 
 // TryFormer implements nemesis.Operator. The output of the last attempt is in the node's former.log.
 func (t *Testbed) TryFormer(ctx context.Context, name string) (tried bool, err error) {
-	err = t.whileDown("try the former version as", name, func(n *node) error {
+	err = t.whileDown("test a downgrade of", name, func(n *node) error {
 		if n.unmigrated || len(segments(n.data())) == 0 || n.image != nil && n.image.full { // on a full disk a server waits before it reads
 			return nil
 		}
@@ -55,10 +55,10 @@ func awaitRefusal(p *process, log string) error {
 	if !p.await(refusedWithin) {
 		err := p.signal(syscall.SIGKILL)
 		p.await(killedWithin)
-		return errors.Join(fmt.Errorf("%w: it still ran after %s", nemesis.ErrWentBack, refusedWithin), err)
+		return errors.Join(fmt.Errorf("%w: it was still running after %s", nemesis.ErrWentBack, refusedWithin), err)
 	}
 	if said := strings.Join(logTail(log, 3), "; "); p.err == nil || !strings.Contains(said, boltFile) {
-		return fmt.Errorf("%w: it ended with %s and did not name %s: %s", nemesis.ErrWentBack, p.cmd.ProcessState, boltFile, said)
+		return fmt.Errorf("%w: it exited (%s) without an error about %s: %s", nemesis.ErrWentBack, p.cmd.ProcessState, boltFile, said)
 	}
 	return nil
 }

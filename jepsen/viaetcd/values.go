@@ -40,7 +40,7 @@ func decode(pair *mvccpb.KeyValue) (*coordinationv1.Lease, error) {
 	}
 	lease := &coordinationv1.Lease{}
 	if err := runtime.DecodeInto(codec, pair.Value, lease); err != nil {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("value of %s: %v", pair.Key, err))
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("failed to decode the value of %s: %v", pair.Key, err))
 	}
 	lease.TypeMeta, lease.ResourceVersion = leaseType, text(pair.ModRevision)
 	return lease, nil

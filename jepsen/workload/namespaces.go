@@ -32,7 +32,7 @@ func (l *Workload) createNamespaces(ctx context.Context) error {
 	for _, namespace := range l.namespaces() {
 		x := l.retry(ctx, message{method: "GET", path: core + "/" + namespace})
 		if x.err != nil {
-			return fmt.Errorf("look for namespace %s: %w", namespace, x.err)
+			return fmt.Errorf("failed to get namespace %s: %w", namespace, x.err)
 		}
 		if x.code != http.StatusNotFound {
 			continue
@@ -40,9 +40,9 @@ func (l *Workload) createNamespaces(ctx context.Context) error {
 		body := encode(map[string]any{"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]string{"name": namespace}})
 		switch x := l.retry(ctx, message{method: "POST", path: core, media: "application/json", body: body}); {
 		case x.err != nil:
-			return fmt.Errorf("make namespace %s: %w", namespace, x.err)
+			return fmt.Errorf("failed to create namespace %s: %w", namespace, x.err)
 		case x.code == http.StatusForbidden || x.code == http.StatusUnauthorized:
-			return fmt.Errorf("make namespace %s: the server answers %d: the token given may not make namespaces", namespace, x.code)
+			return fmt.Errorf("failed to create namespace %s: status %d: the token does not have permission to create namespaces", namespace, x.code)
 		case x.code/100 == 2:
 			l.made = append(l.made, namespace)
 		}
@@ -55,7 +55,7 @@ func (l *Workload) createNamespaces(ctx context.Context) error {
 func (l *Workload) Cleanup(ctx context.Context) error {
 	for _, namespace := range l.namespaces() {
 		if err := l.clean(ctx, namespace); err != nil {
-			return fmt.Errorf("clean namespace %s: %w", namespace, err)
+			return fmt.Errorf("failed to clean up namespace %s: %w", namespace, err)
 		}
 	}
 	return nil
@@ -96,7 +96,7 @@ func (l *Workload) retry(ctx context.Context, m message) exchange {
 		x := readAll(send(attempt, e, m))
 		done()
 		if x.code == http.StatusTooManyRequests || x.code/100 == 5 {
-			x.err = fmt.Errorf("%s answers %d", e.Node, x.code)
+			x.err = fmt.Errorf("%s responded with status %d", e.Node, x.code)
 		}
 		if x.err == nil || !wait.For(ctx, time.Second/4) {
 			return x

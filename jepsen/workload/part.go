@@ -57,7 +57,7 @@ type part struct {
 // newParts returns the parts of the named workloads, with their names and shares.
 func newParts(names []string) (parts []*part, err error) {
 	if len(names) == 0 {
-		return nil, errors.New("no workload is named: they are " + strings.Join(Names(), ", "))
+		return nil, errors.New("no workload specified; choose from " + strings.Join(Names(), ", "))
 	}
 	var kinds []choice[string]
 	for _, name := range names {
@@ -67,7 +67,7 @@ func newParts(names []string) (parts []*part, err error) {
 		case tasks[name] != nil:
 			kinds = append(kinds, choice[string]{10, name})
 		default:
-			return nil, fmt.Errorf("no workload is named %q: they are %s", name, strings.Join(Names(), ", "))
+			return nil, fmt.Errorf("unknown workload %q; must be one of %s", name, strings.Join(Names(), ", "))
 		}
 	}
 	count := make(map[string]int)

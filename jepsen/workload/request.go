@@ -71,7 +71,7 @@ func send(ctx context.Context, e Endpoint, m message) (io.ReadCloser, exchange) 
 	})
 	request, err := http.NewRequestWithContext(ctx, m.method, e.URL+m.path, bytes.NewReader(m.body))
 	if err != nil {
-		return nil, exchange{err: fmt.Errorf("make a request to %s: %w", e.Node, err), unsent: true}
+		return nil, exchange{err: fmt.Errorf("failed to create a request to %s: %w", e.Node, err), unsent: true}
 	}
 	maps.DeleteFunc(m.query, func(_ string, values []string) bool { return values[0] == "" })
 	request.URL.RawQuery = m.query.Encode()
@@ -96,7 +96,7 @@ func readAll(body io.ReadCloser, x exchange) exchange {
 	defer body.Close()
 	x.body, x.err = io.ReadAll(io.LimitReader(body, maxAnswer+1))
 	if x.err == nil && len(x.body) > maxAnswer {
-		x.err = errors.New("the answer is too long")
+		x.err = errors.New("the response is too large")
 	}
 	return x
 }

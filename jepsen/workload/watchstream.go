@@ -122,7 +122,7 @@ func (w *worker) follow(ctx context.Context, cancel context.CancelCauseFunc, e E
 }
 
 // errSilent is the cause with which a client closes a watch that delivers nothing.
-var errSilent = errors.New("nothing came")
+var errSilent = errors.New("timed out waiting for a watch event")
 
 func endOf(ctx context.Context, err error) string {
 	switch {

@@ -35,7 +35,7 @@ type Workload struct {
 // unanswered writes.
 func New(o Options, names ...string) (*Workload, error) {
 	if len(o.Endpoints) == 0 || o.Recorder == nil || o.Prefix == "" || o.Rate <= 0 || o.Clients < 1 {
-		return nil, errors.New("a workload needs endpoints, a recorder, a prefix, and a rate and clients above zero")
+		return nil, errors.New("invalid workload options: Endpoints, Recorder and Prefix are required, and Rate and Clients must be positive")
 	}
 	parts, err := newParts(names)
 	if err != nil {

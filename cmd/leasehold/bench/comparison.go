@@ -35,7 +35,7 @@ func compare(row string, both [2]Measurement) []figure {
 // printComparison writes the figures that either side has, with the first side's value divided by the second's.
 func printComparison(out io.Writer, sides []string, figures []figure) error {
 	table := tabwriter.NewWriter(out, 0, 8, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(table, "\ncase\tfigure\t%s\t%s\tratio\t\n", sides[0], sides[1])
+	fmt.Fprintf(table, "\ncase\tmetric\t%s\t%s\tratio\t\n", sides[0], sides[1])
 	for _, f := range figures {
 		if f.values == [2]float64{} {
 			continue

@@ -128,7 +128,7 @@ func (e *etcdLoad) list(ctx context.Context, client pb.KVClient) error {
 		return err
 	}
 	if listed != e.spec.Leases {
-		return fmt.Errorf("the list has %d of %d Leases", listed, e.spec.Leases)
+		return fmt.Errorf("the list returned %d Leases, expected %d", listed, e.spec.Leases)
 	}
 	return nil
 }

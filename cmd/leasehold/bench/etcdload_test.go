@@ -40,7 +40,7 @@ func TestAnInterruptedEtcdLoadRemovesItsKeysAndNoOthers(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, load.close(ended))
-	assert.EqualError(t, load.list(t.Context(), other.client(0)), "the list has 0 of 5 Leases")
+	assert.EqualError(t, load.list(t.Context(), other.client(0)), "the list returned 0 Leases, expected 5")
 	assert.NoError(t, other.operate(t.Context(), 0, time.Now()))
 	assert.NoError(t, other.close(t.Context()))
 }

@@ -40,12 +40,12 @@ func TestSidesTakeTurnsOnThePickedRowsAndTheirMediansAreDivided(t *testing.T) {
 	assert.Equal(t, []int{0, 1, 1, 0, 0, 1}, order)
 	var out strings.Builder
 	require.NoError(t, printComparison(&out, sides, compare("list", medians[0])))
-	assert.Equal(t, strings.Fields("case figure this other ratio  list ops/s 4 3 1.333  list errors - 3 -"), strings.Fields(out.String()))
+	assert.Equal(t, strings.Fields("case metric this other ratio  list ops/s 4 3 1.333  list errors - 3 -"), strings.Fields(out.String()))
 }
 
 func TestAnIdleCaseComparesCoresAlone(t *testing.T) {
 	idle := [2]Measurement{{CPU: 300 * time.Millisecond, Elapsed: 10 * time.Second}, {CPU: 400 * time.Millisecond, Elapsed: 10 * time.Second}}
 	var out strings.Builder
 	require.NoError(t, printComparison(&out, []string{"this", "other"}, compare("idle", idle)))
-	assert.Equal(t, strings.Fields("case figure this other ratio  idle cores 0.030 0.040 0.750"), strings.Fields(out.String()))
+	assert.Equal(t, strings.Fields("case metric this other ratio  idle cores 0.030 0.040 0.750"), strings.Fields(out.String()))
 }

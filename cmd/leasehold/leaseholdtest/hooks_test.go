@@ -155,7 +155,7 @@ func TestBadArgumentsFailTheTestAndChangeNothing(t *testing.T) {
 	server.Depose("default", "lock")()
 	assert.Equal(t, []string{
 		`leaseholdtest: unknown client "typo": use a name that was passed to Config`,
-		"leaseholdtest: expire default/lock: the Lease does not exist or has no holder",
-		"leaseholdtest: depose the holder of default/lock: the Lease does not exist or has no holder",
+		"leaseholdtest: failed to expire default/lock: the Lease does not exist or has no holder",
+		"leaseholdtest: failed to depose the holder of default/lock: the Lease does not exist or has no holder",
 	}, test.errors)
 }

@@ -41,7 +41,7 @@ func (s *Server) Expire(namespace, name string) (undo func()) {
 	})
 	if err != nil {
 		undo()
-		s.t.Errorf("leaseholdtest: expire %s/%s: %v", namespace, name, err)
+		s.t.Errorf("leaseholdtest: failed to expire %s/%s: %v", namespace, name, err)
 	}
 	return undo
 }
@@ -60,7 +60,7 @@ func (s *Server) Depose(namespace, name string) (undo func()) {
 		spec.LeaseTransitions = ptr.To(ptr.Deref(spec.LeaseTransitions, 0) + 1)
 	})
 	if err != nil {
-		s.t.Errorf("leaseholdtest: depose the holder of %s/%s: %v", namespace, name, err)
+		s.t.Errorf("leaseholdtest: failed to depose the holder of %s/%s: %v", namespace, name, err)
 		return func() {}
 	}
 	return sync.OnceFunc(func() {
@@ -70,7 +70,7 @@ func (s *Server) Depose(namespace, name string) (undo func()) {
 			}
 		})
 		if err != nil && !errors.Is(err, errNotHeld) && s.ctx.Err() == nil {
-			s.t.Errorf("leaseholdtest: release %s/%s: %v", namespace, name, err)
+			s.t.Errorf("leaseholdtest: failed to release %s/%s: %v", namespace, name, err)
 		}
 	})
 }
@@ -107,7 +107,7 @@ func (b barringStore) Propose(ctx context.Context, command fsm.Command) (fsm.Res
 	var lease coordinationv1.Lease
 	if command.Key.Resource == "leases" && command.Op != fsm.OpDelete && lease.Unmarshal(command.Object) == nil {
 		if holder := ptr.Deref(lease.Spec.HolderIdentity, ""); b.faults.find(barred, tenure(command.Key, holder)) != nil {
-			return fsm.Result{}, apierrors.NewServiceUnavailable(fmt.Sprintf("leaseholdtest: holder %q is rejected after Expire", holder))
+			return fsm.Result{}, apierrors.NewServiceUnavailable(fmt.Sprintf("leaseholdtest: holder %q is blocked because Expire was called", holder))
 		}
 	}
 	return b.Store.Propose(ctx, command)

@@ -65,7 +65,7 @@ func NewServer(t testing.TB) *Server {
 	nodes.WaitReady()
 	s := &Server{t: t, node: nodes.Node(1), authenticator: auth.New(nil, false), tokens: auth.Tokens{}}
 	if err := s.start(); err != nil {
-		t.Fatalf("leaseholdtest: start the server: %v", err)
+		t.Fatalf("leaseholdtest: failed to start the server: %v", err)
 	}
 	return s
 }

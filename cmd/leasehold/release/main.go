@@ -86,7 +86,7 @@ func parsePlatforms(names []string) (platforms []platform, err error) {
 	for _, name := range names {
 		i := slices.IndexFunc(allPlatforms, func(p platform) bool { return p.String() == name })
 		if i < 0 {
-			return nil, fmt.Errorf("platform %q is none of %v", name, allPlatforms)
+			return nil, fmt.Errorf("unknown platform %q; must be one of %v", name, allPlatforms)
 		}
 		platforms = append(platforms, allPlatforms[i])
 	}
@@ -99,7 +99,7 @@ func sourceDate() (time.Time, error) {
 	if text == "" {
 		var err error
 		if text, err = output(repository, nil, "git", "log", "-1", "--no-show-signature", "--format=%ct"); err != nil {
-			return time.Time{}, fmt.Errorf("set SOURCE_DATE_EPOCH, since the time of the last commit is unknown: %w", err)
+			return time.Time{}, fmt.Errorf("failed to read the time of the last commit; set SOURCE_DATE_EPOCH: %w", err)
 		}
 	}
 	seconds, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
@@ -120,7 +120,7 @@ func newRelease(binary string, date time.Time, out string) (r release, err error
 		return r, err
 	}
 	if _, err := fmt.Sscanf(text, "leasehold %s", &r.version); err != nil {
-		return r, fmt.Errorf("read the version from %q: %w", text, err)
+		return r, fmt.Errorf("failed to parse the version in %q: %w", text, err)
 	}
 	if err := r.addCompletions(binary); err != nil {
 		return r, err

@@ -26,7 +26,7 @@ func notices(info *debug.BuildInfo) ([]byte, error) {
 		module, dir, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		entries, err := os.ReadDir(dir)
 		if err != nil {
-			return nil, fmt.Errorf("licence of %s: %w", module, err)
+			return nil, fmt.Errorf("failed to read the licence of %s: %w", module, err)
 		}
 		text = fmt.Appendf(text, "\n==== %s\n", module)
 		for _, entry := range entries {

@@ -57,7 +57,7 @@ func TestManPagesShowEveryCommandAndFlagOfTheReference(t *testing.T) {
 
 func TestBadInputLeavesTheLastReleaseAlone(t *testing.T) {
 	out := t.TempDir()
-	assert.ErrorContains(t, makeRelease([]string{"linux"}, out), `platform "linux" is none of [linux/amd64`)
+	assert.ErrorContains(t, makeRelease([]string{"linux"}, out), `unknown platform "linux"; must be one of [linux/amd64`)
 	t.Setenv("SOURCE_DATE_EPOCH", "yesterday")
 	assert.ErrorContains(t, makeRelease(nil, out), `SOURCE_DATE_EPOCH: "yesterday" is not a number`)
 	assert.DirExists(t, out)

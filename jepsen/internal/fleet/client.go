@@ -68,7 +68,7 @@ func (c *Client) Spread() error {
 	}
 	r, err := c.ask(askSettle)
 	if err == nil && r.Counts.Expired > 0 {
-		err = fmt.Errorf("%d Leases expired without a fault", r.Counts.Expired)
+		err = fmt.Errorf("%d Leases expired although no fault was active", r.Counts.Expired)
 	}
 	return err
 }

@@ -121,7 +121,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	requests, replies := json.NewDecoder(in), json.NewEncoder(out)
 	f := new(fleet)
 	if err := requests.Decode(&f.options); err != nil {
-		return fmt.Errorf("read the options: %w", err)
+		return fmt.Errorf("failed to read the options: %w", err)
 	}
 	for i := range f.options.Hosts {
 		h, err := newHost(&f.options, i, &f.tally)
@@ -167,7 +167,7 @@ func pace(ctx context.Context, hosts []*host, period time.Duration, connect func
 	for i, h := range hosts {
 		group.Go(func() error {
 			if err := connect(h); err != nil {
-				return fmt.Errorf("connect host %d of %d: %w", i+1, len(hosts), err)
+				return fmt.Errorf("failed to connect host %d of %d: %w", i+1, len(hosts), err)
 			}
 			return nil
 		})
@@ -219,7 +219,7 @@ func (f *fleet) settle(ctx context.Context) error {
 			for _, h := range behind {
 				h.acknowledge(time.Time{}) // ends its open gap
 			}
-			return fmt.Errorf("after %s, %d of %d hosts do not renew or watch their Leases", settleWithin, len(behind), len(f.hosts))
+			return fmt.Errorf("after %s, %d of %d hosts are still not renewing or watching their Leases", settleWithin, len(behind), len(f.hosts))
 		}
 	}
 	return ctx.Err()
@@ -255,5 +255,5 @@ func (f *fleet) spread(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("after %s, the proxy has not spread the hosts evenly", settleWithin)
+	return fmt.Errorf("after %s, the proxy has still not balanced the hosts' connections across the nodes", settleWithin)
 }

@@ -24,11 +24,11 @@ func Judge(turns []Turn) check.Result {
 		switch {
 		case t.Outage:
 		case t.Expired > 0:
-			find(check.Broken, t, "%d Leases of the fleet expired", t.Expired)
+			find(check.Broken, t, "%d Leases of the simulated hosts expired", t.Expired)
 		case t.Affected == 0:
-			find(check.Invalid, t, "no host of the fleet was connected to the faulty node")
+			find(check.Invalid, t, "no simulated host was connected to the faulty node")
 		case t.ratio() > maxReconnections:
-			find(check.Broken, t, "%d reconnections for %d connections of the faulty node", t.Reconnections, t.Affected)
+			find(check.Broken, t, "too many reconnections: %d for %d connections to the faulty node", t.Reconnections, t.Affected)
 		}
 	}
 	return result

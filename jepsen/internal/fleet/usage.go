@@ -34,9 +34,9 @@ func MeasureUsage(ctx context.Context, servers []int) string {
 	after, memory := read(servers...)
 	ownAfter, _ := read(os.Getpid())
 	if failed != nil {
-		return "the use of CPU and memory cannot be read from /proc"
+		return "failed to read CPU and memory usage from /proc"
 	}
 	seconds := time.Since(began).Seconds()
-	return fmt.Sprintf("the servers use %.2f cores and %d MB, and the harness with its electors %.2f cores",
+	return fmt.Sprintf("the servers use %.2f cores and %d MB; the harness and its electors use %.2f cores",
 		(after-before)/seconds, memory/1e6, (ownAfter-ownBefore)/seconds)
 }

@@ -67,7 +67,7 @@ func patternOf(o Options) (pattern, error) {
 	case "flood-watches":
 		return pattern{workers: 2000, rate: 300, http1: true, request: (*flood).leak}, nil
 	}
-	return pattern{}, fmt.Errorf("no flood is called %q", o.Kind)
+	return pattern{}, fmt.Errorf("unknown flood kind %q", o.Kind)
 }
 
 type flood struct {
@@ -106,7 +106,7 @@ func Run(ctx context.Context, o Options) (string, error) {
 		stock[i] = i
 	}
 	if err := chore(ctx, stock, func(ctx context.Context, number int) error { return f.create(ctx, 0, number) }); err != nil {
-		return "", errors.Join(fmt.Errorf("create the Leases to be listed: %w", err), f.cleanUp(ctx))
+		return "", errors.Join(fmt.Errorf("failed to create the Leases that the flood lists: %w", err), f.cleanUp(ctx))
 	}
 	f.takeAnswers()
 	f.send(ctx, o.For)
@@ -209,7 +209,7 @@ func (f *flood) cleanUp(ctx context.Context) error {
 			return leases.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{})
 		}))
 	if err != nil {
-		return fmt.Errorf("delete the flood's Leases: %w", err)
+		return fmt.Errorf("failed to delete the flood's Leases: %w", err)
 	}
 	return nil
 }
@@ -259,9 +259,9 @@ func (f *flood) takeAnswers() map[int]int {
 func summarize(answers map[int]int) (string, error) {
 	var counts []string
 	for _, code := range slices.Sorted(maps.Keys(answers)) {
-		counts = append(counts, fmt.Sprintf("%d with %d", answers[code], code))
+		counts = append(counts, fmt.Sprintf("%d with status %d", answers[code], code))
 	}
-	summary := "answers to the flood: " + strings.Join(counts, ", ")
+	summary := "responses to the flood: " + strings.Join(counts, ", ")
 	if answers[http.StatusOK]+answers[http.StatusCreated]+answers[http.StatusTooManyRequests] == 0 {
 		return "", fmt.Errorf("no request succeeded; %s", summary)
 	}

@@ -53,7 +53,7 @@ func floodOfCreates(t *testing.T, status int) (s *store, summary string, err err
 func TestCreatesKeepTheirBoundAndLeaveNothing(t *testing.T) {
 	s, summary, err := floodOfCreates(t, http.StatusCreated)
 	require.NoError(t, err)
-	assert.Contains(t, summary, "with 201")
+	assert.Contains(t, summary, "with status 201")
 	assert.LessOrEqual(t, s.created, 3)
 	assert.Empty(t, s.names)
 }

@@ -51,10 +51,10 @@ func Judge(dir fs.FS, least int) (Judgement, error) {
 		j.add(check.Finding{Guarantee: "validity", Verdict: check.Invalid, Sentence: fmt.Sprintf(format, values...)})
 	}
 	if j.Total < least {
-		invalid("the locks changed hands %d times, and %d are needed to show anything", j.Total, least)
+		invalid("the locks changed hands %d times; a valid test needs at least %d", j.Total, least)
 	}
 	if j.HandOvers[clean] == 0 {
-		invalid("no lock changed hands cleanly")
+		invalid("no lock changed hands without a fault")
 	}
 	for _, f := range faults {
 		if j.HandOvers[f.name] == 0 {
@@ -110,7 +110,7 @@ func (r *reader) judge(text string) error {
 	for line := range strings.Lines(text) {
 		r.line++
 		if !r.take(strings.Fields(line)) {
-			return fmt.Errorf("%s line %d: cannot read %q", r.file, r.line, line)
+			return fmt.Errorf("%s line %d: failed to parse %q", r.file, r.line, line)
 		}
 	}
 	r.Result.Checked += r.line
@@ -155,9 +155,9 @@ func (r *reader) take(words []string) bool {
 		r.exit(t)
 	case what == "hung":
 		t.hung = true
-		r.broke("D5", "the wrapper of %s did not end within %v", t, patience)
+		r.broke("D5", "the leasehold lock process of %s did not exit within %v", t, patience)
 	case what == "stuck":
-		r.broke("D5", "no further command ran within %v after all faults", patience)
+		r.broke("D5", "no command acquired the lock within %v after the last fault", patience)
 	default:
 		return what == "seen" || what == "healed"
 	}
@@ -170,9 +170,9 @@ func (r *reader) work(t *turn, token string) {
 		var err error
 		t.line, t.afterEnd, t.before, r.early = r.line, t.finished, r.early, ""
 		if t.token, err = strconv.ParseUint(token, 10, 64); err != nil {
-			r.broke("K2", "the command of %s got the token %q, which is no number", t, token)
+			r.broke("K2", "the command of %s got the fencing token %q, which is not a number", t, token)
 		} else if last := r.last(); last != nil && t.token <= last.token {
-			r.broke("K2", "the command of %s got the token %d, after that of %s had %d", t, t.token, last, last.token)
+			r.broke("K2", "the command of %s got the fencing token %d, but the earlier command of %s already had %d", t, t.token, last, last.token)
 		}
 		r.order = append(r.order, t)
 	}
@@ -184,7 +184,7 @@ func (r *reader) runs(t *turn) {
 	if last := r.last(); t.line > 0 && t != last && !t.overlapped {
 		t.overlapped = true
 		r.Overlaps++
-		r.broke("K1", "the command of %s still ran after that of %s had begun in line %d", t, last, last.line)
+		r.broke("K1", "the command of %s was still running after the command of %s started at line %d", t, last, last.line)
 	}
 }
 
@@ -193,7 +193,7 @@ func (r *reader) exit(t *turn) {
 	explained := t.status == statusLost || t.status == statusDone && t.done || t.status == finish.status && t.finished ||
 		t.status != 0 && t.status == faultNamed(t.fault).status
 	if !explained && !t.hung {
-		r.broke("K3", "the wrapper of %s ended with the status %d", t, t.status)
+		r.broke("K3", "the leasehold lock process of %s exited with unexpected status %d", t, t.status)
 	}
 }
 

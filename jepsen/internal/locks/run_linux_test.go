@@ -46,7 +46,7 @@ func TestAnUnsafeWrapperIsCaughtAndLeavesNoProcess(t *testing.T) {
 	j, err := Judge(os.DirFS(dir), 0)
 	require.NoError(t, err)
 	assert.GreaterOrEqual(t, j.Overlaps, 2)
-	assert.Contains(t, j.Result.Findings[0].Sentence, "(kill-wrapper) still ran")
+	assert.Contains(t, j.Result.Findings[0].Sentence, "(kill-wrapper) was still running")
 	assert.True(t, wait.Poll(t.Context(), tick, time.Minute, func() bool {
 		commands, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 		for _, file := range commands {
@@ -82,5 +82,5 @@ func TestACommandThatRunsUntilItsFaultIsHealedIsCaught(t *testing.T) {
 	j, err := Judge(os.DirFS(dir), 0)
 	require.NoError(t, err)
 	require.Positive(t, j.Overlaps)
-	assert.Contains(t, fmt.Sprint(j.Result.Findings), "(silent) still ran")
+	assert.Contains(t, fmt.Sprint(j.Result.Findings), "(silent) was still running")
 }

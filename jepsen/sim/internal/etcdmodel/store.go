@@ -166,7 +166,7 @@ func (s *Store) holds(c *pb.Compare) bool {
 	case c.Target == pb.Compare_MOD:
 		order = kv.GetModRevision() - c.GetModRevision()
 	case c.Target != pb.Compare_VALUE:
-		panic("the model of etcd does not compare " + c.Target.String())
+		panic("the etcd model does not support the compare target " + c.Target.String())
 	case kv == nil:
 		return false
 	default:
