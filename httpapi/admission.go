@@ -8,173 +8,174 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/share"
 )
 
-// The way of a request through the limits, after pipeline.go has authorized it:
+// An authorized request passes through the concurrency and memory limits (limits.go) in this order:
 //
-//  1. enter takes a place. For a renewal that is all.
-//  2. A large body waits for memory before it is read (body.go). Then the write pays for its size and takes a seat (writecost.go).
-//  3. A list or a large object takes a seat, and memory for its answer (answercost.go).
-//  4. sending gives back what computing needed. While the client reads, another user may take over the rest (holdback.go).
-//  5. leave gives back everything.
+//  1. acquireSlot takes one of the Config.MaxInFlight slots. A typical Lease renewal needs nothing else.
+//  2. A large body reserves memory before it is read (body.go). The write then reserves capacity for its size, and a seat (writecost.go).
+//  3. A read of a list or a large object takes a seat and reserves memory for the response (responsecost.go).
+//  4. startSending releases what only the computation needed. If the client reads slowly, other users may reclaim the rest (throttle.go).
+//  5. releaseAll releases everything.
 
-// admission has the parts of the limits that a request holds.
+// admission tracks the capacity that a request holds in each of the shared pools (see limits).
 type admission struct {
-	limits  *limits
-	place   share.Ticket  // of places or of watches
-	seat    share.Ticket  // of small
-	large   *costlyParts  // nil for most requests
-	counted *atomic.Int64 // the counter of limits that includes the request, if any
-	over    atomic.Bool   // the handler has returned
-	gaveUp  bool          // the client canceled the request while it waited for a pool
+	limits          *limits
+	slot            share.Ticket         // from limits.slots, or limits.watches for a watch
+	smallWriteSeat  share.Ticket         // from limits.smallWriteSeats
+	large           *largeRequestTickets // allocated on first use; nil for most requests
+	inFlightCounter *atomic.Int64        // the counter in limits that this request has incremented, or nil
+	handlerDone     atomic.Bool          // ServeHTTP has returned
+	canceledInQueue bool                 // the client canceled the request while it waited for a pool
 }
 
-type costlyParts struct {
-	header, socket, body, work, series, answer, seat share.Ticket
+type largeRequestTickets struct {
+	headerMemory, watchConnection, bodyMemory, largeWrite, repeatedWrite, responseMemory, cpuSeat share.Ticket
 
-	paid int64 // the bytes for which work was taken
+	largeWriteBytes int64 // the size for which largeWrite was acquired
 }
 
-// admitConnection asks Config.Admit whether the connection may stay open after this request.
+// admitConnection asks Config.Admit whether the connection may stay open. If not, it marks the connection for closing and rejects a watch.
 func (s *server) admitConnection(q *request) error {
-	if s.config.Admit == nil || q.health || q.stranger || s.config.Admit(q.http, q.proven.Name) {
+	if s.config.Admit == nil || q.isHealthCheck || q.anonymous || s.config.Admit(q.http, q.authenticated.Name) {
 		return nil
 	}
-	q.out.Header()["Connection"] = closing
+	q.out.Header()["Connection"] = connectionClose
 	if q.verb == "watch" {
 		return errTooManyConnections
 	}
 	return nil
 }
 
-// enter takes a place. Health checks need none: a supervisor would kill a server for being busy. Requests for metrics have a limit of their
-// own, since metrics are needed most when the server is busy.
-func (q *request) enter() error {
+// acquireSlot waits for an in-flight slot or a watch slot. UI files and health checks are exempt: a supervisor must not kill a server for
+// being busy. Metrics scrapes have a separate limit, because metrics are needed most when the server is busy.
+func (q *request) acquireSlot() error {
 	l := q.limits
 	switch {
-	case q.health, q.page:
+	case q.isHealthCheck, q.isUIFile:
 		return nil
-	case q.scrape:
-		if q.counted = &l.scrapes; l.scrapes.Add(1) > maxScrapes {
+	case q.isScrape:
+		if q.inFlightCounter = &l.scrapes; l.scrapes.Add(1) > maxScrapes {
 			return errTooManyRequests
 		}
 		return nil
-	case !q.affordHeader():
+	case !q.reserveHeaderMemory():
 		return errLargeHeader
 	case q.verb == "watch":
-		if q.take(l.watches, &q.place, 1) != nil || q.http.ProtoMajor == 1 && q.take(l.sockets, &q.costly().socket, 1) != nil {
+		if q.acquire(l.watches, &q.slot, 1) != nil || q.http.ProtoMajor == 1 && q.acquire(l.watchConnections, &q.largeTickets().watchConnection, 1) != nil {
 			return errTooManyWatches
 		}
 		return nil
 	}
-	if err := q.take(l.places, &q.place, 1); err != nil {
+	if err := q.acquire(l.slots, &q.slot, 1); err != nil {
 		return err
 	}
-	if q.counted = &l.reading; mutates(q.verb) {
-		q.counted = &l.mutating
+	if q.inFlightCounter = &l.readOnly; mutates(q.verb) {
+		q.inFlightCounter = &l.mutating
 	}
-	q.counted.Add(1)
+	q.inFlightCounter.Add(1)
 	return nil
 }
 
-// freeHeader is how many bytes of a request's target and header need no part of Config.MaxBodyBytes.
-const freeHeader = 16 << 10
+// unchargedHeaderBytes is how many bytes of a request's URI and headers do not count against Config.MaxBodyBytes.
+const unchargedHeaderBytes = 16 << 10
 
-// affordHeader tells whether there is memory for the header. It has been read already, so it cannot wait.
-func (q *request) affordHeader() bool {
-	size := len(q.http.RequestURI) - freeHeader
+// reserveHeaderMemory reserves memory for large headers, and reports whether it succeeded. It does not wait: the headers are already in memory.
+func (q *request) reserveHeaderMemory() bool {
+	size := len(q.http.RequestURI) - unchargedHeaderBytes
 	for name, values := range q.http.Header {
 		for _, value := range values {
-			size += len(name) + len(value) + 32 // as HTTP/2 counts a field
+			size += len(name) + len(value) + 32 // HTTP/2 counts 32 bytes of overhead per header field
 		}
 	}
 	return size <= 0 ||
-		q.limits.bodies.Take(q.context(), &q.costly().header, share.Claim{User: q.account(), Weight: int64(size), Until: q.arrived}) == nil
+		q.limits.bodyMemory.Take(q.context(), &q.largeTickets().headerMemory, share.Claim{User: q.fairShareUser(), Weight: int64(size), Until: q.arrived}) == nil
 }
 
-// take waits for a part of a pool, or returns errTooManyRequests.
-func (q *request) take(pool *share.Pool, ticket *share.Ticket, weight int64) error {
-	claim := share.Claim{User: q.account(), Weight: weight, Until: q.arrived.Add(q.limits.wait)}
-	if ticket != &q.place {
-		// The wait for one pool may have used up the time. To refuse at the next would waste that turn.
-		if least := time.Now().Add(q.limits.wait / 4); least.After(claim.Until) {
-			claim.Until = least
+// acquire waits until pool grants weight to ticket. It returns errTooManyRequests if the wait times out or the queue is full.
+func (q *request) acquire(pool *share.Pool, ticket *share.Ticket, weight int64) error {
+	claim := share.Claim{User: q.fairShareUser(), Weight: weight, Until: q.arrived.Add(q.limits.queueWait)}
+	if ticket != &q.slot {
+		// An earlier pool may have used up queueWait. Allow a minimum wait here, or the time already spent queuing would be wasted.
+		if minDeadline := time.Now().Add(q.limits.queueWait / 4); minDeadline.After(claim.Until) {
+			claim.Until = minDeadline
 		}
 	}
-	// An unread body uses up the window of its HTTP/2 connection, which the bodies of admitted requests need.
-	claim.Alone = q.http.ProtoMajor == 2 && q.writes && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
+	// Unread bodies fill the HTTP/2 connection's flow-control window, which admitted requests need. So a write with a large unread body is
+	// rejected immediately if the same user already has a request in the queue.
+	claim.Alone = q.http.ProtoMajor == 2 && q.isWrite && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
 	err := pool.Take(q.context(), ticket, claim)
-	q.gaveUp = err != nil && q.context().Err() != nil
+	q.canceledInQueue = err != nil && q.context().Err() != nil
 	return err
 }
 
-// account returns the user whose share the request takes. As at kube-apiserver, that is the user whose rights count.
-func (q *request) account() string {
+// fairShareUser returns the user whose fair share the request counts against. As in kube-apiserver, this is the user after impersonation.
+func (q *request) fairShareUser() string {
 	if q.user == nil {
 		return auth.Anonymous
 	}
 	return q.user.Name
 }
 
-// crowded tells whether the user had many other requests in flight, or watches, when this one came.
-func (q *request) crowded() bool { return q.place.Rank() > crowd }
+// isHeavyUser reports whether the user held more than heavyUserThreshold request slots (or watch slots) when this request got its slot.
+func (q *request) isHeavyUser() bool { return q.slot.Rank() > heavyUserThreshold }
 
-func (q *request) costly() *costlyParts {
+func (q *request) largeTickets() *largeRequestTickets {
 	if q.large == nil {
-		q.large = new(costlyParts)
+		q.large = new(largeRequestTickets)
 	}
 	return q.large
 }
 
-// sit takes a seat for costly work, unless the request has one.
-func (q *request) sit() error {
-	seat := &q.costly().seat
+// acquireSeat waits for a seat for CPU-intensive work, unless the request already has one. The seat expires after a quarter of queueWait.
+func (q *request) acquireSeat() error {
+	seat := &q.largeTickets().cpuSeat
 	if seat.Held() {
 		return nil
 	}
-	q.rise()
-	if err := q.take(q.limits.costly, seat, 1); err != nil {
+	q.releaseSeat()
+	if err := q.acquire(q.limits.cpuSeats, seat, 1); err != nil {
 		return err
 	}
-	seat.ReleaseAfter(q.limits.wait / 4) // the worst bodies take a second, and a review may wait for another cluster
+	seat.ReleaseAfter(q.limits.queueWait / 4) // decoding can take a second, and an access review may block on a remote cluster
 	return nil
 }
 
-// rise gives back the request's seat. It must be called before waiting for the cluster.
-func (q *request) rise() {
-	q.seat.Release()
+// releaseSeat releases any seat that the request holds. It must be called before waiting for Raft.
+func (q *request) releaseSeat() {
+	q.smallWriteSeat.Release()
 	if q.large != nil {
-		q.large.seat.Release()
+		q.large.cpuSeat.Release()
 	}
 }
 
-// sending says that the answer is encoded, and that only the client's pace decides when the request ends.
-func (q *request) sending() {
-	q.seat.Release()
-	q.place.Idle(slowReader{q})
-	if c := q.large; c != nil {
-		c.work.Release()
-		c.series.Release()
-		c.seat.ReleaseAfter(share.WritingTurn)
-		c.header.Idle(slowReader{q})
-		c.socket.Idle(slowReader{q})
-		c.body.Idle(slowReader{q})
-		c.answer.Idle(slowReader{q})
+// startSending is called once the response is encoded. It releases the CPU-related tickets, and lets the pools reclaim the others.
+func (q *request) startSending() {
+	q.smallWriteSeat.Release()
+	q.slot.Idle(slowReader{q})
+	if tickets := q.large; tickets != nil {
+		tickets.largeWrite.Release()
+		tickets.repeatedWrite.Release()
+		tickets.cpuSeat.ReleaseAfter(share.WritingTurn)
+		tickets.headerMemory.Idle(slowReader{q})
+		tickets.watchConnection.Idle(slowReader{q})
+		tickets.bodyMemory.Idle(slowReader{q})
+		tickets.responseMemory.Idle(slowReader{q})
 	}
 }
 
-// leave gives back everything. It may be called twice.
-func (q *request) leave() {
-	q.rise()
-	if c := q.large; c != nil {
-		c.answer.Release()
-		c.series.Release()
-		c.work.Release()
-		c.body.Release()
-		c.socket.Release()
-		c.header.Release()
+// releaseAll releases all of the request's tickets. It is idempotent.
+func (q *request) releaseAll() {
+	q.releaseSeat()
+	if tickets := q.large; tickets != nil {
+		tickets.responseMemory.Release()
+		tickets.repeatedWrite.Release()
+		tickets.largeWrite.Release()
+		tickets.bodyMemory.Release()
+		tickets.watchConnection.Release()
+		tickets.headerMemory.Release()
 	}
-	if q.counted != nil {
-		q.counted.Add(-1)
-		q.counted = nil
+	if q.inFlightCounter != nil {
+		q.inFlightCounter.Add(-1)
+		q.inFlightCounter = nil
 	}
-	q.place.Release()
+	q.slot.Release()
 }

@@ -69,7 +69,7 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 	d := openDoor(t, briefWait)
 	l := d.limits()
 	require.Equal(t, 201, d.do(t, "POST", leasesPath, leaseOf("large", 200<<10)).StatusCode)
-	for i := range freeWalk {
+	for i := range maxScanWithoutSeat {
 		require.Equal(t, 201, d.do(t, "POST", leasesPath, leaseOf(fmt.Sprint("l", i), 1)).StatusCode)
 	}
 	const aliased = "metadata: {name: &n b, labels: {l: *n}}"
@@ -77,19 +77,19 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 		method, path, body, encoding string
 		pools                        []*share.Pool
 	}{
-		"list":                    {"GET", leasesPath, "", "json", []*share.Pool{l.costly, l.answers}},
-		"list that finds nothing": {"GET", leasesPath + "?labelSelector=none", "", "json", []*share.Pool{l.costly}},
-		"get of a large object":   {"GET", leasesPath + "/large", "", "json", []*share.Pool{l.costly, l.answers}},
-		"patch of a large object": {"PATCH", leasesPath + "/large", "{}", "merge-patch+json", []*share.Pool{l.bodies, l.work, l.costly}},
-		"large body":              {"POST", leasesPath + "?dryRun=All", leaseOf("new", share.Small), "json", []*share.Pool{l.bodies, l.work, l.costly}},
-		"body that expands":       {"POST", leasesPath + "?dryRun=All", aliased, "yaml", []*share.Pool{l.work, l.costly}},
-		"review that expands":     {"POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", aliased, "yaml", []*share.Pool{l.work}},
-		"deletecollection":        {"DELETE", leasesPath + "?dryRun=All", "", "json", []*share.Pool{l.series, l.costly, l.answers}},
+		"list":                    {"GET", leasesPath, "", "json", []*share.Pool{l.cpuSeats, l.responseMemory}},
+		"list that finds nothing": {"GET", leasesPath + "?labelSelector=none", "", "json", []*share.Pool{l.cpuSeats}},
+		"get of a large object":   {"GET", leasesPath + "/large", "", "json", []*share.Pool{l.cpuSeats, l.responseMemory}},
+		"patch of a large object": {"PATCH", leasesPath + "/large", "{}", "merge-patch+json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSeats}},
+		"large body":              {"POST", leasesPath + "?dryRun=All", leaseOf("new", share.Small), "json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSeats}},
+		"body that expands":       {"POST", leasesPath + "?dryRun=All", aliased, "yaml", []*share.Pool{l.largeWrites, l.cpuSeats}},
+		"review that expands":     {"POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", aliased, "yaml", []*share.Pool{l.largeWrites}},
+		"deletecollection":        {"DELETE", leasesPath + "?dryRun=All", "", "json", []*share.Pool{l.repeatedWrites, l.cpuSeats, l.responseMemory}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			send := func() answer { return d.do(t, c.method, c.path, c.body, "Content-Type", "application/"+c.encoding) }
 			for _, pool := range c.pools {
-				awaitPool(t, l.places, func(held int64, _ int) bool { return held == 0 })
+				awaitPool(t, l.slots, func(held int64, _ int) bool { return held == 0 })
 				release := fill(t, pool)
 				got := send()
 				assert.Equal(t, 429, got.StatusCode)
@@ -101,16 +101,16 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 			assert.Less(t, send().StatusCode, 300)
 		})
 	}
-	for _, pool := range []*share.Pool{l.places, l.bodies, l.work, l.series, l.answers, l.costly} {
+	for _, pool := range []*share.Pool{l.slots, l.bodyMemory, l.largeWrites, l.repeatedWrites, l.responseMemory, l.cpuSeats} {
 		awaitPool(t, pool, func(held int64, waiting int) bool { return held == 0 && waiting == 0 })
 	}
 	assert.Contains(t, d.do(t, "GET", "/metrics", "").body, `leasehold_held_back_total{limit="repeated-writes"} 1`)
 }
 
 func TestAShortBodyThatCanExpandCountsAsLarge(t *testing.T) {
-	assert.EqualValues(t, fullBody, bodyWeight([]byte("a: &x 1\nb: *x"), "Application/Apply-Patch+YAML"))
-	assert.EqualValues(t, fullBody, bodyWeight([]byte(`[{"op":"copy"}]`), "application/json-patch+json"))
-	assert.EqualValues(t, fullBody, bodyWeight([]byte(`[{"op":"\u0063opy"}]`), "application/json-patch+json"))
+	assert.EqualValues(t, worstCaseBodySize, bodyWeight([]byte("a: &x 1\nb: *x"), "Application/Apply-Patch+YAML"))
+	assert.EqualValues(t, worstCaseBodySize, bodyWeight([]byte(`[{"op":"copy"}]`), "application/json-patch+json"))
+	assert.EqualValues(t, worstCaseBodySize, bodyWeight([]byte(`[{"op":"\u0063opy"}]`), "application/json-patch+json"))
 	assert.EqualValues(t, 14, bodyWeight([]byte(`{"holder":"*"}`), "application/apply-patch+yaml"))
 	assert.EqualValues(t, 19, bodyWeight([]byte(`{"holder":"copy *"}`), "application/json"))
 }
@@ -123,7 +123,7 @@ func TestABodyOfUnknownLengthIsLargeOnlyIfItIs(t *testing.T) {
 		defer got.Body.Close()
 		return got.StatusCode
 	}
-	release := fill(t, d.limits().bodies)
+	release := fill(t, d.limits().bodyMemory)
 	assert.Equal(t, 201, post("small", 100))
 	assert.Equal(t, 429, post("large", share.Small))
 	release()
@@ -132,8 +132,8 @@ func TestABodyOfUnknownLengthIsLargeOnlyIfItIs(t *testing.T) {
 
 func TestALargeHeaderNeedsMemory(t *testing.T) {
 	d := openDoor(t)
-	large := strings.Repeat("x", freeHeader)
-	release := fill(t, d.limits().bodies)
+	large := strings.Repeat("x", unchargedHeaderBytes)
+	release := fill(t, d.limits().bodyMemory)
 	assert.Equal(t, 429, d.do(t, "GET", leasesPath, "", "Padding", large).StatusCode)
 	assert.Equal(t, 429, d.do(t, "GET", leasesPath+"?watch=true&padding="+large, "").StatusCode)
 	release()
@@ -142,7 +142,7 @@ func TestALargeHeaderNeedsMemory(t *testing.T) {
 
 func TestRequestsWithoutARightWaitForNoPlace(t *testing.T) {
 	d := openDoor(t)
-	fill(t, d.limits().places)
+	fill(t, d.limits().slots)
 	assert.Equal(t, 401, d.do(t, "GET", leasesPath, "", "Authorization", "").StatusCode)
 	assert.Equal(t, 403, d.do(t, "GET", leasesPath, "", "Authorization", "Bearer "+userToken).StatusCode)
 }
@@ -158,7 +158,7 @@ func TestSlowSendersLoseTheirPlaceToAnotherUser(t *testing.T) {
 				}
 			}()
 		}
-		awaitPool(t, d.limits().places, func(held int64, _ int) bool { return held == 2 })
+		awaitPool(t, d.limits().slots, func(held int64, _ int) bool { return held == 2 })
 		assert.Equal(t, 201, d.do(t, "POST", leasesPath, leaseOf("a", 1), asOther...).StatusCode)
 	})
 }
@@ -204,24 +204,24 @@ func TestWatchesLeaveConnectionsForRequests(t *testing.T) {
 func TestACrowdOfWatchesTakesTurns(t *testing.T) {
 	d := openDoor(t)
 	var last *follower
-	for range crowd + 1 {
+	for range heavyUserThreshold + 1 {
 		last = d.follow(t, leasesPath+"?watch=true")
 	}
 	other := d.follow(t, leasesPath+"?watch=true", asOther...)
-	release := fill(t, d.limits().events)
+	release := fill(t, d.limits().watchSeats)
 	d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	other.next()
-	awaitPool(t, d.limits().events, func(_ int64, waiting int) bool { return waiting == 1 })
+	awaitPool(t, d.limits().watchSeats, func(_ int64, waiting int) bool { return waiting == 1 })
 	release()
 	last.next()
 }
 
 func TestACrowdOfSmallWritesTakesTurns(t *testing.T) {
 	d := openDoor(t, briefWait)
-	for range crowd {
-		require.True(t, d.limits().places.Try(new(share.Ticket), share.Claim{User: "admin", Weight: 1}))
+	for range heavyUserThreshold {
+		require.True(t, d.limits().slots.Try(new(share.Ticket), share.Claim{User: "admin", Weight: 1}))
 	}
-	release := fill(t, d.limits().small)
+	release := fill(t, d.limits().smallWriteSeats)
 	assert.Equal(t, 429, d.do(t, "POST", leasesPath, leaseOf("a", 1)).StatusCode)
 	assert.Equal(t, 201, d.do(t, "POST", leasesPath, leaseOf("a", 1), asOther...).StatusCode)
 	release()
@@ -232,7 +232,7 @@ func TestAPatchThatLostARaceWaitsForItsTurn(t *testing.T) {
 	g := newGate(t)
 	d := openDoorAt(t, g, briefWait)
 	g.change(t, fsm.OpCreate, "ns", "hot", nil)
-	fill(t, d.limits().series)
+	fill(t, d.limits().repeatedWrites)
 	code := make(chan int)
 	go func() {
 		code <- d.do(t, "PATCH", leasesPath+"/hot", `{"spec":{"holderIdentity":"me"}}`, "Content-Type", "application/merge-patch+json").StatusCode
@@ -247,16 +247,16 @@ func TestAPatchThatLostARaceWaitsForItsTurn(t *testing.T) {
 func TestARefusalTakesAsLongAsAWait(t *testing.T) {
 	d := openDoor(t, func(c *Config) { c.MaxInFlight, c.QueueWait, c.Deadline = 1, time.Hour, 2*time.Hour })
 	l := d.limits()
-	fill(t, l.places)
+	fill(t, l.slots)
 	get := func() {
 		r := httptest.NewRequestWithContext(t.Context(), "GET", leasesPath, nil)
 		r.Header.Set("Authorization", "Bearer "+adminToken)
 		d.server.Config.Handler.ServeHTTP(httptest.NewRecorder(), r)
 	}
 	go get()
-	awaitPool(t, l.places, func(_ int64, waiting int) bool { return waiting == 1 })
+	awaitPool(t, l.slots, func(_ int64, waiting int) bool { return waiting == 1 })
 	go get()
-	require.Eventually(t, func() bool { return l.paused.Load() == 1 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return l.delayed.Load() == 1 }, patience, time.Millisecond)
 	assert.Equal(t, 429, d.do(t, "GET", leasesPath, "").StatusCode, "the pauses are bounded in number")
 }
 
@@ -266,8 +266,8 @@ func TestAQueuedRequestThatItsClientCancelsIsNotCountedAsRejected(t *testing.T) 
 		pool  func(*limits) *share.Pool
 	}{
 		"watch":           {"?watch=true", func(l *limits) *share.Pool { return l.watches }},
-		"list":            {"", func(l *limits) *share.Pool { return l.places }},
-		"list with place": {"", func(l *limits) *share.Pool { return l.costly }},
+		"list":            {"", func(l *limits) *share.Pool { return l.slots }},
+		"list with place": {"", func(l *limits) *share.Pool { return l.cpuSeats }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			codes := make(chan int, 1)
@@ -275,7 +275,7 @@ func TestAQueuedRequestThatItsClientCancelsIsNotCountedAsRejected(t *testing.T) 
 				c.MaxWatches, c.MaxInFlight, c.QueueWait, c.Deadline = 1, 1, time.Hour, 2*time.Hour
 				c.Responded = func(r LeaseResponse) { codes <- r.Code }
 			})
-			for i := range freeWalk + 1 {
+			for i := range maxScanWithoutSeat + 1 {
 				d.store.change(t, fsm.OpCreate, "ns", fmt.Sprint("l", i), nil)
 			}
 			pool := c.pool(d.limits())

@@ -11,34 +11,34 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// apply merges a configuration into an object by the ownership of fields, and creates the object if there is none.
+// apply handles server-side apply. It creates the object if it does not exist.
 func (s *server) apply(q *request, options *metav1.PatchOptions, encoding media.Encoding) (*response, error) {
-	if err := configurationFits(q.body, encoding); err != nil {
+	if err := checkApplyBodyCost(q.body, encoding); err != nil {
 		return nil, err
 	}
-	by := s.by(q, options.FieldManager)
-	sent := decide.Configuration{
+	author := s.changeAuthor(q, options.FieldManager)
+	submitted := decide.Configuration{
 		Body: q.body, Encoding: encoding, Validation: options.FieldValidation, Force: options.Force != nil && *options.Force,
 	}
-	return s.write(q, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {
-		next, err := q.kind.Apply(present, q.key, &sent, by)
-		if err != nil || present != nil {
+	return s.write(q, len(options.DryRun) > 0, func(current *fsm.Object) (decide.Next, error) {
+		next, err := q.kind.Apply(current, q.key, &submitted, author)
+		if err != nil || current != nil {
 			return next, err
 		}
-		if err := s.admit(q, next.Written); err != nil {
+		if err := s.admitCreate(q, next.Written); err != nil {
 			return next, err
 		}
-		return next, q.kind.Complete(next.Written, by.Now)
+		return next, q.kind.Complete(next.Written, author.Now)
 	})
 }
 
-// configurationFits returns an error if the body of an apply is too costly to decode.
-func configurationFits(body []byte, encoding media.Encoding) error {
-	fits := bound.YAML
+// checkApplyBodyCost returns an error if the body of an apply request is malformed or too expensive to decode.
+func checkApplyBodyCost(body []byte, encoding media.Encoding) error {
+	check := bound.YAML
 	if encoding == media.CBOR {
-		fits = bound.CBOR
+		check = bound.CBOR
 	}
-	err := fits(body)
+	err := check(body)
 	if err != nil && !errors.Is(err, bound.ErrExceeded) {
 		return badRequest("error decoding patch: %v", err)
 	}

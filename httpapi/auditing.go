@@ -22,41 +22,41 @@ import (
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
-// Annotations of a 401 for a request with a client certificate. Anybody can make a certificate with any subject.
+// Audit annotations for a 401 response to a request with a client certificate. The subject is unverified: anyone can forge it.
 const (
-	rejectedSubject     = "leasehold/rejected-certificate-subject"
-	rejectedFingerprint = "leasehold/rejected-certificate-fingerprint"
+	rejectedSubjectAnnotation     = "leasehold/rejected-certificate-subject"
+	rejectedFingerprintAnnotation = "leasehold/rejected-certificate-fingerprint"
 )
 
-// auditID returns the client's own ID, or a new one.
+// auditID returns the Audit-ID that the client sent, or generates one.
 func (q *request) auditID() string {
-	if q.trail.id == "" {
-		q.trail.id = audit.ID(q.http.Header)
+	if q.auditInfo.id == "" {
+		q.auditInfo.id = audit.ID(q.http.Header)
 	}
-	if q.trail.id == "" {
-		q.trail.id = newAuditID()
+	if q.auditInfo.id == "" {
+		q.auditInfo.id = newAuditID()
 	}
-	return q.trail.id
+	return q.auditInfo.id
 }
 
-// audit records a stage of a request. Health checks are left out: they are frequent, and need no rights.
+// audit records the audit event for one stage of a request. Health checks are omitted: they are frequent and need no permissions.
 func (s *server) audit(q *request, stage string, code int) {
-	if s.config.Audit == nil || q.health || q.trail.renewal && code == http.StatusOK && !q.trail.panicked {
+	if s.config.Audit == nil || q.isHealthCheck || q.auditInfo.renewal && code == http.StatusOK && !q.auditInfo.panicked {
 		return
 	}
-	if q.trail.panicked {
+	if q.auditInfo.panicked {
 		stage = audit.Panic
 	}
 	e := audit.New(q.http, stage, q.arrived, time.Now())
 	e.AuditID, e.Verb = types.UID(q.auditID()), q.verb
-	if q.proven != nil {
-		e.User = userInfo(q.proven)
-	} else if q.reached >= knownSender {
+	if q.authenticated != nil {
+		e.User = userInfo(q.authenticated)
+	} else if q.authzResult >= authzForbidden {
 		e.User = authenticationv1.UserInfo{Username: auth.Anonymous, Groups: []string{auth.Unauthenticated}}
 	}
-	if q.user != q.proven && q.user != nil {
-		taken := userInfo(q.user)
-		e.ImpersonatedUser = &taken
+	if q.user != q.authenticated && q.user != nil {
+		impersonated := userInfo(q.user)
+		e.ImpersonatedUser = &impersonated
 		if q.user.Constraint != "" {
 			e.AuthenticationMetadata = &audit.AuthenticationMetadata{ImpersonationConstraint: q.user.Constraint}
 		}
@@ -65,24 +65,24 @@ func (s *server) audit(q *request, stage string, code int) {
 		e.ObjectRef = &audit.ObjectReference{
 			Resource: q.key.Resource, Namespace: q.key.Namespace, Name: q.key.Name, APIGroup: q.group, APIVersion: q.version, Subresource: q.subresource,
 		}
-		e.ObjectRef.Sent(cmp.Or(q.trail.answered, q.trail.name), q.trail.uid, q.trail.version)
+		e.ObjectRef.Sent(cmp.Or(q.auditInfo.responseName, q.auditInfo.name), q.auditInfo.uid, q.auditInfo.resourceVersion)
 	}
-	e.ResponseStatus = s.told(q, code)
-	e.Annotations = s.annotations(q, stage, e.StageTimestamp.Sub(q.arrived))
+	e.ResponseStatus = s.auditStatus(q, code)
+	e.Annotations = s.auditAnnotations(q, stage, e.StageTimestamp.Sub(q.arrived))
 	if leaf := q.certificate(); leaf != nil && code == http.StatusUnauthorized {
-		e.Annotations[rejectedSubject], e.Annotations[rejectedFingerprint] = describeCertificate(leaf)
+		e.Annotations[rejectedSubjectAnnotation], e.Annotations[rejectedFingerprintAnnotation] = describeCertificate(leaf)
 	}
 	s.config.Audit.Record(e)
 }
 
 // isRenewal reports whether next differs from a Lease that has a holder only in its renewTime and managedFields.
-func isRenewal(kind *decide.Kind, present *fsm.Object, next object.Object) bool {
+func isRenewal(kind *decide.Kind, stored *fsm.Object, next object.Object) bool {
 	written, isLease := next.(*coordinationv1.Lease)
 	if !isLease || ptr.Deref(written.Spec.HolderIdentity, "") == "" {
 		return false
 	}
-	opened, _ := kind.Open(present) // the write has decoded it before
-	current, isLease := opened.(*coordinationv1.Lease)
+	decoded, _ := kind.Open(stored) // cannot fail: the write has already decoded this object
+	current, isLease := decoded.(*coordinationv1.Lease)
 	if !isLease || !current.Spec.RenewTime.Before(written.Spec.RenewTime) {
 		return false
 	}
@@ -90,45 +90,45 @@ func isRenewal(kind *decide.Kind, present *fsm.Object, next object.Object) bool 
 	return lease.Equal(written, current)
 }
 
-// told returns the outcome of a request for its event; code is 0 if nothing was answered.
-func (s *server) told(q *request, code int) *metav1.Status {
-	refusal := q.trail.refusal
+// auditStatus returns the responseStatus of a request's audit event. code is 0 if no response was sent.
+func (s *server) auditStatus(q *request, code int) *metav1.Status {
+	errorStatus := q.auditInfo.errorStatus
 	switch {
-	case q.trail.panicked:
+	case q.auditInfo.panicked:
 		return &metav1.Status{
 			Code: http.StatusInternalServerError, Status: metav1.StatusFailure, Reason: metav1.StatusReasonInternalError, Message: errPanicked.Error(),
 		}
 	case code == 0:
 		return &metav1.Status{Code: http.StatusOK, Status: metav1.StatusSuccess, Message: "Connection closed early"}
-	case refusal != nil && int32(code) == refusal.Code:
-		return audit.Told(refusal)
+	case errorStatus != nil && int32(code) == errorStatus.Code:
+		return audit.Told(errorStatus)
 	}
 	return &metav1.Status{Code: int32(code)}
 }
 
-// annotations returns the annotations that kube-apiserver would add in the same place.
-func (s *server) annotations(q *request, stage string, took time.Duration) map[string]string {
-	notes := map[string]string{audit.RemoteAddress: q.http.RemoteAddr}
+// auditAnnotations returns the annotations that kube-apiserver would add to the audit event for this stage.
+func (s *server) auditAnnotations(q *request, stage string, took time.Duration) map[string]string {
+	annotations := map[string]string{audit.RemoteAddress: q.http.RemoteAddr}
 	switch {
-	case q.reached == knownSender:
-		notes[audit.Decision], notes[audit.Reason] = "forbid", ""
-	case q.reached == allowed:
-		notes[audit.Decision], notes[audit.Reason] = "allow", s.reason(q)
+	case q.authzResult == authzForbidden:
+		annotations[audit.Decision], annotations[audit.Reason] = "forbid", ""
+	case q.authzResult == authzAllowed:
+		annotations[audit.Decision], annotations[audit.Reason] = "allow", s.allowReason(q)
 	}
 	if stage == audit.ResponseStarted {
-		return notes
+		return annotations
 	}
-	if q.routed && q.kind != nil && q.kind.Removed != "" {
-		notes[audit.Deprecated], notes[audit.RemovedRelease] = "true", q.kind.Removed
+	if q.reachedHandler && q.kind != nil && q.kind.Removed != "" {
+		annotations[audit.Deprecated], annotations[audit.RemovedRelease] = "true", q.kind.Removed
 	}
 	if took > audit.SlowAfter {
-		notes[audit.Latency] = took.String()
+		annotations[audit.Latency] = took.String()
 	}
-	return notes
+	return annotations
 }
 
-// reason returns the right by which the request was allowed.
-func (s *server) reason(q *request) string {
+// allowReason returns the authorizer's explanation of why the request was allowed.
+func (s *server) allowReason(q *request) string {
 	if q.user == nil {
 		return ""
 	}

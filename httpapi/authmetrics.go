@@ -11,85 +11,84 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/clientcert"
 )
 
-// attempts counts and times authentications and authorizations by their outcome, as kube-apiserver does.
-type attempts struct {
-	all                      []prometheus.Collector
-	success, failure, faulty outcome // of authentication
-	revoked                  outcome // likewise
-	allowed, refused         outcome // of authorization
-	certificates             prometheus.Histogram
+// authMetrics counts and times authentication and authorization attempts by result, as kube-apiserver does.
+type authMetrics struct {
+	collectors                []prometheus.Collector
+	success, failure, invalid resultMetrics // results of authentication
+	revoked                   resultMetrics // authentication with a revoked certificate
+	allowed, forbidden        resultMetrics // results of authorization
+	certExpiry                prometheus.Histogram
 }
 
-// outcome holds the metrics of one result.
-type outcome struct {
-	times prometheus.Counter
-	took  prometheus.Observer
+// resultMetrics contains the counter and the histogram for one value of the result label.
+type resultMetrics struct {
+	attempts prometheus.Counter
+	duration prometheus.Observer
 }
 
-func (o *outcome) count(took time.Duration) {
-	o.times.Inc()
-	o.took.Observe(took.Seconds())
+func (o *resultMetrics) observe(duration time.Duration) {
+	o.attempts.Inc()
+	o.duration.Observe(duration.Seconds())
 }
 
-func newAttempts() *attempts {
+func newAuthMetrics() *authMetrics {
 	counter := func(name, help string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"result"})
 	}
 	histogram := func(name, help string) *prometheus.HistogramVec {
 		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(0.001, 2, 15)}, []string{"result"})
 	}
-	who := counter("authentication_attempts",
-		"Authentications by result: success, which includes accepted anonymous requests; failure without credentials; error with invalid ones; "+
-			"revoked with a revoked certificate.")
-	whoTook := histogram("authentication_duration_seconds", "Time to authenticate a request.")
-	may := counter("authorization_attempts_total", "Authorizations by result: allowed, or no-opinion if no role grants the permission (403) or a SubjectAccessReview failed (503).")
-	mayTook := histogram("authorization_duration_seconds", "Time to authorize a request.")
-	of := func(times *prometheus.CounterVec, took *prometheus.HistogramVec, result string) outcome {
-		return outcome{times.WithLabelValues(result), took.WithLabelValues(result)}
+	authnAttempts := counter("authentication_attempts",
+		"Authentication attempts by result: success (including allowed anonymous requests), failure (no credentials), error (invalid credentials) "+
+			"or revoked (revoked certificate).")
+	authnDuration := histogram("authentication_duration_seconds", "Time to authenticate a request.")
+	authzAttempts := counter("authorization_attempts_total", "Authorizations by result: allowed, or no-opinion if no role grants the permission (403) or a SubjectAccessReview failed (503).")
+	authzDuration := histogram("authorization_duration_seconds", "Time to authorize a request.")
+	forResult := func(attempts *prometheus.CounterVec, duration *prometheus.HistogramVec, result string) resultMetrics {
+		return resultMetrics{attempts.WithLabelValues(result), duration.WithLabelValues(result)}
 	}
 	const hour = 3600
-	certificates := prometheus.NewHistogram(prometheus.HistogramOpts{
+	certExpiry := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "apiserver_client_certificate_expiration_seconds", Help: "Remaining lifetime of the client certificate that came with a request, in seconds.",
 		Buckets: []float64{0, hour / 2, hour, 2 * hour, 6 * hour, 12 * hour, 24 * hour, 48 * hour, 96 * hour, 168 * hour, 720 * hour, 2160 * hour, 4320 * hour, 8640 * hour},
 	})
-	return &attempts{
-		all: []prometheus.Collector{who, whoTook, may, mayTook, certificates}, certificates: certificates,
-		success: of(who, whoTook, "success"), failure: of(who, whoTook, "failure"), faulty: of(who, whoTook, "error"),
-		revoked: of(who, whoTook, "revoked"),
-		allowed: of(may, mayTook, "allowed"),
-		refused: of(may, mayTook, "no-opinion"), // RBAC can only allow, so kube-apiserver's result "denied" does not occur
+	return &authMetrics{
+		collectors: []prometheus.Collector{authnAttempts, authnDuration, authzAttempts, authzDuration, certExpiry}, certExpiry: certExpiry,
+		success: forResult(authnAttempts, authnDuration, "success"), failure: forResult(authnAttempts, authnDuration, "failure"),
+		invalid: forResult(authnAttempts, authnDuration, "error"), revoked: forResult(authnAttempts, authnDuration, "revoked"),
+		allowed:   forResult(authzAttempts, authzDuration, "allowed"),
+		forbidden: forResult(authzAttempts, authzDuration, "no-opinion"), // RBAC can only allow, so kube-apiserver's result "denied" does not occur
 	}
 }
 
-// authenticated counts one authentication.
-func (a *attempts) authenticated(r *http.Request, letIn bool, err error, began time.Time) {
-	took := time.Since(began)
-	a.certificate(r, began)
+func (a *authMetrics) observeAuthentication(r *http.Request, accepted bool, err error, start time.Time) {
+	duration := time.Since(start)
+	a.observeCertExpiry(r, start)
 	switch {
 	case errors.Is(err, clientcert.ErrRevoked):
-		a.revoked.count(took)
+		a.revoked.observe(duration)
 	case err != nil:
-		a.faulty.count(took)
-	case !letIn:
-		a.failure.count(took)
+		a.invalid.observe(duration)
+	case !accepted:
+		a.failure.observe(duration)
 	default:
-		a.success.count(took)
+		a.success.observe(duration)
 	}
 }
 
-// certificate notes how long the client certificate of a request is still valid, whether or not it is accepted.
-func (a *attempts) certificate(r *http.Request, now time.Time) {
+// observeCertExpiry records the remaining lifetime of the request's client certificate, whether or not the certificate is accepted.
+func (a *authMetrics) observeCertExpiry(r *http.Request, now time.Time) {
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		a.certificates.Observe(r.TLS.PeerCertificates[0].NotAfter.Sub(now).Seconds())
+		a.certExpiry.Observe(r.TLS.PeerCertificates[0].NotAfter.Sub(now).Seconds())
 	}
 }
 
-// authorized counts one decision. A request that is rejected for missing credentials is not counted.
-func (a *attempts) authorized(err error, took time.Duration) {
+// observeAuthorization records one authorization decision. A request that is rejected for missing credentials is not counted.
+func (a *authMetrics) observeAuthorization(err error, duration time.Duration) {
 	switch {
 	case err == nil:
-		a.allowed.count(took)
+		a.allowed.observe(duration)
 	case !errors.Is(err, auth.ErrUnauthenticated):
-		a.refused.count(took)
+		a.forbidden.observe(duration)
 	}
 }

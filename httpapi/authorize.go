@@ -16,104 +16,104 @@ import (
 )
 
 // authorize decides whether the user may make this request.
-func (s *server) authorize(q *request) (reached, error) {
-	if q.page {
-		return allowed, nil
+func (s *server) authorize(q *request) (authzResult, error) {
+	if q.isUIFile {
+		return authzAllowed, nil
 	}
-	began := time.Now()
-	err := auth.Authorise(s.rights(q), q.user, q.action())
-	s.metrics.attempts.authorized(err, time.Since(began))
+	start := time.Now()
+	err := auth.Authorise(s.authorizerFor(q), q.user, q.action())
+	s.metrics.auth.observeAuthorization(err, time.Since(start))
 	if errors.Is(err, auth.ErrUnauthenticated) {
-		return unknownSender, refused(err)
+		return authzUndecided, toClientError(err)
 	}
-	if err == nil && q.verb != "create" && q.writes {
-		err = q.restrictNode(q.key.Name, q.key.Name)
+	if err == nil && q.verb != "create" && q.isWrite {
+		err = q.checkNodeRestriction(q.key.Name, q.key.Name)
 	} else {
-		err = refused(err)
+		err = toClientError(err)
 	}
 	if err != nil {
-		return knownSender, q.tellRemedy(s.config.Rights, err)
+		return authzForbidden, q.addPermissionsHint(s.config.Rights, err)
 	}
-	return allowed, nil
+	return authzAllowed, nil
 }
 
 const (
-	rbacRemedy   = "grant other permissions with RBAC manifests in each node's --rbac-path (/etc/leasehold/rights with the package)"
-	rightsRemedy = "`leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE` creates a client that may hold a Lease; " + rbacRemedy
+	rbacHint        = "grant other permissions with RBAC manifests in each node's --rbac-path (/etc/leasehold/rights with the package)"
+	permissionsHint = "`leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE` creates a client that may hold a Lease; " + rbacHint
 
-	maxLocksNamed = 10
+	maxLeasesInHint = 10
 )
 
-// tellRemedy adds a warning to the 403 for a user of a client certificate, which is what leasehold kubeconfig makes. The message
-// itself stays kube-apiserver's. Users of a front proxy or of Kubernetes get their rights elsewhere. It returns err.
-func (q *request) tellRemedy(rights auth.Rights, err error) error {
+// addPermissionsHint adds a Warning header on how to get permissions if err is a 403 for a client certificate user, such as leasehold kubeconfig
+// creates. Users of a front proxy or of Kubernetes get their permissions elsewhere. It returns err unchanged, to match kube-apiserver.
+func (q *request) addPermissionsHint(authorizer auth.Rights, err error) error {
 	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
 		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
-		q.warn(remedyFor(rights, q.user))
+		q.warn(permissionsHintFor(authorizer, q.user))
 	}
 	return err
 }
 
-// remedyFor names the Leases of a user whose certificate was made for locks, and tells any other user how to get such a certificate.
-func remedyFor(rights auth.Rights, user *auth.User) string {
+// permissionsHintFor returns the hint for a 403: the Leases that a certificate issued with --lock may use, or else how to get such a certificate.
+func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 	if !rbac.HasLock(user) {
-		return rightsRemedy
+		return permissionsHint
 	}
 	var leases []string
 	for _, group := range user.Groups {
 		lock, isLock := strings.CutPrefix(group, rbac.LockGroupPrefix)
 		namespace, name, _ := strings.Cut(lock, ":")
-		hold := auth.Action{Verb: "update", Group: coordinationv1.GroupName, Resource: "leases", Namespace: namespace, Name: name}
-		if isLock && rights.Allows(user, &hold) {
+		update := auth.Action{Verb: "update", Group: coordinationv1.GroupName, Resource: "leases", Namespace: namespace, Name: name}
+		if isLock && authorizer.Allows(user, &update) {
 			leases = append(leases, strconv.Quote(namespace+"/"+name))
 		}
 	}
 	if len(leases) == 0 {
 		return "a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked this certificate's permission to hold its Leases"
 	}
-	named := strings.Join(leases[:min(len(leases), maxLocksNamed)], ", ")
-	if more := len(leases) - maxLocksNamed; more > 0 {
-		named += " and " + strconv.Itoa(more) + " more"
+	names := strings.Join(leases[:min(len(leases), maxLeasesInHint)], ", ")
+	if more := len(leases) - maxLeasesInHint; more > 0 {
+		names += " and " + strconv.Itoa(more) + " more"
 	}
-	return "this certificate allows reading, creating, updating and patching only these Leases: " + named + "; " + rbacRemedy
+	return "this certificate allows reading, creating, updating and patching only these Leases: " + names + "; " + rbacHint
 }
 
-// authorizeCreate checks the separate right to create, for an update or an apply that found no object. The name is known here, so a right
-// to create only that name is enough.
+// authorizeCreate checks the create permission for an update or apply of an object that does not exist. The name is known here, so a
+// permission that is restricted to that name is sufficient.
 func (s *server) authorizeCreate(q *request) error {
 	action := q.action()
 	action.Verb = "create"
-	return q.tellRemedy(s.config.Rights, refused(auth.Authorise(s.rights(q), q.user, action)))
+	return q.addPermissionsHint(s.config.Rights, toClientError(auth.Authorise(s.authorizerFor(q), q.user, action)))
 }
 
-// restrictLock checks the name of a new Lease for a user in the group of a lock, who may create no other by that right.
-func (s *server) restrictLock(q *request, name string) error {
+// checkLockName authorizes a create again, now with the Lease's name, for a user in a lock group, which permits creating only its own Lease.
+func (s *server) checkLockName(q *request, name string) error {
 	if q.user == nil || q.key.Resource != "leases" || !rbac.HasLock(q.user) {
 		return nil
 	}
 	action := q.action()
 	action.Name = name
-	return q.tellRemedy(s.config.Rights, refused(auth.Authorise(s.rights(q), q.user, action)))
+	return q.addPermissionsHint(s.config.Rights, toClientError(auth.Authorise(s.authorizerFor(q), q.user, action)))
 }
 
-// rights returns the rights for one request. They wait for a cluster only while the request can use the answer.
-func (s *server) rights(q *request) auth.Rights {
-	if cluster, ok := s.config.Rights.(auth.Cancelable); ok {
-		return &requestRights{cluster, s, q}
+// authorizerFor returns the authorizer for one request. Calls to a remote authorizer are canceled with the request, or at a write's deadline.
+func (s *server) authorizerFor(q *request) auth.Rights {
+	if cancelable, ok := s.config.Rights.(auth.Cancelable); ok {
+		return &requestAuthorizer{cancelable, s, q}
 	}
 	return s.config.Rights
 }
 
-type requestRights struct {
+type requestAuthorizer struct {
 	auth.Cancelable
 	s *server
 	q *request
 }
 
 // Ask implements auth.Delegating.
-func (r *requestRights) Ask(user *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
+func (r *requestAuthorizer) Ask(user *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
 	ctx := r.q.context()
-	if r.q.writes {
+	if r.q.isWrite {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, r.s.deadline(r.q))
 		defer cancel()
@@ -121,17 +121,17 @@ func (r *requestRights) Ask(user *auth.User, action *auth.Action) (allowed bool,
 	return r.AskContext(ctx, user, action)
 }
 
-// restrictNode returns an error if a node writes a Lease that is not its own, whatever roles it has. The name of a new object is known
-// only when the body has been read. told is the name in the error.
-func (q *request) restrictNode(name, told string) error {
+// checkNodeRestriction returns an error if a kubelet writes a Lease other than its own, regardless of its roles. For a create it must be
+// called after decoding the body, which contains the name.
+func (q *request) checkNodeRestriction(name, nameInError string) error {
 	if q.user == nil || q.group != coordinationv1.GroupName || q.key.Resource != "leases" {
 		return nil
 	}
-	fault := rbac.RestrictNode(q.user, q.key.Namespace, name)
-	if fault == "" {
+	violation := rbac.RestrictNode(q.user, q.key.Namespace, name)
+	if violation == "" {
 		return nil
 	}
-	return apierrors.NewForbidden(schema.GroupResource{Group: q.group, Resource: q.key.Resource}, told, errors.New(fault))
+	return apierrors.NewForbidden(schema.GroupResource{Group: q.group, Resource: q.key.Resource}, nameInError, errors.New(violation))
 }
 
 // action describes the request for authorization.
@@ -145,8 +145,8 @@ func (q *request) action() auth.Action {
 	}
 }
 
-// refused turns an error of package auth into the error for the client.
-func refused(err error) error {
+// toClientError converts an error from package auth into the error that the client gets.
+func toClientError(err error) error {
 	var (
 		denied   *auth.Denied
 		nameless *auth.Nameless

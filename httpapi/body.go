@@ -17,25 +17,25 @@ import (
 // maxBody is the largest accepted request body, in bytes.
 const maxBody = bound.MaxBytes
 
-// readBody reads the body if the verb has one, and waits until the request can afford to work on it.
+// readBody reads the body of a write, and then waits for the capacity to process it.
 func (q *request) readBody() error {
-	if !q.writes {
+	if !q.isWrite {
 		return nil
 	}
 	if q.http.ContentLength > maxBody {
 		return errBodyTooLarge
 	}
 	if q.http.ProtoMajor == 1 && q.http.ContentLength != 0 {
-		// WriteTimeout limits only the answer. The server sets the read deadline anew for the connection's next request.
+		// WriteTimeout covers only the response, so apply it to the body too. net/http resets the read deadline for the next request.
 		if server, ok := q.http.Context().Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
 			_ = http.NewResponseController(q.out).SetReadDeadline(q.arrived.Add(server.WriteTimeout))
 		}
 	}
-	q.place.Idle(slowSender{q})
-	err := q.receive()
-	if kept := q.place.Busy(); !kept || q.large != nil && !q.large.body.Busy() {
-		if q.bodyRead = true; q.http.ProtoMajor == 1 { // the connection's reads have been aborted
-			q.out.Header()["Connection"] = closing
+	q.slot.Idle(slowSender{q})
+	err := q.readBodyBytes()
+	if stillHeld := q.slot.Busy(); !stillHeld || q.large != nil && !q.large.bodyMemory.Busy() {
+		if q.bodyRead = true; q.http.ProtoMajor == 1 { // slowSender.Abort has made the connection unusable
+			q.out.Header()["Connection"] = connectionClose
 		}
 		return errTooManyRequests
 	}
@@ -49,13 +49,13 @@ func (q *request) readBody() error {
 		return badRequest("failed to read the request body: %v", err)
 	}
 	q.bodyRead = true
-	return q.affordWrite(bodyWeight(q.body, q.http.Header.Get("Content-Type")))
+	return q.reserveForWrite(bodyWeight(q.body, q.http.Header.Get("Content-Type")))
 }
 
-// receive fills in the body. One of unknown length counts as the largest, once it has turned out not to be small.
-func (q *request) receive() (err error) {
+// readBodyBytes reads the body into q.body. A body of unknown length reserves maxBody bytes of memory once it exceeds share.Small.
+func (q *request) readBodyBytes() (err error) {
 	if length := q.http.ContentLength; length >= 0 {
-		if err := q.affordBody(length); err != nil {
+		if err := q.reserveBodyMemory(length); err != nil {
 			return err
 		}
 		q.body = make([]byte, length)
@@ -66,47 +66,47 @@ func (q *request) receive() (err error) {
 	if q.body, err = io.ReadAll(io.LimitReader(body, share.Small+1)); err != nil || len(q.body) <= share.Small {
 		return err
 	}
-	if err := q.affordBody(maxBody); err != nil {
+	if err := q.reserveBodyMemory(maxBody); err != nil {
 		return err
 	}
 	q.body, err = io.ReadAll(io.MultiReader(bytes.NewReader(q.body), body))
 	return err
 }
 
-// affordBody waits for the memory of a body.
-func (q *request) affordBody(size int64) error {
+// reserveBodyMemory waits until there is memory for a body of size bytes. A small body needs no reservation.
+func (q *request) reserveBodyMemory(size int64) error {
 	if size <= share.Small {
 		return nil
 	}
-	memory := &q.costly().body
-	if err := q.take(q.limits.bodies, memory, size); err != nil {
+	memory := &q.largeTickets().bodyMemory
+	if err := q.acquire(q.limits.bodyMemory, memory, size); err != nil {
 		return err
 	}
 	memory.Idle(slowSender{q})
 	return nil
 }
 
-// decodeObject reads the object that a create or an update sends. Problems with its fields that are not errors become warnings.
+// decodeObject decodes the object in the body of a create or update. Non-fatal field validation problems become warnings.
 func decodeObject(q *request, options *metav1.PatchOptions) (object.Object, error) {
 	encoding, err := q.encodings.OfBody(q.http.Header.Get("Content-Type"))
 	if err != nil {
 		return nil, err
 	}
-	sent, warnings, err := q.kind.Decode(q.body, encoding, validationOf(options))
+	submitted, warnings, err := q.kind.Decode(q.body, encoding, validationOf(options))
 	if err != nil {
 		return nil, err
 	}
 	for _, warning := range warnings {
 		q.warn(warning)
 	}
-	q.trail.read(sent)
-	q.kind.SetDefaults(sent)
-	return sent, nil
+	q.auditInfo.recordMetadata(submitted)
+	q.kind.SetDefaults(submitted)
+	return submitted, nil
 }
 
-// read records the metadata of a sent object before the verb changes it.
-func (t *trail) read(sent object.Object) {
-	t.name, t.uid, t.version = sent.GetName(), string(sent.GetUID()), sent.GetResourceVersion()
+// recordMetadata saves the metadata of a submitted object before the handler modifies it.
+func (a *auditInfo) recordMetadata(submitted object.Object) {
+	a.name, a.uid, a.resourceVersion = submitted.GetName(), string(submitted.GetUID()), submitted.GetResourceVersion()
 }
 
 func validationOf(options *metav1.PatchOptions) media.Validation {

@@ -21,59 +21,59 @@ import (
 
 // Config configures the handler that New returns.
 type Config struct {
-	// Authenticator finds the user of a request. Required.
+	// Authenticator identifies the user of a request. Required.
 	Authenticator Authenticator
 
-	// Reauthenticator authenticates the requests of open watches and streams again, about twice a minute. Nil means Authenticator. Set it
-	// if that one keeps statistics of requests.
+	// Reauthenticator re-authenticates open watches and streams, about twice a minute. Nil means Authenticator. Set it if Authenticator
+	// keeps request statistics, which these checks would distort.
 	Reauthenticator Authenticator
 
-	// Audit records an event for each request except health checks, and one more when a watch begins. Nil records none.
+	// Audit records an event for each request except health checks, and an additional event when a watch starts. Nil disables auditing.
 	Audit Auditor
 
-	// AuditOmitsRenewals leaves out the successful writes that change nothing but the renewTime of a Lease that has a holder.
+	// AuditOmitsRenewals omits from the audit log successful writes that change only the renewTime of a Lease that has a holder.
 	AuditOmitsRenewals bool
 
-	// Rights decides which requests a user may make. Nil means the roles that every cluster begins with: system:masters may do
-	// everything; all others may only use discovery and ask about themselves.
+	// Rights is the authorizer. Nil means the built-in roles: system:masters may do everything, and all other users may only use discovery
+	// and the self-subject reviews.
 	Rights auth.Rights
 
-	// GarbageCollected reports whether a Kubernetes cluster sees the Leases and LeaseCandidates. The stored finalizers of its garbage
-	// collector then hold an object against all requests, and not only against those of a front proxy. Nil means false.
+	// GarbageCollected reports whether a Kubernetes cluster's garbage collector sees the Leases and LeaseCandidates. If so, its finalizers
+	// on a stored object block deletion for all requests, not only for those that come through a front proxy. Nil means false.
 	GarbageCollected func() bool
 
-	// Logger gets the changes of state that an operator needs to know. Requests are logged at Debug. Nil logs nothing.
+	// Logger receives the state changes that matter to an operator. Requests are logged at Debug. Nil disables logging.
 	Logger hclog.Logger
 
 	// Version is the version of this program. /version returns it together with the Kubernetes version.
 	Version string
 
-	// Documents holds the result of discovery.New for discovery.Served and Version, so that several handlers in one process can share it.
-	// If it is nil, New makes it, which takes some milliseconds. With CBOR, New always makes its own.
+	// Documents is the result of discovery.New for discovery.Served and Version, so that several handlers in one process can share it. If
+	// it is nil or CBOR is set, New builds the documents itself, which takes a few milliseconds.
 	Documents discovery.Documents
 
 	// Metrics is the registry for the handler's metrics; /metrics serves all of it. Nil means a new registry.
 	Metrics *prometheus.Registry
 
-	// CountLeases returns, by namespace, how many Leases are stored, and how many of them have a holder and have passed lease.End. It is for
-	// a program that scans the Leases at each scrape anyway. The handler only reads the maps. Nil means that each scrape decodes all Leases.
+	// CountLeases returns, by namespace, the number of stored Leases and the number of held Leases that have expired (see lease.End). Set it if
+	// the program already scans the Leases at each scrape. The handler does not modify the maps. If it is nil, each scrape decodes all Leases.
 	CountLeases func() (stored, expired map[string]int)
 
-	// Tracer makes the spans of requests for stored objects. Nil makes none.
+	// Tracer creates the spans of requests for stored objects. Nil disables tracing.
 	Tracer trace.Tracer
 
-	// Follower wakes the watches. All servers of a node should share one, made by follow.New. Nil means a new one.
+	// Follower dispatches changes to watches; it is unrelated to a Raft follower. All servers of a node should share one. Nil means a new one.
 	Follower *follow.Follower
 
-	// Extra holds the endpoints of this program that are not part of Kubernetes, by path. Users need the right to the path.
+	// Extra contains the endpoints that are not part of the Kubernetes API, by path. Users need permission for the non-resource URL.
 	Extra map[string]Extra
 
-	// Guest reports whether a kube-apiserver stores its Leases here. No namespace can be deleted then: it would live on in that cluster,
-	// whose clients would lose the Leases that they hold. Nil means false.
+	// Guest reports whether a kube-apiserver stores its Leases here. If so, deleting a namespace is forbidden: the namespace would still
+	// exist in that Kubernetes cluster, whose clients would lose the Leases that they hold. Nil means false.
 	Guest func() bool
 
-	// Electing reports whether the cluster is changing its leader, so that a client would gain nothing at another node. A node that is not
-	// ready then holds requests until their deadline, keeps its connections, and sets ElectionHeader. Nil means false.
+	// Electing reports whether a Raft election is in progress, so that no other node could serve a client either. During an election, a
+	// node that is not ready lets requests wait until their deadline, keeps its connections open, and sets ElectionHeader. Nil means false.
 	Electing func() bool
 
 	// Admit is called for each authenticated request except health checks. It reports whether the request's connection may stay open. If
@@ -83,34 +83,34 @@ type Config struct {
 	// Responded is called after each request for Leases except dry runs, from many goroutines. It may be nil.
 	Responded func(LeaseResponse)
 
-	// QueueWait is how long a request waits for its user's share of one of the limits below before it gets 429. At most half of Deadline
-	// counts. 0 means that of cluster.TimingOf for the default election timeout.
+	// QueueWait is how long a request queues for one of the limits below before it gets 429. It is capped at half of Deadline. 0 means the
+	// QueueWait that cluster.TimingOf returns for the default election timeout.
 	QueueWait time.Duration
 
-	// MaxInFlight limits the requests being answered at one time, watches not counted. As many more may wait for a place, and as many for
-	// their 429. 0 means DefaultMaxInFlight.
+	// MaxInFlight limits concurrent requests, not counting watches. It also limits the requests that queue for a slot, and the rejected
+	// requests whose 429 is being delayed. 0 means DefaultMaxInFlight.
 	MaxInFlight int
 
-	// MaxWatches bounds the watches open at one time. 0 means DefaultMaxWatches.
+	// MaxWatches limits the number of open watches. 0 means DefaultMaxWatches.
 	MaxWatches int
 
-	// MaxWatchConnections bounds those of them that come over HTTP/1.1, and so take a connection each. 0 means MaxWatches.
+	// MaxWatchConnections limits the open watches over HTTP/1.1, each of which needs its own connection. 0 means MaxWatches.
 	MaxWatchConnections int
 
-	// MaxListBytes limits the memory of the lists, large objects and large events being sent at one time, in bytes, by a rough estimate.
-	// One larger list may be sent. 0 means DefaultMaxListBytes.
+	// MaxListBytes limits the estimated total memory of the lists, large objects and large watch events that are being sent, in bytes. A
+	// single list that exceeds the limit can still be sent. 0 means DefaultMaxListBytes.
 	MaxListBytes int64
 
-	// MaxBodyBytes limits the bodies above 4 KiB that are held at one time, and what headers have above 16 KiB, in bytes.
-	// 0 means DefaultMaxBodyBytes.
+	// MaxBodyBytes limits the total size of the request bodies in memory that are larger than 4 KiB, in bytes. Headers count too, except
+	// for the first 16 KiB of each request. 0 means DefaultMaxBodyBytes.
 	MaxBodyBytes int64
 
-	// MaxWorkBytes limits the large bodies that are decoded or proposed at one time, in bytes. One larger body may be, and other users get a
-	// quarter more. The worst body of 512 KiB takes about 150 MB when decoded. 0 means DefaultMaxWorkBytes.
+	// MaxWorkBytes limits the total size of the large bodies that are being decoded or proposed, in bytes. A single body may exceed it, and
+	// an extra quarter is reserved for other users. In the worst case a 512 KiB body decodes to about 150 MB. 0 means DefaultMaxWorkBytes.
 	MaxWorkBytes int64
 
-	// MaxRenderBytes limits the memory of one list in another encoding than protobuf, in bytes. A larger list gets an error that asks for
-	// pages. 0 means no limit.
+	// MaxRenderBytes limits the memory for rendering one list in any encoding except protobuf, in bytes. A larger list fails with an error
+	// that asks the client to paginate. 0 means no limit.
 	MaxRenderBytes int64
 
 	// MaxCacheBytes limits the cache of objects rendered as JSON, in bytes. 0 means DefaultMaxCacheBytes.
@@ -120,16 +120,16 @@ type Config struct {
 	// parameter is ignored, whatever its value.
 	ShardedListAndWatch bool
 
-	// CBOR enables CBOR for request bodies, answers and watches, like kube-apiserver's gate CBORServingAndStorage. Objects are stored in
-	// the same form with and without it.
+	// CBOR enables CBOR for request bodies, responses and watches, like kube-apiserver's feature gate CBORServingAndStorage. It does not
+	// change how objects are stored.
 	CBOR bool
 
 	// LenientMicroTime lets clients write acquireTime, renewTime and pingTime with zero to nine fractional digits. Stored and returned
 	// times always have six.
 	LenientMicroTime bool
 
-	// Deadline limits the time of a command, counted from the arrival of its request. After it the client gets an unknown outcome. 0
-	// means DefaultDeadline.
+	// Deadline limits the duration of a write, counted from the arrival of the request. After it the client gets 504, which means that the
+	// outcome is unknown. 0 means DefaultDeadline.
 	Deadline time.Duration
 }
 
@@ -216,13 +216,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Authenticator finds the user of a request.
+// Authenticator identifies the user of a request.
 type Authenticator interface {
 	// Authenticate returns the user. It returns nil if the request has no credentials but needs some, and an error if they are invalid.
 	Authenticate(r *http.Request) (*auth.User, error)
 }
 
-// Auditor records events of requests. Record must not block.
+// Auditor records audit events. Record must not block.
 type Auditor interface {
 	Record(e *audit.Event)
 }

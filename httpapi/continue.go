@@ -11,12 +11,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// continuation is the content of a continue token, in kube-apiserver's format. It leaves out the part of the key that the path fixes, and
-// works for the same list on any node.
-type continuation struct {
+// continueToken is the content of a continue token, in kube-apiserver's format. It omits the namespace if the request's path specifies one.
+// A token is valid for the same list on any node.
+type continueToken struct {
 	Version  string `json:"v"`
-	Revision int64  `json:"rv"`    // of the first page; -1 to go on at the newest state
-	Start    string `json:"start"` // the least key that the next page may hold, relative to the path's namespace
+	Revision int64  `json:"rv"`    // revision of the first page; -1 to continue at the latest revision
+	Start    string `json:"start"` // the lowest key that the next page may contain, relative to the path's namespace
 }
 
 const (
@@ -24,26 +24,26 @@ const (
 	continueNewest  = -1
 )
 
-// continueAfter returns the token for a list that continues after the key namespace/name.
-func continueAfter(after, namespace string, revision int64) string {
+// encodeContinue returns the token that continues a list after the key in the parameter after, which has the form namespace/name.
+func encodeContinue(after, namespace string, revision int64) string {
 	start := after
 	if namespace != "" {
 		start = strings.TrimPrefix(after, namespace+"/")
 	}
-	token, err := json.Marshal(continuation{Version: continueVersion, Revision: revision, Start: start + "\x00"})
+	token, err := json.Marshal(continueToken{Version: continueVersion, Revision: revision, Start: start + "\x00"})
 	if err != nil {
-		panic(err) // three plain fields always have a JSON form
+		panic(err) // marshaling strings and an integer cannot fail
 	}
 	return base64.RawURLEncoding.EncodeToString(token)
 }
 
-// parseContinue reads a token. The list continues after the key namespace/name in after.
+// parseContinue decodes a token. It returns the key (namespace/name) after which the list continues, and the revision to read.
 func parseContinue(token, namespace string) (after string, revision int64, err error) {
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil {
 		return "", 0, fmt.Errorf("continue key is not valid: %w", err)
 	}
-	var c continuation
+	var c continueToken
 	if err := json.Unmarshal(data, &c); err != nil {
 		return "", 0, fmt.Errorf("continue key is not valid: %w", err)
 	}
@@ -55,7 +55,7 @@ func parseContinue(token, namespace string) (after string, revision int64, err e
 	case c.Start == "":
 		return "", 0, errors.New("continue key is not valid: encoded start key empty (version meta.k8s.io/v1)")
 	}
-	// A start that leaves the path's namespace would list objects to which the user may have no right.
+	// A start key that escapes the path's namespace, such as with "..", could list objects that the user may not read.
 	start := c.Start
 	if !strings.HasPrefix(start, "/") {
 		start = "/" + start
@@ -70,21 +70,21 @@ func parseContinue(token, namespace string) (after string, revision int64, err e
 	return after, max(c.Revision, continueNewest), nil
 }
 
-// Messages for versions that are older than the history. kube-apiserver has the same.
+// kube-apiserver's messages for a resourceVersion that has been compacted.
 const (
-	expiredList     = "The resourceVersion for the provided list is too old."
-	expiredContinue = "The provided continue parameter is too old to display a consistent list result. " +
+	expiredListMessage     = "The resourceVersion for the provided list is too old."
+	expiredContinueMessage = "The provided continue parameter is too old to display a consistent list result. " +
 		"You can start a new list without the continue parameter, or use the continue token in this response to retrieve the " +
 		"remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were " +
 		"created, modified, or deleted between the time the first chunk was returned and now may show up in the list."
 )
 
-// expired is the error for a list at a version that is older than the history.
-func expired() error { return apierrors.NewResourceExpired(expiredList) }
+// expiredListError returns the error for a list at a compacted revision.
+func expiredListError() error { return apierrors.NewResourceExpired(expiredListMessage) }
 
-// expiredPage is the error for a later page of such a list. Its token continues after the same key, in the newest state.
-func expiredPage(after, namespace string) error {
-	err := apierrors.NewResourceExpired(expiredContinue)
-	err.ErrStatus.Continue = continueAfter(after, namespace, continueNewest)
+// expiredContinueError returns the error for a continue token with a compacted revision. It includes a token for the latest revision.
+func expiredContinueError(after, namespace string) error {
+	err := apierrors.NewResourceExpired(expiredContinueMessage)
+	err.ErrStatus.Continue = encodeContinue(after, namespace, continueNewest)
 	return err
 }

@@ -12,41 +12,41 @@ import (
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
-// maxGenerated is how many names create tries for one generateName before it reports a conflict.
-const maxGenerated = 8
+// maxGenerateNameAttempts is how many names create tries for one generateName before it reports a conflict.
+const maxGenerateNameAttempts = 8
 
-// errVersionOnCreate becomes 500, as at kube-apiserver. A dry run skips this check and returns the version.
+// errVersionOnCreate results in 500, as in kube-apiserver. A dry run skips this check and echoes the resourceVersion.
 var errVersionOnCreate = errors.New("resourceVersion should not be set on objects to be created")
 
-// create does not look up the name in the local state: the log decides whether it is free.
+// create handles POST. It does not check the name against the local state, which may be stale: the state machine detects duplicates.
 func (s *server) create(q *request) (*response, error) {
 	options, err := q.writeOptions("CreateOptions")
 	if err != nil {
 		return nil, err
 	}
-	sent, err := decodeObject(q, options)
+	submitted, err := decodeObject(q, options)
 	if err != nil {
 		return nil, err
 	}
-	if err := q.kind.InNamespace(sent, q.key.Namespace); err != nil {
+	if err := q.kind.InNamespace(submitted, q.key.Namespace); err != nil {
 		return nil, err
 	}
-	if err := q.restrictNode(sent.GetName(), cmp.Or(sent.GetName(), sent.GetGenerateName(), "Unknown")); err != nil {
+	if err := q.checkNodeRestriction(submitted.GetName(), cmp.Or(submitted.GetName(), submitted.GetGenerateName(), "Unknown")); err != nil {
 		return nil, err
 	}
-	if err := s.restrictLock(q, cmp.Or(sent.GetName(), sent.GetGenerateName()+"*")); err != nil {
+	if err := s.checkLockName(q, cmp.Or(submitted.GetName(), submitted.GetGenerateName()+"*")); err != nil {
 		return nil, err
 	}
 	for attempt := 1; ; attempt++ {
-		next := sent
-		if sent.GetName() == "" && sent.GetGenerateName() != "" {
-			next = object.Copy(sent)
+		next := submitted
+		if submitted.GetName() == "" && submitted.GetGenerateName() != "" {
+			next = object.Copy(submitted)
 		}
-		if err := s.admit(q, next); err != nil {
+		if err := s.admitCreate(q, next); err != nil {
 			return nil, err
 		}
-		decided, err := q.kind.Create(next, s.by(q, q.manager(options)))
-		for _, warning := range decided.Warnings {
+		decision, err := q.kind.Create(next, s.changeAuthor(q, q.manager(options)))
+		for _, warning := range decision.Warnings {
 			q.warn(warning)
 		}
 		if err != nil {
@@ -55,30 +55,30 @@ func (s *server) create(q *request) (*response, error) {
 		if version, err := strconv.ParseUint(next.GetResourceVersion(), 10, 64); err == nil && version != 0 && len(options.DryRun) == 0 {
 			return nil, errVersionOnCreate
 		}
-		answer, err := s.insert(q, len(options.DryRun) > 0, &decided)
+		resp, err := s.insert(q, len(options.DryRun) > 0, &decision)
 		if !errors.Is(err, errExists) {
-			return answer, err
+			return resp, err
 		}
-		if next == sent || attempt == maxGenerated {
-			taken := s.store.State().Get(q.kind.Key(next.GetNamespace(), next.GetName()))
-			return nil, q.kind.AlreadyExists(next, taken != nil && q.kind.Stored(taken).Deleted())
+		if next == submitted || attempt == maxGenerateNameAttempts {
+			existing := s.store.State().Get(q.kind.Key(next.GetNamespace(), next.GetName()))
+			return nil, q.kind.AlreadyExists(next, existing != nil && q.kind.Stored(existing).Deleted())
 		}
 	}
 }
 
-// errExists means that the name of a new object is taken.
-var errExists = errors.New("the name is taken")
+// errExists means that an object with the requested name already exists.
+var errExists = errors.New("an object with this name already exists")
 
 // insert proposes the first version of an object.
-func (s *server) insert(q *request, dryRun bool, decided *decide.Next) (*response, error) {
-	if err := q.form.Check(false); err != nil { // before the write, which could not be taken back
+func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*response, error) {
+	if err := q.format.Check(false); err != nil { // check before writing, because the write cannot be undone
 		return nil, err
 	}
-	next := decided.Written
+	next := decision.Written
 	if q.kind.Global && namespace.IsFounding(next.GetName()) {
 		return nil, errExists
 	}
-	q.rise()
+	q.releaseSeat()
 	ctx, key := s.commandContext(q), q.kind.Key(next.GetNamespace(), next.GetName())
 	if dryRun {
 		state, err := store.Newest(ctx, s.store)
@@ -90,25 +90,25 @@ func (s *server) insert(q *request, dryRun bool, decided *decide.Next) (*respons
 		}
 		return &response{code: http.StatusCreated, value: next}, nil
 	}
-	command, err := decided.Command(key, nil)
+	command, err := decision.Command(key, nil)
 	if err != nil {
 		return nil, err
 	}
 	result, err := store.Once(ctx, s.store, command)
 	if errors.Is(err, store.ErrRefused) {
-		_ = s.store.WaitRevision(ctx, result.Revision) // lets create see the object; if it fails, only the message is less exact
+		_ = s.store.WaitRevision(ctx, result.Revision) // so that create can inspect the existing object; a failure only makes the message less specific
 		return nil, errExists
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &response{code: http.StatusCreated, object: written(&command, result)}, nil
+	return &response{code: http.StatusCreated, object: writtenObject(&command, result)}, nil
 }
 
-// admit refuses to create an object in a namespace that is being deleted. It looks at this node's state, which may lag: before it
-// refuses it looks again after a barrier, since the namespace may be gone by now. An object that a lagging node creates is deleted with
-// the others. A kind may refuse more.
-func (s *server) admit(q *request, next object.Object) error {
+// admitCreate runs the kind's own admission check, and rejects creating an object in a terminating namespace. The local state may be stale,
+// so it confirms a rejection with a linearizable read: the namespace may be gone by now. If a stale node wrongly admits an object, that
+// object is deleted with the rest of the namespace.
+func (s *server) admitCreate(q *request, next object.Object) error {
 	if q.kind.Admit != nil {
 		if err := q.kind.Admit(s.store.State(), next); err != nil {
 			return err
@@ -117,7 +117,7 @@ func (s *server) admit(q *request, next object.Object) error {
 	if q.kind.Global || !decide.Terminating(s.store.State(), next.GetNamespace()) {
 		return nil
 	}
-	state, err := s.newest()
+	state, err := s.linearizableState()
 	if err != nil || !decide.Terminating(state, next.GetNamespace()) {
 		return err
 	}

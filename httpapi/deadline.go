@@ -8,12 +8,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// collectionDeadline limits the time of a deletecollection, counted from its arrival. Each of its deletions is a command with a deadline
-// of its own. No lock depends on when the whole request is answered.
+// collectionDeadline limits the duration of a deletecollection, counted from its arrival. It can be long because no Lease holder relies on
+// the timing of the response. Each individual deletion also has the usual deadline.
 const collectionDeadline = 30 * time.Second
 
-// deadline returns the time by which a write must have been answered. When a renewal is answered later, another client may already hold
-// the lock. So after the deadline the client gets an unknown outcome, whatever the result was.
+// deadline returns the time by which the response to a write must be sent. If a renewal were acknowledged later, another client might
+// already hold the Lease. So after the deadline the client gets 504 (unknown outcome), even if the write succeeded.
 func (s *server) deadline(q *request) time.Time {
 	if q.verb == "deletecollection" {
 		return q.arrived.Add(collectionDeadline)
@@ -21,48 +21,48 @@ func (s *server) deadline(q *request) time.Time {
 	return q.arrived.Add(s.config.Deadline)
 }
 
-// late tells whether the answer to a write is too late to be sent.
-func (s *server) late(q *request) bool {
-	return q.writes && elapsed(q.arrived, time.Now()) > s.deadline(q).Sub(q.arrived)
+// pastDeadline reports whether the request is a write whose deadline has passed.
+func (s *server) pastDeadline(q *request) bool {
+	return q.isWrite && elapsed(q.arrived, time.Now()) > s.deadline(q).Sub(q.arrived)
 }
 
-// elapsed is the time between two moments by the monotonic clock or by the wall clock, whichever is longer. On Linux the monotonic clock
-// stops while the machine is suspended. If the wall clock is set forward during a write, an answer in time counts as late.
+// elapsed returns the duration by the monotonic clock or by the wall clock, whichever is longer, because on Linux the monotonic clock stops
+// while the machine is suspended. As a result, setting the wall clock forward can make a timely write count as late.
 func elapsed(from, to time.Time) time.Duration {
 	return max(to.Sub(from), to.Round(0).Sub(from.Round(0))) // Round strips the monotonic reading
 }
 
-// commandContext returns a context that ends at the request's deadline, and carries its span.
+// commandContext returns a context for proposals that expires at the request's deadline and carries the request's trace span.
 func (s *server) commandContext(q *request) context.Context {
-	ctx := s.deadlines.until(s.deadline(q))
+	ctx := s.deadlines.contextUntil(s.deadline(q))
 	if q.span != nil {
 		return trace.ContextWithSpan(ctx, q.span)
 	}
 	return ctx
 }
 
-// deadlines provides contexts for commands. Commands that arrive within one tick share a context, and so a timer: a timer for each would
-// cost a microsecond, which is much for a renewal. These contexts do not end when the client goes away, because a proposal cannot be
-// withdrawn anyway.
-type deadlines struct {
-	tick time.Duration
+// deadlineContexts provides contexts for proposals. Requests with nearly the same deadline share one context and its timer, because a timer
+// per request would cost a microsecond, which is significant for a renewal. The contexts are not canceled when a client disconnects,
+// because a proposal cannot be withdrawn anyway.
+type deadlineContexts struct {
+	granularity time.Duration
 
-	mu      sync.Mutex // guards what follows
-	end     time.Time
+	mu      sync.Mutex // guards the fields below
+	expiry  time.Time
 	current context.Context
-	cancel  context.CancelFunc // never called: the context ends at its deadline, which is near
+	cancel  context.CancelFunc // never called: the context expires soon by itself
 }
 
-func newDeadlines(deadline time.Duration) *deadlines {
-	return &deadlines{tick: deadline / 50}
+func newDeadlineContexts(deadline time.Duration) *deadlineContexts {
+	return &deadlineContexts{granularity: deadline / 50}
 }
 
-// until returns a context that ends at deadline, or up to a tick earlier or later.
-func (d *deadlines) until(deadline time.Time) context.Context {
+// contextUntil returns a context that expires within d.granularity of deadline.
+func (d *deadlineContexts) contextUntil(deadline time.Time) context.Context {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.current == nil || deadline.Sub(d.end).Abs() >= d.tick {
-		d.end = deadline
+	if d.current == nil || deadline.Sub(d.expiry).Abs() >= d.granularity {
+		d.expiry = deadline
 		d.current, d.cancel = context.WithDeadline(context.Background(), deadline)
 	}
 	return d.current

@@ -25,7 +25,7 @@ func beforeSuspend(t *testing.T, seconds int64) time.Time {
 func TestAWriteIsNotAnsweredWithSuccessAfterASuspend(t *testing.T) {
 	s := &server{config: Config{Deadline: DefaultDeadline}}
 	late := func(verb string, arrived time.Time) bool {
-		return s.late(&request{target: target{verb: verb, writes: mutates(verb), key: fsm.Key{Resource: "leases"}}, arrived: arrived})
+		return s.pastDeadline(&request{requestInfo: requestInfo{verb: verb, isWrite: mutates(verb), key: fsm.Key{Resource: "leases"}}, arrived: arrived})
 	}
 	assert.False(t, late("update", time.Now()))
 	assert.True(t, late("update", time.Now().Add(-DefaultDeadline)))

@@ -9,20 +9,20 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// delete removes an object, or marks it as deleted while finalizers hold it.
+// delete removes an object or, if it has finalizers, marks it for deletion.
 func (s *server) delete(q *request) (*response, error) {
 	options, err := q.deleteOptions()
 	if err != nil {
 		return nil, err
 	}
-	return s.write(q, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {
-		if present == nil {
+	return s.write(q, len(options.DryRun) > 0, func(current *fsm.Object) (decide.Next, error) {
+		if current == nil {
 			return decide.Next{}, q.kind.NotFound(q.key.Name)
 		}
 		if decide.OnlyUnreadable(options) {
 			return decide.Next{}, q.kind.Readable(q.key)
 		}
-		return q.kind.Delete(present, options, s.by(q, ""))
+		return q.kind.Delete(current, options, s.changeAuthor(q, ""))
 	})
 }
 
@@ -40,13 +40,12 @@ func (q *request) deleteOptions() (*metav1.DeleteOptions, error) {
 			return nil, badRequest("%v", err)
 		}
 	}
-	if found := validation.ValidateDeleteOptions(options); len(found) > 0 {
-		return nil, invalidOptions("DeleteOptions", found)
+	if errs := validation.ValidateDeleteOptions(options); len(errs) > 0 {
+		return nil, invalidOptions("DeleteOptions", errs)
 	}
 	return options, nil
 }
 
-// decodeDeleteOptions reads the options that a delete sends as its body.
 func decodeDeleteOptions(q *request) (*metav1.DeleteOptions, error) {
 	encoding, err := q.encodings.OfBody(q.http.Header.Get("Content-Type"))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 func TestADeleteUnderAPolicyIsOneEvent(t *testing.T) {
 	d := openDoor(t)
 	d.store.change(t, fsm.OpCreate, "ns", "a", map[string]string{"k": "v"})
-	revision := version(d.store.State().Revision())
+	revision := formatRevision(d.store.State().Revision())
 	all := d.follow(t, leasesPath+"?watch=true&resourceVersion="+revision)
 	selected := d.follow(t, leasesPath+"?watch=true&labelSelector=k%3Dv&resourceVersion="+revision)
 	answer := d.do(t, "DELETE", leasesPath+"/a?propagationPolicy=Foreground", "")

@@ -17,15 +17,15 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// collectionWorkers is the number of concurrent deletions of one request. They share batches in the log.
+// collectionWorkers is the number of concurrent deletions per request. Concurrency lets them be batched in the Raft log.
 const collectionWorkers = 16
 
-// collectionPage is the limit of a deletion without one. kube-apiserver deletes a collection in pages, and a resourceVersion together
-// with a limit means exactly that state. With this limit it means the same here, and one page holds all objects.
-const collectionPage = math.MaxInt64
+// unlimitedPageSize is the list limit for a deletecollection that sets none. kube-apiserver always lists with a limit here, which makes a
+// resourceVersion an exact match. This value has the same effect, but returns all objects in one page.
+const unlimitedPageSize = math.MaxInt64
 
-// deleteCollection deletes the objects that a list with the same query returns, one by one, and answers with that list: each object as it
-// was before. Objects that are already gone are skipped. Any other error stops the deletion half way.
+// deleteCollection individually deletes the objects that a list with the same query returns, and responds with that list, as it was before
+// the deletions. Objects that are already gone are skipped. Any other error leaves the collection partly deleted.
 func (s *server) deleteCollection(q *request) (*response, error) {
 	selection, err := s.listOptions(q)
 	if err != nil {
@@ -42,47 +42,47 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	ctx, cancel := context.WithDeadline(q.context(), s.deadline(q))
 	defer cancel()
 	if selection.Limit == 0 {
-		selection.Limit = collectionPage
+		selection.Limit = unlimitedPageSize
 	}
-	q.costly().work.Release() // the body is decoded, and the deletions may take long
-	if err := q.affordSeries(); err != nil {
+	q.largeTickets().largeWrite.Release() // the body is decoded, and the deletions may take long
+	if err := q.reserveRepeatedWrite(); err != nil {
 		return nil, err
 	}
-	q.rise()
-	objects, meta, err := s.page(q, selection)
+	q.releaseSeat()
+	objects, meta, err := s.readPage(q, selection)
 	if err != nil {
 		return nil, err
 	}
-	if err := q.form.Check(true); err != nil { // before the writes, which could not be taken back
+	if err := q.format.Check(true); err != nil { // check before deleting, because the deletions cannot be undone
 		return nil, err
 	}
-	answer, err := s.shown(q, objects, meta)
+	resp, err := s.listResponse(q, objects, meta)
 	if err != nil {
 		return nil, err
 	}
-	q.rise()
-	var begun atomic.Bool // an object may have been deleted
-	workers, going := errgroup.WithContext(ctx)
+	q.releaseSeat()
+	var mayHaveDeleted atomic.Bool
+	workers, workerCtx := errgroup.WithContext(ctx)
 	workers.SetLimit(collectionWorkers)
 	if options.Preconditions != nil { // in order: objects before the first failed precondition are deleted, later ones are not
 		workers.SetLimit(1)
 	}
-	if estimate(objects...) > freeAnswer*int64(len(objects)) { // large objects would fill the proposer's queue
+	if estimateMemory(objects...) > maxSmallResponse*int64(len(objects)) { // large objects would fill the proposer's queue
 		workers.SetLimit(1)
 	}
 	for _, object := range objects {
-		if going.Err() != nil {
+		if workerCtx.Err() != nil {
 			break
 		}
 		workers.Go(func() error {
-			err := s.deleteOne(going, q, object.Key, options)
-			if !nothingDone(err) {
-				begun.Store(true)
+			err := s.deleteOne(workerCtx, q, object.Key, options)
+			if !isNotApplied(err) {
+				mayHaveDeleted.Store(true)
 			}
 			return err
 		})
 	}
-	if err := workers.Wait(); nothingDone(err) && begun.Load() {
+	if err := workers.Wait(); isNotApplied(err) && mayHaveDeleted.Load() {
 		return nil, fmt.Errorf("%w: %v", cluster.ErrUnknownOutcome, err)
 	} else if err != nil {
 		return nil, err
@@ -90,26 +90,25 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// nothingDone tells whether an error of the store becomes 429 or 503.
-func nothingDone(err error) bool {
+// isNotApplied reports whether a store error guarantees that the write was not applied. Such errors result in 429 or 503.
+func isNotApplied(err error) bool {
 	return errors.Is(err, cluster.ErrUnavailable) || errors.Is(err, cluster.ErrOverloaded) || errors.Is(err, cluster.ErrClosed)
 }
 
-// deleteOne deletes one object of a collection.
 func (s *server) deleteOne(ctx context.Context, q *request, key fsm.Key, options *metav1.DeleteOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Deadline)
 	defer cancel()
-	_, _, err := s.commit(ctx, key, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {
-		if present == nil {
+	_, _, err := s.commit(ctx, key, len(options.DryRun) > 0, func(current *fsm.Object) (decide.Next, error) {
+		if current == nil {
 			return decide.Next{}, q.kind.NotFound(key.Name)
 		}
-		return q.kind.Delete(present, options, s.by(q, ""))
+		return q.kind.Delete(current, options, s.changeAuthor(q, ""))
 	})
 	if errors.Is(err, context.Canceled) || apierrors.IsNotFound(err) {
-		return nil // canceled because another deletion failed, which returns the error; or the object is already gone
+		return nil // either the object is already gone, or another worker has failed and returns its own error
 	}
 	return err
 }

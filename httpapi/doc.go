@@ -1,13 +1,13 @@
 // Package httpapi serves the coordination.k8s.io API over HTTP from one node of a cluster.
 //
-// A request goes one way. pipeline.go has the order of the steps:
+// Every request passes through these stages. pipeline.go has the exact order:
 //
-//   - Understand: the path and the method name a target, and the credentials a sender. Each is found by one function.
-//   - Decide: internal/decide says what becomes of the object, by Kubernetes' rules, from the present version and what was sent.
-//   - Commit: cluster/store proposes the decision, and has it made again if another change came first. cluster/follow wakes watches.
-//   - Answer: respond.go, and watch.go for watches, write to the client. errors.go alone turns errors into a Status.
+//   - Parse: routes.find derives a requestInfo from the path and the method, and authenticate derives an identity from the credentials.
+//   - Decide: internal/decide applies Kubernetes' rules to the stored object and the request body, and returns the object to write.
+//   - Commit: cluster/store proposes the write, and repeats the previous stage after a conflict. cluster/follow wakes the affected watches.
+//   - Respond: respond.go, or watch.go for a watch, writes to the client. Only errors.go converts errors into a Status.
 //
-// write.go leads through a write, and read.go through a read. server.go puts the server together.
+// write.go describes the steps of a write, and read.go those of a read. server.go constructs the server.
 //
-// The package never asks which node leads. A verb is a function from a request to a response or an error.
+// The package never needs to know which node is the leader. Each verb has a handler: a function from a request to a response or an error.
 package httpapi

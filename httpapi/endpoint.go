@@ -8,63 +8,61 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// endpoint completes the target of a request to its path. vars are the variables in the path.
-type endpoint func(t target, r *http.Request, vars map[string]string) target
+// endpoint resolves a request for one route: it returns info with the resource, verb and handler filled in. vars are the path variables.
+type endpoint func(info requestInfo, r *http.Request, vars map[string]string) requestInfo
 
-// about returns the target with the kind and the key that the path names.
-func (t target) about(k *decide.Kind, vars map[string]string) target {
-	t.kind, t.group, t.version = k, k.Group, k.Version
-	t.key = k.Key(vars["namespace"], vars["name"])
-	return t
+// withResource returns info with the kind, and the key from the path variables.
+func (info requestInfo) withResource(k *decide.Kind, vars map[string]string) requestInfo {
+	info.kind, info.group, info.version = k, k.Group, k.Version
+	info.key = k.Key(vars["namespace"], vars["name"])
+	return info
 }
 
-// by returns the target with the verb, and the function that answers it.
-func (t target) by(name string, answer verb) target {
-	t.verb, t.answer = name, answer
-	return t
+func (info requestInfo) withVerb(name string, handler verbHandler) requestInfo {
+	info.verb, info.handler = name, handler
+	return info
 }
 
-// unsupported returns the target of a method that the path does not support.
-func (t target) unsupported() target {
-	t.known, t.answer = false, noSuchMethod
-	return t
+// methodNotAllowed returns info with a handler that responds with 405.
+func (info requestInfo) methodNotAllowed() requestInfo {
+	info.supported, info.handler = false, noSuchMethod
+	return info
 }
 
-// only serves a path outside of resources that accepts one method.
-func only(method string, answer verb) endpoint {
-	return func(t target, r *http.Request, _ map[string]string) target {
+// onlyMethod returns the endpoint for a non-resource path that accepts a single method.
+func onlyMethod(method string, handler verbHandler) endpoint {
+	return func(info requestInfo, r *http.Request, _ map[string]string) requestInfo {
 		if r.Method != method {
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		t.answer = answer
-		return t
+		info.handler = handler
+		return info
 	}
 }
 
-// probe serves a path for supervisors and load balancers. Its requests are not refused under load, which would only make things worse. It
-// accepts any method, from users with the right to the path.
-func probe(answer verb) endpoint {
-	return func(t target, _ *http.Request, _ map[string]string) target {
-		t.health, t.answer = true, answer
-		return t
+// healthEndpoint returns the endpoint for a health check path. It accepts any method, from users with permission for the path. Its requests
+// are exempt from the limits, because failing health checks under load would make an overload worse.
+func healthEndpoint(handler verbHandler) endpoint {
+	return func(info requestInfo, _ *http.Request, _ map[string]string) requestInfo {
+		info.isHealthCheck, info.handler = true, handler
+		return info
 	}
 }
 
 func noSuchMethod(*request) (*response, error) { return nil, errNoSuchMethod }
 
-// noSuchPath answers 404: with a Status below the prefix of a served group, with plain text elsewhere.
+// noSuchPath responds with 404: as a Status for paths under a served API group or the RBAC group, and as plain text otherwise.
 func noSuchPath(q *request) (*response, error) {
 	path := q.http.URL.Path
-	if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+	if slices.ContainsFunc(servedGroupPrefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
 		return nil, errNoSuchPath
 	}
 	if strings.HasPrefix(path, "/apis/rbac.authorization.k8s.io/v1/") {
 		return nil, errNoRBACAPI
 	}
-	answer := text(http.StatusNotFound, "404 page not found\n")
-	answer.header = http.Header{"X-Content-Type-Options": {"nosniff"}}
-	return answer, nil
+	resp := textResponse(http.StatusNotFound, "404 page not found\n")
+	resp.header = http.Header{"X-Content-Type-Options": {"nosniff"}}
+	return resp, nil
 }
 
-// prefixes are the beginnings of the paths of all served groups.
-var prefixes = []string{"/api/", "/apis/authentication.k8s.io/", "/apis/authorization.k8s.io/", "/apis/coordination.k8s.io/", "/apis/events.k8s.io/"}
+var servedGroupPrefixes = []string{"/api/", "/apis/authentication.k8s.io/", "/apis/authorization.k8s.io/", "/apis/coordination.k8s.io/", "/apis/events.k8s.io/"}

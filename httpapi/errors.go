@@ -23,7 +23,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/review"
 )
 
-// Errors of the pipeline itself. statusOf knows their codes.
+// Errors that the request pipeline returns. statusOf maps them to status codes.
 var (
 	errPanicked           = errors.New("this request caused an internal error; see the logs")
 	errTooManyRequests    = share.ErrRefused
@@ -33,105 +33,105 @@ var (
 	errBodyTooLarge       = errors.New("limit is 3145728")
 	errUnauthorized       = errors.New("Unauthorized")
 	errNoSuchPath         = errors.New("the server could not find the requested resource")
-	errNoRBACAPI          = fmt.Errorf("%w: Leasehold does not serve the RBAC API: %s", errNoSuchPath, rightsRemedy)
+	errNoRBACAPI          = fmt.Errorf("%w: Leasehold does not serve the RBAC API: %s", errNoSuchPath, permissionsHint)
 	errNoSuchMethod       = errors.New("the server does not allow this method on the requested resource")
-	errLate               = errors.New("the change may or may not have been applied: the request did not complete within its deadline")
+	errPastDeadline       = errors.New("the change may or may not have been applied: the request did not complete within its deadline")
 )
 
 // statusOf returns the Status that the client gets for an error.
 func statusOf(err error) *metav1.Status {
 	var (
-		known        apierrors.APIStatus
+		apiStatus    apierrors.APIStatus
 		undecodable  *media.BodyError
 		unsupported  *media.UnsupportedTypeError
 		unacceptable *media.NotAcceptableError
-		owned        *fieldmanager.Conflict
+		conflict     *fieldmanager.Conflict
 	)
 	switch {
-	case errors.As(err, &known):
-		status := known.Status()
+	case errors.As(err, &apiStatus):
+		status := apiStatus.Status()
 		return &status
 	case errors.Is(err, errNoSuchPath):
-		return failure(http.StatusNotFound, metav1.StatusReasonNotFound, err.Error(), &metav1.StatusDetails{})
+		return failureStatus(http.StatusNotFound, metav1.StatusReasonNotFound, err.Error(), &metav1.StatusDetails{})
 	case errors.Is(err, errNoSuchMethod):
-		return failure(http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, err.Error(), &metav1.StatusDetails{})
+		return failureStatus(http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, err.Error(), &metav1.StatusDetails{})
 	case errors.Is(err, errUnauthorized):
-		return failure(http.StatusUnauthorized, metav1.StatusReasonUnauthorized, "Unauthorized", nil)
+		return failureStatus(http.StatusUnauthorized, metav1.StatusReasonUnauthorized, "Unauthorized", nil)
 	case errors.Is(err, errBodyTooLarge):
-		return failure(http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge, "Request entity too large: "+err.Error(), nil)
+		return failureStatus(http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge, "Request entity too large: "+err.Error(), nil)
 	case errors.As(err, &undecodable):
-		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest, undecodable.Message, nil)
+		return failureStatus(http.StatusBadRequest, metav1.StatusReasonBadRequest, undecodable.Message, nil)
 	case errors.As(err, &unsupported):
-		return failure(http.StatusUnsupportedMediaType, metav1.StatusReasonUnsupportedMediaType, unsupported.Error(), nil)
+		return failureStatus(http.StatusUnsupportedMediaType, metav1.StatusReasonUnsupportedMediaType, unsupported.Error(), nil)
 	case errors.As(err, &unacceptable):
-		status := failure(http.StatusNotAcceptable, metav1.StatusReasonNotAcceptable, unacceptable.Message, nil)
+		status := failureStatus(http.StatusNotAcceptable, metav1.StatusReasonNotAcceptable, unacceptable.Message, nil)
 		if unacceptable.ByRoute {
 			status.Details = &metav1.StatusDetails{}
 		}
 		return status
 
 	case errors.Is(err, patch.ErrUnsupportedType):
-		return failure(http.StatusUnsupportedMediaType, metav1.StatusReasonUnsupportedMediaType, "415: Unsupported Media Type", &metav1.StatusDetails{})
+		return failureStatus(http.StatusUnsupportedMediaType, metav1.StatusReasonUnsupportedMediaType, "415: Unsupported Media Type", &metav1.StatusDetails{})
 	case errors.Is(err, patch.ErrMalformed):
-		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
+		return failureStatus(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
 	case errors.Is(err, patch.ErrTooManyOperations), errors.Is(err, fieldmanager.ErrTooManyEntries),
 		errors.Is(err, review.ErrTooManySelecting), errors.Is(err, bound.ErrExceeded):
-		return failure(http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge, "Request entity too large: "+err.Error(), nil)
+		return failureStatus(http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge, "Request entity too large: "+err.Error(), nil)
 	case errors.Is(err, patch.ErrImpossible):
-		return failure(http.StatusUnprocessableEntity, metav1.StatusReasonInvalid,
+		return failureStatus(http.StatusUnprocessableEntity, metav1.StatusReasonInvalid,
 			"the server rejected our request due to an error in our request", &metav1.StatusDetails{})
 	case errors.Is(err, patch.ErrResult):
-		return unusableResult(err)
+		return invalidPatchResultStatus(err)
 
-	case errors.As(err, &owned):
-		return applyStatus(owned)
+	case errors.As(err, &conflict):
+		return applyConflictStatus(conflict)
 	case errors.Is(err, fieldmanager.ErrMalformed):
-		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
+		return failureStatus(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
 
-	// As for a ResourceQuota. Clients do not repeat the request by themselves.
+	// 403, as when a Kubernetes ResourceQuota is exceeded. Clients do not retry it automatically.
 	case errors.Is(err, store.ErrQuota):
-		return failure(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error(), nil)
+		return failureStatus(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error(), nil)
 
-	// Nothing was done, and trying again may help: client-go does so by itself when it is given a Retry-After.
+	// The request had no effect, and a retry may succeed. client-go retries automatically when it gets a Retry-After header.
 	case errors.Is(err, errTooManyRequests), errors.Is(err, errTooManyWatches), errors.Is(err, errLargeHeader),
 		errors.Is(err, cluster.ErrOverloaded):
-		return failure(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(1))
+		return failureStatus(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(1))
 	case errors.Is(err, errTooManyConnections): // each retry costs a TLS handshake
-		return failure(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(10))
+		return failureStatus(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(10))
 	case errors.Is(err, cluster.ErrUnavailable), errors.Is(err, cluster.ErrClosed), errors.Is(err, auth.ErrUndecided):
-		return failure(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
+		return failureStatus(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
 
-	// Something may have been done. No Retry-After here: client-go would send the same write again.
-	case errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, errLate),
+	// The write may have been applied. Do not set Retry-After, because client-go would then repeat the write.
+	case errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, errPastDeadline),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		if seeded.RetryAfter {
-			return failure(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
+			return failureStatus(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
 		}
-		return failure(http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Timeout: "+err.Error(), nil)
+		return failureStatus(http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Timeout: "+err.Error(), nil)
 
-	// kube-apiserver returns etcd's errors, such as the one for too large a value, as 500 without a reason.
+	// A 500 without a reason, which is how kube-apiserver reports storage errors such as etcd's "request is too large".
 	default:
-		return failure(http.StatusInternalServerError, "", err.Error(), nil)
+		return failureStatus(http.StatusInternalServerError, "", err.Error(), nil)
 	}
 }
 
-// byRouter tells whether kube-apiserver's router would return this error, before any of its handlers runs.
-func byRouter(err error) bool {
+// isRouterError reports whether kube-apiserver would return this error from its router, before any handler runs.
+func isRouterError(err error) bool {
 	var unacceptable *media.NotAcceptableError
 	return errors.As(err, &unacceptable) && unacceptable.ByRoute || errors.Is(err, patch.ErrUnsupportedType)
 }
 
-// unusableResult is the Status for a patch whose result is not a valid object of its kind. It has causes, but names no kind.
-func unusableResult(err error) *metav1.Status {
-	var refused *patch.Error
-	if !errors.As(err, &refused) {
-		return failure(http.StatusUnprocessableEntity, metav1.StatusReasonInvalid, err.Error(), &metav1.StatusDetails{})
+// invalidPatchResultStatus returns the Status for a patch that produces an invalid object. The details contain causes, but no kind.
+func invalidPatchResultStatus(err error) *metav1.Status {
+	var patchErr *patch.Error
+	if !errors.As(err, &patchErr) {
+		return failureStatus(http.StatusUnprocessableEntity, metav1.StatusReasonInvalid, err.Error(), &metav1.StatusDetails{})
 	}
-	status := apierrors.NewInvalid(schema.GroupKind{}, "", refused.Causes).Status()
+	status := apierrors.NewInvalid(schema.GroupKind{}, "", patchErr.Causes).Status()
 	return &status
 }
 
-func failure(code int32, reason metav1.StatusReason, message string, details *metav1.StatusDetails) *metav1.Status {
+func failureStatus(code int32, reason metav1.StatusReason, message string, details *metav1.StatusDetails) *metav1.Status {
 	return &metav1.Status{Status: metav1.StatusFailure, Code: code, Reason: reason, Message: message, Details: details}
 }
 
@@ -144,18 +144,18 @@ func badRequest(format string, args ...any) error {
 }
 
 // invalidOptions is the error for invalid parameters in a query or in a body of options. kind is for example CreateOptions.
-func invalidOptions(kind string, found field.ErrorList) error {
-	return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: kind}, "", found)
+func invalidOptions(kind string, errs field.ErrorList) error {
+	return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: kind}, "", errs)
 }
 
-// forbidden is the error for a known user without the right to the request.
+// forbidden returns the 403 error for a user who lacks permission for the request.
 func forbidden(denied *auth.Denied) error {
 	action := &denied.Action
 	return apierrors.NewForbidden(schema.GroupResource{Group: action.Group, Resource: action.Resource}, action.Name, denied)
 }
 
-// applyStatus is the Status for fields that other managers own. The details have causes, but neither name nor kind.
-func applyStatus(found *fieldmanager.Conflict) *metav1.Status {
-	status := apierrors.NewApplyConflict(found.Causes, found.Message).Status()
+// applyConflictStatus returns the Status for an apply that conflicts with other field managers. The details contain only the causes.
+func applyConflictStatus(conflict *fieldmanager.Conflict) *metav1.Status {
+	status := apierrors.NewApplyConflict(conflict.Causes, conflict.Message).Status()
 	return &status
 }

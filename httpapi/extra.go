@@ -15,47 +15,46 @@ import (
 // PathValue returns.
 type Extra struct {
 	Method string
-	// Answer returns a value that is sent as JSON. An error is sent as a Status, like a verb's: errors of cluster and of apimachinery by
-	// their meaning, any other as an internal error.
+	// Answer handles Method, and returns a value that is sent as JSON. An error is sent as a Status: errors from the packages cluster and
+	// apimachinery get their usual status codes, and any other error gets 500.
 	Answer func(r *http.Request) (any, error)
-	// Also holds the functions for other methods.
+	// Also contains the handlers for additional HTTP methods, by method.
 	Also map[string]func(r *http.Request) (any, error)
-	// Stream replaces Answer for long results. write writes the body, of application/octet-stream, and may take as long as the client
-	// keeps reading and keeps its access. If it fails, the connection is cut, which marks the body as incomplete.
+	// Stream replaces Answer for large results. The returned function writes the body as application/octet-stream, and may run for as long
+	// as the client keeps reading and stays authorized. If it fails, the response is aborted, so that the client sees an incomplete body.
 	Stream func(r *http.Request) (write func(io.Writer) error, err error)
 }
 
-// endpoint serves the path.
-func (e Extra) endpoint(t target, r *http.Request, vars map[string]string) target {
-	answer := e.Also[r.Method]
+func (e Extra) endpoint(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+	handler := e.Also[r.Method]
 	if r.Method == e.Method {
 		if e.Stream != nil {
-			t.answer = e.stream
-			return t
+			info.handler = e.stream
+			return info
 		}
-		answer = e.Answer
+		handler = e.Answer
 	}
-	if answer == nil {
-		return t.unsupported()
+	if handler == nil {
+		return info.methodNotAllowed()
 	}
 	for name, value := range vars {
 		r.SetPathValue(name, value)
 	}
-	t.answer = func(q *request) (*response, error) { return tell(answer, q) }
-	return t
+	info.handler = func(q *request) (*response, error) { return serveExtra(handler, q) }
+	return info
 }
 
-func tell(answer func(r *http.Request) (any, error), q *request) (*response, error) {
-	// A browser sends its client certificate with the forms of any site. Kubernetes' paths are not checked: proxies pass on their
-	// users' Origin, and kube-apiserver accepts that.
+func serveExtra(handler func(r *http.Request) (any, error), q *request) (*response, error) {
+	// Prevent CSRF: a browser sends its client certificate with a form from any site. Kubernetes API paths skip this check, because proxies
+	// forward their users' Origin header and kube-apiserver accepts such requests.
 	if err := http.NewCrossOriginProtection().Check(q.http); err != nil {
 		return nil, apierrors.NewForbidden(schema.GroupResource{}, "", err)
 	}
-	told, err := answer(q.http)
+	result, err := handler(q.http)
 	if err != nil {
 		return nil, err
 	}
-	document, err := json.Marshal(told)
+	document, err := json.Marshal(result)
 	if err != nil {
 		return nil, err
 	}
@@ -67,26 +66,26 @@ func (e Extra) stream(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &response{code: http.StatusOK, long: func(ctx context.Context, w http.ResponseWriter) {
+	return &response{code: http.StatusOK, longRunning: func(ctx context.Context, w http.ResponseWriter) {
 		w.Header()["Content-Type"] = []string{"application/octet-stream"}
 		w.WriteHeader(http.StatusOK)
-		if err := write(patient{ctx, w, http.NewResponseController(w)}); err != nil {
+		if err := write(stallTimeoutWriter{ctx, w, http.NewResponseController(w)}); err != nil {
 			panic(http.ErrAbortHandler)
 		}
 	}}, nil
 }
 
-// patient is a writer without a time limit, as long as the client takes some data within each stallTimeout.
-type patient struct {
+// stallTimeoutWriter has no overall time limit. It fails if ctx is done, or if a single write blocks for stallTimeout.
+type stallTimeoutWriter struct {
 	ctx     context.Context
-	to      io.Writer
+	out     io.Writer
 	control *http.ResponseController
 }
 
-func (p patient) Write(data []byte) (int, error) {
-	if err := p.ctx.Err(); err != nil {
+func (w stallTimeoutWriter) Write(data []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
 		return 0, err
 	}
-	_ = p.control.SetWriteDeadline(time.Now().Add(stallTimeout)) // fails without a connection, as in tests
-	return p.to.Write(data)
+	_ = w.control.SetWriteDeadline(time.Now().Add(stallTimeout)) // returns an error only if there is no real connection, as in tests
+	return w.out.Write(data)
 }

@@ -17,19 +17,19 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// discard is an output that counts bytes.
+// discard is a watchTransport that counts bytes.
 type discard struct{ bytes *atomic.Int64 }
 
 func (d discard) write(_ media.Accepted, frames []byte) error {
 	d.bytes.Add(int64(len(frames)))
 	return nil
 }
-func (discard) single() bool { return false }
-func (discard) flush() error { return nil }
-func (discard) abort()       {}
+func (discard) oneFramePerWrite() bool { return false }
+func (discard) flush() error           { return nil }
+func (discard) abort()                 {}
 
 // BenchmarkFanOut makes 1,000 changes per second, one for each operation, while watches are open. It reports the processor time of an
-// operation, in thousandths of one processor. Without HTTP it measures only up to the output; with HTTP, TLS and both ends of each
+// operation, in thousandths of one processor. Without HTTP it measures only up to the transport; with HTTP, TLS and both ends of each
 // connection are included.
 func BenchmarkFanOut(b *testing.B) {
 	const leases = 1000
@@ -63,7 +63,7 @@ func BenchmarkFanOut(b *testing.B) {
 				}
 				if !c.http {
 					w := newWatch(s, selected, d.store.State().Revision(), time.Hour)
-					running.Go(func() { w.run(ctx, discard{&bytes}, &start{}) })
+					running.Go(func() { w.run(ctx, discard{&bytes}, &watchStart{}) })
 					continue
 				}
 				r, err := http.NewRequestWithContext(ctx, "GET", d.server.URL+leasesPath+query, nil)

@@ -8,37 +8,37 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// get returns one object: without a resourceVersion the newest version, with 0 this node's, else that version or a later one.
+// get returns one object. The read is linearizable without a resourceVersion, local with "0", and otherwise at least as new as the given one.
 func (s *server) get(q *request) (*response, error) {
-	if exports(q.query) {
+	if wantsExport(q.query) {
 		return nil, badRequest("the export parameter, deprecated since v1.14, is no longer supported")
 	}
-	given, revision, err := getVersion(q.query)
+	resourceVersion, revision, err := parseGetVersion(q.query)
 	if err != nil {
 		return nil, err
 	}
 	var state *fsm.State
-	if given == "" {
-		state, err = s.newest()
+	if resourceVersion == "" {
+		state, err = s.linearizableState()
 	} else {
-		state, err = s.notOlder(q.context(), revision)
+		state, err = s.stateNotOlderThan(q.context(), revision)
 	}
 	if err != nil {
 		return nil, err
 	}
-	object := s.present(state, q.key)
+	object := s.lookup(state, q.key)
 	if object == nil {
 		return nil, q.kind.NotFound(q.key.Name)
 	}
-	if err := q.affordAnswer(q.form.estimate(object)); err != nil {
+	if err := q.reserveForResponse(q.format.estimateMemory(object)); err != nil {
 		return nil, err
 	}
 	return &response{code: http.StatusOK, object: object}, nil
 }
 
-// exports tells whether a query has the parameter export, which Kubernetes has removed: it asked for an object without the fields that a
-// cluster sets. Any value but false and 0 counts.
-func exports(query url.Values) bool {
-	given := query["export"]
-	return len(given) > 0 && !strings.EqualFold(given[0], "false") && given[0] != "0"
+// wantsExport reports whether the query sets the export parameter to anything but "false" or "0". Kubernetes has removed this parameter,
+// which requested an object without its cluster-specific fields.
+func wantsExport(query url.Values) bool {
+	values := query["export"]
+	return len(values) > 0 && !strings.EqualFold(values[0], "false") && values[0] != "0"
 }

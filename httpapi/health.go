@@ -15,48 +15,48 @@ import (
 // ElectionHeader is set on a failed /readyz while Config.Electing is true. A load balancer should then keep the node's connections.
 const ElectionHeader = "Leasehold-Election"
 
-// AvoidHeader is set on /readyz, to a short reason, by a node that may reject clients that the other nodes accept. A load balancer should
-// then prefer the others for new connections, and keep the node's open ones.
+// AvoidHeader is set on /readyz, with a short reason as its value, by a node that may reject clients that other nodes accept. A load
+// balancer should then prefer other nodes for new connections, but keep its open connections to this node.
 const AvoidHeader = "Leasehold-Avoid"
 
-// electionPoll is how often a watch that waits for an election checks the readiness.
-const electionPoll = 100 * time.Millisecond
+// electionPollInterval is how often a watch request rechecks readiness while it waits for an election to finish.
+const electionPollInterval = 100 * time.Millisecond
 
-// check is one line of a health answer.
-type check struct {
+// healthCheck is the result of one named check, and one line of a verbose health response.
+type healthCheck struct {
 	name string
 	err  error
 }
 
-// alive reports that this process answers. A node without a quorum is alive too, since a restart would not help.
-func (s *server) alive() []check { return []check{{name: "ping"}} }
+// livenessChecks always pass. A node without a quorum counts as alive, because a restart would not help.
+func (s *server) livenessChecks() []healthCheck { return []healthCheck{{name: "ping"}} }
 
-// ready says whether this node can serve linearizable reads and writes now. While the node is stopping, the check shutdown fails
-// too, as in kube-apiserver.
-func (s *server) ready() []check {
+// readinessChecks report whether this node can serve linearizable reads and writes now. While the node is stopping, an additional check
+// named "shutdown" fails, as in kube-apiserver.
+func (s *server) readinessChecks() []healthCheck {
 	err := s.readiness()
-	checks := []check{{name: "ping"}, {name: "quorum", err: err}}
+	checks := []healthCheck{{name: "ping"}, {name: "quorum", err: err}}
 	if errors.Is(err, cluster.ErrClosed) {
-		checks = append(checks, check{name: "shutdown", err: err})
+		checks = append(checks, healthCheck{name: "shutdown", err: err})
 	}
 	return checks
 }
 
-// checkQuorum refuses a request that needs a majority at once on a node that has lost it, so that the client has time to ask another
-// node. A node that is stopping still serves. During an election, and before the node's first quorum, the request waits.
+// checkQuorum returns an error if the node has lost its quorum, so that the request fails fast and the client has time to try another node.
+// It returns nil while the node is stopping, during an election, and before the node's first quorum: the request then proceeds or waits.
 func (s *server) checkQuorum() error {
-	if err := s.readiness(); err != nil && s.wasReady.Load() && !errors.Is(err, cluster.ErrClosed) && !s.electing(err) {
+	if err := s.readiness(); err != nil && s.wasReady.Load() && !errors.Is(err, cluster.ErrClosed) && !s.isElecting(err) {
 		return fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
 	}
 	return nil
 }
 
-// awaitReady refuses a request on a node that is not ready. During an election it waits until the request's deadline.
+// awaitReady returns an error if the node is not ready. During an election it first waits for readiness until the request's deadline.
 func (s *server) awaitReady(q *request) error {
 	err := s.store.Ready()
-	for ; s.electing(err) && time.Now().Before(s.deadline(q)); err = s.store.Ready() {
+	for ; s.isElecting(err) && time.Now().Before(s.deadline(q)); err = s.store.Ready() {
 		select {
-		case <-time.After(electionPoll):
+		case <-time.After(electionPollInterval):
 		case <-q.context().Done():
 			return q.context().Err()
 		}
@@ -67,18 +67,18 @@ func (s *server) awaitReady(q *request) error {
 	return nil
 }
 
-// electing reports whether an election explains why the node is not ready. It does not explain a slow disk or a shutdown.
-func (s *server) electing(notReady error) bool {
+// isElecting reports whether the readiness error notReady is caused by an election, as opposed to a slow disk or a shutdown.
+func (s *server) isElecting(notReady error) bool {
 	return errors.Is(notReady, cluster.ErrUnavailable) && s.config.Electing != nil && s.config.Electing()
 }
 
-// betterElsewhere reports whether a client should try another node.
-func (s *server) betterElsewhere() bool {
+// shouldTryOtherNode reports whether this node is not ready for a reason other than an election, which would affect all nodes.
+func (s *server) shouldTryOtherNode() bool {
 	err := s.store.Ready()
-	return err != nil && !s.electing(err)
+	return err != nil && !s.isElecting(err)
 }
 
-// readiness returns the store's readiness, and notes when it is first ready.
+// readiness returns the result of store.Ready, and sets wasReady on the first success.
 func (s *server) readiness() error {
 	err := s.store.Ready()
 	if err == nil && !s.wasReady.Load() {
@@ -87,34 +87,34 @@ func (s *server) readiness() error {
 	return err
 }
 
-// addHealth registers the health paths, and below each of them a path for every single check.
-func (s *server) addHealth(t *routes) {
-	for name, checks := range map[string]func() []check{"livez": s.alive, "healthz": s.alive, "readyz": s.ready} {
-		t.addExactly("/"+name, probe(func(q *request) (*response, error) { return s.health(q, name, checks()...), nil }))
-		t.addExactly("/"+name+"/{check}", oneCheck(checks))
+// addHealth registers /livez, /healthz and /readyz, and their subpaths for individual checks.
+func (s *server) addHealth(table *routes) {
+	for name, checks := range map[string]func() []healthCheck{"livez": s.livenessChecks, "healthz": s.livenessChecks, "readyz": s.readinessChecks} {
+		table.addExactly("/"+name, healthEndpoint(func(q *request) (*response, error) { return s.healthResponse(q, name, checks()...), nil }))
+		table.addExactly("/"+name+"/{check}", singleCheckEndpoint(checks))
 	}
 }
 
-// oneCheck serves the path of a single check.
-func oneCheck(checks func() []check) endpoint {
-	return func(t target, r *http.Request, vars map[string]string) target {
+// singleCheckEndpoint returns the endpoint for the path of one check, such as /readyz/quorum.
+func singleCheckEndpoint(checks func() []healthCheck) endpoint {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
 		all := checks()
-		i := slices.IndexFunc(all, func(c check) bool { return c.name == vars["check"] })
+		i := slices.IndexFunc(all, func(c healthCheck) bool { return c.name == vars["check"] })
 		if i < 0 {
-			t.known, t.answer = false, noSuchPath
-			return t
+			info.supported, info.handler = false, noSuchPath
+			return info
 		}
-		return probe(func(*request) (*response, error) {
+		return healthEndpoint(func(*request) (*response, error) {
 			if err := all[i].err; err != nil {
-				return text(http.StatusInternalServerError, "internal server error: "+printableLine(err.Error())+"\n"), nil
+				return textResponse(http.StatusInternalServerError, "internal server error: "+printableLine(err.Error())+"\n"), nil
 			}
-			return text(http.StatusOK, "ok"), nil
-		})(t, r, nil)
+			return textResponse(http.StatusOK, "ok"), nil
+		})(info, r, nil)
 	}
 }
 
-// health answers ok. With ?verbose, or if a check fails, it answers a line for each check. The query's exclude leaves some out.
-func (s *server) health(q *request, name string, checks ...check) *response {
+// healthResponse returns "ok", or one line per check if a check fails or the query has ?verbose. ?exclude=NAME skips a check.
+func (s *server) healthResponse(q *request, name string, checks ...healthCheck) *response {
 	var lines strings.Builder
 	var failed error
 	excluded := q.query["exclude"]
@@ -125,7 +125,7 @@ func (s *server) health(q *request, name string, checks ...check) *response {
 		case c.err != nil:
 			failed = c.err
 			reason := printableLine(c.err.Error())
-			if q.stranger { // the reason names other nodes and their addresses
+			if q.anonymous { // the reason names other nodes and their addresses
 				reason = "reason withheld"
 			}
 			lines.WriteString("[-]" + c.name + " failed: " + reason + "\n")
@@ -133,22 +133,22 @@ func (s *server) health(q *request, name string, checks ...check) *response {
 			lines.WriteString("[+]" + c.name + " ok\n")
 		}
 	}
-	answer := &response{
+	resp := &response{
 		code: http.StatusOK, document: []byte("ok"), documentType: "text/plain; charset=utf-8",
 		header: http.Header{"X-Content-Type-Options": {"nosniff"}},
 	}
 	_, verbose := q.query["verbose"]
 	switch {
 	case failed != nil:
-		if s.electing(failed) {
-			answer.header.Set(ElectionHeader, "true")
+		if s.isElecting(failed) {
+			resp.header.Set(ElectionHeader, "true")
 		}
-		answer.code = http.StatusInternalServerError
-		answer.document = []byte(lines.String() + name + " check failed\n")
+		resp.code = http.StatusInternalServerError
+		resp.document = []byte(lines.String() + name + " check failed\n")
 	case verbose:
-		answer.document = []byte(lines.String() + name + " check passed\n")
+		resp.document = []byte(lines.String() + name + " check passed\n")
 	}
-	return answer
+	return resp
 }
 
 // printableLine escapes control characters. A reason can quote a peer or a file name, and curl writes it to a terminal.

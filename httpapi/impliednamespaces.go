@@ -8,25 +8,25 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// A namespace exists if it is stored, if an object is in it, or if it is a founding one. A namespace that is not stored is implied: the
-// first write to it creates its object.
+// A namespace exists if its Namespace object is stored, if it contains an object, or if it is built in (namespace.Founding). A namespace
+// without a stored Namespace object is implicit. Updating or patching an implicit namespace stores its Namespace object.
 
-// present returns the object of a key, also for an implied namespace. It returns nil if there is none.
-func (s *server) present(state *fsm.State, key fsm.Key) *fsm.Object {
+// lookup returns the object with the given key, or nil. For an implicit namespace it synthesizes the Namespace object.
+func (s *server) lookup(state *fsm.State, key fsm.Key) *fsm.Object {
 	object := state.Get(key)
 	if object != nil || key.Resource != namespace.Resource {
 		return object
 	}
-	inhabited := func(resource string) bool { return state.Count(resource, key.Name, "") > 0 }
-	if namespace.IsFounding(key.Name) || slices.ContainsFunc(s.resources, inhabited) {
+	hasObjects := func(resource string) bool { return state.Count(resource, key.Name, "") > 0 }
+	if namespace.IsFounding(key.Name) || slices.ContainsFunc(s.resources, hasObjects) {
 		return decide.Implied(key.Name, state.Revision())
 	}
 	return nil
 }
 
-// namespacesIn returns the names of the namespaces of a state, in order. It skips from one namespace to the next without reading all
-// objects in it.
-func (s *server) namespacesIn(state *fsm.State) []string {
+// namespaceNames returns the sorted names of all namespaces in state. It seeks from one namespace to the next instead of scanning all
+// objects.
+func (s *server) namespaceNames(state *fsm.State) []string {
 	names := slices.Clone(namespace.Founding)
 	for object := range state.Scan(namespace.Resource, "", "") {
 		names = append(names, object.Key.Name)
@@ -45,10 +45,10 @@ func (s *server) namespacesIn(state *fsm.State) []string {
 	return slices.Compact(names)
 }
 
-// namespaceIn returns one of the namespaces that namespacesIn names.
-func namespaceIn(state *fsm.State, name string) *fsm.Object {
-	if made := state.Get(namespace.Key(name)); made != nil {
-		return made
+// namespaceObject returns the stored or synthesized Namespace object for a name that namespaceNames returned.
+func namespaceObject(state *fsm.State, name string) *fsm.Object {
+	if stored := state.Get(namespace.Key(name)); stored != nil {
+		return stored
 	}
 	return decide.Implied(name, state.Revision())
 }

@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// mostNamespaces bounds the series: the namespaces with the most Leases have one each, the others share one.
-	mostNamespaces = 100
-	otherwise      = "(others)" // not a valid name of a namespace
+	// maxNamespaceSeries limits cardinality: this many namespaces with the most Leases get their own series, and the rest share one.
+	maxNamespaceSeries   = 100
+	otherNamespacesLabel = "(others)" // cannot collide with a real namespace name
 )
 
 // leaseMetrics reports the stored objects by resource, and Leases and expired Leases by namespace.
 type leaseMetrics struct {
 	store     interface{ State() *fsm.State }
-	count     func() (stored, expired map[string]int) // as Config.CountLeases
-	resources map[string]string                       // the names in the store, by the group-qualified names of the label
+	count     func() (stored, expired map[string]int) // see Config.CountLeases
+	resources map[string]string                       // maps the metric's resource label (with API group) to the resource name in the store
 }
 
 var (
@@ -37,7 +37,7 @@ var (
 func newLeaseMetrics(store interface{ State() *fsm.State }, kinds []*decide.Kind, count func() (stored, expired map[string]int)) *leaseMetrics {
 	m := &leaseMetrics{store: store, count: count, resources: make(map[string]string)}
 	if count == nil {
-		m.count = m.decodeAll
+		m.count = m.countByDecoding
 	}
 	for _, k := range kinds {
 		if !k.View {
@@ -65,10 +65,10 @@ func (m *leaseMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for desc, counts := range map[*prometheus.Desc]map[string]int{leasesDesc: stored, expiredDesc: expired} {
 		series := make(map[string]int)
 		for i, namespace := range largest {
-			if i < mostNamespaces {
+			if i < maxNamespaceSeries {
 				series[namespace] = counts[namespace]
 			} else {
-				series[otherwise] += counts[namespace]
+				series[otherNamespacesLabel] += counts[namespace]
 			}
 		}
 		for namespace, count := range series {
@@ -77,14 +77,14 @@ func (m *leaseMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// decodeAll is the default of Config.CountLeases.
-func (m *leaseMetrics) decodeAll() (stored, expired map[string]int) {
+// countByDecoding is the default for Config.CountLeases.
+func (m *leaseMetrics) countByDecoding() (stored, expired map[string]int) {
 	stored, expired, now := make(map[string]int), make(map[string]int), wallclock.Now()
 	for object := range m.store.State().Scan("leases", "", "") {
 		stored[object.Key.Namespace]++
 		var current coordinationv1.Lease
 		held := current.Unmarshal(object.Data) == nil && ptr.Deref(current.Spec.HolderIdentity, "") != ""
-		if end, ends := lease.End(&current.Spec); held && ends && now.After(end) {
+		if expiry, expires := lease.End(&current.Spec); held && expires && now.After(expiry) {
 			expired[object.Key.Namespace]++
 		}
 	}

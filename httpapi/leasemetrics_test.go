@@ -65,12 +65,12 @@ func TestReleasedLeasesDoNotCountAsExpired(t *testing.T) {
 
 func TestManyNamespacesMakeNoMoreThanAHundredSeries(t *testing.T) {
 	d := openDoor(t)
-	for i := range mostNamespaces + 3 {
+	for i := range maxNamespaceSeries + 3 {
 		createLease(t, d, fmt.Sprintf("ns-%03d", i), "one", "")
 	}
 	createLease(t, d, "ns-102", "two", "")
 	lines := metricsOf(t, d, "leasehold_leases{")
-	require.Len(t, lines, mostNamespaces+1)
+	require.Len(t, lines, maxNamespaceSeries+1)
 	assert.Contains(t, lines, `leasehold_leases{namespace="ns-102"} 2`, "the largest has its own")
 	assert.Contains(t, lines, `leasehold_leases{namespace="(others)"} 3`)
 }

@@ -10,15 +10,17 @@ func (d *door) limits() *limits { return d.server.Config.Handler.(*server).limit
 
 func TestScrapesHaveABoundOfTheirOwn(t *testing.T) {
 	l := openDoor(t).limits()
-	scrape := func() *request { return &request{target: target{scrape: true}, admission: admission{limits: l}} }
+	scrape := func() *request {
+		return &request{requestInfo: requestInfo{isScrape: true}, admission: admission{limits: l}}
+	}
 	var last *request
 	for range maxScrapes {
 		last = scrape()
-		require.NoError(t, last.enter())
+		require.NoError(t, last.acquireSlot())
 	}
 	refused := scrape()
-	require.ErrorIs(t, refused.enter(), errTooManyRequests)
-	refused.leave()
-	last.leave()
-	require.NoError(t, scrape().enter(), "a scrape that ends leaves its place")
+	require.ErrorIs(t, refused.acquireSlot(), errTooManyRequests)
+	refused.releaseAll()
+	last.releaseAll()
+	require.NoError(t, scrape().acquireSlot(), "a scrape that ends leaves its place")
 }

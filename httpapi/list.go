@@ -13,94 +13,93 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// list answers the objects of a namespace or of all, in byte order of namespace/name.
+// list returns the objects in one namespace or in all namespaces, in byte order of namespace/name.
 func (s *server) list(q *request) (*response, error) {
 	options, err := s.listOptions(q)
 	if err != nil {
 		return nil, err
 	}
-	objects, meta, err := s.page(q, options)
+	objects, meta, err := s.readPage(q, options)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := s.shown(q, objects, meta)
-	if large := (*largeListError)(nil); errors.As(err, &large) && options.Limit > 0 { // a client that names a limit follows the token
-		objects = objects[:min(int64(large.fit), options.Limit)]
+	resp, err := s.listResponse(q, objects, meta)
+	if listErr := (*largeListError)(nil); errors.As(err, &listErr) && options.Limit > 0 { // the client paginates, so return a shorter page
+		objects = objects[:min(int64(listErr.maxObjects), options.Limit)]
 		revision, _ := strconv.ParseInt(meta.ResourceVersion, 10, 64)
-		meta.Continue = continueAfter(objects[len(objects)-1].Key.String(), options.selector.namespace, revision)
+		meta.Continue = encodeContinue(objects[len(objects)-1].Key.String(), options.selector.namespace, revision)
 		meta.RemainingItemCount = nil
-		return s.shown(q, objects, meta)
+		return s.listResponse(q, objects, meta)
 	}
-	return answer, err
+	return resp, err
 }
 
-// shown returns the response that lists these objects.
-func (s *server) shown(q *request, objects []*fsm.Object, meta metav1.ListMeta) (*response, error) {
-	answer := &response{code: http.StatusOK, documentType: q.form.ContentType()}
+func (s *server) listResponse(q *request, objects []*fsm.Object, meta metav1.ListMeta) (*response, error) {
+	resp := &response{code: http.StatusOK, documentType: q.format.ContentType()}
 	var err error
-	if f := q.form; f.Encoding == media.JSON && f.Shape == media.Whole && !f.Pretty {
-		answer.list, err = s.renderJSONList(q.kind, f, objects, meta)
+	if f := q.format; f.Encoding == media.JSON && f.Shape == media.Whole && !f.Pretty {
+		resp.list, err = s.renderJSONList(q.kind, f, objects, meta)
 	} else {
-		answer.document, err = s.renderList(q.kind, f, objects, meta)
+		resp.document, err = s.renderList(q.kind, f, objects, meta)
 	}
-	return answer, err
+	return resp, err
 }
 
-// page returns the objects of a list and its metadata, with the continue token.
-func (s *server) page(q *request, options *listOptions) (objects []*fsm.Object, meta metav1.ListMeta, err error) {
-	state, after, err := s.listed(q, options)
+// readPage returns one page of a list and its metadata, including the continue token.
+func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Object, meta metav1.ListMeta, err error) {
+	state, after, err := s.stateForList(q, options)
 	if err != nil {
 		return nil, meta, err
 	}
-	walk := 1
+	maxScanned := 1
 	if selector := &options.selector; selector.name == "" || selector.namespace == "" || after != "" {
-		walk = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
+		maxScanned = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
 	}
 	if selector := &options.selector; selector.labels != nil || selector.fields != nil && selector.kind.Selectable != nil {
-		walk += freeWalk // the selector reads the objects, which may be large
+		maxScanned += maxScanWithoutSeat // force a seat: the selector has to read the objects, which may be large
 	}
-	objects, err = q.affordList(walk, func() (found []*fsm.Object) {
-		found, meta = s.pageOf(state, after, options)
+	objects, err = q.reserveForList(maxScanned, func() (found []*fsm.Object) {
+		found, meta = s.selectPage(state, after, options)
 		return found
 	})
 	return objects, meta, err
 }
 
-// pageOf is page for a state, and the key after which the list begins.
-func (s *server) pageOf(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
+// selectPage returns the matching objects in state whose keys sort after the key in after, up to the limit, and the list's metadata.
+func (s *server) selectPage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
-		limit = 0 // kube-apiserver answers these from its cache, which has no pages
+		limit = 0 // kube-apiserver serves resourceVersion=0 from its watch cache, which ignores the limit
 	}
 	selector, revision := &options.selector, state.Revision()
 	if seeded.ListTorn && options.Continue != "" {
 		state = s.store.State()
 	}
-	meta := metav1.ListMeta{ResourceVersion: version(revision), ShardInfo: selector.shardInfo()}
+	meta := metav1.ListMeta{ResourceVersion: formatRevision(revision), ShardInfo: selector.shardInfo()}
 	var objects []*fsm.Object
 	if selector.name != "" && selector.namespace != "" && after == "" {
 		key := selector.kind.Key(selector.namespace, selector.name)
-		if object := state.Get(key); object != nil && selector.covers(key) && selector.selects(object) {
+		if object := state.Get(key); object != nil && selector.matchesKey(key) && selector.matchesObject(object) {
 			objects = append(objects, object)
 		}
 		return objects, meta
 	}
-	if limit <= 0 && selector.everything() && selector.name == "" { // no object needs to be read
+	if limit <= 0 && selector.matchesAll() && selector.name == "" { // no object needs to be read
 		objects = make([]*fsm.Object, 0, state.Count(selector.kind.Resource.Resource, selector.namespace, after))
 		return slices.AppendSeq(objects, state.Scan(selector.kind.Resource.Resource, selector.namespace, after)), meta
 	}
 	last := ""
 	for object := range state.Scan(selector.kind.Resource.Resource, selector.namespace, after) {
-		// Any further stored object causes a continue token, whether it is selected or not.
+		// The page is full. Return a continue token if any stored object remains, even one that does not match the selector.
 		if limit > 0 && len(objects) == limit {
-			meta.Continue = continueAfter(last, selector.namespace, int64(revision))
-			if selector.everything() {
+			meta.Continue = encodeContinue(last, selector.namespace, int64(revision))
+			if selector.matchesAll() {
 				remaining := int64(state.Count(selector.kind.Resource.Resource, selector.namespace, last))
 				meta.RemainingItemCount = &remaining
 			}
 			break
 		}
-		if selector.covers(object.Key) && selector.selects(object) {
+		if selector.matchesKey(object.Key) && selector.matchesObject(object) {
 			objects = append(objects, object)
 			if limit > 0 {
 				last = object.Key.String()
@@ -110,42 +109,42 @@ func (s *server) pageOf(state *fsm.State, after string, options *listOptions) ([
 	return objects, meta
 }
 
-// listed returns the state that a list reads, and the key after which it begins, "" for the start. The meaning of the resourceVersion
-// depends on resourceVersionMatch, on the limit, and on whether this is a later page:
+// stateForList returns the state that a list reads, and the key after which the list starts ("" for the first page). The query selects the
+// revision as follows:
 //
-//	continue            the version of the first page
-//	no version          now
-//	0                   what this node happens to know
-//	NotOlderThan        that version or later; so is a version alone
-//	Exact               that version; so is a version with a limit
-func (s *server) listed(q *request, options *listOptions) (state *fsm.State, after string, err error) {
-	given := options.ResourceVersion
+//	continue token                            the revision of the first page
+//	no resourceVersion                        the latest revision (a linearizable read)
+//	resourceVersion=0                         this node's current revision, which may be stale
+//	NotOlderThan, or only a resourceVersion   that revision or a later one
+//	Exact, or a resourceVersion and a limit   exactly that revision
+func (s *server) stateForList(q *request, options *listOptions) (state *fsm.State, after string, err error) {
+	resourceVersion := options.ResourceVersion
 	if options.Continue != "" {
-		return s.continued(q, options)
+		return s.stateForContinue(q, options)
 	}
-	revision, err := options.version()
+	revision, err := options.revision()
 	if err != nil {
 		return nil, "", badRequest("invalid resource version: %v", err)
 	}
 	exact := options.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
 		options.ResourceVersionMatch == "" && options.Limit > 0 && revision > 0
 	switch {
-	case given == "", exact && revision == 0: // such as "00"; "0" is refused together with Exact
-		state, err = s.newest()
+	case resourceVersion == "", exact && revision == 0: // revision 0 with Exact is possible as "00"; validation rejects only "0"
+		state, err = s.linearizableState()
 	case exact:
-		state, err = s.exactly(q, revision)
+		state, err = s.stateAt(q, revision)
 		if errors.Is(err, fsm.ErrExpired) {
-			err = expired()
+			err = expiredListError()
 		}
 	default:
-		state, err = s.notOlder(q.context(), revision)
+		state, err = s.stateNotOlderThan(q.context(), revision)
 	}
 	return state, "", err
 }
 
-// continued is listed for a later page.
-func (s *server) continued(q *request, options *listOptions) (state *fsm.State, after string, err error) {
-	if given := options.ResourceVersion; given != "" && given != "0" {
+// stateForContinue is stateForList for a request with a continue token.
+func (s *server) stateForContinue(q *request, options *listOptions) (state *fsm.State, after string, err error) {
+	if resourceVersion := options.ResourceVersion; resourceVersion != "" && resourceVersion != "0" {
 		return nil, "", badRequest("specifying resource version is not allowed when using continue")
 	}
 	namespace := options.selector.namespace
@@ -154,12 +153,12 @@ func (s *server) continued(q *request, options *listOptions) (state *fsm.State, 
 		return nil, "", badRequest("invalid continue token: %v", err)
 	}
 	if revision == continueNewest {
-		state, err = s.newest()
+		state, err = s.linearizableState()
 		return state, after, err
 	}
-	state, err = s.exactly(q, uint64(revision))
+	state, err = s.stateAt(q, uint64(revision))
 	if errors.Is(err, fsm.ErrExpired) {
-		err = expiredPage(after, namespace)
+		err = expiredContinueError(after, namespace)
 	}
 	return state, after, err
 }

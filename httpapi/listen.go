@@ -13,9 +13,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/bulk"
 )
 
-// Limits of one connection. A watch has no end and lifts the limit on the time for an answer. Every other request must end within
-// requestTimeout, as at kube-apiserver. Otherwise clients that stop in the middle of a body or of an answer would keep all slots for
-// requests in flight, and large lists in memory.
+// Per-connection limits. As in kube-apiserver, every request except a watch must finish within requestTimeout. Otherwise clients that stall
+// while sending a body or reading a response could occupy all in-flight slots and keep large lists in memory.
 const (
 	headerTimeout = 10 * time.Second // from the connection's first byte to the end of a request's header
 	idleTimeout   = 90 * time.Second // between requests; a client's pool keeps connections about as long
@@ -23,22 +22,21 @@ const (
 	maxFrame      = 64 << 10         // bytes; an HTTP/2 connection keeps a buffer for its largest frame
 	maxStreams    = 1000             // concurrent requests on one connection: one process may hold hundreds of watches
 
-	// streamWindow is a quarter of an HTTP/2 connection's window, in bytes, so that a body which waits unread leaves room for others.
+	// streamWindow, in bytes, is a quarter of an HTTP/2 connection's flow-control window, so that one unread body cannot block other streams.
 	streamWindow = 256 << 10
 
-	// From a request's arrival until its body has been read and its answer written.
+	// requestTimeout runs from a request's arrival until its body has been read and its response written.
 	requestTimeout = time.Minute
 
-	// After pingAfter without data the server sends an HTTP/2 ping. If no answer comes within pingTimeout, it closes the connection.
-	pingAfter   = 30 * time.Second
-	pingTimeout = 15 * time.Second
-	// A client that takes no byte for this long counts as gone.
+	// After pingIdleTime without data the server sends an HTTP/2 ping. It closes the connection if there is no reply within pingTimeout.
+	pingIdleTime = 30 * time.Second
+	pingTimeout  = 15 * time.Second
+	// A client that reads nothing for stallTimeout is disconnected.
 	stallTimeout = 30 * time.Second
 )
 
-// NewHTTPServer returns a server for handler with TLS 1.2 or later, HTTP/2 preferred. config holds the certificates. It may set a higher
-// MinVersion, and ClientCAs for clients with certificates. It is not changed. The caller calls ServeTLS(listener, "", "") and shuts the
-// server down.
+// NewHTTPServer returns a server for handler that requires TLS 1.2 or later and prefers HTTP/2. config provides the certificates, and may
+// set a higher MinVersion and ClientCAs. config is not modified. The caller must call ServeTLS(listener, "", "") and shut the server down.
 func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger) *http.Server {
 	config = config.Clone()
 	if config.MinVersion < tls.VersionTLS12 {
@@ -57,22 +55,22 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 		TLSConfig:         config,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
-		WriteTimeout:      requestTimeout, // over HTTP/2 it resets the stream, and with it the body
+		WriteTimeout:      requestTimeout, // over HTTP/2 this resets the stream, which also aborts reading the body
 		MaxHeaderBytes:    maxHeader,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:      maxStreams,
 			MaxReceiveBufferPerStream: streamWindow,
 			MaxReadFrameSize:          maxFrame,
-			SendPingTimeout:           pingAfter,
+			SendPingTimeout:           pingIdleTime,
 			PingTimeout:               pingTimeout,
 			WriteByteTimeout:          stallTimeout,
 		},
-		// Any client can cause these lines, at any rate.
+		// Log at Debug, because any client can trigger net/http's error messages at any rate.
 		ErrorLog: logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 }
 
 func connContext(ctx context.Context, conn net.Conn) context.Context {
 	ctx = context.WithValue(ctx, connKey{}, conn)
-	return auth.Connection(bulk.WithConn(withPageFiles(ctx), conn), conn)
+	return auth.Connection(bulk.WithConn(withUIFileCount(ctx), conn), conn)
 }

@@ -11,34 +11,34 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// listNamespaces lists namespaces. It takes the parameters of any list.
+// listNamespaces lists the stored and implicit namespaces. It accepts the same parameters as list.
 func (s *server) listNamespaces(q *request) (*response, error) {
 	options, err := s.namespaceOptions(q)
 	if err != nil {
 		return nil, err
 	}
-	state, after, err := s.listed(q, options)
+	state, after, err := s.stateForList(q, options)
 	if err != nil {
 		return nil, err
 	}
 	var meta metav1.ListMeta
-	objects, err := q.affordList(state.Len(), func() (found []*fsm.Object) {
-		found, meta = s.namespacePage(state, after, options)
+	objects, err := q.reserveForList(state.Len(), func() (found []*fsm.Object) {
+		found, meta = s.selectNamespacePage(state, after, options)
 		return found
 	})
 	if err != nil {
 		return nil, err
 	}
-	return s.shown(q, objects, meta)
+	return s.listResponse(q, objects, meta)
 }
 
-// namespacePage is pageOf for namespaces.
-func (s *server) namespacePage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
+// selectNamespacePage is the equivalent of selectPage for namespaces.
+func (s *server) selectNamespacePage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
 		limit = 0
 	}
-	names := s.namespacesIn(state)
+	names := s.namespaceNames(state)
 	if after != "" {
 		at, found := slices.BinarySearch(names, after)
 		if found {
@@ -46,27 +46,27 @@ func (s *server) namespacePage(state *fsm.State, after string, options *listOpti
 		}
 		names = names[at:]
 	}
-	meta := metav1.ListMeta{ResourceVersion: version(state.Revision()), ShardInfo: options.selector.shardInfo()}
+	meta := metav1.ListMeta{ResourceVersion: formatRevision(state.Revision()), ShardInfo: options.selector.shardInfo()}
 	var objects []*fsm.Object
 	for i, name := range names {
 		if limit > 0 && len(objects) == limit {
-			meta.Continue = continueAfter(objects[limit-1].Key.Name, "", int64(state.Revision()))
-			if options.selector.everything() {
+			meta.Continue = encodeContinue(objects[limit-1].Key.Name, "", int64(state.Revision()))
+			if options.selector.matchesAll() {
 				remaining := int64(len(names) - i)
 				meta.RemainingItemCount = &remaining
 			}
 			break
 		}
-		if object := namespaceIn(state, name); options.selector.selectsNamespace(object) {
+		if object := namespaceObject(state, name); options.selector.matchesNamespace(object) {
 			objects = append(objects, object)
 		}
 	}
 	return objects, meta
 }
 
-// namespaceOptions returns the options of a list or a watch, with the field selectors of namespaces.
+// namespaceOptions parses the options of a namespace list or watch, which may also select by status.phase.
 func (s *server) namespaceOptions(q *request) (*listOptions, error) {
-	return s.listOptionsBy(q, func(label, value string) (string, string, error) {
+	return s.listOptionsWithFields(q, func(label, value string) (string, string, error) {
 		if label == "status.phase" {
 			return label, value, nil
 		}
@@ -74,18 +74,18 @@ func (s *server) namespaceOptions(q *request) (*listOptions, error) {
 	})
 }
 
-// selectsNamespace is selects for a namespace, which may be implied.
-func (s *selector) selectsNamespace(o *fsm.Object) bool {
+// matchesNamespace reports whether a stored or implicit namespace matches the selector.
+func (s *selector) matchesNamespace(o *fsm.Object) bool {
 	return (s.name == "" || s.name == o.Key.Name) &&
 		(s.fields == nil || s.fields.Matches(fields.Set{"metadata.name": o.Key.Name, "status.phase": s.phase(o)})) &&
 		(s.shard == nil || s.shard.Selects("", o.UID)) &&
-		(s.labels == nil || s.selectsLabels(o))
+		(s.labels == nil || s.matchesLabels(o))
 }
 
 func (s *selector) phase(o *fsm.Object) string {
-	opened, err := s.kind.Open(o)
+	decoded, err := s.kind.Open(o)
 	if err != nil {
 		return ""
 	}
-	return string(opened.(*corev1.Namespace).Status.Phase)
+	return string(decoded.(*corev1.Namespace).Status.Phase)
 }

@@ -25,13 +25,13 @@ type listOptions struct {
 	selector selector
 }
 
-// listOptions reads them as kube-apiserver does: 400 if a value cannot be parsed, 422 if parameters contradict each other.
+// listOptions parses the query as kube-apiserver does: 400 if a value cannot be parsed, 422 if parameters contradict each other.
 func (s *server) listOptions(q *request) (*listOptions, error) {
 	if q.kind.Selectable == nil {
-		return s.listOptionsBy(q, runtime.DefaultMetaV1FieldSelectorConversion)
+		return s.listOptionsWithFields(q, runtime.DefaultMetaV1FieldSelectorConversion)
 	}
 	known := q.kind.Selectable(q.kind.New())
-	return s.listOptionsBy(q, func(name, value string) (string, string, error) {
+	return s.listOptionsWithFields(q, func(name, value string) (string, string, error) {
 		if !known.Has(name) {
 			return "", "", fmt.Errorf("field label not supported: %s", name)
 		}
@@ -39,8 +39,8 @@ func (s *server) listOptions(q *request) (*listOptions, error) {
 	})
 }
 
-// listOptionsBy reads them for a kind with field selectors of its own. selectable returns an error for other fields.
-func (s *server) listOptionsBy(q *request, selectable fields.TransformFunc) (*listOptions, error) {
+// listOptionsWithFields is listOptions with a custom set of selectable fields. convertField returns an error for an unsupported field.
+func (s *server) listOptionsWithFields(q *request, convertField fields.TransformFunc) (*listOptions, error) {
 	options := &listOptions{selector: selector{kind: q.kind, namespace: q.key.Namespace}}
 	if len(q.query) > 0 {
 		if err := internalscheme.ParameterCodec.DecodeParameters(q.query, metav1.SchemeGroupVersion, &options.ListOptions); err != nil {
@@ -48,10 +48,10 @@ func (s *server) listOptionsBy(q *request, selectable fields.TransformFunc) (*li
 		}
 	}
 	internalversion.SetListOptionsDefaults(&options.ListOptions, true)
-	if found := internalvalidation.ValidateListOptions(&options.ListOptions, true); len(found) > 0 {
-		return nil, invalidOptions("ListOptions", found)
+	if errs := internalvalidation.ValidateListOptions(&options.ListOptions, true); len(errs) > 0 {
+		return nil, invalidOptions("ListOptions", errs)
 	}
-	if err := options.selector.take(options.FieldSelector, options.LabelSelector, selectable); err != nil {
+	if err := options.selector.setSelectors(options.FieldSelector, options.LabelSelector, convertField); err != nil {
 		return nil, badRequest("%v", err)
 	}
 	var err error
@@ -61,7 +61,7 @@ func (s *server) listOptionsBy(q *request, selectable fields.TransformFunc) (*li
 	if q.key.Name == "" {
 		return options, nil
 	}
-	// A watch of one object by its path. If there is a field selector, it must fix the same name.
+	// The path names a single object to watch. A field selector, if present, must require the same name.
 	if options.selector.fields != nil && options.selector.name != q.key.Name {
 		return nil, badRequest("fieldSelector metadata.name doesn't match requested name")
 	}
@@ -69,27 +69,27 @@ func (s *server) listOptionsBy(q *request, selectable fields.TransformFunc) (*li
 	return options, nil
 }
 
-// version returns the query's resourceVersion as a number, 0 for none.
-func (o *listOptions) version() (uint64, error) { return parseVersion(o.ResourceVersion) }
+// revision returns the query's resourceVersion as a number, or 0 if there is none.
+func (o *listOptions) revision() (uint64, error) { return parseVersion(o.ResourceVersion) }
 
-// selector says which objects a list or a watch is about.
+// selector determines which objects a list or a watch includes.
 type selector struct {
 	kind      *decide.Kind
-	namespace string                 // of the path; "" for all
-	name      string                 // that the field selector fixes; "" for any
+	namespace string                 // from the path; "" for all namespaces
+	name      string                 // required by the field selector or the path; "" for any name
 	fields    fields.Selector        // nil when there is none
 	labels    labelselector.Selector // nil when there is none
 	shard     *shard.Selector        // nil when there is none
 }
 
-func (s *selector) take(byField fields.Selector, byLabel labelselector.Selector, selectable fields.TransformFunc) error {
+func (s *selector) setSelectors(byField fields.Selector, byLabel labelselector.Selector, convertField fields.TransformFunc) error {
 	if byLabel != nil && !byLabel.Empty() {
 		s.labels = byLabel
 	}
 	if byField == nil || byField.Empty() {
 		return nil
 	}
-	byField, err := byField.Transform(selectable)
+	byField, err := byField.Transform(convertField)
 	if err != nil {
 		return err
 	}
@@ -98,37 +98,36 @@ func (s *selector) take(byField fields.Selector, byLabel labelselector.Selector,
 	return nil
 }
 
-// everything tells whether the selector selects all objects in the path's namespace.
-func (s *selector) everything() bool { return s.fields == nil && s.labels == nil && s.shard == nil }
+// matchesAll reports whether there is no field, label or shard selector.
+func (s *selector) matchesAll() bool { return s.fields == nil && s.labels == nil && s.shard == nil }
 
-// covers says whether a key can be selected at all.
-func (s *selector) covers(key fsm.Key) bool {
+// matchesKey checks the conditions that depend only on an object's key. matchesObject checks the remaining ones.
+func (s *selector) matchesKey(key fsm.Key) bool {
 	return key.Resource == s.kind.Resource.Resource && (s.namespace == "" || s.namespace == key.Namespace) &&
 		(s.name == "" || s.name == key.Name) && (s.fields == nil || s.kind.Selectable != nil || s.fields.Matches(keyFields(key)))
 }
 
-// selects says whether a version whose key is covered is selected.
-func (s *selector) selects(object *fsm.Object) bool {
+// matchesObject reports whether an object matches the selector, given that matchesKey accepts its key.
+func (s *selector) matchesObject(object *fsm.Object) bool {
 	return (s.shard == nil || s.shard.Selects(object.Key.Namespace, object.UID)) &&
-		(s.labels == nil || s.selectsLabels(object)) &&
-		(s.fields == nil || s.kind.Selectable == nil || s.selectsContent(object))
+		(s.labels == nil || s.matchesLabels(object)) &&
+		(s.fields == nil || s.kind.Selectable == nil || s.matchesFields(object))
 }
 
-// fewRequirements is the number of a label selector's requirements up to which the labels are not decoded.
-const fewRequirements = 8
+// A label selector with at most this many requirements is matched against the encoded labels. Larger selectors decode them into a map first.
+const maxRequirementsWithoutDecoding = 8
 
-func (s *selector) selectsLabels(object *fsm.Object) bool {
+func (s *selector) matchesLabels(object *fsm.Object) bool {
 	labels := s.kind.Stored(object).Labels()
-	if all, _ := s.labels.Requirements(); len(all) > fewRequirements {
+	if all, _ := s.labels.Requirements(); len(all) > maxRequirementsWithoutDecoding {
 		return s.labels.Matches(labels.Set())
 	}
 	return s.labels.Matches(labels)
 }
 
-// selectsContent applies the field selector to the decoded object. It selects a version that cannot be decoded, so that rendering
-// reports the error.
-func (s *selector) selectsContent(version *fsm.Object) bool {
-	decoded, err := s.kind.Open(version)
+// matchesFields applies the field selector to the decoded object. An undecodable object matches, so that rendering reports the error.
+func (s *selector) matchesFields(object *fsm.Object) bool {
+	decoded, err := s.kind.Open(object)
 	return err != nil || s.fields.Matches(s.kind.Selectable(decoded))
 }
 
@@ -140,24 +139,24 @@ func (s *selector) shardInfo() *metav1.ShardInfo {
 	return &metav1.ShardInfo{Selector: s.shard.String()}
 }
 
-// freeShard is the size of a shardSelector up to which it is parsed without a seat, in bytes: about six ranges.
-const freeShard = 512
+// maxShardSelectorWithoutSeat is the size in bytes of the longest shardSelector that is parsed without a seat: about six ranges.
+const maxShardSelectorWithoutSeat = 512
 
-// parseShard parses a query's shardSelector, if ShardedListAndWatch is on. An empty one means none. An invalid one becomes 500, as at
-// kube-apiserver.
+// parseShard parses a query's shardSelector. It returns nil if text is empty or ShardedListAndWatch is off. An invalid selector results in
+// 500, as in kube-apiserver.
 func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 	if text == "" || !s.config.ShardedListAndWatch {
 		return nil, nil
 	}
-	if len(text) > freeShard { // the parser takes up to some thousand bytes of memory for each
-		if err := q.sit(); err != nil {
+	if len(text) > maxShardSelectorWithoutSeat { // the parser can allocate a few thousand bytes per input byte
+		if err := q.acquireSeat(); err != nil {
 			return nil, err
 		}
-		q.large.seat.ReleaseAfter(requestTimeout)
-		if q.writes { // its body is decoded next
-			defer q.large.seat.ReleaseAfter(q.limits.wait / 4)
+		q.large.cpuSeat.ReleaseAfter(requestTimeout)
+		if q.isWrite { // keep the seat, because the body is decoded next
+			defer q.large.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 		} else {
-			defer q.rise()
+			defer q.releaseSeat()
 		}
 	}
 	selector, err := shard.Parse(text)
@@ -167,7 +166,7 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 	return selector, nil
 }
 
-// keyFields are the fields of an object that field selectors can use.
+// keyFields exposes an object's name and namespace to field selectors.
 type keyFields fsm.Key
 
 func (k keyFields) Has(name string) bool {
@@ -184,17 +183,17 @@ func (k keyFields) Get(name string) string {
 	return ""
 }
 
-// version returns a revision as a resourceVersion.
-func version(revision uint64) string { return strconv.FormatUint(revision, 10) }
+// formatRevision formats a revision as a resourceVersion.
+func formatRevision(revision uint64) string { return strconv.FormatUint(revision, 10) }
 
-// getVersion returns the resourceVersion of a get. The other parameters of a get have no effect.
-func getVersion(query url.Values) (given string, revision uint64, err error) {
-	given = query.Get("resourceVersion")
-	revision, err = parseVersion(given)
-	return given, revision, err
+// parseGetVersion returns the resourceVersion parameter of a get, as a string and as a number. A get ignores its other parameters.
+func parseGetVersion(query url.Values) (resourceVersion string, revision uint64, err error) {
+	resourceVersion = query.Get("resourceVersion")
+	revision, err = parseVersion(resourceVersion)
+	return resourceVersion, revision, err
 }
 
-// interest returns the keys whose changes may concern a watch.
+// interest returns the range of keys whose changes must wake a watch with this selector.
 func (s *selector) interest() follow.Interest {
 	resource := s.kind.Resource.Resource
 	if s.namespace == "" {

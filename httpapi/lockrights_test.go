@@ -118,18 +118,18 @@ func TestGroupOfALockMayPatchThatLeaseAlone(t *testing.T) {
 
 func TestUserOfALockIsToldItsLeases(t *testing.T) {
 	user := auth.NewUser("job", "", []string{rbac.LockGroup("ns", "a"), "ops", rbac.LockGroup("ns", "b\u009b")}, nil)
-	remedy := remedyFor(rbac.Shipped(), user)
+	remedy := permissionsHintFor(rbac.Shipped(), user)
 	assert.Contains(t, remedy, `only these Leases: "ns/a", "ns/b\u009b";`)
 	assert.NotContains(t, remedy, "--lock")
-	assert.Contains(t, remedyFor(rbac.Shipped(), auth.NewUser("alice", "", nil, nil)), "--lock")
+	assert.Contains(t, permissionsHintFor(rbac.Shipped(), auth.NewUser("alice", "", nil, nil)), "--lock")
 
 	var manifests rbac.Manifests
 	require.NoError(t, manifests.Add("revoke.yaml", []byte(strings.Join([]string{
 		"apiVersion: rbac.authorization.k8s.io/v1", "kind: Role", "rules: []", "metadata: {name: 'leasehold:lock:a', namespace: ns}"}, "\n"))))
 	revoked, err := rbac.New(&manifests)
 	require.NoError(t, err)
-	assert.NotContains(t, remedyFor(revoked, user), "ns/a")
-	assert.Contains(t, remedyFor(revoked, auth.NewUser("job", "", user.Groups[:1], nil)), "has revoked")
+	assert.NotContains(t, permissionsHintFor(revoked, user), "ns/a")
+	assert.Contains(t, permissionsHintFor(revoked, auth.NewUser("job", "", user.Groups[:1], nil)), "has revoked")
 }
 
 func TestRoleOfALockTakesItsRightsAway(t *testing.T) {
@@ -155,7 +155,7 @@ func TestOnlyUsersOfTheirOwnCertificateAreToldTheRemedy(t *testing.T) {
 		state := &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: "alice"}}}}
 		q := &request{http: &http.Request{TLS: state}}
 		q.user = &auth.User{Name: user}
-		_ = q.tellRemedy(rbac.Shipped(), apierrors.NewForbidden(schema.GroupResource{}, "", nil))
+		_ = q.addPermissionsHint(rbac.Shipped(), apierrors.NewForbidden(schema.GroupResource{}, "", nil))
 		assert.Equal(t, told, len(q.warnings) > 0, user)
 	}
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/leasehold/leasehold/cluster/follow"
 )
 
-// metrics holds the metrics of the API. Their names are kube-apiserver's, so that its dashboards, recording rules and alerts work here.
+// metrics contains the API's metrics. They have kube-apiserver's names, so that its dashboards, recording rules and alerts work here.
 type metrics struct {
 	handler  http.Handler
 	requests *requestMetrics
 	events   *prometheus.CounterVec
 	watches  *prometheus.GaugeVec
-	attempts *attempts
+	auth     *authMetrics
 }
 
-// newMetrics registers the API's metrics, and those of the follower, of the process and of Go unless they are registered already.
+// newMetrics registers the API's metrics. It also registers the follow.Follower, process and Go collectors unless they are already registered.
 func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follower) (*metrics, error) {
 	m := &metrics{
 		handler:  promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
@@ -32,7 +32,7 @@ func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follo
 		watches: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "apiserver_longrunning_requests", Help: "Watches that are open.",
 		}, requestLabels),
-		attempts: newAttempts(),
+		auth: newAuthMetrics(),
 	}
 	inFlight := func(kind string, count func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -41,8 +41,8 @@ func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follo
 		}, count)
 	}
 	mutating := inFlight("mutating", func() float64 { return float64(l.mutating.Load()) })
-	readOnly := inFlight("readOnly", func() float64 { return float64(l.reading.Load()) })
-	for _, collector := range append(slices.Concat(m.attempts.all, m.requests.collectors()), m.events, m.watches, mutating, readOnly, l.report) {
+	readOnly := inFlight("readOnly", func() float64 { return float64(l.readOnly.Load()) })
+	for _, collector := range append(slices.Concat(m.auth.collectors, m.requests.collectors()), m.events, m.watches, mutating, readOnly, l.report) {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
 		}
@@ -62,20 +62,20 @@ func isRegistered(err error) bool {
 	return registered
 }
 
-// observe logs and counts a request once it has been answered.
-func (s *server) observe(q *request, w *writer) {
+// observe logs a completed request and records its metrics.
+func (s *server) observe(q *request, w *recordingWriter) {
 	elapsed := time.Since(q.arrived)
 	if s.logger.IsDebug() {
-		s.logger.Debug("answered", "method", q.http.Method, "path", q.http.URL.Path, "code", w.code, "took", elapsed)
+		s.logger.Debug("request completed", "method", q.http.Method, "path", q.http.URL.Path, "code", w.code, "took", elapsed)
 	}
 	s.metrics.requests.observe(q, w, elapsed)
 	s.reportLease(q, w.code)
 }
 
-// scrape serves the path of the metrics. Its requests have a limit of their own.
-func (s *server) scrape(t target, r *http.Request, vars map[string]string) target {
-	t.scrape = true
-	return only(http.MethodGet, s.serveMetrics)(t, r, vars)
+// metricsEndpoint is the endpoint for /metrics. Its requests are limited by maxScrapes instead of Config.MaxInFlight.
+func (s *server) metricsEndpoint(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+	info.isScrape = true
+	return onlyMethod(http.MethodGet, s.serveMetrics)(info, r, vars)
 }
 
 // serveMetrics writes all registered metrics.

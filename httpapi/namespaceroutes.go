@@ -11,30 +11,29 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// addNamespaces registers the paths of namespaces.
-func (s *server) addNamespaces(t *routes, kinds decide.NamespaceKinds) {
+func (s *server) addNamespaces(table *routes, kinds decide.NamespaceKinds) {
 	const path = "/api/v1/namespaces"
-	t.add(path+"/{name}", s.namespace(kinds.Whole))
-	t.add(path, s.namespaces(kinds.Whole))
-	t.add(path+"/{name}/status", s.namespacePart(kinds.Status, http.MethodGet, http.MethodPut, http.MethodPatch))
-	t.add(path+"/{name}/finalize", s.namespacePart(kinds.Finalize, http.MethodPut))
-	t.add("/api/v1/watch/namespaces/{name}", s.watchNamespacesOnly(kinds.Whole))
-	t.add("/api/v1/watch/namespaces", s.watchNamespacesOnly(kinds.Whole))
+	table.add(path+"/{name}", s.namespaceEndpoint(kinds.Whole))
+	table.add(path, s.namespaceCollectionEndpoint(kinds.Whole))
+	table.add(path+"/{name}/status", s.namespaceSubresourceEndpoint(kinds.Status, http.MethodGet, http.MethodPut, http.MethodPatch))
+	table.add(path+"/{name}/finalize", s.namespaceSubresourceEndpoint(kinds.Finalize, http.MethodPut))
+	table.add("/api/v1/watch/namespaces/{name}", s.legacyNamespaceWatchEndpoint(kinds.Whole))
+	table.add("/api/v1/watch/namespaces", s.legacyNamespaceWatchEndpoint(kinds.Whole))
 }
 
-// namespace serves the path of one namespace.
-func (s *server) namespace(k *decide.Kind) endpoint {
-	one := s.one(k)
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = one(t, r, vars)
+// namespaceEndpoint returns the endpoint for a single namespace.
+func (s *server) namespaceEndpoint(k *decide.Kind) endpoint {
+	resolveObject := s.objectEndpoint(k)
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = resolveObject(info, r, vars)
 		if r.Method == http.MethodDelete {
-			t.answer = s.deleteNamespace
+			info.handler = s.deleteNamespace
 		}
-		return t
+		return info
 	}
 }
 
-// deleteNamespace is delete for the namespaces that may be deleted.
+// deleteNamespace deletes a namespace, unless it is built in or belongs to a Kubernetes cluster that stores its Leases here.
 func (s *server) deleteNamespace(q *request) (*response, error) {
 	switch {
 	case namespace.IsFounding(q.key.Name):
@@ -46,42 +45,42 @@ func (s *server) deleteNamespace(q *request) (*response, error) {
 	return s.delete(q)
 }
 
-// namespacePart serves the path of a subresource, which supports only the given methods.
-func (s *server) namespacePart(k *decide.Kind, methods ...string) endpoint {
-	one := s.one(k)
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = one(t, r, vars)
-		t.subresource = k.Subresource
+// namespaceSubresourceEndpoint returns the endpoint for a subresource that supports only the given methods.
+func (s *server) namespaceSubresourceEndpoint(k *decide.Kind, methods ...string) endpoint {
+	resolveObject := s.objectEndpoint(k)
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = resolveObject(info, r, vars)
+		info.subresource = k.Subresource
 		if !slices.Contains(methods, r.Method) {
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		return t
+		return info
 	}
 }
 
-// namespaces serves the path of all namespaces.
-func (s *server) namespaces(k *decide.Kind) endpoint {
-	return func(t target, r *http.Request, _ map[string]string) target {
-		t = t.about(k, nil)
+// namespaceCollectionEndpoint returns the endpoint for creating, listing and watching namespaces.
+func (s *server) namespaceCollectionEndpoint(k *decide.Kind) endpoint {
+	return func(info requestInfo, r *http.Request, _ map[string]string) requestInfo {
+		info = info.withResource(k, nil)
 		switch {
 		case r.Method == http.MethodPost:
-			return t.by("create", s.create)
+			return info.withVerb("create", s.create)
 		case r.Method != http.MethodGet:
-			return t.unsupported()
+			return info.methodNotAllowed()
 		case wantsWatch(r.URL):
-			return t.by("watch", s.watchNamespaces)
+			return info.withVerb("watch", s.watchNamespaces)
 		}
-		return t.by("list", s.listNamespaces)
+		return info.withVerb("list", s.listNamespaces)
 	}
 }
 
-// watchNamespacesOnly serves the older watch paths, for one namespace or for all.
-func (s *server) watchNamespacesOnly(k *decide.Kind) endpoint {
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = t.about(k, vars).by("watch", s.watchNamespaces)
+// legacyNamespaceWatchEndpoint returns the endpoint for the deprecated /watch/ paths, for one namespace or for all.
+func (s *server) legacyNamespaceWatchEndpoint(k *decide.Kind) endpoint {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = info.withResource(k, vars).withVerb("watch", s.watchNamespaces)
 		if r.Method != http.MethodGet {
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		return t
+		return info
 	}
 }

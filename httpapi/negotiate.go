@@ -6,51 +6,51 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// form is the encoding and the shape in which a client wants its answer.
-type form struct {
+// responseFormat is the encoding (such as JSON) and the shape (whole object, metadata only, or Table) that a client requested.
+type responseFormat struct {
 	media.Accepted
-	encodings media.Encodings // that the server supports
-	accept    string          // the Accept header
-	pretty    bool            // the query or the User-Agent asks for indentation
-	include   media.Include   // content of a Table's rows
-	unfit     error           // error in the query's includeObject
+	encodings  media.Encodings // the encodings that the server supports
+	accept     string          // the Accept header
+	pretty     bool            // the query or the User-Agent asks for indentation
+	include    media.Include   // content of a Table's rows
+	includeErr error           // the error from parsing the includeObject parameter
 }
 
-// Check returns an error if a list, or else a single object, cannot have this form. Callers check it only once there is an object to
-// return.
-func (f form) Check(list bool) error {
-	if f.unfit != nil {
-		return f.unfit
+// Check returns an error if this format cannot represent a list (if list is true) or a single object. Callers call it only once they have a
+// result to return, so that errors such as 404 take precedence.
+func (f responseFormat) Check(list bool) error {
+	if f.includeErr != nil {
+		return f.includeErr
 	}
 	return f.Accepted.Check(list)
 }
 
 // checkStream is Check for a watch.
-func (f form) checkStream() error {
-	if f.unfit != nil {
-		return f.unfit
+func (f responseFormat) checkStream() error {
+	if f.includeErr != nil {
+		return f.includeErr
 	}
 	return f.encodings.CheckStream(f.Accepted)
 }
 
-// unshaped returns the same encoding without a shape. The Status of a success has the encoding that was negotiated for an object.
-func (f form) unshaped() form {
+// withoutShape returns the format with only its encoding. A success Status uses the encoding that was negotiated for the object.
+func (f responseFormat) withoutShape() responseFormat {
 	f.Accepted = media.Accepted{Encoding: f.Encoding, Pretty: f.Pretty}
 	return f
 }
 
-// negotiate finds the form that a request's Accept header asks for. If it returns an error, the form is the one in which to report it.
-// Only resources have other shapes and refuse unacceptable forms: discovery negotiates for itself, and other paths have one form each.
-func negotiate(q *request) (form, error) {
-	f := form{encodings: q.encodings, accept: strings.Join(q.http.Header["Accept"], ",")}
+// negotiate chooses the response format from the Accept header. On an error, the returned format is the one to report the error in. Only
+// resource paths are negotiated here: discovery does its own negotiation, and all other paths have a fixed format.
+func negotiate(q *request) (responseFormat, error) {
+	f := responseFormat{encodings: q.encodings, accept: strings.Join(q.http.Header["Accept"], ",")}
 	query := q.http.URL.RawQuery
 	if strings.Contains(query, "pretty") {
 		f.pretty = media.Pretty(q.http.URL.Query(), q.http.UserAgent())
 	} else {
 		f.pretty = media.Pretty(nil, q.http.UserAgent())
 	}
-	if !q.known || q.key.Resource == "" {
-		f.Accepted = f.plain().Accepted
+	if !q.supported || q.key.Resource == "" {
+		f.Accepted = f.forStatus().Accepted
 		return f, nil
 	}
 	offer := media.OfferShapes
@@ -59,34 +59,34 @@ func negotiate(q *request) (form, error) {
 		offer = media.OfferLists
 	case q.verb == "watch":
 		offer = media.OfferStream
-	case q.columnless:
+	case q.noTable:
 		offer = media.OfferPartial
 	}
 	accepted, err := q.encodings.Negotiate(f.accept, offer)
 	if err != nil {
 		return f, err
 	}
-	f.Accepted = f.indented(accepted)
+	f.Accepted = f.applyPretty(accepted)
 	if q.kind != nil {
 		f.Codec = q.kind.Codec
 	}
 	if f.Shape == media.Table && strings.Contains(query, "includeObject") {
-		f.include, f.unfit = media.ParseInclude(q.http.URL.Query().Get("includeObject"))
+		f.include, f.includeErr = media.ParseInclude(q.http.URL.Query().Get("includeObject"))
 	}
 	return f, nil
 }
 
-// plain returns the form for a value that has one shape only: a Status never becomes a Table. If the client accepts no such form, it is
-// indented JSON.
-func (f form) plain() form {
+// forStatus returns the format for a value such as a Status, which cannot be converted to a Table or to metadata only. It falls back to
+// indented JSON if the client accepts no suitable format.
+func (f responseFormat) forStatus() responseFormat {
 	accepted, err := f.encodings.Negotiate(f.accept, media.OfferWhole)
 	if err != nil {
 		accepted = media.Accepted{Pretty: true}
 	}
-	return form{Accepted: f.indented(accepted), encodings: f.encodings, accept: f.accept, pretty: f.pretty}
+	return responseFormat{Accepted: f.applyPretty(accepted), encodings: f.encodings, accept: f.accept, pretty: f.pretty}
 }
 
-func (f form) indented(accepted media.Accepted) media.Accepted {
+func (f responseFormat) applyPretty(accepted media.Accepted) media.Accepted {
 	if f.pretty && accepted.Encoding == media.JSON {
 		accepted.Pretty = true
 	}

@@ -9,74 +9,74 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// one serves the path of a single object.
-func (s *server) one(k *decide.Kind) endpoint {
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = t.about(k, vars)
+// objectEndpoint returns the endpoint for a single object.
+func (s *server) objectEndpoint(k *decide.Kind) endpoint {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = info.withResource(k, vars)
 		switch r.Method {
 		case http.MethodGet:
-			t = t.by("get", s.get)
+			info = info.withVerb("get", s.get)
 		case http.MethodPut:
-			t = t.by("update", s.update)
+			info = info.withVerb("update", s.update)
 		case http.MethodPatch:
-			t = t.by("patch", s.patch)
+			info = info.withVerb("patch", s.patch)
 		case http.MethodDelete:
-			t = t.by("delete", s.delete)
+			info = info.withVerb("delete", s.delete)
 		default:
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		if t.key.Namespace == "" {
-			t.answer = func(*request) (*response, error) { return nil, badRequest("Namespace parameter required.") }
-		} else if faults := content.IsPathSegmentName(t.key.Name); len(faults) > 0 {
-			t.answer = func(q *request) (*response, error) {
-				return nil, badRequest("Name parameter invalid: %q: %s", q.key.Name, strings.Join(faults, ";"))
+		if info.key.Namespace == "" {
+			info.handler = func(*request) (*response, error) { return nil, badRequest("Namespace parameter required.") }
+		} else if errs := content.IsPathSegmentName(info.key.Name); len(errs) > 0 {
+			info.handler = func(q *request) (*response, error) {
+				return nil, badRequest("Name parameter invalid: %q: %s", q.key.Name, strings.Join(errs, ";"))
 			}
 		}
-		return t
+		return info
 	}
 }
 
-// some serves the path of a namespace's objects.
-func (s *server) some(k *decide.Kind) endpoint {
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = t.about(k, vars)
+// collectionEndpoint returns the endpoint for the objects in one namespace.
+func (s *server) collectionEndpoint(k *decide.Kind) endpoint {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = info.withResource(k, vars)
 		switch r.Method {
 		case http.MethodGet:
-			return s.listOrWatch(t, r)
+			return s.listOrWatch(info, r)
 		case http.MethodPost:
-			return t.by("create", s.create)
+			return info.withVerb("create", s.create)
 		case http.MethodDelete:
-			return t.by("deletecollection", s.deleteCollection)
+			return info.withVerb("deletecollection", s.deleteCollection)
 		}
-		return t.unsupported()
+		return info.methodNotAllowed()
 	}
 }
 
-// all serves the path of the objects in all namespaces.
-func (s *server) all(k *decide.Kind) endpoint {
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = t.about(k, vars)
+// allNamespacesEndpoint returns the endpoint for the objects in all namespaces.
+func (s *server) allNamespacesEndpoint(k *decide.Kind) endpoint {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = info.withResource(k, vars)
 		if r.Method != http.MethodGet {
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		return s.listOrWatch(t, r)
+		return s.listOrWatch(info, r)
 	}
 }
 
-// watchOnly serves the older watch paths, for all objects, for a namespace's or for one. The query's watch parameter has no effect.
-func (s *server) watchOnly(k *decide.Kind) endpoint {
-	return func(t target, r *http.Request, vars map[string]string) target {
-		t = t.about(k, vars).by("watch", s.watch)
+// legacyWatchEndpoint returns the endpoint for the deprecated /watch/ paths. They ignore the watch query parameter.
+func (s *server) legacyWatchEndpoint(k *decide.Kind) endpoint {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
+		info = info.withResource(k, vars).withVerb("watch", s.watch)
 		if r.Method != http.MethodGet {
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		return t
+		return info
 	}
 }
 
-func (s *server) listOrWatch(t target, r *http.Request) target {
+func (s *server) listOrWatch(info requestInfo, r *http.Request) requestInfo {
 	if wantsWatch(r.URL) {
-		return t.by("watch", s.watch)
+		return info.withVerb("watch", s.watch)
 	}
-	return t.by("list", s.list)
+	return info.withVerb("list", s.list)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/patch"
 )
 
-// patch changes an object by one of the kinds of patch, or applies a configuration to it.
+// patch handles PATCH: JSON patch, merge patch, strategic merge patch and server-side apply.
 func (s *server) patch(q *request) (*response, error) {
 	patchType, err := s.patchType(q)
 	if err != nil {
@@ -30,25 +30,25 @@ func (s *server) patch(q *request) (*response, error) {
 	case types.ApplyCBORPatchType:
 		return s.apply(q, options, media.CBOR)
 	}
-	if !json.Valid(q.body) { // whether or not there is an object to patch
+	if !json.Valid(q.body) { // checked first, so that it fails even if the object does not exist
 		return nil, badRequest("invalid JSON patch")
 	}
 	if err := bound.JSON(q.body); err != nil {
 		return nil, err
 	}
 	change := decide.Change{Type: patchType, Body: q.body, Validation: options.FieldValidation}
-	return s.write(q, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {
-		if present == nil {
+	return s.write(q, len(options.DryRun) > 0, func(current *fsm.Object) (decide.Next, error) {
+		if current == nil {
 			return decide.Next{}, q.kind.NotFound(q.key.Name)
 		}
-		return q.kind.Patch(present, &change, s.by(q, q.manager(options)))
+		return q.kind.Patch(current, &change, s.changeAuthor(q, q.manager(options)))
 	})
 }
 
-// patchTypes are the kinds of patch that need no feature gate.
+// patchTypes are the patch types that need no feature gate.
 var patchTypes = []types.PatchType{types.JSONPatchType, types.MergePatchType, types.StrategicMergePatchType, types.ApplyYAMLPatchType}
 
-// patchType returns the kind of patch from the Content-Type. There is no default.
+// patchType returns the patch type that the Content-Type names. There is no default.
 func (s *server) patchType(q *request) (types.PatchType, error) {
 	contentType, _, _ := strings.Cut(q.http.Header.Get("Content-Type"), ";")
 	if patchType := types.PatchType(contentType); slices.Contains(s.patchTypes, patchType) {

@@ -11,12 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// maxParameters limits the parameters of a query. If there are more, net/url returns none at all: a dry run would write, and a deletion
-// of some objects would delete all.
+// maxParameters limits the number of query parameters. Above this number net/url silently returns no parameters at all, so a dry run would
+// really write, and a deletecollection with a selector would delete everything.
 const maxParameters = 10000
 
-// parseQuery parses the query once for all steps. The parameter timeout is valid on every path and for every verb but watch. It has no
-// effect, since the server's own limits apply, but an invalid value is an error.
+// parseQuery parses the query into q.query. The timeout parameter has no effect, because the server's own deadlines apply, but an invalid
+// value is an error for every path and every verb except watch.
 func (q *request) parseQuery() error {
 	if q.http.URL.RawQuery == "" {
 		return nil
@@ -34,8 +34,8 @@ func (q *request) parseQuery() error {
 	return nil
 }
 
-// writeOptions returns the query parameters of a create, update or patch. kind, for example CreateOptions, decides which of them are
-// valid, and names them in errors.
+// writeOptions parses the query parameters of a create, update or patch. kind, for example CreateOptions, selects the validation rules and
+// appears in error messages.
 func (q *request) writeOptions(kind string) (*metav1.PatchOptions, error) {
 	options := new(metav1.PatchOptions)
 	if len(q.query) > 0 {
@@ -43,17 +43,17 @@ func (q *request) writeOptions(kind string) (*metav1.PatchOptions, error) {
 			return nil, badRequest("%v", err)
 		}
 	}
-	var found field.ErrorList
+	var errs field.ErrorList
 	switch {
 	case kind == "PatchOptions":
-		found = validation.ValidatePatchOptions(options, types.PatchType(q.mediaType()))
+		errs = validation.ValidatePatchOptions(options, types.PatchType(q.mediaType()))
 	case len(q.query) > 0:
-		found = validation.ValidateCreateOptions(&metav1.CreateOptions{
+		errs = validation.ValidateCreateOptions(&metav1.CreateOptions{
 			DryRun: options.DryRun, FieldManager: options.FieldManager, FieldValidation: options.FieldValidation,
 		})
 	}
-	if len(found) > 0 {
-		return nil, invalidOptions(kind, found)
+	if len(errs) > 0 {
+		return nil, invalidOptions(kind, errs)
 	}
 	if options.FieldValidation == "" {
 		options.FieldValidation = metav1.FieldValidationWarn

@@ -14,70 +14,70 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// The way of a read, after pipeline.go has authorized the request:
+// An authorized read takes these steps:
 //
-//  1. The verb (get.go, list.go, watch.go) parses the resourceVersion and asks this file for a state. Without a version it calls newest,
-//     which waits for a read barrier and so needs a quorum. With a version it calls notOlder, which asks no other node. A list at an
-//     exact version, such as a later page, calls exactly.
-//  2. The verb takes its objects from that state. A state is immutable, so this needs no lock.
-//  3. render.go encodes the objects and respond.go sends them. A watch goes on with the changes that cluster/follow reads for it.
+//  1. The handler (get.go, list.go, watch.go) parses the resourceVersion and obtains a state. Without a resourceVersion it calls
+//     linearizableState, which waits for a read barrier and so needs a quorum. With one it calls stateNotOlderThan, which contacts no other
+//     node. A list at an exact revision, such as a continued list, calls stateAt.
+//  2. The handler reads its objects from that state. A state is immutable, so this needs no lock.
+//  3. render.go encodes the objects and respond.go sends them. A watch then streams the changes that it reads through cluster/follow.
 
-// versionWait limits how long a read waits for a revision that this node has not reached yet.
-const versionWait = 3 * time.Second
+// revisionWaitTimeout limits how long a read waits for a revision that this node has not reached yet.
+const revisionWaitTimeout = 3 * time.Second
 
-// parseVersion parses a resourceVersion; an empty one is 0. The client's Status for an invalid one depends on the verb.
-func parseVersion(given string) (uint64, error) {
-	if given == "" {
+// parseVersion parses a resourceVersion, and returns 0 for an empty one. The caller decides which status code a parse error gets.
+func parseVersion(resourceVersion string) (uint64, error) {
+	if resourceVersion == "" {
 		return 0, nil
 	}
-	revision, err := strconv.ParseUint(given, 10, 64)
+	revision, err := strconv.ParseUint(resourceVersion, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("resourceVersion: Invalid value: %q: %w", given, err)
+		return 0, fmt.Errorf("resourceVersion: Invalid value: %q: %w", resourceVersion, err)
 	}
 	return revision, nil
 }
 
-// newest returns a state with all writes acknowledged before the call. On a node that is cut off, it returns an error after
-// Config.Deadline, or at once if the node knows it.
-func (s *server) newest() (*fsm.State, error) {
+// linearizableState returns a state that includes all writes acknowledged before the call. On a node without a quorum it fails after
+// Config.Deadline, or immediately if the node already knows that it has lost the quorum.
+func (s *server) linearizableState() (*fsm.State, error) {
 	if err := s.checkQuorum(); err != nil {
 		return nil, err
 	}
-	return store.Newest(s.deadlines.until(time.Now().Add(s.config.Deadline)), s.store)
+	return store.Newest(s.deadlines.contextUntil(time.Now().Add(s.config.Deadline)), s.store)
 }
 
-// notOlder returns a state at revision or later. It waits up to versionWait for it.
-func (s *server) notOlder(ctx context.Context, revision uint64) (*fsm.State, error) {
-	if state, err := store.Local(s.store); err != nil || state.Revision() >= revision { // most reads, which need no timer
+// stateNotOlderThan returns a state at revision or later. It waits up to revisionWaitTimeout for the node to reach that revision.
+func (s *server) stateNotOlderThan(ctx context.Context, revision uint64) (*fsm.State, error) {
+	if state, err := store.Local(s.store); err != nil || state.Revision() >= revision { // fast path, which avoids creating a timer
 		return state, err
 	}
-	waiting, cancel := context.WithTimeout(ctx, versionWait)
+	waitCtx, cancel := context.WithTimeout(ctx, revisionWaitTimeout)
 	defer cancel()
-	state, err := store.NotOlder(waiting, s.store, revision)
+	state, err := store.NotOlder(waitCtx, s.store, revision)
 	switch {
 	case err == nil:
 		return state, nil
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, tooLarge(revision, s.store.State().Revision())
+		return nil, revisionTooLargeError(revision, s.store.State().Revision())
 	}
 	return nil, err
 }
 
-// exactly returns the state as it was at revision.
-func (s *server) exactly(q *request, revision uint64) (*fsm.State, error) {
-	if _, err := s.notOlder(q.context(), revision); err != nil {
+// stateAt returns the state as it was at revision.
+func (s *server) stateAt(q *request, revision uint64) (*fsm.State, error) {
+	if _, err := s.stateNotOlderThan(q.context(), revision); err != nil {
 		return nil, err
 	}
-	if err := q.sit(); err != nil { // the history undoes the changes since then
+	if err := q.acquireSeat(); err != nil { // rebuilding an old state from the history is CPU-intensive
 		return nil, err
 	}
 	return store.At(q.context(), s.store, revision)
 }
 
-// tooLarge is the error for a revision that was not reached in time: this node lags, or the client saw another cluster.
-func tooLarge(revision, current uint64) error {
+// revisionTooLargeError returns the error for a revision that was not reached in time: this node lags, or the revision is from another cluster.
+func revisionTooLargeError(revision, current uint64) error {
 	err := apierrors.NewTimeoutError(fmt.Sprintf("Too large resource version: %d, current: %d", revision, current), 1)
 	err.ErrStatus.Details.Causes = []metav1.StatusCause{{
 		Type: metav1.CauseTypeResourceVersionTooLarge, Message: "Too large resource version",

@@ -32,18 +32,18 @@ func TestAVersionToComeIsWaitedForALittle(t *testing.T) {
 		now := store.change(t, fsm.OpCreate, "ns", "a", nil)
 		for _, query := range []string{"/a?resourceVersion=", "?resourceVersion=", "?resourceVersionMatch=Exact&resourceVersion=", "?limit=2&resourceVersion="} {
 			begin := time.Now()
-			answer := ask(t, s, leasesPath+query+version(now+1))
+			answer := ask(t, s, leasesPath+query+formatRevision(now+1))
 			assert.Equal(t, 504, answer.Code, query)
 			assert.Contains(t, answer.Body.String(), `"reason":"ResourceVersionTooLarge"`)
 			assert.Equal(t, "1", answer.Header().Get("Retry-After"))
-			assert.Equal(t, versionWait, time.Since(begin), query)
+			assert.Equal(t, revisionWaitTimeout, time.Since(begin), query)
 		}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			assert.Equal(t, 200, ask(t, s, leasesPath+"/a?resourceVersion="+version(now+1)).Code)
+			assert.Equal(t, 200, ask(t, s, leasesPath+"/a?resourceVersion="+formatRevision(now+1)).Code)
 		}()
-		time.Sleep(versionWait / 2)
+		time.Sleep(revisionWaitTimeout / 2)
 		store.change(t, fsm.OpUpdate, "ns", "a", nil)
 		<-done
 		time.Sleep(s.config.Deadline) // shared contexts end later than their requests
@@ -84,31 +84,31 @@ func TestAPageOfAForgottenVersionGoesOnAtTheNewest(t *testing.T) {
 }
 
 func TestContinueTokensHoldNoMoreThanTheyMay(t *testing.T) {
-	after, revision, err := parseContinue(continueAfter("ns/a", "ns", 7), "ns")
+	after, revision, err := parseContinue(encodeContinue("ns/a", "ns", 7), "ns")
 	require.NoError(t, err)
 	assert.Equal(t, "ns/a", after)
 	assert.EqualValues(t, 7, revision)
-	after, _, err = parseContinue(continueAfter("ns/a", "", 7), "")
+	after, _, err = parseContinue(encodeContinue("ns/a", "", 7), "")
 	require.NoError(t, err)
 	assert.Equal(t, "ns/a", after)
-	for _, token := range []string{"", "nonsense", "e30", continueAfter("../other/a", "ns", 7), continueAfter("a", "ns", 0)} {
+	for _, token := range []string{"", "nonsense", "e30", encodeContinue("../other/a", "ns", 7), encodeContinue("a", "ns", 0)} {
 		_, _, err := parseContinue(token, "ns")
 		assert.Error(t, err, token)
 	}
-	_, revision, err = parseContinue(continueAfter("a", "ns", -2), "ns")
+	_, revision, err = parseContinue(encodeContinue("a", "ns", -2), "ns")
 	require.NoError(t, err)
 	assert.EqualValues(t, continueNewest, revision, "any negative one is the newest")
 }
 
 func TestRenderingsAreBounded(t *testing.T) {
 	store := newOneNode(t)
-	r := &renderings{limit: func() int { return 3000 }}
+	r := &jsonCache{limit: func() int { return 3000 }}
 	for i := range 100 {
-		store.change(t, fsm.OpCreate, "ns", version(uint64(i)), nil)
+		store.change(t, fsm.OpCreate, "ns", formatRevision(uint64(i)), nil)
 	}
 	for range 3 {
 		for object := range store.State().Scan("leases", "", "") {
-			rendered, err := r.of(ofLeases, object)
+			rendered, err := r.get(ofLeases, object)
 			require.NoError(t, err)
 			assert.Contains(t, string(rendered.JSON()), `"name":"`+object.Key.Name+`"`)
 			assert.LessOrEqual(t, r.bytes, r.limit())
@@ -116,7 +116,7 @@ func TestRenderingsAreBounded(t *testing.T) {
 	}
 	held := 0
 	for object := range store.State().Scan("leases", "", "") {
-		if kept := object.Rendering(func() any { return new(rendering) }).(*rendering).json.Load(); kept != nil {
+		if kept := object.Rendering(func() any { return new(jsonCacheEntry) }).(*jsonCacheEntry).json.Load(); kept != nil {
 			held += len(kept.JSON())
 		}
 	}
@@ -128,7 +128,7 @@ func TestResponsesToWritesAreNotCached(t *testing.T) {
 	d := openDoor(t)
 	cached := func() bool {
 		object := d.store.State().Get(fsm.Key{Resource: "leases", Namespace: "ns", Name: "a"})
-		return object.Rendering(func() any { return new(rendering) }).(*rendering).json.Load() != nil
+		return object.Rendering(func() any { return new(jsonCacheEntry) }).(*jsonCacheEntry).json.Load() != nil
 	}
 	require.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, leaseNamed("a")).StatusCode)
 	assert.False(t, cached(), "after a create")
@@ -154,7 +154,7 @@ func TestLargeListsAreCompressedForThoseWhoTakeIt(t *testing.T) {
 	d := openDoor(t)
 	d.client.Transport.(*http.Transport).DisableCompression = true
 	for i := range 2000 {
-		d.store.change(t, fsm.OpCreate, "ns", version(uint64(i)), map[string]string{"label": "value"})
+		d.store.change(t, fsm.OpCreate, "ns", formatRevision(uint64(i)), map[string]string{"label": "value"})
 	}
 	plain := d.do(t, "GET", leasesPath, "")
 	assert.Empty(t, plain.Header.Get("Content-Encoding"))

@@ -13,34 +13,34 @@ import (
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// render encodes an answer's object or value. kind is nil if the request's path has none.
-func (s *server) render(kind *decide.Kind, f form, answer *response) (contentType string, body []byte, err error) {
-	if answer.object != nil {
-		body, err = s.renderStored(kind, f, answer.object)
+// render encodes resp.object or resp.value. kind is nil if the request is not for a stored resource.
+func (s *server) render(kind *decide.Kind, f responseFormat, resp *response) (contentType string, body []byte, err error) {
+	if resp.object != nil {
+		body, err = s.renderStored(kind, f, resp.object)
 		return f.ContentType(), body, err
 	}
-	value, isObject := answer.value.(object.Object)
-	if status, ok := answer.value.(*metav1.Status); ok {
-		f = f.unshaped()
+	value, isObject := resp.value.(object.Object)
+	if status, ok := resp.value.(*metav1.Status); ok {
+		f = f.withoutShape()
 		status.APIVersion, status.Kind = "v1", "Status"
 		body, err = f.Encode(status)
 	} else if isObject && kind != nil {
 		body, err = renderUnstored(kind, f, value)
 	} else {
-		body, err = f.EncodeShaped(answer.value)
+		body, err = f.EncodeShaped(resp.value)
 	}
 	return f.ContentType(), body, err
 }
 
-// renderStored renders a stored version.
-func (s *server) renderStored(kind *decide.Kind, f form, version *fsm.Object) ([]byte, error) {
+// renderStored encodes a stored object in the format f.
+func (s *server) renderStored(kind *decide.Kind, f responseFormat, stored *fsm.Object) ([]byte, error) {
 	if err := f.Check(false); err != nil {
 		return nil, err
 	}
 	if f.Encoding == media.Protobuf {
-		return f.AppendProtobuf(nil, kind.Stored(version))
+		return f.AppendProtobuf(nil, kind.Stored(stored))
 	}
-	rendered, err := s.renderings.of(kind, version)
+	rendered, err := s.jsonCache.get(kind, stored)
 	if err != nil {
 		return nil, err
 	}
@@ -48,29 +48,29 @@ func (s *server) renderStored(kind *decide.Kind, f form, version *fsm.Object) ([
 	case media.Partial:
 		return f.Convert(f.AppendPartial(nil, rendered))
 	case media.Table:
-		row, err := s.row(kind, version)
+		row, err := s.tableRow(kind, stored)
 		if err != nil {
 			return nil, err
 		}
-		return f.table(metav1.ListMeta{ResourceVersion: strconv.FormatUint(version.Revision, 10)}, []media.Row{row})
+		return f.encodeTable(metav1.ListMeta{ResourceVersion: strconv.FormatUint(stored.Revision, 10)}, []media.Row{row})
 	}
 	return f.Convert(rendered.JSON())
 }
 
-// row returns a stored version as a row of a Table.
-func (s *server) row(kind *decide.Kind, version *fsm.Object) (media.Row, error) {
-	rendered, err := s.renderings.of(kind, version)
+// tableRow converts a stored object to a row of a Table.
+func (s *server) tableRow(kind *decide.Kind, stored *fsm.Object) (media.Row, error) {
+	rendered, err := s.jsonCache.get(kind, stored)
 	if err != nil {
 		return media.Row{}, err
 	}
-	decoded, err := kind.Open(version)
+	decoded, err := kind.Open(stored)
 	if err != nil {
 		return media.Row{}, err
 	}
 	return kind.Row(decoded, rendered), nil
 }
 
-func (f form) table(meta metav1.ListMeta, rows []media.Row) ([]byte, error) {
+func (f responseFormat) encodeTable(meta metav1.ListMeta, rows []media.Row) ([]byte, error) {
 	text, err := f.AppendTable(nil, &meta, rows, f.include, true, wallclock.Now())
 	if err != nil {
 		return nil, err
@@ -78,8 +78,8 @@ func (f form) table(meta metav1.ListMeta, rows []media.Row) ([]byte, error) {
 	return f.Convert(text)
 }
 
-// renderJSONList renders stored versions as a list that shares their cached JSON.
-func (s *server) renderJSONList(kind *decide.Kind, f form, objects []*fsm.Object, meta metav1.ListMeta) (*media.JSONList, error) {
+// renderJSONList renders stored objects as a JSON list that references their cached JSON instead of copying it.
+func (s *server) renderJSONList(kind *decide.Kind, f responseFormat, objects []*fsm.Object, meta metav1.ListMeta) (*media.JSONList, error) {
 	items, err := s.renderItems(kind, f, objects)
 	if err != nil {
 		return nil, err
@@ -87,8 +87,8 @@ func (s *server) renderJSONList(kind *decide.Kind, f form, objects []*fsm.Object
 	return kind.JSONList(&meta, items)
 }
 
-// renderList renders stored versions as a list in any form.
-func (s *server) renderList(kind *decide.Kind, f form, objects []*fsm.Object, meta metav1.ListMeta) ([]byte, error) {
+// renderList renders stored objects as a list in any format.
+func (s *server) renderList(kind *decide.Kind, f responseFormat, objects []*fsm.Object, meta metav1.ListMeta) ([]byte, error) {
 	if err := f.Check(true); err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *server) renderList(kind *decide.Kind, f form, objects []*fsm.Object, me
 			}
 			rows[i] = kind.Row(decoded, items[i])
 		}
-		return f.table(meta, rows)
+		return f.encodeTable(meta, rows)
 	}
 	if f.Encoding == media.CBOR {
 		return f.CBORList(&meta, items)
@@ -125,14 +125,14 @@ func (s *server) renderList(kind *decide.Kind, f form, objects []*fsm.Object, me
 	return f.Convert(text)
 }
 
-// renderUnstored renders an object that is not stored.
-func renderUnstored(kind *decide.Kind, f form, value object.Object) ([]byte, error) {
+// renderUnstored encodes an object that does not come from the store, such as a bookmark or the result of a dry run.
+func renderUnstored(kind *decide.Kind, f responseFormat, value object.Object) ([]byte, error) {
 	if err := f.Check(false); err != nil {
 		return nil, err
 	}
 	if f.Encoding == media.Protobuf {
 		if f.Shape == media.Partial {
-			return f.Encode(f.partial(value))
+			return f.Encode(f.partialMetadata(value))
 		}
 		return f.Encode(kind.As(value))
 	}
@@ -144,37 +144,37 @@ func renderUnstored(kind *decide.Kind, f form, value object.Object) ([]byte, err
 	case media.Partial:
 		return f.Convert(f.AppendPartial(nil, rendered))
 	case media.Table:
-		return f.table(metav1.ListMeta{ResourceVersion: value.GetResourceVersion()}, []media.Row{kind.Row(value, rendered)})
+		return f.encodeTable(metav1.ListMeta{ResourceVersion: value.GetResourceVersion()}, []media.Row{kind.Row(value, rendered)})
 	}
 	return f.Convert(rendered.JSON())
 }
 
-// listMeta returns the metadata of a list in this form. Only a list of whole objects names its shard.
-func (f form) listMeta(meta metav1.ListMeta) metav1.ListMeta {
+// listMeta returns the list metadata for this format. Only a list of whole objects includes ShardInfo.
+func (f responseFormat) listMeta(meta metav1.ListMeta) metav1.ListMeta {
 	if f.Shape != media.Whole {
 		meta.ShardInfo = nil
 	}
 	return meta
 }
 
-func (f form) partial(value object.Object) *metav1.PartialObjectMetadata {
+func (f responseFormat) partialMetadata(value object.Object) *metav1.PartialObjectMetadata {
 	partial := &metav1.PartialObjectMetadata{ObjectMeta: *object.Meta(value)}
 	partial.APIVersion, partial.Kind = "meta.k8s.io/"+f.Version, "PartialObjectMetadata"
 	return partial
 }
 
-// largeListError says that only the first fit objects of a list are within Config.MaxRenderBytes.
-type largeListError struct{ objects, fit int }
+// largeListError means that a list exceeds Config.MaxRenderBytes. Only its first maxObjects objects would fit.
+type largeListError struct{ objects, maxObjects int }
 
 func (e *largeListError) Error() string {
-	return fmt.Sprintf("a list of %d objects exceeds the node's memory limit in this format: request protobuf, or paginate with limit=%d", e.objects, e.fit)
+	return fmt.Sprintf("a list of %d objects exceeds the node's memory limit in this format: request protobuf, or paginate with limit=%d", e.objects, e.maxObjects)
 }
 
-// expansion returns about how many bytes a list takes in this form, while it is rendered, for each byte of its objects' JSON.
-func (f form) expansion() int64 {
+// memoryPerJSONByte returns roughly how many bytes of memory rendering a list in this format needs per byte of the objects' JSON.
+func (f responseFormat) memoryPerJSONByte() int64 {
 	switch {
 	case f.Encoding == media.YAML:
-		return 48 // the library builds a tree of all values
+		return 48 // the YAML library builds a tree of all values
 	case f.Pretty:
 		return 6
 	case f.Encoding != media.JSON || f.Shape != media.Whole:
@@ -184,17 +184,17 @@ func (f form) expansion() int64 {
 }
 
 // renderItems returns the JSON of a list's objects, or an error as soon as the list would exceed Config.MaxRenderBytes. The stored size
-// does not tell: JSON writes some characters as six bytes.
-func (s *server) renderItems(kind *decide.Kind, f form, objects []*fsm.Object) ([]media.Rendered, error) {
+// cannot predict this, because JSON escapes some characters as six bytes.
+func (s *server) renderItems(kind *decide.Kind, f responseFormat, objects []*fsm.Object) ([]media.Rendered, error) {
 	items, bytes := make([]media.Rendered, len(objects)), int64(0)
 	for i, object := range objects {
 		var err error
-		if items[i], err = s.renderings.of(kind, object); err != nil {
+		if items[i], err = s.jsonCache.get(kind, object); err != nil {
 			return nil, err
 		}
-		bytes += f.expansion() * int64(len(items[i].JSON()))
-		if most := s.config.MaxRenderBytes; most > 0 && bytes > most && i > 0 {
-			return nil, &largeListError{objects: len(objects), fit: i}
+		bytes += f.memoryPerJSONByte() * int64(len(items[i].JSON()))
+		if limit := s.config.MaxRenderBytes; limit > 0 && bytes > limit && i > 0 {
+			return nil, &largeListError{objects: len(objects), maxObjects: i}
 		}
 	}
 	return items, nil

@@ -17,103 +17,103 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// request is one HTTP request as the pipeline understood it. One function makes each part whole, and nothing changes it later. Verbs write
-// only trail, admission and warnings.
+// request is the parsed state of one HTTP request. Each part is set by the function that its comment names, and does not change afterwards.
+// Handlers modify only auditInfo, admission and warnings.
 type request struct {
 	http      *http.Request
-	out       *writer
+	out       *recordingWriter
 	arrived   time.Time
-	encodings media.Encodings // for bodies and answers
+	encodings media.Encodings // supported for request and response bodies
 
-	target  // from the path and the method, by routes.find
-	sender  // from the credentials, by authenticate and impersonate
-	reached // by authorize
-	query   url.Values
-	form    form // encoding and shape of the answer, by negotiate
+	requestInfo // set by routes.find
+	identity    // set by authenticate and impersonate
+	authzResult // set by authorize
+	query       url.Values
+	format      responseFormat // set by negotiate
 
-	trail trail      // for the audit log
-	span  trace.Span // by startSpan; nil unless the request is traced
+	auditInfo auditInfo
+	span      trace.Span // set by startSpan; nil unless the request is traced
 
 	// body is the whole request body, if the verb has one.
 	body     []byte
-	bodyRead bool // nothing more of it will be read
+	bodyRead bool // the body has been read completely, or reading was aborted
 
-	// routed means that the verb runs, or that the request was refused no earlier than in kube-apiserver's handlers. The answer then
-	// carries the kind's warning.
-	routed bool
+	// reachedHandler is true if kube-apiserver would have passed this request to a resource handler, even one that then rejects it. Only
+	// then does the response carry the kind's deprecation warning.
+	reachedHandler bool
 
 	admission
 
-	// warnings are sent to the client in Warning headers. Verbs append to them.
+	// warnings are sent to the client in Warning headers. Handlers add to them with warn.
 	warnings []string
 }
 
-// verb is a function from a request to a response or an error.
-type verb = func(q *request) (*response, error)
+// verbHandler handles one API verb, such as get or update, or one non-resource path.
+type verbHandler = func(q *request) (*response, error)
 
-// target is what a request asks for.
-type target struct {
-	verb        string       // get, list, watch, create, update, patch, delete, deletecollection; for other paths the method
-	group       string       // of a path below /apis/GROUP/VERSION
-	version     string       // of a path below /apis/GROUP/VERSION
-	kind        *decide.Kind // of a resource that is stored here; nil for all other paths
-	key         fsm.Key      // for a path of a resource; Name is empty for a collection, Namespace for all namespaces
-	subresource string
-	known       bool // the path exists and supports the method; metrics take labels from the path only then
-	writes      bool // the verb may change what is stored
-	columnless  bool // the resource has no Table
-	health      bool // a health check, which is answered however busy the server is
-	scrape      bool // a request for metrics, which has a limit of its own
-	page        bool // a file of the page for browsers, which needs no right
-	answer      verb // the function that answers the request
+// requestInfo describes what a request asks for, like kube-apiserver's RequestInfo, and which handler serves it.
+type requestInfo struct {
+	verb          string       // get, list, watch, create, update, patch, delete or deletecollection; the lowercase method for a non-resource path
+	group         string       // API group from the path
+	version       string       // API version from the path
+	kind          *decide.Kind // nil unless the path is for a resource that Leasehold stores
+	key           fsm.Key      // zero for a non-resource path; Name is empty for a collection, and Namespace is empty for all namespaces
+	subresource   string
+	supported     bool // the path exists and supports the method; only then do metrics use labels from the path
+	isWrite       bool // the verb may modify stored objects
+	noTable       bool // the resource cannot be returned as a Table
+	isHealthCheck bool // exempt from the limits
+	isScrape      bool // a request for /metrics, which has its own limit
+	isUIFile      bool // a static file of the web UI, which needs no permission
+	handler       verbHandler
 }
 
-// sender is who sent a request.
-type sender struct {
-	proven   *auth.User // whose credentials came with the request; nil without any
-	user     *auth.User // whose rights count: proven, or the user that it impersonates
-	stranger bool       // proven is nil or anonymous
-	lapsed   string     // the common name of a certificate that was rejected only as revoked or expired
+// identity describes who sent a request.
+type identity struct {
+	authenticated    *auth.User // the user that the credentials identify; nil without credentials
+	user             *auth.User // the user to authorize: the impersonated user if there is one, otherwise the authenticated user
+	anonymous        bool       // authenticated is nil or system:anonymous
+	rejectedCertName string     // the common name of a client certificate that was rejected only because it is revoked or expired
 
-	protocols []string // of a watch: socketProtocols as the client has sent it
+	webSocketProtocols []string // a watch's Sec-WebSocket-Protocol header, saved before authentication removes the token from it
 }
 
-// reached is how far a request came on its way to its verb.
-type reached int
+// authzResult is the outcome of authorizing a request.
+type authzResult int
 
 const (
-	unknownSender reached = iota // refused before there was a decision on the right to it, or without one
-	knownSender                  // the user is known, or the request needs none, but there is no right to it
-	allowed
+	authzUndecided authzResult = iota // rejected before authorization, or for missing credentials
+	authzForbidden                    // the user, who may be anonymous, was not granted permission
+	authzAllowed
 )
 
-// trail collects facts about a request for the audit log. The pipeline and the verbs fill them in.
-type trail struct {
-	id       string         // of the request, also in the answer's header; "" until auditID is called
-	refusal  *metav1.Status // the Status that a refused client got
-	answered string         // name of the object in the answer
-	renewal  bool           // a write has only renewed a Lease; set only with Config.AuditOmitsRenewals
-	panicked bool           // the answer was cut off, or reports a fault of this program
+// auditInfo collects facts about a request for the audit log. The pipeline and the handlers fill it in.
+type auditInfo struct {
+	id           string         // also sent in the Audit-Id response header; "" until auditID is called
+	errorStatus  *metav1.Status // the Status of an error response
+	responseName string         // name of the object in the response
+	renewal      bool           // a write has only renewed a Lease; set only with Config.AuditOmitsRenewals
+	panicked     bool           // the handler panicked, because of a bug or to abort the response
 
-	name, uid, version string // from the metadata of a sent object
+	name, uid, resourceVersion string // from the metadata of the object in the request body
 }
 
-// context ends when the client goes away or the server closes the connection.
+// context returns a context that is canceled when the client disconnects or the server closes the connection.
 func (q *request) context() context.Context { return q.http.Context() }
 
-// warn adds a Warning header to the answer. A repeated text is added once.
+// warn adds a Warning header to the response, unless it is a duplicate.
 func (q *request) warn(warning string) {
 	if !slices.Contains(q.warnings, warning) {
 		q.warnings = append(q.warnings, warning)
 	}
 }
 
-// isApply tells whether a patch's body is a configuration to apply.
+// isApply reports whether a patch is a server-side apply.
 func (q *request) isApply() bool {
 	return strings.HasPrefix(q.http.Header.Get("Content-Type"), "application/apply-patch+")
 }
 
-// mutates tells whether kube-apiserver counts a verb as mutating.
+// mutates reports whether kube-apiserver counts a verb as mutating.
 func mutates(verb string) bool {
 	switch verb {
 	case "create", "update", "patch", "delete", "deletecollection":

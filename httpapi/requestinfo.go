@@ -12,12 +12,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Authorization comes before the check whether the resource and the method exist. So a request that no endpoint serves has a resource, a
-// name and a verb too. Kubernetes' conventions derive them from its path and its method.
+// A request is authorized before the server reveals whether its resource and method exist. So a request that matches no route also needs a
+// resource, a name and a verb. This file derives them from the path and the method, following Kubernetes' conventions.
 
-// infer fills in the resource of a path without a route: /api/VERSION or /apis/GROUP/VERSION, then
+// inferResource fills in the resource for a path that matches no route. A resource path is /api/VERSION or /apis/GROUP/VERSION, followed by
 // [namespaces/NAMESPACE/]RESOURCE[/NAME[/SUBRESOURCE...]]. Other paths have no resource.
-func (t *target) infer(path string) {
+func (info *requestInfo) inferResource(path string) {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
 	if len(parts) < 3 {
 		return
@@ -34,59 +34,59 @@ func (t *target) infer(path string) {
 	default:
 		return
 	}
-	t.group, t.version, parts = group, parts[0], parts[1:]
+	info.group, info.version, parts = group, parts[0], parts[1:]
 	prefix := ""
-	if len(parts) > 1 && (parts[0] == "watch" || parts[0] == "proxy") { // older paths that name the verb
+	if len(parts) > 1 && (parts[0] == "watch" || parts[0] == "proxy") { // deprecated paths that include the verb
 		prefix, parts = parts[0], parts[1:]
 	}
 	if parts[0] == "namespaces" && len(parts) > 1 {
-		t.key.Namespace = parts[1]
+		info.key.Namespace = parts[1]
 		if len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize" {
 			parts = parts[2:]
 		}
 	}
-	t.key.Resource = parts[0]
+	info.key.Resource = parts[0]
 	if len(parts) > 1 {
-		t.key.Name = parts[1]
+		info.key.Name = parts[1]
 	}
 	if len(parts) > 2 && prefix != "proxy" {
-		t.subresource = parts[2]
+		info.subresource = parts[2]
 	}
-	t.verb = prefix
+	info.verb = prefix
 }
 
-// inferVerb derives the verb from the method when the resource's path does not support the method.
-func (t *target) inferVerb(r *http.Request) {
-	if t.verb == "watch" || t.verb == "proxy" {
+// inferVerb derives the verb from the HTTP method, for a resource request whose path or method is not supported.
+func (info *requestInfo) inferVerb(r *http.Request) {
+	if info.verb == "watch" || info.verb == "proxy" {
 		return
 	}
-	named := t.key.Name != ""
+	named := info.key.Name != ""
 	switch r.Method {
 	case http.MethodPost:
-		t.verb = "create"
+		info.verb = "create"
 	case http.MethodPut:
-		t.verb = "update"
+		info.verb = "update"
 	case http.MethodPatch:
-		t.verb = "patch"
+		info.verb = "patch"
 	case http.MethodDelete:
-		t.verb = "delete"
+		info.verb = "delete"
 		if !named {
-			t.verb = "deletecollection"
+			info.verb = "deletecollection"
 		}
 	case http.MethodGet, http.MethodHead:
-		t.verb = "get"
+		info.verb = "get"
 		if !named {
-			t.verb = "list"
+			info.verb = "list"
 			if wantsWatch(r.URL) {
-				t.verb = "watch"
+				info.verb = "watch"
 			}
 		}
 	default:
-		t.verb = ""
+		info.verb = ""
 	}
 }
 
-// wantsWatch tells whether the query has the parameter watch with any value but false and 0.
+// wantsWatch reports whether the query sets the watch parameter to anything but "false" or "0".
 func wantsWatch(u *url.URL) bool {
 	if !strings.Contains(u.RawQuery, "watch") {
 		return false
@@ -95,7 +95,7 @@ func wantsWatch(u *url.URL) bool {
 	return len(values) > 0 && !slices.Contains([]string{"false", "0"}, strings.ToLower(values[0]))
 }
 
-// selectedName returns the name that a request is about. For a list or a watch this is the name that its field selector requires.
+// selectedName returns the object name to authorize. For a list or a watch this is the name that its field selector requires, if any.
 func (q *request) selectedName() string {
 	if q.key.Name != "" || q.verb != "list" && q.verb != "watch" || !strings.Contains(q.http.URL.RawQuery, "fieldSelector") {
 		return q.key.Name
@@ -105,8 +105,8 @@ func (q *request) selectedName() string {
 	if err != nil || options.FieldSelector == nil {
 		return ""
 	}
-	name, fixed := options.FieldSelector.RequiresExactMatch("metadata.name")
-	if !fixed || len(content.IsPathSegmentName(name)) > 0 {
+	name, exact := options.FieldSelector.RequiresExactMatch("metadata.name")
+	if !exact || len(content.IsPathSegmentName(name)) > 0 {
 		return ""
 	}
 	return name

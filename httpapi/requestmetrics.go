@@ -19,20 +19,20 @@ type requestMetrics struct {
 	sli        *prometheus.HistogramVec
 	size       *prometheus.HistogramVec
 
-	// series holds the metrics of each labels value that has been seen: looking one up in a vector by eight labels
-	// costs more than all of routing.
-	series sync.Map // labels to *series
+	// series caches the metrics for each combination of labels, because a lookup in a vector with eight labels costs more than all of
+	// routing.
+	series sync.Map // map[labels]*requestSeries
 }
 
-// labels are the label values of a request. All are from closed sets, so that clients cannot create any number of series.
+// labels are the label values of a request. Each comes from a fixed set, so that clients cannot cause unbounded cardinality.
 type labels struct {
 	verb, group, version, resource, subresource, scope, dryRun string
 	code                                                       int
 }
 
-type series struct {
+type requestSeries struct {
 	requests   prometheus.Counter
-	terminated prometheus.Counter // nil unless the code says that the server gave up the request
+	terminated prometheus.Counter // nil unless the code is 429 or 504
 	duration   prometheus.Observer
 	sli        prometheus.Observer // nil for dry runs
 	size       prometheus.Observer
@@ -68,7 +68,7 @@ func newRequestMetrics() *requestMetrics {
 			Buckets: prometheus.ExponentialBuckets(1000, 10, 7),
 		}, requestLabels),
 	}
-	m.prepare()
+	m.initLeaseSeries()
 	return m
 }
 
@@ -76,11 +76,11 @@ func (m *requestMetrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.requests, m.terminated, m.duration, m.sli, m.size}
 }
 
-// prepare creates the series of Leases that recording rules add up. In PromQL a sum with a missing term is missing too: a cluster without
-// any list, or without any error, would have no error budget.
-func (m *requestMetrics) prepare() {
+// initLeaseSeries creates, with the value 0, the Lease series that recording rules add up. In PromQL a sum with a missing term has no
+// result, so a cluster that has never had a list or an error would otherwise have no error budget.
+func (m *requestMetrics) initLeaseSeries() {
 	leases := labels{group: coordinationv1.GroupName, version: coordinationv1.SchemeGroupVersion.Version, resource: "leases"}
-	for _, one := range []struct {
+	for _, combination := range []struct {
 		verb, scope string
 		code        int
 	}{
@@ -88,8 +88,8 @@ func (m *requestMetrics) prepare() {
 		{"update", "resource", http.StatusOK}, {"patch", "resource", http.StatusOK}, {"delete", "resource", http.StatusOK},
 	} {
 		key := leases
-		key.verb, key.scope, key.code = one.verb, one.scope, one.code
-		m.of(key)
+		key.verb, key.scope, key.code = combination.verb, combination.scope, combination.code
+		m.seriesFor(key)
 		for _, key.code = range []int{http.StatusInternalServerError, http.StatusServiceUnavailable, http.StatusGatewayTimeout} {
 			m.requests.WithLabelValues(append([]string{strconv.Itoa(key.code), ""}, key.values()...)...)
 		}
@@ -99,43 +99,43 @@ func (m *requestMetrics) prepare() {
 	}
 }
 
-// observe counts a request that was answered.
-func (m *requestMetrics) observe(q *request, w *writer, elapsed time.Duration) {
-	one := m.of(q.labels(w.code))
-	one.requests.Inc()
-	if one.terminated != nil {
-		one.terminated.Inc()
+// observe records a completed request.
+func (m *requestMetrics) observe(q *request, w *recordingWriter, elapsed time.Duration) {
+	series := m.seriesFor(q.labels(w.code))
+	series.requests.Inc()
+	if series.terminated != nil {
+		series.terminated.Inc()
 	}
 	if q.verb == "watch" {
 		return
 	}
 	seconds := elapsed.Seconds()
-	one.duration.Observe(seconds)
-	if one.sli != nil {
-		one.sli.Observe(seconds)
+	series.duration.Observe(seconds)
+	if series.sli != nil {
+		series.sli.Observe(seconds)
 	}
-	one.size.Observe(float64(w.size))
+	series.size.Observe(float64(w.size))
 }
 
-func (m *requestMetrics) of(key labels) *series {
-	if kept, ok := m.series.Load(key); ok {
-		return kept.(*series)
+func (m *requestMetrics) seriesFor(key labels) *requestSeries {
+	if cached, ok := m.series.Load(key); ok {
+		return cached.(*requestSeries)
 	}
-	code, rest := strconv.Itoa(key.code), key.values()
-	all := append([]string{code, key.dryRun}, rest...)
-	made := &series{
+	code, common := strconv.Itoa(key.code), key.values()
+	all := append([]string{code, key.dryRun}, common...)
+	created := &requestSeries{
 		requests: m.requests.WithLabelValues(all...),
 		duration: m.duration.WithLabelValues(all...),
-		size:     m.size.WithLabelValues(rest...),
+		size:     m.size.WithLabelValues(common...),
 	}
 	if key.dryRun == "" {
-		made.sli = m.sli.WithLabelValues(rest...)
+		created.sli = m.sli.WithLabelValues(common...)
 	}
 	if key.code == http.StatusTooManyRequests || key.code == http.StatusGatewayTimeout {
-		made.terminated = m.terminated.WithLabelValues(append([]string{code}, rest...)...)
+		created.terminated = m.terminated.WithLabelValues(append([]string{code}, common...)...)
 	}
-	kept, _ := m.series.LoadOrStore(key, made)
-	return kept.(*series)
+	cached, _ := m.series.LoadOrStore(key, created)
+	return cached.(*requestSeries)
 }
 
 // values returns the values of requestLabels.
@@ -145,14 +145,14 @@ func (l labels) values() []string {
 
 func (q *request) labels(code int) labels {
 	key := labels{code: code, verb: "other"}
-	// Discovery answers any method, also one that a client made up.
-	if q.known && (q.key.Resource != "" || q.http.Method == http.MethodGet || q.http.Method == http.MethodHead) {
+	// Discovery paths accept any method, including made-up ones, which must not become label values.
+	if q.supported && (q.key.Resource != "" || q.http.Method == http.MethodGet || q.http.Method == http.MethodHead) {
 		key.verb = q.verb
 		if q.verb == "patch" && q.isApply() {
 			key.verb = "apply"
 		}
 	}
-	if q.known && q.key.Resource != "" {
+	if q.supported && q.key.Resource != "" {
 		key.group, key.version, key.resource, key.subresource = q.group, q.version, q.key.Resource, q.subresource
 		key.scope = q.scope()
 		if values := q.query["dryRun"]; len(values) > 0 {
@@ -167,7 +167,7 @@ func (q *request) labels(code int) labels {
 	return key
 }
 
-// scope tells whether a request is about one object, a namespace's or all.
+// scope returns the value of the scope label: whether the request is for one object, one namespace or the whole cluster.
 func (q *request) scope() string {
 	switch {
 	case q.key.Name != "" || q.verb == "create":

@@ -82,10 +82,10 @@ func requestCounts(t *testing.T, registry *prometheus.Registry) map[string]float
 
 func TestRequestsThatTheServerGivesUpAreTerminations(t *testing.T) {
 	m := newRequestMetrics()
-	q := &request{http: httptest.NewRequest("PUT", leasesPath+"/a", nil), target: target{known: true, verb: "update", group: "coordination.k8s.io", version: "v1"}}
+	q := &request{http: httptest.NewRequest("PUT", leasesPath+"/a", nil), requestInfo: requestInfo{supported: true, verb: "update", group: "coordination.k8s.io", version: "v1"}}
 	q.key.Resource, q.key.Name = "leases", "a"
 	for _, code := range []int{200, 409, 429, 503, 504, 504} {
-		m.observe(q, &writer{code: code}, time.Millisecond)
+		m.observe(q, &recordingWriter{code: code}, time.Millisecond)
 	}
 	for code, want := range map[string]float64{"429": 1, "504": 2} {
 		var told dto.Metric
@@ -95,13 +95,13 @@ func TestRequestsThatTheServerGivesUpAreTerminations(t *testing.T) {
 }
 
 func TestTheLifetimeOfClientCertificatesIsTold(t *testing.T) {
-	a, now := newAttempts(), time.Now()
+	a, now := newAuthMetrics(), time.Now()
 	r := httptest.NewRequest("GET", "/", nil)
-	a.certificate(r, now)
+	a.observeCertExpiry(r, now)
 	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: now.Add(90 * time.Minute)}}}
-	a.certificate(r, now)
+	a.observeCertExpiry(r, now)
 	var told dto.Metric
-	require.NoError(t, a.certificates.Write(&told))
+	require.NoError(t, a.certExpiry.Write(&told))
 	assert.Equal(t, uint64(1), told.Histogram.GetSampleCount())
 	assert.InDelta(t, 5400, told.Histogram.GetSampleSum(), 0.001)
 }

@@ -14,29 +14,29 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// response is the answer of a verb. Exactly one of object, value, document, list, stream and long is set.
+// response is the result of a handler. Exactly one of object, value, document, list, stream and longRunning is set.
 type response struct {
 	code int
 
-	// object is a stored version. It is rendered once for all requests and watches that return it.
+	// object is a stored object. Its JSON is cached, and shared by all requests and watches that return it.
 	object *fsm.Object
 
-	// value is any other API object: a list, a Status, or the result of a dry run, which carries its resourceVersion itself, if it has
-	// one. The response owns it, and rendering may change it.
+	// value is any other API object, such as a Status or the result of a dry run. Its resourceVersion, if any, must already be set. The
+	// response owns it, and rendering may modify it.
 	value apiObject
 
-	// document is an encoded body of the type documentType.
+	// document is an already encoded body, with the Content-Type documentType.
 	document     []byte
 	documentType string
 
-	// list is a body of the type documentType that is written in pieces.
+	// list is a body that is written item by item, with the Content-Type documentType.
 	list *media.JSONList
 
-	// stream writes an answer of unknown length. It runs on the request's goroutine.
+	// stream writes a response of unknown length. It runs on the request's goroutine.
 	stream func(w http.ResponseWriter)
 
-	// long is a stream without a time limit. It must return when ctx ends: see whileAllowed.
-	long func(ctx context.Context, w http.ResponseWriter)
+	// longRunning is like stream, but has no time limit. It must return when ctx is done: see runWhileAuthorized.
+	longRunning func(ctx context.Context, w http.ResponseWriter)
 
 	// header is added to the standard headers.
 	header http.Header
@@ -45,67 +45,67 @@ type response struct {
 // apiObject is an object that is rendered from its Go value and not from stored bytes.
 type apiObject = runtime.Object
 
-func text(code int, body string) *response {
+func textResponse(code int, body string) *response {
 	return &response{code: code, document: []byte(body), documentType: "text/plain; charset=utf-8"}
 }
 
-// respond writes an answer. It checks the deadline again just before the header goes out: if the process was suspended, the success of a
-// write may come too late for the client to rely on it.
-func (s *server) respond(w *writer, q *request, answer *response) {
-	if answer.stream != nil {
-		q.standardHeaders(w.Header())
-		answer.stream(w)
+// respond writes a response. It checks a write's deadline again just before sending the header: if the process was suspended, the success
+// may arrive too late for the client to rely on it.
+func (s *server) respond(w *recordingWriter, q *request, resp *response) {
+	if resp.stream != nil {
+		q.setStandardHeaders(w.Header())
+		resp.stream(w)
 		return
 	}
-	if answer.long != nil {
-		q.standardHeaders(w.Header())
+	if resp.longRunning != nil {
+		q.setStandardHeaders(w.Header())
 		if q.verb == "watch" {
-			s.audit(q, audit.ResponseStarted, answer.code)
+			s.audit(q, audit.ResponseStarted, resp.code)
 		}
-		s.whileAllowed(q, func(ctx context.Context) { answer.long(ctx, w) })
+		s.runWhileAuthorized(q, func(ctx context.Context) { resp.longRunning(ctx, w) })
 		return
 	}
-	contentType, body, err := answer.documentType, answer.document, error(nil)
-	if body == nil && answer.list == nil {
-		contentType, body, err = s.render(q.kind, q.form, answer)
+	contentType, body, err := resp.documentType, resp.document, error(nil)
+	if body == nil && resp.list == nil {
+		contentType, body, err = s.render(q.kind, q.format, resp)
 	}
 	if err != nil {
-		s.refuse(w, q, err)
+		s.respondError(w, q, err)
 		return
 	}
-	if s.late(q) {
-		s.refuse(w, q, errLate)
+	if s.pastDeadline(q) {
+		s.respondError(w, q, errPastDeadline)
 		return
 	}
-	if answer.list != nil {
-		send(w, q, answer, contentType, answer.list)
+	if resp.list != nil {
+		send(w, q, resp, contentType, resp.list)
 		return
 	}
-	send(w, q, answer, contentType, encoded(body))
+	send(w, q, resp, contentType, bytesPayload(body))
 }
 
-// refuse writes an error's Status.
-func (s *server) refuse(w *writer, q *request, err error) {
-	if byRouter(err) {
-		q.routed = false
+// respondError writes the Status for an error.
+func (s *server) respondError(w *recordingWriter, q *request, err error) {
+	if isRouterError(err) {
+		q.reachedHandler = false
 	}
 	status := statusOf(err)
-	q.trail.refusal = status
-	answer := &response{code: int(status.Code), value: status, header: http.Header{}}
+	q.auditInfo.errorStatus = status
+	resp := &response{code: int(status.Code), value: status, header: http.Header{}}
 	if status.Details != nil && status.Details.RetryAfterSeconds > 0 {
-		answer.header.Set("Retry-After", strconv.Itoa(int(status.Details.RetryAfterSeconds)))
+		resp.header.Set("Retry-After", strconv.Itoa(int(status.Details.RetryAfterSeconds)))
 	}
-	if status.Code >= http.StatusServiceUnavailable && s.betterElsewhere() {
-		answer.header["Connection"] = closing // the client's next connection may reach another node
+	if status.Code >= http.StatusServiceUnavailable && s.shouldTryOtherNode() {
+		resp.header["Connection"] = connectionClose // the client's next connection may reach another node
 	}
 	if status.Reason == "Forbidden" {
-		answer.header.Set("X-Content-Type-Options", "nosniff")
+		resp.header.Set("X-Content-Type-Options", "nosniff")
 	}
-	contentType, body, err := s.render(q.kind, q.form.plain(), answer)
+	contentType, body, err := s.render(q.kind, q.format.forStatus(), resp)
 	if err != nil {
 		s.logger.Error("failed to encode a Status", "error", err)
 	}
-	send(w, q, answer, contentType, encoded(body))
+	send(w, q, resp, contentType, bytesPayload(body))
 }
 
 // payload is a body whose length is known before it is written.
@@ -115,86 +115,86 @@ type payload interface {
 	Gzip() []byte
 }
 
-// encoded is a payload in memory.
-type encoded []byte
+// bytesPayload is a payload that is entirely in memory.
+type bytesPayload []byte
 
-func (e encoded) Len() int     { return len(e) }
-func (e encoded) Gzip() []byte { return media.Gzip(e) }
+func (e bytesPayload) Len() int     { return len(e) }
+func (e bytesPayload) Gzip() []byte { return media.Gzip(e) }
 
-func (e encoded) Stream(w io.Writer) error {
+func (e bytesPayload) Stream(w io.Writer) error {
 	_, err := w.Write(e)
 	return err
 }
 
-func send(w *writer, q *request, answer *response, contentType string, body payload) {
+func send(w *recordingWriter, q *request, resp *response, contentType string, body payload) {
 	header := w.Header()
-	q.standardHeaders(header)
-	for name, values := range answer.header {
+	q.setStandardHeaders(header)
+	for name, values := range resp.header {
 		header[name] = values
 	}
 	header["Content-Type"] = []string{contentType}
 	size := body.Len()
 	if size > media.MaxPlain && media.TakesGzip(q.http.Header.Get("Accept-Encoding")) {
-		body = encoded(body.Gzip())
+		body = bytesPayload(body.Gzip())
 		size = body.Len()
 		header["Content-Encoding"], header["Vary"] = []string{"gzip"}, []string{"Accept-Encoding"}
 	}
 	header["Content-Length"] = []string{strconv.Itoa(size)}
-	q.sending()
-	w.WriteHeader(answer.code)
+	q.startSending()
+	w.WriteHeader(resp.code)
 	bulk.Expect(q.http, size)
 	_ = body.Stream(w) // fails when the client is gone
 }
 
-// standardHeaders sets the headers of every answer. There are no flow schemas here. Clients use their uids only to see whether two
-// requests were treated alike, and all are.
-func (q *request) standardHeaders(header http.Header) {
+// setStandardHeaders sets the headers that every response has. Leasehold has no FlowSchemas or priority levels, so their UIDs are constant.
+// Clients only compare these UIDs to see whether two requests were classified alike.
+func (q *request) setStandardHeaders(header http.Header) {
 	header["Audit-Id"] = []string{q.auditID()}
 	header["Cache-Control"] = notCached
-	if q.stranger && q.http.ProtoMajor == 2 && !q.countPageFile() {
-		header["Connection"] = closing
+	if q.anonymous && q.http.ProtoMajor == 2 && !q.countUIFile() {
+		header["Connection"] = connectionClose
 	}
-	if warnings := q.told(); len(warnings) > 0 {
+	if warnings := q.allWarnings(); len(warnings) > 0 {
 		header["Warning"] = warningHeaders(warnings)
 	}
-	if q.reached >= knownSender {
+	if q.authzResult >= authzForbidden {
 		header["X-Kubernetes-Pf-Flowschema-Uid"] = flowUID
 		header["X-Kubernetes-Pf-Prioritylevel-Uid"] = flowUID
 	}
 }
 
-// told returns all warnings of an answer, in order.
-func (q *request) told() []string {
-	if !q.routed || q.kind == nil || q.kind.Warning == "" {
+// allWarnings returns the kind's deprecation warning, if it applies, followed by the request's own warnings.
+func (q *request) allWarnings() []string {
+	if !q.reachedHandler || q.kind == nil || q.kind.Warning == "" {
 		return q.warnings
 	}
 	return append([]string{q.kind.Warning}, q.warnings...)
 }
 
-// closing ends an HTTP/2 connection once its streams are answered. Clients without valid credentials get it, because they could otherwise
-// send cheap requests without end on one connection. To honest ones a new connection is no loss. HTTP/2 does not transmit the header
-// itself.
-var closing = []string{"close"}
+// connectionClose is the value of "Connection: close". Over HTTP/2, net/http does not send the header, but closes the connection once its
+// streams have finished. Clients without valid credentials get it, because they could otherwise flood one connection with cheap requests.
+// Legitimate clients simply reconnect.
+var connectionClose = []string{"close"}
 
 var notCached = []string{"no-cache, private"}
 
 var flowUID = []string{"00000000-0000-0000-0000-000000000000"}
 
-// writer records the status code and the size of the answer for the log, the metrics and the pipeline's recover.
-type writer struct {
+// recordingWriter records the status code and the size of the response for logging, metrics and panic recovery.
+type recordingWriter struct {
 	http.ResponseWriter
 	code int // 0 until the header is written
 	size int
 }
 
-func (w *writer) WriteHeader(code int) {
+func (w *recordingWriter) WriteHeader(code int) {
 	if w.code == 0 {
 		w.code = code
 	}
 	w.ResponseWriter.WriteHeader(code)
 }
 
-func (w *writer) Write(p []byte) (int, error) {
+func (w *recordingWriter) Write(p []byte) (int, error) {
 	if w.code == 0 {
 		w.code = http.StatusOK
 	}
@@ -204,4 +204,4 @@ func (w *writer) Write(p []byte) (int, error) {
 }
 
 // Unwrap lets http.ResponseController flush and set deadlines.
-func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *recordingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

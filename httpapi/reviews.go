@@ -18,36 +18,36 @@ import (
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// Reviews answer questions of users about themselves: who they are (kubectl auth whoami) and what they may do (kubectl auth can-i). A
-// client asks by creating a review. It is answered at once and not stored.
+// Self-subject reviews let users ask who they are (kubectl auth whoami) and what they may do (kubectl auth can-i). A client creates a
+// review object, and the server returns it with the status filled in. Reviews are not stored.
 
-// answerer answers one review. It may change and return sent. manager is the client's field manager.
-type answerer = func(q *request, sent object.Object, manager string) (object.Object, error)
+// reviewFunc evaluates one review. It may modify and return submitted. manager is the client's field manager.
+type reviewFunc = func(q *request, submitted object.Object, manager string) (object.Object, error)
 
-func (s *server) addReviews(t *routes) {
+func (s *server) addReviews(table *routes) {
 	for _, r := range []struct {
 		discovery.Resource
-		kind   *object.Kind
-		answer answerer
+		kind     *object.Kind
+		evaluate reviewFunc
 	}{
-		{discovery.SelfSubjectReviews(), &review.Subject, whoAmI},
-		{discovery.SelfSubjectAccessReviews(), &review.Access, s.mayI},
-		{discovery.SelfSubjectRulesReviews(), &review.Rules, s.whatMayI},
+		{discovery.SelfSubjectReviews(), &review.Subject, selfSubjectReview},
+		{discovery.SelfSubjectAccessReviews(), &review.Access, s.selfSubjectAccessReview},
+		{discovery.SelfSubjectRulesReviews(), &review.Rules, s.selfSubjectRulesReview},
 	} {
-		t.add("/apis/"+r.Group+"/"+r.Version+"/"+r.Plural, func(t target, sent *http.Request, _ map[string]string) target {
-			t.group, t.version, t.key = r.Group, r.Version, fsm.Key{Resource: r.Plural}
-			t.columnless = true
-			t = t.by("create", asked(r.kind, r.answer))
-			if sent.Method != http.MethodPost {
-				return t.unsupported()
+		table.add("/apis/"+r.Group+"/"+r.Version+"/"+r.Plural, func(info requestInfo, httpRequest *http.Request, _ map[string]string) requestInfo {
+			info.group, info.version, info.key = r.Group, r.Version, fsm.Key{Resource: r.Plural}
+			info.noTable = true
+			info = info.withVerb("create", reviewHandler(r.kind, r.evaluate))
+			if httpRequest.Method != http.MethodPost {
+				return info.methodNotAllowed()
 			}
-			return t
+			return info
 		})
 	}
 }
 
-// asked returns the verb for a review. It reads the options and the body like a create, but stores nothing.
-func asked(kind *object.Kind, answer answerer) verb {
+// reviewHandler returns the handler for one kind of review. It parses the options and the body like create, but stores nothing.
+func reviewHandler(kind *object.Kind, evaluate reviewFunc) verbHandler {
 	return func(q *request) (*response, error) {
 		options, err := q.writeOptions("CreateOptions")
 		if err != nil {
@@ -57,86 +57,86 @@ func asked(kind *object.Kind, answer answerer) verb {
 		if err != nil {
 			return nil, err
 		}
-		sent, warnings, err := media.Decode(kind, q.body, encoding, validationOf(options))
+		submitted, warnings, err := media.Decode(kind, q.body, encoding, validationOf(options))
 		if err != nil {
 			return nil, err
 		}
 		for _, warning := range warnings {
 			q.warn(warning)
 		}
-		object.WipeSystemFields(object.Meta(sent))
-		sent.SetNamespace("")
-		answered, err := answer(q, sent, q.manager(options))
+		object.WipeSystemFields(object.Meta(submitted))
+		submitted.SetNamespace("")
+		result, err := evaluate(q, submitted, q.manager(options))
 		if err != nil {
 			return nil, err
 		}
-		return &response{code: http.StatusCreated, value: kind.As(answered)}, nil
+		return &response{code: http.StatusCreated, value: kind.As(result)}, nil
 	}
 }
 
-// whoAmI returns the user that the server has found, after impersonation.
-func whoAmI(q *request, _ object.Object, _ string) (object.Object, error) {
-	answer := &authenticationv1.SelfSubjectReview{}
-	answer.CreationTimestamp = object.Moment(wallclock.Now())
-	answer.Status.UserInfo = authenticationv1.UserInfo{Username: q.user.Name, UID: q.user.UID, Groups: q.user.Groups}
+// selfSubjectReview returns the request's user, after impersonation.
+func selfSubjectReview(q *request, _ object.Object, _ string) (object.Object, error) {
+	result := &authenticationv1.SelfSubjectReview{}
+	result.CreationTimestamp = object.Moment(wallclock.Now())
+	result.Status.UserInfo = authenticationv1.UserInfo{Username: q.user.Name, UID: q.user.UID, Groups: q.user.Groups}
 	for key, values := range q.user.Extra {
-		if answer.Status.UserInfo.Extra == nil {
-			answer.Status.UserInfo.Extra = make(map[string]authenticationv1.ExtraValue)
+		if result.Status.UserInfo.Extra == nil {
+			result.Status.UserInfo.Extra = make(map[string]authenticationv1.ExtraValue)
 		}
-		answer.Status.UserInfo.Extra[key] = values
+		result.Status.UserInfo.Extra[key] = values
 	}
-	return answer, nil
+	return result, nil
 }
 
-// mayI tells whether the user may do one thing.
-func (s *server) mayI(q *request, sent object.Object, manager string) (object.Object, error) {
-	question := sent.(*authorizationv1.SelfSubjectAccessReview)
-	if err := review.Fits(question); err != nil {
+// selfSubjectAccessReview evaluates whether the user may perform one action.
+func (s *server) selfSubjectAccessReview(q *request, submitted object.Object, manager string) (object.Object, error) {
+	accessReview := submitted.(*authorizationv1.SelfSubjectAccessReview)
+	if err := review.Fits(accessReview); err != nil {
 		return nil, err
 	}
-	owned, err := review.ManagedFields(question, manager, wallclock.Now())
+	managedFields, err := review.ManagedFields(accessReview, manager, wallclock.Now())
 	if err != nil {
 		return nil, err
 	}
-	question.ManagedFields = owned
-	if found := review.Validate(question); len(found) > 0 {
-		return nil, apierrors.NewInvalid(schema.GroupKind{Group: authorizationv1.GroupName}, "", bound.Faults(found))
+	accessReview.ManagedFields = managedFields
+	if errs := review.Validate(accessReview); len(errs) > 0 {
+		return nil, apierrors.NewInvalid(schema.GroupKind{Group: authorizationv1.GroupName}, "", bound.Faults(errs))
 	}
 	var action auth.Action
-	question.Status = authorizationv1.SubjectAccessReviewStatus{}
-	if asked := question.Spec.ResourceAttributes; asked != nil {
-		action = auth.Action{Verb: asked.Verb, Group: asked.Group, Resource: asked.Resource, Subresource: asked.Subresource,
-			Namespace: asked.Namespace, Name: asked.Name}
-		question.Status.EvaluationError = review.Misunderstood(asked)
+	accessReview.Status = authorizationv1.SubjectAccessReviewStatus{}
+	if attributes := accessReview.Spec.ResourceAttributes; attributes != nil {
+		action = auth.Action{Verb: attributes.Verb, Group: attributes.Group, Resource: attributes.Resource, Subresource: attributes.Subresource,
+			Namespace: attributes.Namespace, Name: attributes.Name}
+		accessReview.Status.EvaluationError = review.Misunderstood(attributes)
 	} else {
-		asked := question.Spec.NonResourceAttributes
-		action = auth.Action{Verb: asked.Verb, OnPath: true, Path: asked.Path}
+		attributes := accessReview.Spec.NonResourceAttributes
+		action = auth.Action{Verb: attributes.Verb, OnPath: true, Path: attributes.Path}
 	}
-	question.Status.Allowed, question.Status.Reason, err = auth.Review(s.rights(q), q.user, &action)
+	accessReview.Status.Allowed, accessReview.Status.Reason, err = auth.Review(s.authorizerFor(q), q.user, &action)
 	if err != nil {
-		question.Status.EvaluationError = err.Error()
+		accessReview.Status.EvaluationError = err.Error()
 	}
-	return question, nil
+	return accessReview, nil
 }
 
-// whatMayI returns everything that the user may do in one namespace, and on paths.
-func (s *server) whatMayI(q *request, sent object.Object, _ string) (object.Object, error) {
-	namespace := sent.(*authorizationv1.SelfSubjectRulesReview).Spec.Namespace
+// selfSubjectRulesReview returns the user's permissions in one namespace, and for non-resource URLs.
+func (s *server) selfSubjectRulesReview(q *request, submitted object.Object, _ string) (object.Object, error) {
+	namespace := submitted.(*authorizationv1.SelfSubjectRulesReview).Spec.Namespace
 	if namespace == "" {
 		return nil, badRequest("no namespace on request")
 	}
-	answer := &authorizationv1.SelfSubjectRulesReview{Status: authorizationv1.SubjectRulesReviewStatus{
+	result := &authorizationv1.SelfSubjectRulesReview{Status: authorizationv1.SubjectRulesReviewStatus{
 		ResourceRules: []authorizationv1.ResourceRule{}, NonResourceRules: []authorizationv1.NonResourceRule{},
 	}}
-	_, answer.Status.Incomplete = s.config.Rights.(auth.Delegating)
+	_, result.Status.Incomplete = s.config.Rights.(auth.Delegating)
 	resources, paths := s.config.Rights.Rules(q.user, namespace)
 	for _, rule := range resources {
-		answer.Status.ResourceRules = append(answer.Status.ResourceRules,
+		result.Status.ResourceRules = append(result.Status.ResourceRules,
 			authorizationv1.ResourceRule{Verbs: rule.Verbs, APIGroups: rule.Groups, Resources: rule.Resources, ResourceNames: rule.Names})
 	}
 	for _, rule := range paths {
-		answer.Status.NonResourceRules = append(answer.Status.NonResourceRules,
+		result.Status.NonResourceRules = append(result.Status.NonResourceRules,
 			authorizationv1.NonResourceRule{Verbs: rule.Verbs, NonResourceURLs: rule.Paths})
 	}
-	return answer, nil
+	return result, nil
 }

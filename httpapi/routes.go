@@ -23,119 +23,119 @@ type routes struct {
 	endpoints map[string]endpoint
 }
 
-// newRoutes registers all paths. API paths may end with a slash. A double slash is accepted only where it is registered. Paths are
-// matched unescaped, so %2F counts as a slash.
+// newRoutes registers all paths. API paths may have a trailing slash. A double slash matches only where it is registered. Routing uses the
+// percent-decoded path, as in kube-apiserver, so %2F separates segments like a slash.
 func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, namespaces decide.NamespaceKinds) *routes {
-	t := &routes{router: mux.NewRouter().SkipClean(true), endpoints: make(map[string]endpoint)}
+	table := &routes{router: mux.NewRouter().SkipClean(true), endpoints: make(map[string]endpoint)}
 
 	for _, k := range kinds {
 		root := "/apis/" + k.GroupVersion().String()
 		if k.Group == "" {
 			root = "/api/" + k.Version
 		}
-		some := "/namespaces/{namespace}/" + k.Resource.Resource
-		t.add(root+some+"/{name}", s.one(k))
-		t.add(root+some, s.some(k))
-		t.add(root+"/"+k.Resource.Resource, s.all(k))
-		// Clients that build the path above leave the segment empty if no namespace is given: list_namespaced_lease("") in Python.
-		t.add(root+"/namespaces//"+k.Resource.Resource, s.all(k))
-		t.add(root+"/namespaces//"+k.Resource.Resource+"/{name}", s.one(k)) // answers 400
+		collection := "/namespaces/{namespace}/" + k.Resource.Resource
+		table.add(root+collection+"/{name}", s.objectEndpoint(k))
+		table.add(root+collection, s.collectionEndpoint(k))
+		table.add(root+"/"+k.Resource.Resource, s.allNamespacesEndpoint(k))
+		// Generated clients leave the segment empty if the namespace is "", as list_namespaced_lease("") does in Python.
+		table.add(root+"/namespaces//"+k.Resource.Resource, s.allNamespacesEndpoint(k))
+		table.add(root+"/namespaces//"+k.Resource.Resource+"/{name}", s.objectEndpoint(k)) // responds with 400
 
-		// The older paths for watches, which some hand-written clients still use.
-		t.add(root+"/watch"+some+"/{name}", s.watchOnly(k))
-		t.add(root+"/watch"+some, s.watchOnly(k))
-		t.add(root+"/watch/"+k.Resource.Resource, s.watchOnly(k))
+		// The deprecated /watch/ paths, which some hand-written clients still use.
+		table.add(root+"/watch"+collection+"/{name}", s.legacyWatchEndpoint(k))
+		table.add(root+"/watch"+collection, s.legacyWatchEndpoint(k))
+		table.add(root+"/watch/"+k.Resource.Resource, s.legacyWatchEndpoint(k))
 	}
 
-	s.addNamespaces(t, namespaces)
-	s.addReviews(t)
+	s.addNamespaces(table, namespaces)
+	s.addReviews(table)
 
-	s.addHealth(t)
+	s.addHealth(table)
 	for path, extra := range s.config.Extra {
-		t.addExactly(path, extra.endpoint)
+		table.addExactly(path, extra.endpoint)
 	}
-	t.addExactly("/metrics", s.scrape)
-	t.addExactly("/", s.index(documents))
+	table.addExactly("/metrics", s.metricsEndpoint)
+	table.addExactly("/", s.indexEndpoint(documents))
 	for path, document := range documents {
 		if strings.HasPrefix(path, "/openapi/") {
-			t.addExactly(path, discover(document))
+			table.addExactly(path, discoveryEndpoint(document))
 		} else {
-			t.add(path, discover(document))
+			table.add(path, discoveryEndpoint(document))
 		}
 	}
-	addPage(t)
-	return t
+	addUI(table)
+	return table
 }
 
-func (t *routes) add(path string, e endpoint) {
-	t.endpoints[path] = e
-	t.router.Path(path + "{slash:/?}").Name(path)
+func (table *routes) add(path string, e endpoint) {
+	table.endpoints[path] = e
+	table.router.Path(path + "{slash:/?}").Name(path)
 }
 
-// addExactly adds a path that does not accept a slash at the end: health, metrics and OpenAPI are not part of the API.
-func (t *routes) addExactly(path string, e endpoint) {
-	t.endpoints[path] = e
-	t.router.Path(path).Name(path)
+// addExactly registers a path that must not have a trailing slash. It is for paths outside the API: health, metrics and OpenAPI.
+func (table *routes) addExactly(path string, e endpoint) {
+	table.endpoints[path] = e
+	table.router.Path(path).Name(path)
 }
 
-// find returns what the path and the method of a request ask for.
-func (t *routes) find(r *http.Request) target {
-	found := target{verb: strings.ToLower(r.Method)}
-	if match := new(mux.RouteMatch); t.router.Match(r, match) {
-		found.known = true
-		found = t.endpoints[match.Route.GetName()](found, r, match.Vars)
+// find routes a request by its path and method.
+func (table *routes) find(r *http.Request) requestInfo {
+	info := requestInfo{verb: strings.ToLower(r.Method)}
+	if match := new(mux.RouteMatch); table.router.Match(r, match) {
+		info.supported = true
+		info = table.endpoints[match.Route.GetName()](info, r, match.Vars)
 	} else {
-		found.answer = noSuchPath
-		found.infer(r.URL.Path)
+		info.handler = noSuchPath
+		info.inferResource(r.URL.Path)
 	}
-	if !found.known && found.key.Resource != "" {
-		found.inferVerb(r)
+	if !info.supported && info.key.Resource != "" {
+		info.inferVerb(r)
 	}
-	found.writes = mutates(found.verb) && found.key.Resource != ""
-	return found
+	info.isWrite = mutates(info.verb) && info.key.Resource != ""
+	return info
 }
 
-// index answers / with the paths that do not belong to a resource, and sends browsers to the page.
-func (s *server) index(documents discovery.Documents) endpoint {
+// indexEndpoint returns the endpoint for /, which lists the non-resource paths or redirects a browser to the web UI.
+func (s *server) indexEndpoint(documents discovery.Documents) endpoint {
 	paths := []string{"/healthz", "/livez", "/metrics", "/readyz"}
 	paths = slices.AppendSeq(paths, maps.Keys(documents))
 	paths = slices.AppendSeq(paths, maps.Keys(s.config.Extra))
 	slices.Sort(paths)
-	return func(t target, r *http.Request, vars map[string]string) target {
+	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
 		if fromBrowser(r) {
-			return pageFile(ui.Redirect())(t, r, vars)
+			return uiFileEndpoint(ui.Redirect())(info, r, vars)
 		}
-		t.answer = func(*request) (*response, error) {
+		info.handler = func(*request) (*response, error) {
 			body, err := json.MarshalIndent(metav1.RootPaths{Paths: paths}, "", "  ")
 			return &response{code: http.StatusOK, document: body, documentType: "application/json"}, err
 		}
-		return t
+		return info
 	}
 }
 
-// fromBrowser reports whether a request opens a page. To accept text/html is not enough: Java's HttpURLConnection does so by default.
+// fromBrowser reports whether a request is a browser navigation. Accepting text/html is not enough: Java's HttpURLConnection does by default.
 func fromBrowser(r *http.Request) bool {
 	accept := strings.ReplaceAll(r.Header.Get("Accept"), " ", "")
 	return r.Method == http.MethodGet && (accept == "text/html" || strings.HasPrefix(accept, "text/html,application/xhtml+xml"))
 }
 
-// discover serves the path of a discovery document.
-func discover(document *discovery.Document) endpoint {
-	return func(t target, r *http.Request, _ map[string]string) target {
+// discoveryEndpoint returns the endpoint for a discovery or OpenAPI document.
+func discoveryEndpoint(document *discovery.Document) endpoint {
+	return func(info requestInfo, r *http.Request, _ map[string]string) requestInfo {
 		if !document.AnyMethod && r.Method != http.MethodGet {
-			return t.unsupported()
+			return info.methodNotAllowed()
 		}
-		t.answer = func(q *request) (*response, error) {
-			shown := document
-			if q.proven != nil && q.proven.Forwarded {
-				shown = document.ForAggregator()
+		info.handler = func(q *request) (*response, error) {
+			served := document
+			if q.authenticated != nil && q.authenticated.Forwarded {
+				served = document.ForAggregator()
 			}
-			answer, err := shown.Answer(q.http)
-			if err == nil && len(answer.Body) > media.MaxPlain { // it may be compressed
-				err = q.affordAnswer(int64(len(answer.Body)))
+			result, err := served.Answer(q.http)
+			if err == nil && len(result.Body) > media.MaxPlain { // large enough to be gzipped, which costs CPU and memory
+				err = q.reserveForResponse(int64(len(result.Body)))
 			}
-			return &response{code: answer.Code, document: answer.Body, documentType: answer.ContentType, header: answer.Header}, err
+			return &response{code: result.Code, document: result.Body, documentType: result.ContentType, header: result.Header}, err
 		}
-		return t
+		return info
 	}
 }

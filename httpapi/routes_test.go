@@ -39,8 +39,8 @@ func TestThePathAndTheMethodSayWhatARequestAsksFor(t *testing.T) {
 			got := s.routes.find(httptest.NewRequest(c.method, c.url, nil))
 			assert.Equal(t, c.verb, got.verb)
 			assert.Equal(t, c.key, got.key)
-			assert.Equal(t, c.known, got.known)
-			assert.NotNil(t, got.answer)
+			assert.Equal(t, c.known, got.supported)
+			assert.NotNil(t, got.handler)
 		})
 	}
 }

@@ -59,7 +59,7 @@ func TestSeededWatchDrop(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				newWatch(s, selector{}, store.State().Revision(), time.Minute).run(t.Context(), out, &start{})
+				newWatch(s, selector{}, store.State().Revision(), time.Minute).run(t.Context(), out, &watchStart{})
 			}()
 			synctest.Wait()
 			store.change(t, fsm.OpCreate, "ns", "a", nil)
@@ -109,7 +109,7 @@ func TestSeededWatchGapAfterSnapshot(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				newWatch(s, selector{}, first, time.Minute).run(t.Context(), out, &start{})
+				newWatch(s, selector{}, first, time.Minute).run(t.Context(), out, &watchStart{})
 			}()
 			synctest.Wait()
 
@@ -155,7 +155,7 @@ func TestSeededBookmarkAhead(t *testing.T) {
 	d := openDoor(t)
 	first := d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	f := d.follow(t, fmt.Sprintf("%s?watch=true&allowWatchBookmarks=true&resourceVersion=%d", leasesPath, first))
-	assert.Equal(t, fmt.Sprintf("BOOKMARK / %d", first+aheadBy), f.next().String())
+	assert.Equal(t, fmt.Sprintf("BOOKMARK / %d", first+seededBookmarkLead), f.next().String())
 	d.store.change(t, fsm.OpUpdate, "ns", "a", nil)
 	assert.Equal(t, fmt.Sprintf("MODIFIED ns/a %d", first+1), f.next().String(), "older than the bookmark")
 }
@@ -174,5 +174,5 @@ func TestSeededListTorn(t *testing.T) {
 	two := page("&continue=" + one.Continue)
 	require.Len(t, two.Items, 1)
 	assert.Equal(t, one.ResourceVersion, two.ResourceVersion)
-	assert.Equal(t, version(first+1), two.Items[0].ResourceVersion, "newer than the list")
+	assert.Equal(t, formatRevision(first+1), two.Items[0].ResourceVersion, "newer than the list")
 }

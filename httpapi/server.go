@@ -15,23 +15,22 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// server answers requests from one store. Its methods that take a request and return a response or an error are the
-// verbs; one file holds each.
+// server serves the API from one store. The handler of each verb is a method in the file named after the verb.
 type server struct {
 	config    Config
 	store     Store
 	logger    hclog.Logger
 	routes    *routes
 	limits    *limits
-	deadlines *deadlines
+	deadlines *deadlineContexts
 	metrics   *metrics
-	resources []string // of the namespaced kinds
+	resources []string // resource names of the namespaced kinds
 
 	encodings  media.Encodings
 	patchTypes []types.PatchType
 
-	renderings renderings
-	wasReady   atomic.Bool // written by readiness
+	jsonCache  jsonCache
+	wasReady   atomic.Bool // the store has been ready at least once; set by readiness
 	revokedLog rate.Sometimes
 	follower   *follow.Follower
 }
@@ -47,13 +46,13 @@ func New(config Config, store Store) (http.Handler, error) {
 		store:     store,
 		logger:    config.Logger,
 		limits:    newLimits(&config),
-		deadlines: newDeadlines(config.Deadline),
+		deadlines: newDeadlineContexts(config.Deadline),
 
 		encodings:  media.Standard,
 		patchTypes: patchTypes,
 
-		renderings: renderings{limit: func() int { return renderingsLimit(store.State(), config.MaxCacheBytes) }},
-		revokedLog: rate.Sometimes{Interval: revokedLogEvery},
+		jsonCache:  jsonCache{limit: func() int { return jsonCacheLimit(store.State(), config.MaxCacheBytes) }},
+		revokedLog: rate.Sometimes{Interval: revokedLogInterval},
 		follower:   config.Follower,
 	}
 	if s.follower == nil {

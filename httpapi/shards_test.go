@@ -86,7 +86,7 @@ func TestEachLeaseIsInTheListOfOneShardAndInItsWatch(t *testing.T) {
 	d := openDoor(t, sharded)
 	var watches []*follower
 	for _, shard := range quarters {
-		watches = append(watches, d.follow(t, leasesPath+"?watch=true&resourceVersion="+version(d.store.State().Revision())+
+		watches = append(watches, d.follow(t, leasesPath+"?watch=true&resourceVersion="+formatRevision(d.store.State().Revision())+
 			"&shardSelector="+url.QueryEscape(shard)))
 	}
 	for n := range 60 {
@@ -104,7 +104,7 @@ func TestEachLeaseIsInTheListOfOneShardAndInItsWatch(t *testing.T) {
 	}
 	var all []string
 	for object := range d.store.State().Scan("leases", "ns", "") {
-		all = append(all, object.Key.Name+" "+version(object.Revision))
+		all = append(all, object.Key.Name+" "+formatRevision(object.Revision))
 	}
 	d.markEnds(t)
 
@@ -233,7 +233,7 @@ func TestALongShardSelectorIsParsedOnlyWithASeat(t *testing.T) {
 	long := strings.Repeat(wholeShard+"||", 10) + wholeShard
 	assert.Equal(t, 200, code(long))
 	assert.Equal(t, 500, code(strings.Repeat("a.", maxHeader/3)+"a{}"))
-	fill(t, d.limits().costly)
+	fill(t, d.limits().cpuSeats)
 	assert.Equal(t, 429, code(long))
 	assert.Equal(t, 200, code(wholeShard))
 }
@@ -243,11 +243,11 @@ func TestADeletionKeepsItsSeatAfterALongShardSelector(t *testing.T) {
 	for _, writes := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) { // so that the seat cannot lapse
 			q := &request{http: httptest.NewRequest("DELETE", leasesPath, nil), arrived: time.Now()}
-			q.limits, q.writes = d.limits(), writes
+			q.limits, q.isWrite = d.limits(), writes
 			_, err := (&server{config: Config{ShardedListAndWatch: true}}).parseShard(q, strings.Repeat(wholeShard+"||", 10)+wholeShard)
 			require.NoError(t, err)
-			assert.Equal(t, writes, q.large.seat.Held())
-			q.rise()
+			assert.Equal(t, writes, q.large.cpuSeat.Held())
+			q.releaseSeat()
 		})
 	}
 }

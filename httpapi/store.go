@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// Store holds the methods of a cluster node that the verbs need. *cluster.Node implements it, and states their contracts.
+// Store is the part of a cluster node that the handlers need. *cluster.Node implements it, and documents the methods.
 type Store interface {
 	Propose(ctx context.Context, command fsm.Command) (fsm.Result, error)
 	Barrier(ctx context.Context) error
@@ -23,16 +23,16 @@ type Store interface {
 // Writer writes objects for the server's own controllers.
 type Writer struct{ *controllers.Writer }
 
-// NewWriter returns a Writer whose fields are owned by manager.
+// NewWriter returns a Writer that uses manager as its field manager.
 func NewWriter(node Store, manager string) (*Writer, error) {
 	w, err := controllers.NewWriter(node, manager)
 	return &Writer{w}, err
 }
 
-// ErrRefused means that the state which a write was based on has changed. Nothing was written.
+// ErrRefused means that a write was rejected because the state that it was based on has changed. Nothing was written.
 var ErrRefused = store.ErrRefused
 
-// NewQuota returns a quota of limit bytes that spares renewals, takeovers and deletes. All servers of a node should propose through one.
+// NewQuota returns a storage quota of limit bytes. Renewals, changes of holder and deletes are exempt. A node's servers should share one Quota.
 func NewQuota(node store.Node, limit int64) *store.Quota {
 	return store.NewQuota(node, limit, decide.Spared)
 }

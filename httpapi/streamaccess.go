@@ -12,13 +12,13 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/recheck"
 )
 
-// abortAfter is how long a stream that has lost its access may take to end, before it is cut off.
-const abortAfter = 8 * time.Second
+// abortGracePeriod is how long a stream that is no longer authorized has to finish before it is aborted.
+const abortGracePeriod = 8 * time.Second
 
-// socketProtocols is the header from which authentication removes a WebSocket's token.
-const socketProtocols = "Sec-Websocket-Protocol"
+// webSocketProtocolHeader can carry a WebSocket client's bearer token. Authentication removes the token from the header.
+const webSocketProtocolHeader = "Sec-Websocket-Protocol"
 
-// streamAccess ends a long response once its request would get 401 or 403.
+// streamAccess terminates a long-running response once its request would get 401 or 403.
 type streamAccess struct {
 	server *server
 	q      *request
@@ -26,38 +26,38 @@ type streamAccess struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu    sync.Mutex  // guards what follows
-	done  bool        // the ResponseWriter must no longer be used
-	abort *time.Timer // nil while the stream has access
+	mu         sync.Mutex  // guards the fields below
+	done       bool        // the ResponseWriter must no longer be used
+	abortTimer *time.Timer // nil while the stream is authorized
 }
 
-// whileAllowed runs a stream. Its context ends with the request, or when the request has lost its credentials or permission.
-func (s *server) whileAllowed(q *request, run func(context.Context)) {
+// runWhileAuthorized calls run with a context that is canceled with the request, or when the request loses its credentials or permission.
+func (s *server) runWhileAuthorized(q *request, run func(context.Context)) {
 	a := &streamAccess{server: s, q: q, action: q.action()}
 	a.ctx, a.cancel = context.WithCancel(q.context())
 	defer a.finish()
-	defer recheck.Start(a.keep)()
+	defer recheck.Start(a.recheckAccess)()
 	run(a.ctx)
 }
 
-// keep reports whether the stream may go on, and ends it otherwise.
+// recheckAccess reports whether the stream is still authorized. If not, it starts to terminate the stream.
 //
-// client-go's reflector resumes a watch after the end of its body or of its connection. It lists again after an ERROR event, the reset of
-// an HTTP/2 stream, or a 401.
-func (a *streamAccess) keep() bool {
+// It prefers a clean close: client-go's reflector resumes a watch after the body or the connection is closed, but relists after an ERROR
+// event, an HTTP/2 stream reset or a 401.
+func (a *streamAccess) recheckAccess() bool {
 	err := a.check()
 	if err == nil || errors.Is(err, auth.ErrUndecided) {
 		return true
 	}
-	a.server.logger.Debug("ending a stream that has lost its access", "from", a.q.http.RemoteAddr, "path", a.q.http.URL.Path, "error", err)
+	a.server.logger.Debug("closing a watch or stream whose client is no longer authorized", "from", a.q.http.RemoteAddr, "path", a.q.http.URL.Path, "error", err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.done {
 		return false
 	}
-	a.abort = time.AfterFunc(abortAfter, a.cutOff)
-	// With an invalid certificate the client would resume on the same connection, and get 401. So the server gets time to close that
-	// first: see auth.Authenticator.CertificateLost.
+	a.abortTimer = time.AfterFunc(abortGracePeriod, a.abortStream)
+	// If only the client certificate is invalid, do not cancel yet: the client would resume on the same connection and get 401. Give the
+	// server time to close the connection instead (see auth.Authenticator.CertificateLost).
 	if !errors.Is(err, auth.ErrUnknownCertificate) || errors.Is(err, auth.ErrUnknownToken) {
 		a.cancel()
 	}
@@ -72,27 +72,27 @@ func (a *streamAccess) check() (err error) {
 			err = errPanicked
 		}
 	}()
-	r, rights := a.q.http, a.server.config.Rights
-	if a.q.protocols != nil {
+	r, authorizer := a.q.http, a.server.config.Rights
+	if a.q.webSocketProtocols != nil {
 		r = r.Clone(a.ctx)
-		r.Header[socketProtocols] = a.q.protocols
+		r.Header[webSocketProtocolHeader] = a.q.webSocketProtocols
 	}
-	if cluster, ok := rights.(auth.Cancelable); ok {
+	if cancelable, ok := authorizer.(auth.Cancelable); ok {
 		ctx, cancel := recheck.Context(a.ctx)
 		defer cancel()
-		rights = recheckRights{cluster, ctx}
+		authorizer = recheckAuthorizer{cancelable, ctx}
 	}
 	user, err := a.server.config.Reauthenticator.Authenticate(r)
 	if err == nil && user != nil {
-		user, err = auth.Impersonate(rights, user, r.Header, a.action)
+		user, err = auth.Impersonate(authorizer, user, r.Header, a.action)
 	}
 	if err != nil {
 		return err
 	}
-	return auth.Authorise(rights, user, a.action)
+	return auth.Authorise(authorizer, user, a.action)
 }
 
-func (a *streamAccess) cutOff() {
+func (a *streamAccess) abortStream() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.done {
@@ -106,17 +106,17 @@ func (a *streamAccess) finish() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.done = true
-	if a.abort != nil && a.abort.Stop() {
-		_ = http.NewResponseController(a.q.out).SetWriteDeadline(time.Now().Add(closeWait)) // net/http has yet to write the end
+	if a.abortTimer != nil && a.abortTimer.Stop() {
+		_ = http.NewResponseController(a.q.out).SetWriteDeadline(time.Now().Add(closeTimeout)) // net/http still has to write the end of the body
 	}
 }
 
-type recheckRights struct {
+type recheckAuthorizer struct {
 	auth.Cancelable
 	ctx context.Context
 }
 
 // Ask implements auth.Delegating.
-func (r recheckRights) Ask(user *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
+func (r recheckAuthorizer) Ask(user *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
 	return r.AskContext(r.ctx, user, action)
 }

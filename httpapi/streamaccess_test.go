@@ -126,7 +126,7 @@ func (g *streamRig) start(t *testing.T, protocol, path, credential string) io.Re
 	switch {
 	case credential == "certificate":
 	case protocol == "websocket":
-		r.Header.Set(socketProtocols, "chat, base64url.bearer.authorization.k8s.io."+base64.RawURLEncoding.EncodeToString([]byte(userToken)))
+		r.Header.Set(webSocketProtocolHeader, "chat, base64url.bearer.authorization.k8s.io."+base64.RawURLEncoding.EncodeToString([]byte(userToken)))
 	default:
 		r.Header.Set("Authorization", "Bearer "+userToken)
 	}

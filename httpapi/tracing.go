@@ -10,10 +10,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// startSpan returns the span of an authorized request, which begins at its arrival, or nil if the request is not traced. It comes
-// after authorization, since a traceparent header can force a trace.
+// startSpan starts a span at the request's arrival time, or returns nil if the request is not traced. It must be called only after
+// authorization, because a traceparent header can force sampling.
 func (s *server) startSpan(q *request) trace.Span {
-	if s.config.Tracer == nil || q.kind == nil || !q.known || q.verb == "watch" {
+	if s.config.Tracer == nil || q.kind == nil || !q.supported || q.verb == "watch" {
 		return nil
 	}
 	parent := propagation.TraceContext{}.Extract(q.context(), propagation.HeaderCarrier(q.http.Header))
@@ -24,8 +24,8 @@ func (s *server) startSpan(q *request) trace.Span {
 	return span
 }
 
-// endSpan describes the request and its answer in its span, if it has one.
-func (q *request) endSpan(out *writer) {
+// endSpan adds the request's attributes and status code to its span, if it has one, and ends the span.
+func (q *request) endSpan(out *recordingWriter) {
 	if q.span == nil {
 		return
 	}
@@ -33,7 +33,7 @@ func (q *request) endSpan(out *writer) {
 		attribute.String("http.request.method", q.http.Method),
 		attribute.String("url.path", q.http.URL.EscapedPath()),
 		attribute.Int("http.response.status_code", out.code),
-		attribute.String("audit-id", strings.ToValidUTF8(q.auditID(), "?")), // protobuf would refuse the whole batch of spans
+		attribute.String("audit-id", strings.ToValidUTF8(q.auditID(), "?")), // invalid UTF-8 would fail the export of the whole batch of spans
 	)
 	if out.code >= http.StatusInternalServerError {
 		q.span.SetStatus(codes.Error, http.StatusText(out.code))

@@ -6,30 +6,30 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// update replaces an object, or creates it if there is none. To replace one, the body must have the resourceVersion that it was made
-// from. To create one, any resourceVersion will do, but a uid is a conflict.
+// update replaces an object, or creates it if it does not exist. A replacement must carry the resourceVersion that it is based on. For a
+// creation the resourceVersion is ignored, but a uid causes a conflict.
 func (s *server) update(q *request) (*response, error) {
 	options, err := q.writeOptions("UpdateOptions")
 	if err != nil {
 		return nil, err
 	}
-	sent, err := decodeObject(q, options)
+	submitted, err := decodeObject(q, options)
 	if err != nil {
 		return nil, err
 	}
-	if err := q.kind.InNamespace(sent, q.key.Namespace); err != nil {
+	if err := q.kind.InNamespace(submitted, q.key.Namespace); err != nil {
 		return nil, err
 	}
-	if err := decide.Named(sent, q.key.Name); err != nil {
+	if err := decide.Named(submitted, q.key.Name); err != nil {
 		return nil, err
 	}
-	if err := fieldmanager.Fits(sent); err != nil {
+	if err := fieldmanager.Fits(submitted); err != nil {
 		return nil, err
 	}
-	turn := 0
-	return s.write(q, len(options.DryRun) > 0, func(present *fsm.Object) (decide.Next, error) {
-		next := sent
-		if turn++; turn > 1 { // the first round has changed sent
+	attempt := 0
+	return s.write(q, len(options.DryRun) > 0, func(current *fsm.Object) (decide.Next, error) {
+		next := submitted
+		if attempt++; attempt > 1 { // the first attempt has modified submitted, so decode the body again
 			var err error
 			if next, err = decodeObject(q, options); err != nil {
 				return decide.Next{}, err
@@ -38,15 +38,15 @@ func (s *server) update(q *request) (*response, error) {
 				return decide.Next{}, err
 			}
 		}
-		if present != nil {
-			return q.kind.Update(present, next, s.by(q, q.manager(options)))
+		if current != nil {
+			return q.kind.Update(current, next, s.changeAuthor(q, q.manager(options)))
 		}
 		if err := q.kind.UpdateMissing(next); err != nil {
 			return decide.Next{}, err
 		}
-		if err := s.admit(q, next); err != nil {
+		if err := s.admitCreate(q, next); err != nil {
 			return decide.Next{}, err
 		}
-		return q.kind.Create(next, s.by(q, q.manager(options)))
+		return q.kind.Create(next, s.changeAuthor(q, q.manager(options)))
 	})
 }

@@ -7,25 +7,25 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 )
 
-// Limits for the texts in an answer's Warning headers, in runes. A body can cause any number of warnings of any length.
+// Limits on the text in a response's Warning headers. A request body can cause any number of warnings of any length.
 const (
-	maxWarnings = 4096 // for all texts together; above it, maxWarning applies
-	maxWarning  = 256  // for each text; when maxWarnings is reached, further texts are dropped
+	maxTotalWarningRunes = 4096 // if all warnings together exceed this, they are truncated, and further ones are dropped once it is reached again
+	maxWarningRunes      = 256  // the length to which each warning is then truncated
 )
 
 // warningCode marks a persistent warning: proxies and caches pass it on.
 const warningCode = 299
 
-// warningHeaders returns the values of the Warning headers. As in kube-apiserver, each text appears once, texts that a header cannot hold
-// are dropped, and texts are shortened only if they are too long together.
+// warningHeaders returns the values of the Warning headers. As in kube-apiserver, duplicates and texts that are invalid in a header are
+// dropped, and texts are truncated only if their total length is too large.
 func warningHeaders(warnings []string) []string {
-	told := warningRecorder{known: make(map[string]bool)}
+	recorder := warningRecorder{seen: make(map[string]bool)}
 	for _, warning := range warnings {
 		for _, line := range warningLines(warning) {
-			told.add(line)
+			recorder.add(line)
 		}
 	}
-	return told.headers
+	return recorder.headers
 }
 
 // warningLines splits a warning of the YAML decoder that covers several lines.
@@ -42,23 +42,23 @@ func warningLines(warning string) []string {
 	return []string{warning}
 }
 
-// warningRecorder gathers warnings one by one.
+// warningRecorder accumulates Warning header values within the limits above.
 type warningRecorder struct {
-	headers []string
-	texts   []string // as they were added
-	known   map[string]bool
-	runes   int  // in headers
-	full    bool // texts are shortened from here on
+	headers    []string
+	texts      []string // untruncated
+	seen       map[string]bool
+	runes      int  // total length of the texts in headers
+	truncating bool // maxTotalWarningRunes was exceeded, so all texts are truncated
 }
 
 func (r *warningRecorder) add(text string) {
-	if text == "" || r.known[text] || r.full && r.runes >= maxWarnings {
+	if text == "" || r.seen[text] || r.truncating && r.runes >= maxTotalWarningRunes {
 		return
 	}
-	r.known[text] = true
+	r.seen[text] = true
 	r.texts = append(r.texts, text)
-	if !r.full && r.runes+utf8.RuneCountInString(text) > maxWarnings {
-		r.full, r.runes, r.headers = true, 0, nil
+	if !r.truncating && r.runes+utf8.RuneCountInString(text) > maxTotalWarningRunes {
+		r.truncating, r.runes, r.headers = true, 0, nil
 		for _, earlier := range r.texts {
 			r.write(earlier)
 		}
@@ -68,8 +68,8 @@ func (r *warningRecorder) add(text string) {
 }
 
 func (r *warningRecorder) write(text string) {
-	if r.full {
-		text = firstRunes(text, maxWarning)
+	if r.truncating {
+		text = firstRunes(text, maxWarningRunes)
 	}
 	header, err := utilnet.NewWarningHeader(warningCode, "-", text)
 	if err != nil {

@@ -28,7 +28,7 @@ func TestWarningsAreShortenedWhenTheyAreTooMuch(t *testing.T) {
 	for i := range 100 {
 		many = append(many, fmt.Sprintf("%03d%s", i, strings.Repeat("x", 1000)))
 	}
-	assert.Len(t, warningHeaders(many), maxWarnings/maxWarning)
+	assert.Len(t, warningHeaders(many), maxTotalWarningRunes/maxWarningRunes)
 }
 
 // TestWarningsOfALargeBodyAreBounded sends many unknown fields with long names.
@@ -40,6 +40,6 @@ func TestWarningsOfALargeBodyAreBounded(t *testing.T) {
 	}
 	got := d.do(t, http.MethodPost, "/apis/coordination.k8s.io/v1/namespaces/ns/leases", `{"metadata":{"name":"a"},`+fields.String()+`"spec":{}}`)
 	require.Equal(t, http.StatusCreated, got.StatusCode, got.body)
-	assert.Less(t, len(strings.Join(got.Header["Warning"], "")), 2*maxWarnings)
+	assert.Less(t, len(strings.Join(got.Header["Warning"], "")), 2*maxTotalWarningRunes)
 	assert.NotEmpty(t, got.Header["Warning"])
 }

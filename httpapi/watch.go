@@ -21,93 +21,93 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// watch is one open watch, on its request's own goroutine. It queues no events: its reader has a position in the history. If a client is
-// too slow for the history, its watch ends with the error that the version has expired.
+// watch is one open watch, which runs on its request's goroutine. It has no event queue, only a position in the shared history. If the
+// client falls so far behind that this position is compacted, the watch terminates with 410 (Expired).
 type watch struct {
-	server   *server
-	interest follow.Interest
-	reader   *follow.Reader // while it runs
-	form     form
-	selector selector
-	scene    scene
-	out      output
-	pace     pace
-	after    uint64 // the watch shows the changes after this revision
+	server        *server
+	interest      follow.Interest
+	reader        *follow.Reader // set by run
+	format        responseFormat
+	selector      selector
+	eventWriter   eventWriter
+	out           watchTransport
+	throttle      watchThrottle
+	startRevision uint64 // the watch sends the changes after this revision
 
-	bookmarks bool          // the client asked for bookmarks
-	closing   bool          // a bookmark closes the initial events
-	columns   bool          // the columns of a Table have been sent
-	timeout   time.Duration // how long it lasts
-	end       time.Time     // while it runs
+	bookmarks      bool          // the client asked for bookmarks
+	markInitialEnd bool          // send a bookmark after the initial events (sendInitialEvents)
+	columnsSent    bool          // the column definitions of a Table have been sent
+	timeout        time.Duration // total duration of the watch
+	deadline       time.Time     // set by run
 
-	buffer  []byte // frames not written yet
-	frames  int    // number of frames in buffer
-	told    prometheus.Counter
-	lent    *[]byte // the pool's slice that buffer began with
-	flushed bool    // everything written has been flushed, the header included
+	buffer       []byte // encoded events (frames) that have not been written yet
+	frames       int    // number of frames in buffer
+	eventsSent   prometheus.Counter
+	pooledBuffer *[]byte // the sync.Pool slice that buffer started from; nil while the watch is idle
+	flushed      bool    // everything written has been flushed, the header included
 }
 
-// scene decides which events a watch shows. Its methods append them to the watch's buffer.
-type scene interface {
-	showState(state *fsm.State) error                              // all objects of state, as added
-	showEvent(event *fsm.Event) error                              // one change, if it concerns the client
-	showMark(revision uint64, annotations map[string]string) error // a bookmark
+// eventWriter converts the store's objects and changes into watch events, and appends them to the watch's buffer.
+type eventWriter interface {
+	writeState(state *fsm.State) error                                  // an ADDED event for each matching object in state
+	writeEvent(event *fsm.Event) error                                  // the events for one change, if it matches the watch
+	writeBookmark(revision uint64, annotations map[string]string) error // a BOOKMARK event
 }
 
-// output sends a watch's frames to the client.
-type output interface {
-	// write takes whole frames, but only one at a time if single returns true.
+// watchTransport sends a watch's frames (encoded events) to the client, over plain HTTP or a WebSocket.
+type watchTransport interface {
+	// write writes complete frames. If oneFramePerWrite returns true, it must be called with exactly one.
 	write(accepted media.Accepted, frames []byte) error
-	single() bool
+	oneFramePerWrite() bool
 	// flush sends what was written.
 	flush() error
-	// abort makes a write or flush that is under way fail. It may be called from any goroutine.
+	// abort interrupts a blocked write or flush. It may be called from any goroutine.
 	abort()
 }
 
 const (
-	// A watch without a timeout lasts between once and twice this long, so that clients do not all reconnect at one time.
-	minWatch = 30 * time.Minute
+	// A watch without timeoutSeconds lasts a random time between this and twice this, so that clients do not all reconnect at once.
+	minWatchTimeout = 30 * time.Minute
 
-	firstBookmark = time.Second // after the start
-	bookmarkEvery = time.Minute
-	lastBookmark  = 2 * time.Second // before the timeout
+	firstBookmarkDelay = time.Second // after the watch starts
+	bookmarkInterval   = time.Minute
+	lastBookmarkMargin = 2 * time.Second // the last bookmark is sent this long before the timeout
 
-	aheadBy = 16 // changes that a bookmark with the fault seeded.BookmarkAhead is ahead
+	seededBookmarkLead = 16 // the injected bug seeded.BookmarkAhead adds this to the revision of a bookmark
 )
 
-// start is the first part of a watch, before it follows the history.
-type start struct {
-	state  *fsm.State // its objects are shown as added; nil for none
-	failed error      // sent instead of anything else
+// watchStart is what a watch sends before it starts to stream changes.
+type watchStart struct {
+	state *fsm.State // its objects are sent as ADDED events; nil for no initial events
+	err   error      // if not nil, sent as the only event
 }
 
-// watch follows the changes of a namespace's objects or of all objects.
+// watch streams the changes to the objects in one namespace or in all namespaces.
 func (s *server) watch(q *request) (*response, error) {
 	options, err := s.listOptions(q)
 	if err != nil {
 		return nil, err
 	}
 	w := s.newWatch(q, options, options.selector.interest())
-	w.scene = objects{w}
-	return w.begin(q, options)
+	w.eventWriter = objectEventWriter{w}
+	return w.prepare(q, options)
 }
 
-func (s *server) newWatch(q *request, options *listOptions, of follow.Interest) *watch {
+func (s *server) newWatch(q *request, options *listOptions, interest follow.Interest) *watch {
 	return &watch{
-		server: s, interest: of, form: q.form, selector: options.selector,
-		pace:      pace{request: q},
-		bookmarks: options.AllowWatchBookmarks,
-		timeout:   watchTimeout(options.TimeoutSeconds),
-		told:      s.metrics.events.WithLabelValues(q.group, q.version, q.key.Resource),
+		server: s, interest: interest, format: q.format, selector: options.selector,
+		throttle:   watchThrottle{request: q},
+		bookmarks:  options.AllowWatchBookmarks,
+		timeout:    watchTimeout(options.TimeoutSeconds),
+		eventsSent: s.metrics.events.WithLabelValues(q.group, q.version, q.key.Resource),
 	}
 }
 
-// begin decides where a watch begins. Without a version, or with 0, it begins with the present objects. sendInitialEvents overrides this
-// for any version.
-func (w *watch) begin(q *request, options *listOptions) (*response, error) {
+// prepare determines the starting revision and returns the streaming response. If the resourceVersion is unset or 0, the watch first sends
+// the existing objects. sendInitialEvents, if set, overrides this default for any resourceVersion.
+func (w *watch) prepare(q *request, options *listOptions) (*response, error) {
 	s := w.server
-	revision, err := options.version()
+	revision, err := options.revision()
 	if err != nil {
 		return nil, err
 	}
@@ -119,42 +119,42 @@ func (w *watch) begin(q *request, options *listOptions) (*response, error) {
 	if _, err := store.Local(s.store); err != nil {
 		return nil, err
 	}
-	w.after = revision
+	w.startRevision = revision
 	if seeded.WatchDupOnResume && revision > fsm.FirstRevision {
-		w.after--
+		w.startRevision--
 	}
 	if seeded.WatchFutureOld {
-		w.after = min(w.after, s.store.State().Revision())
+		w.startRevision = min(w.startRevision, s.store.State().Revision())
 	}
-	initial := revision == 0
+	sendInitial := revision == 0
 	if options.SendInitialEvents != nil {
-		initial = *options.SendInitialEvents
-		w.closing = initial
+		sendInitial = *options.SendInitialEvents
+		w.markInitialEnd = sendInitial
 	}
-	first := new(start)
+	initial := new(watchStart)
 	switch {
 	case options.ResourceVersion == "":
-		if first.state, err = s.newest(); err != nil {
+		if initial.state, err = s.linearizableState(); err != nil {
 			return nil, err
 		}
-	case initial || revision == 0:
-		first.state, err = s.notOlder(q.context(), revision)
+	case sendInitial || revision == 0:
+		initial.state, err = s.stateNotOlderThan(q.context(), revision)
 		if apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) {
-			first.failed = err // sent as an event
+			initial.err = err // sent as an ERROR event, not as an HTTP error
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	if first.state != nil {
-		w.after = first.state.Revision()
-		if !initial {
-			first.state = nil
+	if initial.state != nil {
+		w.startRevision = initial.state.Revision()
+		if !sendInitial {
+			initial.state = nil
 		}
 	}
-	if err := w.form.checkStream(); err != nil {
+	if err := w.format.checkStream(); err != nil {
 		return nil, err
 	}
-	return &response{code: http.StatusOK, long: func(ctx context.Context, out http.ResponseWriter) { w.serve(ctx, q, out, first) }}, nil
+	return &response{code: http.StatusOK, longRunning: func(ctx context.Context, out http.ResponseWriter) { w.serve(ctx, q, out, initial) }}, nil
 }
 
 // watchTimeout returns how long a watch lasts. seconds is the client's timeout, nil or 0 for none.
@@ -162,62 +162,61 @@ func watchTimeout(seconds *int64) time.Duration {
 	if seconds != nil && *seconds != 0 {
 		return time.Duration(max(*seconds, 0)) * time.Second
 	}
-	return minWatch + rand.N(minWatch)
+	return minWatchTimeout + rand.N(minWatchTimeout)
 }
 
-// serve writes the answer until the watch ends.
-func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, first *start) {
-	open := w.server.metrics.watches.WithLabelValues("WATCH", q.group, q.version, q.key.Resource, "", q.scope(), "apiserver")
-	open.Inc()
-	defer open.Dec()
+// serve streams the response until the watch terminates.
+func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, initial *watchStart) {
+	openWatches := w.server.metrics.watches.WithLabelValues("WATCH", q.group, q.version, q.key.Resource, "", q.scope(), "apiserver")
+	openWatches.Inc()
+	defer openWatches.Dec()
 	control := http.NewResponseController(out)
-	_ = control.SetWriteDeadline(time.Time{}) // the Follower finds clients that take nothing
+	_ = control.SetWriteDeadline(time.Time{}) // no write timeout: follow.Follower aborts watches whose clients stop reading
 	if isWebSocket(q.http) {
-		serveSocket(ctx, q, out, func(ctx context.Context, socket output) { w.run(ctx, socket, first) })
+		serveWebSocket(ctx, q, out, func(ctx context.Context, socket watchTransport) { w.run(ctx, socket, initial) })
 		return
 	}
-	out.Header()["Content-Type"] = []string{w.form.StreamType()}
+	out.Header()["Content-Type"] = []string{w.format.StreamType()}
 	out.WriteHeader(http.StatusOK)
-	w.run(ctx, stream{out, control}, first)
+	w.run(ctx, httpTransport{out, control}, initial)
 }
 
-// run shows the present objects and then the changes, until the context ends, the timeout has passed, the client is gone or this node
-// stops serving.
-func (w *watch) run(ctx context.Context, out output, first *start) {
-	w.out, w.end = out, time.Now().Add(w.timeout)
-	w.reader = w.server.follower.Read(w.interest, w.after, w.end, out.abort)
+// run sends the initial events and then the changes, until ctx is done, the watch times out, the client leaves or this node stops serving.
+func (w *watch) run(ctx context.Context, out watchTransport, initial *watchStart) {
+	w.out, w.deadline = out, time.Now().Add(w.timeout)
+	w.reader = w.server.follower.Read(w.interest, w.startRevision, w.deadline, out.abort)
 	defer w.reader.Close()
-	w.pace.ctx = ctx
-	defer w.pace.rest()
-	w.pace.request.sending()
+	w.throttle.ctx = ctx
+	defer w.throttle.reset()
+	w.throttle.request.startSending()
 
-	if first.failed != nil {
-		w.fail(first.failed)
+	if initial.err != nil {
+		w.sendError(initial.err)
 		return
 	}
-	state := first.state
-	first.state = nil // or the watch would keep every object of that state in memory for as long as it lasts
-	if state != nil && w.showStart(state) != nil || w.flush() != nil {
+	state := initial.state
+	initial.state = nil // otherwise all objects of that state would stay in memory for the lifetime of the watch
+	if state != nil && w.writeInitialEvents(state) != nil || w.flush() != nil {
 		return
 	}
-	next := w.nextBookmark(time.Now(), firstBookmark)
+	next := w.nextBookmark(time.Now(), firstBookmarkDelay)
 	timer := time.NewTimer(time.Until(next))
 	defer timer.Stop()
 	for {
 		if err := w.catchUp(); err != nil {
 			return
 		}
-		w.pace.rest()
+		w.throttle.reset()
 		select {
 		case <-w.reader.Wait():
 		case now := <-timer.C:
-			if !now.Before(w.end) {
+			if !now.Before(w.deadline) {
 				return
 			}
-			if w.showBookmark() != nil {
+			if w.sendPeriodicBookmark() != nil {
 				return
 			}
-			timer.Reset(time.Until(w.nextBookmark(now, bookmarkEvery)))
+			timer.Reset(time.Until(w.nextBookmark(now, bookmarkInterval)))
 		case <-ctx.Done():
 			return
 		case <-w.reader.Stopped():
@@ -226,36 +225,36 @@ func (w *watch) run(ctx context.Context, out output, first *start) {
 	}
 }
 
-// showStart shows the present objects, and the bookmark that closes them if the client asked for it.
-func (w *watch) showStart(state *fsm.State) error {
-	if err := w.scene.showState(state); err != nil || !w.bookmarks || !w.closing {
+// writeInitialEvents writes the existing objects, followed by the initial-events-end bookmark if the client asked for it.
+func (w *watch) writeInitialEvents(state *fsm.State) error {
+	if err := w.eventWriter.writeState(state); err != nil || !w.bookmarks || !w.markInitialEnd {
 		return err
 	}
-	return w.scene.showMark(state.Revision(), initialEventsEnd)
+	return w.eventWriter.writeBookmark(state.Revision(), initialEventsEnd)
 }
 
-// nextBookmark returns when to wake up next: for a bookmark or for the end. The last bookmark is due shortly before the end.
-func (w *watch) nextBookmark(now time.Time, after time.Duration) time.Time {
-	last := w.end.Add(-lastBookmark)
-	switch next := now.Add(after); {
+// nextBookmark returns when the timer should next fire, for a bookmark or for the timeout. The last bookmark is due shortly before the timeout.
+func (w *watch) nextBookmark(now time.Time, interval time.Duration) time.Time {
+	last := w.deadline.Add(-lastBookmarkMargin)
+	switch next := now.Add(interval); {
 	case !w.bookmarks, !now.Before(last):
-		return w.end
+		return w.deadline
 	case next.Before(last):
 		return next
 	}
 	return last
 }
 
-// catchUp shows all events that the history holds by now.
+// catchUp sends all events in the history that the watch has not sent yet.
 func (w *watch) catchUp() error {
 	var filter keyfilter.Filter
-	if w.interest != follow.Namespaces { // a namespace also changes with the objects in it
+	if w.interest != follow.Namespaces { // namespace watches need all events, because objects create and remove implicit namespaces
 		filter = keyfilter.New(w.server.store, fsm.Key{Resource: w.interest.Resource, Namespace: w.interest.Namespace, Name: w.selector.name})
 	}
 	for {
 		events, err := w.reader.Next()
 		if errors.Is(err, fsm.ErrExpired) {
-			w.fail(w.tooOld())
+			w.sendError(w.tooOldError())
 		}
 		if err != nil {
 			return err
@@ -264,55 +263,55 @@ func (w *watch) catchUp() error {
 			return w.flush()
 		}
 		for i := 0; i < len(events); i++ {
-			if err := w.pace.step(); err != nil {
+			if err := w.throttle.step(); err != nil {
 				return err
 			}
 			skipped, read := filter.Skip(events[i:])
-			w.pace.steps += read
+			w.throttle.steps += read
 			if i += skipped; i == len(events) {
 				break
 			}
-			if err := w.scene.showEvent(&events[i]); err != nil {
+			if err := w.eventWriter.writeEvent(&events[i]); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// showBookmark tells the client up to which revision it has seen everything. A watch from a future version gets no bookmark until the state
-// has reached that version.
-func (w *watch) showBookmark() error {
+// sendPeriodicBookmark sends the revision up to which the client has received all events, if it asked for bookmarks. A watch that starts at
+// a future revision gets no bookmark until this node has reached that revision.
+func (w *watch) sendPeriodicBookmark() error {
 	if !w.bookmarks {
 		return nil
 	}
-	mark := w.reader.Reached()
-	if mark > w.server.store.State().Revision() {
+	revision := w.reader.Reached()
+	if revision > w.server.store.State().Revision() {
 		return nil
 	}
 	if seeded.BookmarkAhead {
-		mark = w.server.store.State().Revision() + aheadBy
+		revision = w.server.store.State().Revision() + seededBookmarkLead
 	}
-	if err := w.scene.showMark(mark, nil); err != nil {
+	if err := w.eventWriter.writeBookmark(revision, nil); err != nil {
 		return err
 	}
 	return w.flush()
 }
 
-// tooOld is the error for a position that is older than the history: the client asked for an old version, or was too slow.
-func (w *watch) tooOld() error {
+// tooOldError returns the error for a position that has been compacted: the client asked for an old resourceVersion, or read too slowly.
+func (w *watch) tooOldError() error {
 	return apierrors.NewResourceExpired(fmt.Sprintf("too old resource version: %d (%d)", w.reader.Cursor(), w.server.store.History().Oldest()))
 }
 
-// fail sends an error as the last event. The watch ends in any case, so errors in sending it are ignored.
-func (w *watch) fail(err error) {
+// sendError sends err as a final ERROR event. The watch terminates anyway, so a failure to send is ignored.
+func (w *watch) sendError(err error) {
 	status := statusOf(err)
 	status.APIVersion, status.Kind = "v1", "Status"
-	plain := media.Accepted{Encoding: w.form.Encoding}
+	plain := media.Accepted{Encoding: w.format.Encoding}
 	object, err := plain.Encode(status)
-	if err == nil && w.emit(plain.AppendFrame(w.room(), media.EventError, object)) == nil {
+	if err == nil && w.commitFrame(plain.AppendFrame(w.frameBuffer(), media.EventError, object)) == nil {
 		_ = w.flush()
 	}
 }
 
-// initialEventsEnd marks the bookmark that closes the initial events.
+// initialEventsEnd is the annotation on the bookmark that follows the initial events.
 var initialEventsEnd = map[string]string{metav1.InitialEventsAnnotationKey: "true"}

@@ -276,7 +276,7 @@ func TestWatchOverAWebsocket(t *testing.T) {
 	assert.Error(t, err, "without an Origin")
 }
 
-// record is an output that keeps the written frames.
+// record is a watchTransport that keeps the written frames.
 type record struct {
 	mu      sync.Mutex
 	written bytes.Buffer
@@ -298,9 +298,9 @@ func (r *record) write(_ media.Accepted, frames []byte) error {
 	return nil
 }
 
-func (r *record) single() bool { return false }
-func (r *record) flush() error { return nil }
-func (r *record) abort()       { close(r.aborted) }
+func (r *record) oneFramePerWrite() bool { return false }
+func (r *record) flush() error           { return nil }
+func (r *record) abort()                 { close(r.aborted) }
 
 // events returns the events written so far.
 func (r *record) events(t testing.TB) []string {
@@ -342,12 +342,12 @@ var ofLeases = func() *decide.Kind {
 func newWatch(s *server, selected selector, cursor uint64, timeout time.Duration) *watch {
 	selected.kind = ofLeases
 	w := &watch{
-		told:   prometheus.NewCounter(prometheus.CounterOpts{Name: "events"}),
-		server: s, selector: selected, after: cursor, timeout: timeout,
+		eventsSent: prometheus.NewCounter(prometheus.CounterOpts{Name: "events"}),
+		server:     s, selector: selected, startRevision: cursor, timeout: timeout,
 		interest: selected.interest(),
-		pace:     pace{request: &request{http: &http.Request{URL: &url.URL{}}, admission: admission{limits: s.limits}}},
+		throttle: watchThrottle{request: &request{http: &http.Request{URL: &url.URL{}}, admission: admission{limits: s.limits}}},
 	}
-	w.scene = objects{w}
+	w.eventWriter = objectEventWriter{w}
 	return w
 }
 
@@ -363,7 +363,7 @@ func TestBookmarksComeAfterASecondEachMinuteAndBeforeTheEnd(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			w.run(t.Context(), out, &start{})
+			w.run(t.Context(), out, &watchStart{})
 		}()
 		var at []int
 		for second := range 150 {
@@ -404,7 +404,7 @@ func TestAClientThatTakesNothingIsCutOff(t *testing.T) {
 		first := store.change(t, fsm.OpCreate, "ns", "a", nil)
 		out := &record{aborted: make(chan struct{}), block: make(chan struct{})}
 		begin := time.Now()
-		newWatch(s, selector{}, first-1, time.Hour).run(t.Context(), out, &start{})
+		newWatch(s, selector{}, first-1, time.Hour).run(t.Context(), out, &watchStart{})
 		assert.GreaterOrEqual(t, time.Since(begin), stallTimeout)
 		assert.LessOrEqual(t, time.Since(begin), stallTimeout+2*stallCheck)
 		synctest.Wait()
@@ -448,7 +448,7 @@ func TestASlowClientsWatchEndsInTime(t *testing.T) {
 					}
 				}()
 				begin := time.Now()
-				w.run(t.Context(), out, &start{})
+				w.run(t.Context(), out, &watchStart{})
 				close(ended)
 				assert.Less(t, time.Since(begin), timeout+lastWait+3*stallCheck)
 				assert.Equal(t, c.slow, len(out.events(t)) > 0)
@@ -464,14 +464,14 @@ func TestAStalledStreamCanBeAborted(t *testing.T) {
 		t.Run(fmt.Sprintf("http2 %v", h2), func(t *testing.T) {
 			store := newOneNode(t)
 			s := newServer(t, store)
-			ended, writing := make(chan struct{}), make(chan stream, 1)
+			ended, writing := make(chan struct{}), make(chan httpTransport, 1)
 			w := newWatch(s, selector{}, store.State().Revision(), time.Hour)
 			server := httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 				defer close(ended)
 				out.WriteHeader(200)
-				client := stream{out, http.NewResponseController(out)}
+				client := httpTransport{out, http.NewResponseController(out)}
 				writing <- client
-				w.run(r.Context(), client, &start{})
+				w.run(r.Context(), client, &watchStart{})
 			}))
 			server.EnableHTTP2 = h2
 			server.StartTLS()
@@ -568,7 +568,7 @@ func watchesMissNothing(t *testing.T) {
 		from := begin + random.Uint64N(changes/3)
 		w := watching{newWatch(s, selected, from, time.Hour), from, &record{}}
 		all = append(all, w)
-		running.Go(func() { w.run(t.Context(), w.out, &start{}) })
+		running.Go(func() { w.run(t.Context(), w.out, &watchStart{}) })
 	}
 	for range 2 * changes / 3 {
 		change()

@@ -8,69 +8,69 @@ import (
 )
 
 const (
-	// freeSteps is how many objects or changes a watch looks at in one go without a seat, unless its user has a crowd of watches.
-	freeSteps = 1024
-	// eventSeats is the number of seats for each processor. A watch spends part of its turn waiting for its connection's goroutine.
-	eventSeats = 4
-	// frameSeats is what a large frame takes. It keeps a processor busy, and some processors must stay free.
-	frameSeats = 6
+	// maxStepsWithoutSeat is how many objects or changes a watch may process per wakeup without a seat. A heavy user's watches always need one.
+	maxStepsWithoutSeat = 1024
+	// watchSeatsPerCPU is greater than 1 because a watch that has a seat spends part of the time waiting for its connection's goroutine.
+	watchSeatsPerCPU = 4
+	// largeFrameSeats is how many seats a large event takes. Encoding it occupies a whole CPU, and some CPUs must stay free for other work.
+	largeFrameSeats = 6
 )
 
-// pace makes a watch take turns with others. One change can wake thousands of watches, and all would be ahead of a renewal in Go's
-// scheduler. A watch waits as long as it takes; if it falls behind the history, it expires.
-type pace struct {
+// watchThrottle limits how many watches use the CPU at once. One change can wake thousands of watches, which would all be ahead of a
+// renewal in Go's scheduler. A watch waits for a seat without a timeout; if its position is compacted in the meantime, it expires.
+type watchThrottle struct {
 	request *request
-	ctx     context.Context // ends with the watch
-	steps   int             // since the last rest
+	ctx     context.Context // canceled when the watch terminates
+	steps   int             // objects and changes processed since the last reset
 	seat    share.Ticket
-	memory  share.Ticket // for one large frame
+	memory  share.Ticket // reserved for one large frame
 }
 
-// step must be called for each object or change that the watch looks at.
-func (p *pace) step() error {
-	q := p.request
-	if p.steps++; p.seat.Held() || p.steps <= freeSteps && !q.crowded() && len(q.http.URL.RawQuery) <= share.Small {
+// step must be called for each object or change that the watch processes. It waits for a seat if the watch needs one.
+func (t *watchThrottle) step() error {
+	q := t.request
+	if t.steps++; t.seat.Held() || t.steps <= maxStepsWithoutSeat && !q.isHeavyUser() && len(q.http.URL.RawQuery) <= share.Small {
 		return nil
 	}
-	return p.sit(1)
+	return t.acquireSeats(1)
 }
 
-// sit waits for a turn on so many seats.
-func (p *pace) sit(seats int64) error {
-	p.seat.Release()
-	if err := p.request.limits.events.Take(p.ctx, &p.seat, share.Claim{User: p.request.account(), Weight: seats}); err != nil {
+// acquireSeats releases any seats held and waits for the given number. They expire after share.WritingTurn.
+func (t *watchThrottle) acquireSeats(seats int64) error {
+	t.seat.Release()
+	if err := t.request.limits.watchSeats.Take(t.ctx, &t.seat, share.Claim{User: t.request.fairShareUser(), Weight: seats}); err != nil {
 		return err
 	}
-	p.seat.ReleaseAfter(share.WritingTurn)
+	t.seat.ReleaseAfter(share.WritingTurn)
 	return nil
 }
 
-// wroteMuch makes the next step take a seat.
-func (p *pace) wroteMuch() { p.steps = freeSteps }
+// requireSeat makes the next step wait for a seat. It is called after a large write.
+func (t *watchThrottle) requireSeat() { t.steps = maxStepsWithoutSeat }
 
-// affordFrame waits for a seat and for the memory of a large object's frame. The caller releases the memory when the frame is written.
-func (p *pace) affordFrame(object *fsm.Object) error {
-	if p.seat.Weight() < frameSeats {
-		if err := p.sit(frameSeats); err != nil {
+// reserveForFrame waits for the seats and the memory to encode a large object. The caller releases t.memory once the frame is written.
+func (t *watchThrottle) reserveForFrame(object *fsm.Object) error {
+	if t.seat.Weight() < largeFrameSeats {
+		if err := t.acquireSeats(largeFrameSeats); err != nil {
 			return err
 		}
 	}
-	q := p.request
-	if claim := (share.Claim{User: q.account(), Weight: estimate(object)}); !q.limits.answers.Try(&p.memory, claim) {
-		p.seat.Release()
-		if err := q.limits.answers.Take(p.ctx, &p.memory, claim); err != nil {
+	q := t.request
+	if claim := (share.Claim{User: q.fairShareUser(), Weight: estimateMemory(object)}); !q.limits.responseMemory.Try(&t.memory, claim) {
+		t.seat.Release()
+		if err := q.limits.responseMemory.Take(t.ctx, &t.memory, claim); err != nil {
 			return err
 		}
-		if err := p.sit(frameSeats); err != nil {
+		if err := t.acquireSeats(largeFrameSeats); err != nil {
 			return err
 		}
 	}
-	p.memory.Idle(slowReader{q})
+	t.memory.Idle(slowReader{q})
 	return nil
 }
 
-// rest must be called before the watch waits for changes, and at its end.
-func (p *pace) rest() {
-	p.seat.Release()
-	p.steps = 0
+// reset releases the seats and clears the step count. It must be called before the watch waits for changes, and when it terminates.
+func (t *watchThrottle) reset() {
+	t.seat.Release()
+	t.steps = 0
 }

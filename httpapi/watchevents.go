@@ -8,30 +8,30 @@ import (
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// objects is the scene of a watch of stored objects.
-type objects struct{ *watch }
+// objectEventWriter is the eventWriter for all kinds except namespaces.
+type objectEventWriter struct{ *watch }
 
-// showState shows all objects of a state as added.
-func (w objects) showState(state *fsm.State) error {
-	show := func(object *fsm.Object) error {
-		if err := w.pace.step(); err != nil {
+// writeState writes an ADDED event for each matching object in state.
+func (w objectEventWriter) writeState(state *fsm.State) error {
+	writeIfMatches := func(object *fsm.Object) error {
+		if err := w.throttle.step(); err != nil {
 			return err
 		}
-		if !w.selector.covers(object.Key) || !w.selector.selects(object) {
+		if !w.selector.matchesKey(object.Key) || !w.selector.matchesObject(object) {
 			return nil
 		}
-		return w.show(media.EventAdded, object)
+		return w.writeObject(media.EventAdded, object)
 	}
 	if w.selector.name != "" && w.selector.namespace != "" {
 		key := w.selector.kind.Key(w.selector.namespace, w.selector.name)
 		if object := state.Get(key); object != nil {
-			if err := show(object); err != nil {
+			if err := writeIfMatches(object); err != nil {
 				return err
 			}
 		}
 	} else {
 		for object := range state.Scan(w.selector.kind.Resource.Resource, w.selector.namespace, "") {
-			if err := show(object); err != nil {
+			if err := writeIfMatches(object); err != nil {
 				return err
 			}
 		}
@@ -39,108 +39,108 @@ func (w objects) showState(state *fsm.State) error {
 	return nil
 }
 
-// showEvent shows one change, if it concerns the client. An object that begins to match the selector is added, and one that stops
-// matching is deleted, whatever happened to it. The deleted event has the last version that matched, under the revision of the change.
-func (w objects) showEvent(event *fsm.Event) error {
-	if !w.selector.covers(event.Object.Key) {
+// writeEvent writes the event for one change, if it matches the watch. An update that makes an object match the selector becomes ADDED. An
+// update that makes it stop matching becomes DELETED, with the last matching content and the revision of the update.
+func (w objectEventWriter) writeEvent(event *fsm.Event) error {
+	if !w.selector.matchesKey(event.Object.Key) {
 		return nil
 	}
-	is := event.Type != fsm.Deleted && w.selector.selects(event.Object)
-	was := event.Previous != nil && w.selector.selects(event.Previous)
+	matches := event.Type != fsm.Deleted && w.selector.matchesObject(event.Object)
+	matchedBefore := event.Previous != nil && w.selector.matchesObject(event.Previous)
 	switch {
-	case is && was:
-		return w.show(media.EventModified, event.Object)
-	case is:
-		return w.show(media.EventAdded, event.Object)
-	case was && event.Type == fsm.Deleted:
-		return w.show(media.EventDeleted, event.Object)
-	case was:
-		left := &fsm.Object{Key: event.Object.Key, UID: event.Previous.UID, Revision: event.Revision, Data: event.Previous.Data}
-		return w.show(media.EventDeleted, left)
+	case matches && matchedBefore:
+		return w.writeObject(media.EventModified, event.Object)
+	case matches:
+		return w.writeObject(media.EventAdded, event.Object)
+	case matchedBefore && event.Type == fsm.Deleted:
+		return w.writeObject(media.EventDeleted, event.Object)
+	case matchedBefore:
+		lastMatching := &fsm.Object{Key: event.Object.Key, UID: event.Previous.UID, Revision: event.Revision, Data: event.Previous.Data}
+		return w.writeObject(media.EventDeleted, lastMatching)
 	}
 	return nil
 }
 
-// show puts an event for a stored version into the buffer, in the client's form. A form for lists only is an error, which ends the watch.
-func (w objects) show(event string, version *fsm.Object) error {
-	if err := w.form.Check(false); err != nil {
+// writeObject buffers an event for a stored object in the client's format. If that format is valid only for lists, the watch terminates.
+func (w objectEventWriter) writeObject(event string, stored *fsm.Object) error {
+	if err := w.format.Check(false); err != nil {
 		return err
 	}
-	if len(version.Data) > maxUnwritten {
-		defer w.pace.memory.Release()
-		if err := w.pace.affordFrame(version); err != nil {
+	if len(stored.Data) > maxBufferedBytes {
+		defer w.throttle.memory.Release()
+		if err := w.throttle.reserveForFrame(stored); err != nil {
 			return err
 		}
 	}
-	if w.form.Encoding == media.Protobuf {
-		buffer, err := w.form.AppendStoredFrame(w.room(), event, w.selector.kind.Stored(version))
+	if w.format.Encoding == media.Protobuf {
+		buffer, err := w.format.AppendStoredFrame(w.frameBuffer(), event, w.selector.kind.Stored(stored))
 		if err != nil {
 			return err
 		}
-		return w.emit(buffer)
+		return w.commitFrame(buffer)
 	}
-	rendered, err := w.server.renderings.of(w.selector.kind, version)
+	rendered, err := w.server.jsonCache.get(w.selector.kind, stored)
 	if err != nil {
 		return err
 	}
-	if w.form.Shape == media.Table {
-		row, err := w.server.row(w.selector.kind, version)
+	if w.format.Shape == media.Table {
+		row, err := w.server.tableRow(w.selector.kind, stored)
 		if err != nil {
 			return err
 		}
-		return w.showRow(event, version.Revision, row)
+		return w.writeTableRow(event, stored.Revision, row)
 	}
-	return w.showText(event, rendered)
+	return w.writeRendered(event, rendered)
 }
 
-// showText puts an event into the buffer, as JSON or in an encoding that is made from JSON.
-func (w objects) showText(event string, rendered media.Rendered) error {
+// writeRendered buffers an event from an object's JSON, converted to CBOR or to metadata only if the client asked for that.
+func (w objectEventWriter) writeRendered(event string, rendered media.Rendered) error {
 	text := rendered.JSON()
-	if w.form.Shape == media.Partial {
-		text = w.form.AppendPartial(nil, rendered)
+	if w.format.Shape == media.Partial {
+		text = w.format.AppendPartial(nil, rendered)
 	}
-	if w.form.Encoding == media.CBOR {
+	if w.format.Encoding == media.CBOR {
 		var err error
-		if text, err = w.form.Convert(text); err != nil {
+		if text, err = w.format.Convert(text); err != nil {
 			return err
 		}
 	}
-	return w.emit(w.form.AppendFrame(w.room(), event, text))
+	return w.commitFrame(w.format.AppendFrame(w.frameBuffer(), event, text))
 }
 
-// showRow shows an event as a Table of one row.
-func (w objects) showRow(event string, revision uint64, row media.Row) error {
-	meta := metav1.ListMeta{ResourceVersion: version(revision)}
-	table, err := w.form.AppendTable(nil, &meta, []media.Row{row}, w.form.include, !w.columns, wallclock.Now())
+// writeTableRow buffers an event as a Table with one row.
+func (w objectEventWriter) writeTableRow(event string, revision uint64, row media.Row) error {
+	meta := metav1.ListMeta{ResourceVersion: formatRevision(revision)}
+	table, err := w.format.AppendTable(nil, &meta, []media.Row{row}, w.format.include, !w.columnsSent, wallclock.Now())
 	if err != nil {
 		return err
 	}
-	w.columns = true
-	return w.emit(w.form.AppendFrame(w.room(), event, table))
+	w.columnsSent = true
+	return w.commitFrame(w.format.AppendFrame(w.frameBuffer(), event, table))
 }
 
-// showMark puts a bookmark into the buffer: an object with nothing but a version and annotations.
-func (w objects) showMark(revision uint64, annotations map[string]string) error {
-	if err := w.form.Check(false); err != nil {
+// writeBookmark buffers a BOOKMARK event, whose object has only a resourceVersion and annotations.
+func (w objectEventWriter) writeBookmark(revision uint64, annotations map[string]string) error {
+	if err := w.format.Check(false); err != nil {
 		return err
 	}
 	kind := w.selector.kind
-	mark := kind.New()
-	mark.SetResourceVersion(version(revision))
-	mark.SetAnnotations(annotations)
-	if w.form.Encoding == media.Protobuf {
-		object, err := renderUnstored(kind, w.form, mark)
+	bookmark := kind.New()
+	bookmark.SetResourceVersion(formatRevision(revision))
+	bookmark.SetAnnotations(annotations)
+	if w.format.Encoding == media.Protobuf {
+		object, err := renderUnstored(kind, w.format, bookmark)
 		if err != nil {
 			return err
 		}
-		return w.emit(w.form.AppendFrame(w.room(), media.EventBookmark, object))
+		return w.commitFrame(w.format.AppendFrame(w.frameBuffer(), media.EventBookmark, object))
 	}
-	rendered, err := kind.EncodeJSON(mark)
+	rendered, err := kind.EncodeJSON(bookmark)
 	if err != nil {
 		return err
 	}
-	if w.form.Shape == media.Table {
-		return w.showRow(media.EventBookmark, revision, kind.Row(mark, rendered))
+	if w.format.Shape == media.Table {
+		return w.writeTableRow(media.EventBookmark, revision, kind.Row(bookmark, rendered))
 	}
-	return w.showText(media.EventBookmark, rendered)
+	return w.writeRendered(media.EventBookmark, rendered)
 }

@@ -25,7 +25,7 @@ func TestTheWatchLagIsThatOfTheSlowestWatch(t *testing.T) {
 		var running sync.WaitGroup
 		watch := func(out *record) {
 			w := newWatch(s, selector{}, store.State().Revision(), time.Hour)
-			running.Go(func() { w.run(t.Context(), out, &start{}) })
+			running.Go(func() { w.run(t.Context(), out, &watchStart{}) })
 		}
 		watch(&record{})
 		synctest.Wait()

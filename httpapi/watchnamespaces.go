@@ -10,137 +10,137 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// watchNamespaces follows the changes of namespaces. An implied namespace is added with its first object and deleted with its last.
+// watchNamespaces streams the changes to namespaces. An implicit namespace is ADDED with its first object and DELETED with its last.
 func (s *server) watchNamespaces(q *request) (*response, error) {
 	options, err := s.namespaceOptions(q)
 	if err != nil {
 		return nil, err
 	}
 	w := s.newWatch(q, options, follow.Namespaces)
-	w.scene = &places{objects: objects{w}}
-	return w.begin(q, options)
+	w.eventWriter = &namespaceEventWriter{objectEventWriter: objectEventWriter{w}}
+	return w.prepare(q, options)
 }
 
-// places is the scene of a watch of namespaces.
-type places struct {
-	objects
-	known map[string]habitat // after the last event that was read; nil before the first one
+// namespaceEventWriter is the eventWriter for a watch of namespaces.
+type namespaceEventWriter struct {
+	objectEventWriter
+	namespaces map[string]namespaceState // by name, as of the last event read; nil until loadNamespaces is called
 }
 
-// habitat is the state of one namespace.
-type habitat struct {
-	made    *fsm.Object // the stored object; nil if there is none
-	objects int         // number of objects in the namespace
+// namespaceState is what a watch tracks about one namespace.
+type namespaceState struct {
+	stored      *fsm.Object // the stored Namespace object; nil for an implicit namespace
+	objectCount int         // number of objects in the namespace
 }
 
-// at returns the namespace as of a revision, nil if it does not exist.
-func (h habitat) at(name string, revision uint64) *fsm.Object {
+// objectAt returns the stored Namespace object, or synthesizes an implicit one at revision. It returns nil if the namespace does not exist.
+func (n namespaceState) objectAt(name string, revision uint64) *fsm.Object {
 	switch {
-	case h.made != nil:
-		return h.made
-	case h.objects > 0 || namespace.IsFounding(name):
+	case n.stored != nil:
+		return n.stored
+	case n.objectCount > 0 || namespace.IsFounding(name):
 		return decide.Implied(name, revision)
 	}
 	return nil
 }
 
-func (w *places) showState(state *fsm.State) error {
-	if err := w.pace.step(); err != nil {
+func (w *namespaceEventWriter) writeState(state *fsm.State) error {
+	if err := w.throttle.step(); err != nil {
 		return err
 	}
-	w.know(state)
-	for _, name := range w.server.namespacesIn(state) {
-		if err := w.pace.step(); err != nil {
+	w.loadNamespaces(state)
+	for _, name := range w.server.namespaceNames(state) {
+		if err := w.throttle.step(); err != nil {
 			return err
 		}
-		object := namespaceIn(state, name)
-		if !w.selector.selectsNamespace(object) {
+		object := namespaceObject(state, name)
+		if !w.selector.matchesNamespace(object) {
 			continue
 		}
-		if err := w.show(media.EventAdded, object); err != nil {
+		if err := w.writeObject(media.EventAdded, object); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// know fills in known from a state.
-func (w *places) know(state *fsm.State) {
-	w.known = make(map[string]habitat)
-	for _, name := range w.server.namespacesIn(state) {
-		here := habitat{made: state.Get(namespace.Key(name))}
+// loadNamespaces initializes w.namespaces from state.
+func (w *namespaceEventWriter) loadNamespaces(state *fsm.State) {
+	w.namespaces = make(map[string]namespaceState)
+	for _, name := range w.server.namespaceNames(state) {
+		entry := namespaceState{stored: state.Get(namespace.Key(name))}
 		for _, resource := range w.server.resources {
-			here.objects += state.Count(resource, name, "")
+			entry.objectCount += state.Count(resource, name, "")
 		}
-		w.known[name] = here
+		w.namespaces[name] = entry
 	}
 }
 
-func (w *places) showEvent(event *fsm.Event) error {
-	inside := event.Object.Key.Resource != namespace.Resource
-	if inside && event.Type == fsm.Modified {
+func (w *namespaceEventWriter) writeEvent(event *fsm.Event) error {
+	isNamespacedObject := event.Object.Key.Resource != namespace.Resource
+	if isNamespacedObject && event.Type == fsm.Modified {
 		return nil
 	}
-	if w.known == nil {
+	if w.namespaces == nil {
 		before, err := w.server.store.History().At(event.Revision - 1)
 		if errors.Is(err, fsm.ErrExpired) {
-			w.fail(w.tooOld())
+			w.sendError(w.tooOldError())
 		}
 		if err != nil {
 			return err
 		}
-		w.know(before)
+		w.loadNamespaces(before)
 	}
 	name := event.Object.Key.Namespace
-	before := w.known[name]
-	after := before.changed(event, inside)
-	if after == (habitat{}) {
-		delete(w.known, name)
+	before := w.namespaces[name]
+	after := before.afterEvent(event, isNamespacedObject)
+	if after == (namespaceState{}) {
+		delete(w.namespaces, name)
 	} else {
-		w.known[name] = after
+		w.namespaces[name] = after
 	}
-	if inside && (before.made != nil || before.objects > 0 && after.objects > 0 || namespace.IsFounding(name)) {
+	if isNamespacedObject && (before.stored != nil || before.objectCount > 0 && after.objectCount > 0 || namespace.IsFounding(name)) {
 		return nil
 	}
-	return w.showChange(before.at(name, event.Revision), after.at(name, event.Revision), event.Revision)
+	return w.writeChange(before.objectAt(name, event.Revision), after.objectAt(name, event.Revision), event.Revision)
 }
 
-func (h habitat) changed(event *fsm.Event, inside bool) habitat {
+func (n namespaceState) afterEvent(event *fsm.Event, isNamespacedObject bool) namespaceState {
 	switch {
-	case inside && event.Type == fsm.Added:
-		h.objects++
-	case inside:
-		h.objects--
+	case isNamespacedObject && event.Type == fsm.Added:
+		n.objectCount++
+	case isNamespacedObject:
+		n.objectCount--
 	case event.Type == fsm.Deleted:
-		h.made = nil
+		n.stored = nil
 	default:
-		h.made = event.Object
+		n.stored = event.Object
 	}
-	return h
+	return n
 }
 
-// showChange shows the change of a namespace from was to is, as the watch's selector sees it. Either may be nil.
-func (w *places) showChange(was, is *fsm.Object, revision uint64) error {
-	before, after := was != nil && w.selector.selectsNamespace(was), is != nil && w.selector.selectsNamespace(is)
+// writeChange writes the events for a namespace that changed from previous to next, taking the selector into account. Either may be nil.
+func (w *namespaceEventWriter) writeChange(previous, next *fsm.Object, revision uint64) error {
+	matchedBefore, matches := previous != nil && w.selector.matchesNamespace(previous), next != nil && w.selector.matchesNamespace(next)
 	switch {
-	case before && after && decide.IsImplied(is):
-		// A stored namespace was deleted, but there is an object in it already. Clients that wait for the deletion must see it. A watch
-		// that resumes from the first of these two events shows both again.
-		if err := w.show(media.EventDeleted, asOf(was, revision-1)); err != nil {
+	case matchedBefore && matches && decide.IsImplied(next):
+		// The stored namespace was deleted, but it already contains a new object and so exists implicitly. Send DELETED, for clients that
+		// wait for the deletion, and then ADDED. A watch that resumes from the DELETED event's revision receives both events again.
+		if err := w.writeObject(media.EventDeleted, withRevision(previous, revision-1)); err != nil {
 			return err
 		}
-		return w.show(media.EventAdded, is)
-	case before && after:
-		return w.show(media.EventModified, is)
-	case after:
-		return w.show(media.EventAdded, is)
-	case before:
-		return w.show(media.EventDeleted, asOf(was, revision))
+		return w.writeObject(media.EventAdded, next)
+	case matchedBefore && matches:
+		return w.writeObject(media.EventModified, next)
+	case matches:
+		return w.writeObject(media.EventAdded, next)
+	case matchedBefore:
+		return w.writeObject(media.EventDeleted, withRevision(previous, revision))
 	}
 	return nil
 }
 
-// asOf returns a deleted version under the revision of its deletion.
-func asOf(o *fsm.Object, revision uint64) *fsm.Object {
+// withRevision returns a copy of o with the given revision, for a DELETED event.
+func withRevision(o *fsm.Object, revision uint64) *fsm.Object {
 	return &fsm.Object{Key: o.Key, UID: o.UID, Revision: revision, Data: o.Data}
 }

@@ -8,47 +8,47 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// stream is a watch over plain HTTP: frames one after the other, without an end.
-type stream struct {
+// httpTransport is the watchTransport for plain HTTP. It writes the frames consecutively to the response body.
+type httpTransport struct {
 	http.ResponseWriter
 	control *http.ResponseController
 }
 
-func (s stream) write(_ media.Accepted, frames []byte) error {
+func (s httpTransport) write(_ media.Accepted, frames []byte) error {
 	_, err := s.Write(frames)
 	return err
 }
 
-func (s stream) single() bool { return false }
-func (s stream) flush() error { return s.control.Flush() }
+func (s httpTransport) oneFramePerWrite() bool { return false }
+func (s httpTransport) flush() error           { return s.control.Flush() }
 
-// abort makes a write that is under way time out. Setting a deadline for each write would cost more than the write.
-func (s stream) abort() { _ = s.control.SetWriteDeadline(time.Now()) }
+// abort makes a blocked write time out. Setting a deadline before every write instead would cost more than the write itself.
+func (s httpTransport) abort() { _ = s.control.SetWriteDeadline(time.Now()) }
 
-// maxUnwritten is the size in bytes at which a watch writes its buffer in any case. A client that takes nothing can hold no more memory
-// than this and the buffers of its connection.
-const maxUnwritten = 16 << 10
+// maxBufferedBytes is the buffer size at which a watch writes without waiting for more events. It bounds the memory that a stalled client
+// can pin, apart from the connection's own buffers.
+const maxBufferedBytes = 16 << 10
 
-// buffers are lent to watches only while they have something to write, because thousands of watches are idle at any time.
+// buffers is a pool of frame buffers. A watch takes one only while it has something to write, because thousands of watches are usually idle.
 var buffers = sync.Pool{New: func() any {
-	buffer := make([]byte, 0, maxUnwritten)
+	buffer := make([]byte, 0, maxBufferedBytes)
 	return &buffer
 }}
 
-// room returns the buffer, to append a frame to; emit takes it back.
-func (w *watch) room() []byte {
-	if w.lent == nil {
-		w.lent = buffers.Get().(*[]byte)
-		w.buffer = *w.lent
+// frameBuffer returns the watch's buffer. The caller appends one frame and passes the result to commitFrame.
+func (w *watch) frameBuffer() []byte {
+	if w.pooledBuffer == nil {
+		w.pooledBuffer = buffers.Get().(*[]byte)
+		w.buffer = *w.pooledBuffer
 	}
 	return w.buffer
 }
 
-// emit takes back the buffer with one more frame, and writes it if it is full or if the output takes single frames.
-func (w *watch) emit(buffer []byte) error {
+// commitFrame stores the buffer, to which one frame was appended. It writes the buffer if it is full or the transport needs single frames.
+func (w *watch) commitFrame(buffer []byte) error {
 	w.buffer = buffer
 	w.frames++
-	if !w.out.single() && len(buffer) < maxUnwritten {
+	if !w.out.oneFramePerWrite() && len(buffer) < maxBufferedBytes {
 		return nil
 	}
 	if err := w.reader.Writing(); err != nil {
@@ -58,21 +58,21 @@ func (w *watch) emit(buffer []byte) error {
 	return w.write()
 }
 
-// write sends the frames.
+// write passes the buffered frames to the transport and empties the buffer.
 func (w *watch) write() error {
-	err := w.out.write(w.form.Accepted, w.buffer)
-	w.told.Add(float64(w.frames))
-	if len(w.buffer) >= maxUnwritten {
-		w.pace.wroteMuch()
+	err := w.out.write(w.format.Accepted, w.buffer)
+	w.eventsSent.Add(float64(w.frames))
+	if len(w.buffer) >= maxBufferedBytes {
+		w.throttle.requireSeat()
 	}
-	if cap(w.buffer) > 4*maxUnwritten { // grown for a large object
-		w.buffer = *w.lent
+	if cap(w.buffer) > 4*maxBufferedBytes { // drop a buffer that has grown for a large object
+		w.buffer = *w.pooledBuffer
 	}
 	w.buffer, w.frames, w.flushed = w.buffer[:0], 0, false
 	return err
 }
 
-// flush sends all frames to the client and gives the buffer back to the pool.
+// flush sends all frames to the client and returns the buffer to the pool.
 func (w *watch) flush() (err error) {
 	if len(w.buffer) == 0 && w.flushed {
 		return nil
@@ -86,9 +86,9 @@ func (w *watch) flush() (err error) {
 			return err
 		}
 	}
-	if w.lent != nil {
-		buffers.Put(w.lent)
-		w.lent, w.buffer = nil, nil
+	if w.pooledBuffer != nil {
+		buffers.Put(w.pooledBuffer)
+		w.pooledBuffer, w.buffer = nil, nil
 	}
 	w.flushed = true
 	return w.out.flush()

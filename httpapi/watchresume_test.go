@@ -58,13 +58,13 @@ func resumeAtEveryVersion(t *testing.T, seed uint64) {
 		if w.bookmarks, outputs[from] = true, out; from%2 == 0 {
 			out.block = slow
 		}
-		running.Go(func() { w.run(t.Context(), out, &start{}) })
+		running.Go(func() { w.run(t.Context(), out, &watchStart{}) })
 	}
 	write(50)
 	synctest.Wait()
 	write(50)
 	close(slow)
-	time.Sleep(2 * firstBookmark)
+	time.Sleep(2 * firstBookmarkDelay)
 	close(store.serving)
 	running.Wait()
 
@@ -90,8 +90,8 @@ func TestAWatchOfOneObjectDoesNotReadTheChangesOfOthers(t *testing.T) {
 		store, out := newOneNode(t), &record{}
 		store.change(t, fsm.OpCreate, "ns", "b", nil)
 		w := newWatch(newServer(t, store), selector{namespace: "ns", name: "a"}, store.change(t, fsm.OpCreate, "ns", "a", nil), time.Hour)
-		w.out, w.pace.ctx = out, t.Context()
-		w.reader = w.server.follower.Read(w.interest, w.after, time.Now().Add(time.Hour), func() {})
+		w.out, w.throttle.ctx = out, t.Context()
+		w.reader = w.server.follower.Read(w.interest, w.startRevision, time.Now().Add(time.Hour), func() {})
 		defer w.reader.Close()
 		for round := 1; round <= 2; round++ { // it resumes, and then falls behind
 			for i := range 4000 {
@@ -102,8 +102,8 @@ func TestAWatchOfOneObjectDoesNotReadTheChangesOfOthers(t *testing.T) {
 			}
 			require.NoError(t, w.catchUp())
 			assert.Len(t, out.events(t), round*own)
-			assert.Less(t, w.pace.steps, 40)
-			w.pace.rest()
+			assert.Less(t, w.throttle.steps, 40)
+			w.throttle.reset()
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestAWatchOfOneObjectGetsThousandsOfItsVersions(t *testing.T) {
 	}
 	f := d.follow(t, fmt.Sprintf("%s?watch=true&fieldSelector=metadata.name%%3Da&resourceVersion=%d", leasesPath, from))
 	for i := range uint64(2000) {
-		require.Equal(t, version(from+i+1), f.next().meta.ResourceVersion)
+		require.Equal(t, formatRevision(from+i+1), f.next().meta.ResourceVersion)
 	}
 }
 

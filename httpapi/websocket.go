@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// isWebSocket tells whether a request asks for an upgrade to a websocket.
+// isWebSocket reports whether a request asks for a WebSocket upgrade.
 func isWebSocket(r *http.Request) bool {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		return false
@@ -27,37 +27,37 @@ func isWebSocket(r *http.Request) bool {
 	return false
 }
 
-// closeWait limits how long the end of a watch waits for the client.
-const closeWait = time.Second
+// closeTimeout limits how long closing a watch may block on the client.
+const closeTimeout = time.Second
 
-// serveSocket upgrades the connection and runs a watch over it. A request without an Origin, which every browser sends, gets 403 instead.
-// The context ends when the client closes the connection; its messages are ignored.
-func serveSocket(ctx context.Context, q *request, out http.ResponseWriter, run func(ctx context.Context, out output)) {
-	if w, ok := out.(*writer); ok {
+// serveWebSocket upgrades the connection and runs a watch over it. A request without an Origin header, which every browser sends, gets 403.
+// The context passed to run is canceled when the client closes the connection. Messages from the client are ignored.
+func serveWebSocket(ctx context.Context, q *request, out http.ResponseWriter, run func(ctx context.Context, out watchTransport)) {
+	if w, ok := out.(*recordingWriter); ok {
 		w.code = http.StatusSwitchingProtocols
 		out = w.ResponseWriter
 	}
 	websocket.Handler(func(connection *websocket.Conn) {
 		ctx, cancel := context.WithCancel(ctx)
-		gone := make(chan struct{})
+		readerDone := make(chan struct{})
 		go func() {
-			defer close(gone)
+			defer close(readerDone)
 			defer cancel()
 			_, _ = io.Copy(io.Discard, connection)
 		}()
-		run(ctx, socket{connection})
-		_ = connection.SetDeadline(time.Now().Add(closeWait)) // the closing frame, and answers to the client's pings, may wait for the client
+		run(ctx, webSocketTransport{connection})
+		_ = connection.SetDeadline(time.Now().Add(closeTimeout)) // sending the close frame or a pong may block on the client
 		_ = connection.Close()
-		<-gone
+		<-readerDone
 	}).ServeHTTP(out, q.http)
 }
 
-// socket is a watch over a websocket: each event is a message, of text for JSON.
-type socket struct {
+// webSocketTransport is the watchTransport for WebSockets. Each event is one message: text for JSON, and binary otherwise.
+type webSocketTransport struct {
 	connection *websocket.Conn
 }
 
-func (s socket) write(accepted media.Accepted, frame []byte) error {
+func (s webSocketTransport) write(accepted media.Accepted, frame []byte) error {
 	message := accepted.Message(frame)
 	if accepted.Encoding == media.JSON {
 		return websocket.Message.Send(s.connection, string(message))
@@ -65,6 +65,6 @@ func (s socket) write(accepted media.Accepted, frame []byte) error {
 	return websocket.Message.Send(s.connection, message)
 }
 
-func (s socket) single() bool { return true }
-func (s socket) flush() error { return nil }
-func (s socket) abort()       { _ = s.connection.SetWriteDeadline(time.Now()) }
+func (s webSocketTransport) oneFramePerWrite() bool { return true }
+func (s webSocketTransport) flush() error           { return nil }
+func (s webSocketTransport) abort()                 { _ = s.connection.SetWriteDeadline(time.Now()) }

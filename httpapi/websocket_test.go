@@ -36,7 +36,7 @@ func TestAWebsocketEndsThoughItsClientReadsNothing(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			serveSocket(t.Context(), &request{http: r}, taken{httptest.NewRecorder(), connection}, func(context.Context, output) {})
+			serveWebSocket(t.Context(), &request{http: r}, taken{httptest.NewRecorder(), connection}, func(context.Context, watchTransport) {})
 		}()
 		answer, err := http.ReadResponse(bufio.NewReader(client), r)
 		require.NoError(t, err)

@@ -14,41 +14,41 @@ import (
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// The way of a write, after pipeline.go has authorized the request and read its body:
+// After pipeline.go has authorized a write and read its body, the write takes these steps:
 //
-//  1. The verb (update.go, patch.go, apply.go, delete.go) decodes the body and passes a decision to write.
-//  2. commit runs the decision on this node's version of the object. Package decide returns the next version or an error.
-//  3. store.Change proposes the command and waits for its result. The command names the version that it was decided on: if another
-//     change came first, step 2 runs again.
-//  4. answerTo makes the response. respond.go sends it, unless the deadline has passed.
+//  1. The handler (update.go, patch.go, apply.go, delete.go) decodes the body and calls write with a decideNext function.
+//  2. commit calls decideNext with this node's current version of the object. It returns the next version (see package decide) or an error.
+//  3. store.Change proposes the command and waits for its result. The command is conditional on the version that decideNext saw: if
+//     another write was committed first, step 2 runs again.
+//  4. responseForWrite builds the response. respond.go sends it, unless the deadline has passed.
 //
-// A create needs no present version, so create.go proposes its command without reading first.
+// A create does not depend on a current version, so create.go proposes its command without reading first.
 
-// write commits what decision makes of the object in the request's path, and returns the answer. decision gets nil if there is no such
-// object. It may run several times, so it must have no effect of its own. A dry run writes nothing.
-func (s *server) write(q *request, dryRun bool, decision func(present *fsm.Object) (decide.Next, error)) (*response, error) {
+// write commits the change that decideNext computes for the object in the request's path, and returns the response. current is nil if the
+// object does not exist. decideNext may be called several times, so it must have no side effects. A dry run writes nothing.
+func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Object) (decide.Next, error)) (*response, error) {
 	var (
-		proposed bool  // an earlier round made a command, which the log rejected
-		heldBack error // once refused, the request does not wait again
+		proposed bool  // an earlier attempt proposed a command, which failed with a conflict
+		limitErr error // once a limit has rejected the request, later attempts do not queue again
 		replaced *fsm.Object
 	)
-	next, version, err := s.commit(s.commandContext(q), q.key, dryRun, func(present *fsm.Object) (decide.Next, error) {
-		if heldBack == nil {
-			heldBack = q.affordRound(present, proposed)
+	next, stored, err := s.commit(s.commandContext(q), q.key, dryRun, func(current *fsm.Object) (decide.Next, error) {
+		if limitErr == nil {
+			limitErr = q.reserveForAttempt(current, proposed)
 		}
-		if heldBack != nil {
-			return decide.Next{}, heldBack
+		if limitErr != nil {
+			return decide.Next{}, limitErr
 		}
-		replaced = present
-		next, err := decision(present)
-		q.rise()
+		replaced = current
+		next, err := decideNext(current)
+		q.releaseSeat()
 		proposed = err == nil && next.Op != 0 && !dryRun
 		if err == nil && next.Op == fsm.OpCreate {
 			err = s.authorizeCreate(q)
 		}
 		if err == nil && next.Op != 0 && !next.Gone {
-			// If rendering found this out, the client would get an error although the write was done.
-			err = q.form.Check(false)
+			// Check the response format now. If it failed only during rendering, the client would get an error for a committed write.
+			err = q.format.Check(false)
 		}
 		return next, err
 	})
@@ -58,80 +58,80 @@ func (s *server) write(q *request, dryRun bool, decision func(present *fsm.Objec
 	if err != nil {
 		return nil, err
 	}
-	q.trail.renewal = s.config.AuditOmitsRenewals && !dryRun && next.Op == fsm.OpUpdate && isRenewal(q.kind, replaced, next.Written)
-	return answerTo(q.kind, &next, version, dryRun), nil
+	q.auditInfo.renewal = s.config.AuditOmitsRenewals && !dryRun && next.Op == fsm.OpUpdate && isRenewal(q.kind, replaced, next.Written)
+	return responseForWrite(q.kind, &next, stored, dryRun), nil
 }
 
-// commit makes the change that decision makes of the object under key. It returns the last decision, and the version that is stored then,
-// or was stored last.
-func (s *server) commit(ctx context.Context, key fsm.Key, dryRun bool, decision func(present *fsm.Object) (decide.Next, error)) (
-	next decide.Next, version *fsm.Object, err error) {
+// commit proposes the change that decideNext computes for the object at key, and retries on conflicts. It returns the last result of
+// decideNext, and the object as stored afterwards or, after a deletion, as it was last stored.
+func (s *server) commit(ctx context.Context, key fsm.Key, dryRun bool, decideNext func(current *fsm.Object) (decide.Next, error)) (
+	next decide.Next, stored *fsm.Object, err error) {
 	var command fsm.Command
 	result, err := store.Change(ctx, s.store, func(state *fsm.State) (fsm.Command, error) {
 		command = fsm.Command{}
-		version = s.present(state, key)
+		stored = s.lookup(state, key)
 		var err error
-		if next, err = decision(version); err == nil && next.Op != 0 && !dryRun {
-			command, err = next.Command(key, version)
+		if next, err = decideNext(stored); err == nil && next.Op != 0 && !dryRun {
+			command, err = next.Command(key, stored)
 		}
 		return command, err
 	})
 	if err == nil && len(command.Object) > 0 {
-		version = written(&command, result)
+		stored = writtenObject(&command, result)
 	}
-	return next, version, err
+	return next, stored, err
 }
 
-// written returns a copy of the version that a command wrote. The JSON of a copy is not cached, since most renewals are never read.
-func written(command *fsm.Command, result fsm.Result) *fsm.Object {
+// writtenObject builds the object that a command stored. Created stays 0, so its JSON is not cached: most renewals are never read.
+func writtenObject(command *fsm.Command, result fsm.Result) *fsm.Object {
 	return &fsm.Object{Key: command.Key, UID: command.UID, Revision: result.Revision, Data: command.Object}
 }
 
-// answerTo returns the answer to a write that made next. stored is the result of commit.
-func answerTo(kind *decide.Kind, next *decide.Next, stored *fsm.Object, dryRun bool) *response {
-	answer := &response{code: http.StatusOK}
+// responseForWrite builds the response to a successful write from the results of commit.
+func responseForWrite(kind *decide.Kind, next *decide.Next, stored *fsm.Object, dryRun bool) *response {
+	resp := &response{code: http.StatusOK}
 	switch {
 	case next.Op == fsm.OpCreate:
-		answer.code = http.StatusCreated
+		resp.code = http.StatusCreated
 	case next.Begun:
-		answer.code = http.StatusAccepted
+		resp.code = http.StatusAccepted
 	}
 	switch {
 	case next.Gone:
-		answer.value = deleted(kind, stored)
+		resp.value = deletedStatus(kind, stored)
 	case next.Shown != nil:
 		if next.Written != nil && !dryRun {
-			next.Shown.SetResourceVersion(version(stored.Revision))
+			next.Shown.SetResourceVersion(formatRevision(stored.Revision))
 		}
-		answer.value = next.Shown
+		resp.value = next.Shown
 	case next.Written != nil && dryRun:
-		answer.value = next.Written
+		resp.value = next.Written
 	default:
-		answer.object = stored
+		resp.object = stored
 	}
-	return answer
+	return resp
 }
 
-// deleted is the Status for a delete that took effect at once.
-func deleted(kind *decide.Kind, gone *fsm.Object) *metav1.Status {
+// deletedStatus returns the Status for a delete that removed the object immediately.
+func deletedStatus(kind *decide.Kind, object *fsm.Object) *metav1.Status {
 	return &metav1.Status{
 		Status: metav1.StatusSuccess,
 		Details: &metav1.StatusDetails{
-			Name: gone.Key.Name, Group: kind.Group, Kind: kind.Resource.Resource, UID: types.UID(gone.UID),
+			Name: object.Key.Name, Group: kind.Group, Kind: kind.Resource.Resource, UID: types.UID(object.UID),
 		},
 	}
 }
 
-// by returns who makes the request's change, and the time.
-func (s *server) by(q *request, manager string) decide.By {
-	by := decide.By{Manager: manager, Now: wallclock.Now()}
+// changeAuthor returns the field manager, the time and the origin of the request's change.
+func (s *server) changeAuthor(q *request, manager string) decide.By {
+	author := decide.By{Manager: manager, Now: wallclock.Now()}
 	switch {
-	case q.proven != nil && q.proven.Forwarded:
-		by.Origin = decide.ThroughKubernetes
+	case q.authenticated != nil && q.authenticated.Forwarded:
+		author.Origin = decide.ThroughKubernetes
 	case s.config.GarbageCollected != nil && s.config.GarbageCollected():
-		by.Origin = decide.BesideKubernetes
+		author.Origin = decide.BesideKubernetes
 	}
-	return by
+	return author
 }
 
 // manager returns the name of the field manager that owns the fields set by this request.

@@ -9,73 +9,73 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/share"
 )
 
-// fullBody is the size from which a body can cost the most that package bound allows, about 150 MB.
-const fullBody = 512 << 10
+// worstCaseBodySize is the smallest body size that can reach the maximum decoding cost that package bound allows, about 150 MB.
+const worstCaseBodySize = 512 << 10
 
-// affordWrite waits until a write may compute on so many bytes, of its body or of the stored object. It then has a seat if it needs one.
-func (q *request) affordWrite(size int64) error {
+// reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a seat if one is needed.
+func (q *request) reserveForWrite(size int64) error {
 	switch {
-	case size > share.Small || q.large != nil && q.large.work.Held():
-		return q.affordLargeWrite(size)
-	case !q.crowded() || q.seat.Held():
+	case size > share.Small || q.large != nil && q.large.largeWrite.Held():
+		return q.reserveForLargeWrite(size)
+	case !q.isHeavyUser() || q.smallWriteSeat.Held():
 		return nil
 	case q.kind == nil:
-		return q.sit()
+		return q.acquireSeat()
 	}
-	return q.take(q.limits.small, &q.seat, 1)
+	return q.acquire(q.limits.smallWriteSeats, &q.smallWriteSeat, 1)
 }
 
-func (q *request) affordLargeWrite(size int64) error {
-	c := q.costly()
-	if size > 2*c.paid { // an object is about as large as the body that replaces it
-		q.rise()
-		c.series.Release()
-		c.work.Release()
-		if size > 2*c.body.Weight() { // for the answer
-			c.body.Release()
-			if err := q.take(q.limits.bodies, &c.body, size); err != nil {
+func (q *request) reserveForLargeWrite(size int64) error {
+	tickets := q.largeTickets()
+	if size > 2*tickets.largeWriteBytes { // reserve again only for a much larger size: a stored object is usually about as large as the body
+		q.releaseSeat()
+		tickets.repeatedWrite.Release()
+		tickets.largeWrite.Release()
+		if size > 2*tickets.bodyMemory.Weight() { // the response will be about this large, and needs memory too
+			tickets.bodyMemory.Release()
+			if err := q.acquire(q.limits.bodyMemory, &tickets.bodyMemory, size); err != nil {
 				return err
 			}
 		}
-		if err := q.take(q.limits.work, &c.work, size); err != nil {
+		if err := q.acquire(q.limits.largeWrites, &tickets.largeWrite, size); err != nil {
 			return err
 		}
-		c.paid = size
+		tickets.largeWriteBytes = size
 	}
-	return q.sit()
+	return q.acquireSeat()
 }
 
-// affordRound waits until a write may decide on the present object, which may be nil. again means that the log rejected its last command.
-func (q *request) affordRound(present *fsm.Object, again bool) error {
+// reserveForAttempt waits for capacity for one attempt to change current, which may be nil. isRetry is true after a write conflict.
+func (q *request) reserveForAttempt(current *fsm.Object, isRetry bool) error {
 	size := 0
-	if present != nil {
-		size = len(present.Data)
+	if current != nil {
+		size = len(current.Data)
 	}
-	if err := q.affordWrite(int64(size)); err != nil || !again || q.verb != "patch" {
+	if err := q.reserveForWrite(int64(size)); err != nil || !isRetry || q.verb != "patch" {
 		return err
 	}
-	return q.affordSeries()
+	return q.reserveRepeatedWrite()
 }
 
-// affordSeries waits until a request may propose further commands. Many patches of one object would otherwise all be computed again each
-// time that one of them succeeds.
-func (q *request) affordSeries() error {
-	series := &q.costly().series
-	if series.Held() {
+// reserveRepeatedWrite waits until a request may propose more than one command. Without this limit, many concurrent patches of one object
+// would all be recomputed each time one of them succeeds.
+func (q *request) reserveRepeatedWrite() error {
+	ticket := &q.largeTickets().repeatedWrite
+	if ticket.Held() {
 		return nil
 	}
-	q.rise()
-	return q.take(q.limits.series, series, 1)
+	q.releaseSeat()
+	return q.acquire(q.limits.repeatedWrites, ticket, 1)
 }
 
-// bodyWeight returns the bytes that a body counts for. A short body can expand by the aliases of YAML, and by the copies of a JSON patch,
-// whose operations may be written with escapes.
+// bodyWeight returns the size that a body is charged for. A short body is charged for the worst case if it can expand through YAML aliases
+// or JSON patch copy operations. Any \u escape counts, because it could hide the word "copy".
 func bodyWeight(body []byte, contentType string) int64 {
 	has := func(text string) bool { return bytes.Contains(body, []byte(text)) }
 	switch contentType = strings.ToLower(contentType); {
 	case strings.Contains(contentType, "yaml") && has("*") && !json.Valid(body),
 		strings.Contains(contentType, "json-patch") && (has("copy") || has(`\u`)):
-		return max(int64(len(body)), fullBody)
+		return max(int64(len(body)), worstCaseBodySize)
 	}
 	return int64(len(body))
 }

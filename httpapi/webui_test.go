@@ -69,17 +69,17 @@ func TestSlowReadersOfThePageTakeNobodysPlace(t *testing.T) {
 }
 
 func TestStrangersGetALimitedNumberOfFilesOnOneConnection(t *testing.T) {
-	require.Less(t, 2*len(ui.Files()), maxPageFiles)
+	require.Less(t, 2*len(ui.Files()), maxUIFilesPerConn)
 	d := openDoor(t)
 	served := map[net.Conn]int{}
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { served[got.Conn]++ }})
 	for n := 0; len(served) < 2; n++ {
-		require.Less(t, n, 100*maxPageFiles, "the connection is never closed")
+		require.Less(t, n, 100*maxUIFilesPerConn, "the connection is never closed")
 		request, err := http.NewRequestWithContext(ctx, "HEAD", d.server.URL+ui.Path, nil)
 		require.NoError(t, err)
 		response, err := d.client.Do(request)
 		require.NoError(t, err)
 		response.Body.Close()
 	}
-	assert.GreaterOrEqual(t, slices.Max(slices.Collect(maps.Values(served))), maxPageFiles)
+	assert.GreaterOrEqual(t, slices.Max(slices.Collect(maps.Values(served))), maxUIFilesPerConn)
 }

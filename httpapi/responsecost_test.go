@@ -52,10 +52,10 @@ func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
 	for i := range 5000 {
 		labels[fmt.Sprint("l", i)] = ""
 	}
-	for i := range freeWalk {
+	for i := range maxScanWithoutSeat {
 		d.store.change(t, fsm.OpCreate, "ns", fmt.Sprint("l", i), labels)
 	}
-	fill(t, d.limits().costly)
+	fill(t, d.limits().cpuSeats)
 	got := d.do(t, "GET", leasesPath+"?labelSelector="+strings.Repeat("!a,", 1300)+"z", "")
 	assert.Equal(t, 429, got.StatusCode)
 }
@@ -66,10 +66,10 @@ func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &request{admission: admission{limits: d.limits()}, arrived: time.Now()}
 		q.http = httptest.NewRequestWithContext(t.Context(), "GET", leasesPath, nil)
-		defer q.leave()
-		_, err := q.affordList(freeWalk+1, func() []*fsm.Object {
-			time.Sleep(10 * d.limits().wait)
-			assert.True(t, q.large.seat.Held())
+		defer q.releaseAll()
+		_, err := q.reserveForList(maxScanWithoutSeat+1, func() []*fsm.Object {
+			time.Sleep(10 * d.limits().queueWait)
+			assert.True(t, q.large.cpuSeat.Held())
 			return nil
 		})
 		require.NoError(t, err)
@@ -80,7 +80,7 @@ func TestASelectorWithManyRequirementsSelectsAsOneWithFew(t *testing.T) {
 	d := openDoor(t)
 	d.store.change(t, fsm.OpCreate, "ns", "wanted", map[string]string{"team": "a", "tier": "1"})
 	d.store.change(t, fsm.OpCreate, "ns", "unwanted", map[string]string{"team": "b", "tier": "1"})
-	for _, padding := range []int{0, fewRequirements} {
+	for _, padding := range []int{0, maxRequirementsWithoutDecoding} {
 		got := d.do(t, "GET", leasesPath+"?labelSelector="+strings.Repeat("!absent,", padding)+"tier,team%3Da", "")
 		assert.Contains(t, got.body, `"wanted"`)
 		assert.NotContains(t, got.body, "unwanted")

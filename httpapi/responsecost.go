@@ -1,0 +1,68 @@
+package httpapi
+
+import (
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/share"
+)
+
+const (
+	// maxSmallResponse is the largest estimated size, in bytes, of a response that needs no seat and does not count against Config.MaxListBytes.
+	maxSmallResponse = 32 << 10
+	// maxScanWithoutSeat is the number of objects that a list may scan without a seat.
+	maxScanWithoutSeat = 16
+)
+
+// estimateMemory returns roughly how many bytes of memory a response with these objects needs in the common formats.
+func estimateMemory(objects ...*fsm.Object) (bytes int64) {
+	for _, object := range objects {
+		bytes += 256 + 3*int64(len(object.Data))
+	}
+	return bytes
+}
+
+// estimateMemory is like the function of the same name, but scales the result up for formats that need more memory, such as YAML.
+func (f responseFormat) estimateMemory(objects ...*fsm.Object) int64 {
+	return estimateMemory(objects...) * max(1, f.memoryPerJSONByte()/3)
+}
+
+// reserveForResponse waits for memory and a seat for a response of the estimated size. A small response needs neither.
+func (q *request) reserveForResponse(bytes int64) error {
+	if bytes <= maxSmallResponse {
+		return nil
+	}
+	if memory := &q.largeTickets().responseMemory; !memory.Held() {
+		q.releaseSeat()
+		if err := q.acquire(q.limits.responseMemory, memory, bytes); err != nil {
+			return err
+		}
+	}
+	return q.acquireSeat()
+}
+
+// reserveForList calls find, which scans up to maxScanned objects, and reserves memory and a seat for a response with the result. If the
+// request has to wait for memory, find is called again afterwards, so that queued requests do not keep their results in memory.
+func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*fsm.Object, error) {
+	if maxScanned > maxScanWithoutSeat || len(q.http.URL.RawQuery) > share.Small {
+		if err := q.acquireSeat(); err != nil {
+			return nil, err
+		}
+	}
+	objects := q.withSeatHeld(find)
+	bytes := q.format.estimateMemory(objects...)
+	if bytes <= maxSmallResponse || q.limits.responseMemory.Try(&q.largeTickets().responseMemory, share.Claim{User: q.fairShareUser(), Weight: bytes}) {
+		return objects, q.reserveForResponse(bytes)
+	}
+	if err := q.reserveForResponse(bytes); err != nil {
+		return nil, err
+	}
+	return q.withSeatHeld(find), nil
+}
+
+// withSeatHeld runs find, which must not block, and keeps the request's seat from expiring in the meantime.
+func (q *request) withSeatHeld(find func() []*fsm.Object) []*fsm.Object {
+	if tickets := q.large; tickets != nil {
+		tickets.cpuSeat.ReleaseAfter(requestTimeout)
+		defer tickets.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
+	}
+	return find()
+}
