@@ -13,53 +13,52 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// batch is the work of one applyRun: it builds the next view.
+// batch is the working state of one call of applyAndPublish, which builds the next view.
 type batch struct {
 	next     *view
 	revision uint64
-	edit     edit  // of the state's tree; its token is nil until the first change
-	phase    Phase // of the move; set with the token
+	edit     treeEditor // modifies the object tree; edit.token is nil until the first object command starts the edit
+	phase    Phase      // the migration phase; valid once edit.token is set
 	sessions *sessions
-	id       []byte // scratch for the id of the present command's key
+	id       []byte // reusable buffer for the tree id of the current command's key
 }
 
 // Apply implements raft.FSM. Its response is a []Result, one for each command of the entry.
 func (m *Machine) Apply(log *raft.Log) any { return m.ApplyBatch([]*raft.Log{log})[0] }
 
-// ApplyBatch implements raft.BatchingFSM. The response to a command entry is a []Result, to any other entry nil. The
-// machine keeps no reference to the entries' memory.
+// ApplyBatch implements raft.BatchingFSM. The response is a []Result for a command entry, and nil for any other entry. The machine keeps no
+// reference to the entries' memory.
 //
-// It panics when an entry holds a command that this version does not know, or comes out of order: to skip it or to apply
-// it again would make this replica differ from the others.
+// ApplyBatch panics if an entry is out of order or contains a command that this version does not know. Skipping the entry, or applying it
+// twice, would make this replica diverge from the others.
 func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	responses := make([]any, len(logs))
 	from := 0
 	for i, log := range logs {
-		if marks(log) {
-			m.applyRun(logs[from:i+1], responses[from:])
-			m.mark.Store(newMark(log.Index, m.shareLocked()))
+		if isMarkEntry(log) {
+			m.applyAndPublish(logs[from:i+1], responses[from:])
+			m.mark.Store(newMark(log.Index, m.captureLocked()))
 			from = i + 1
 		}
 	}
 	if from < len(logs) {
-		m.applyRun(logs[from:], responses[from:])
+		m.applyAndPublish(logs[from:], responses[from:])
 	}
 	return responses
 }
 
-// applyRun applies entries and publishes the resulting view.
-func (m *Machine) applyRun(logs []*raft.Log, responses []any) {
+func (m *Machine) applyAndPublish(logs []*raft.Log, responses []any) {
 	next := *m.view.Load()
-	next.window.checkpoint(next.state)
+	next.window.maybeCheckpoint(next.state)
 	var id [128]byte
-	var path [8]step
+	var path [8]pathStep
 	b := batch{next: &next, revision: next.state.revision, sessions: &m.sessions, id: id[:0]}
 	b.edit.path = path[:0]
 	for i, log := range logs {
 		if log.Index <= b.next.index {
-			panic(fmt.Sprintf("log entry %d comes after entry %d was applied; this node must stop, because continuing would "+
+			panic(fmt.Sprintf("log entry %d is out of order: entry %d is already applied; this node must stop, because continuing would "+
 				"make its state differ from the other members'", log.Index, b.next.index))
 		}
 		if log.Type == raft.LogCommand {
@@ -75,28 +74,28 @@ func (b *batch) finish() *view {
 	if b.revision != b.next.state.revision {
 		b.next.state = &State{revision: b.revision, root: b.edit.root}
 		b.next.changed = make(chan struct{})
-		b.next.window.shrink(b.next.limit)
+		b.next.window.compactToSize(b.next.historyLimit)
 	}
 	return b.next
 }
 
 func (b *batch) applyEntry(log *raft.Log) []Result {
 	if len(log.Data) == 0 || log.Data[0] != EntryHeader {
-		panic(undecodable(log, ErrEncoding))
+		panic(decodePanicMessage(log, ErrEncoding))
 	}
 	results := make([]Result, 0, 1+len(log.Data)/256)
 	for rest := log.Data[1:]; len(rest) > 0; {
 		var command Command
 		var err error
 		if rest, err = decodeCommand(rest, &command); err != nil {
-			panic(undecodable(log, err))
+			panic(decodePanicMessage(log, err))
 		}
 		results = append(results, b.apply(&command))
 	}
 	return results
 }
 
-func undecodable(log *raft.Log, err error) string {
+func decodePanicMessage(log *raft.Log, err error) string {
 	return fmt.Sprintf("log entry %d of term %d cannot be applied: %v; this node must stop, because continuing would make its "+
 		"state differ from the other members': start it with a version at least as new as theirs", log.Index, log.Term, err)
 }
@@ -107,67 +106,67 @@ func (b *batch) apply(command *Command) Result {
 	case OpCreate, OpUpdate, OpDelete, OpMove:
 		return b.applyOnce(command)
 	case OpOpenSession:
-		return b.result(b.sessions.begin(command.Session, command.Node))
+		return b.result(b.sessions.openSession(command.Session, command.Node))
 	case OpEndSession:
-		b.sessions.end(command.Node)
+		b.sessions.endSession(command.Node)
 	case OpCompact:
-		b.compact(command)
+		b.applyCompact(command)
 	case OpForm:
-		return b.result(b.form(command))
+		return b.result(b.applyForm(command))
 	case OpLevel:
 		b.next.level = max(b.next.level, command.Level)
 	case OpMember:
-		return b.result(b.member(command))
+		return b.result(b.applyMember(command))
 	case OpForget:
-		return b.result(b.forget(command.Node))
+		return b.result(b.applyForget(command.Node))
 	}
 	return b.result(Accepted)
 }
 
 func (b *batch) result(outcome Outcome) Result { return Result{Outcome: outcome, Revision: b.revision} }
 
-// applyOnce applies an object command unless an earlier copy of it was applied. The order of the checks makes this
-// safe. Without the session, nothing is known of earlier copies. Up to the mark, their results are forgotten. Above the
-// mark, the result of an earlier copy is still there and is returned. Only a command that passes all three checks
-// changes anything.
+// applyOnce applies an object command, unless the command is a duplicate. The order of the checks ensures exactly-once semantics:
+//   - If the session is unknown, duplicates cannot be detected, so the result is Ended.
+//   - If Seq is at or below the low-water mark, any cached result was discarded, so the result is Stale.
+//   - If a result is cached for Seq, that result is returned. Otherwise the command is new, and is applied.
 func (b *batch) applyOnce(command *Command) Result {
-	session := b.sessions.find(command.Session)
+	session := b.sessions.getWritable(command.Session)
 	if session == nil {
 		return b.result(Ended)
 	}
-	session.raise(command.Mark, command.Seq)
+	session.advanceLowWaterMark(command.Mark, command.Seq)
 	if seeded.DoubleApply {
-		return b.result(b.change(command))
+		return b.result(b.applyChange(command))
 	}
-	if command.Seq <= session.mark {
+	if command.Seq <= session.lowWaterMark {
 		return b.result(Stale)
 	}
 	nonce := command.nonce()
-	if kept, ok := session.kept(command.Seq); ok {
-		if kept.nonce != nonce { // the result may be that of another command
+	if cached, ok := session.lookupResult(command.Seq); ok {
+		if cached.nonce != nonce { // the cached result may belong to a different command with the same Seq
 			return b.result(Stale)
 		}
-		return kept.result
+		return cached.result
 	}
-	result := b.result(b.change(command)) // change increments b.revision
-	session.keep(command.Seq, result, nonce)
+	result := b.result(b.applyChange(command)) // applyChange increments b.revision
+	session.storeResult(command.Seq, result, nonce)
 	return result
 }
 
-// change carries out an object command if its preconditions hold.
-func (b *batch) change(command *Command) Outcome {
+// applyChange executes an object command if its preconditions are met.
+func (b *batch) applyChange(command *Command) Outcome {
 	if b.edit.token == nil {
-		b.edit.begin(b.next.state.root)
+		b.edit.start(b.next.state.root)
 		b.phase = b.next.state.Move().Phase
 	}
 	if command.Op == OpMove {
-		return b.move(command)
+		return b.applyMove(command)
 	}
 	if b.phase != Own {
 		return Moved
 	}
 	b.id = command.Key.appendID(b.id[:0])
-	id := unsafe.String(unsafe.SliceData(b.id), len(b.id)) // valid until the next command; the tree gets a copy
+	id := unsafe.String(unsafe.SliceData(b.id), len(b.id)) // aliases b.id, so valid only until the next command; create stores a copy
 	current := b.edit.find(id)
 	if command.Op == OpCreate {
 		if current != nil {
@@ -190,14 +189,14 @@ func (b *batch) change(command *Command) Outcome {
 	return Accepted
 }
 
-// Holds reports whether current is the version that is expected.
+// Holds reports whether current satisfies the preconditions in e.
 func (e Expect) Holds(current *Object) bool {
 	return (e.Revision == 0 || e.Revision == current.Revision) && (e.UID == "" || e.UID == current.UID)
 }
 
 func (b *batch) create(command *Command) {
 	b.revision++
-	id, key, uid := command.Key.owned(command.UID)
+	id, key, uid := command.Key.cloneWithUID(command.UID)
 	object := &Object{
 		Key:      key,
 		UID:      uid,
@@ -212,8 +211,8 @@ func (b *batch) create(command *Command) {
 	b.next.window.append(Event{Type: Added, Revision: b.revision, Object: object})
 }
 
-// update replaces current, the object that the edit's last find returned. It copies Data: a slice of the entry would
-// keep the whole entry, up to 1 MiB, in memory for as long as one of its objects exists.
+// update replaces current, which must be the result of the last b.edit.find. It copies the command's data, because a slice of the log entry
+// would keep the whole entry (up to 1 MiB) in memory for as long as the object exists.
 func (b *batch) update(current *Object, command *Command) {
 	b.revision++
 	object := &Object{
@@ -230,7 +229,7 @@ func (b *batch) update(current *Object, command *Command) {
 func (b *batch) delete(id string, current *Object, command *Command) {
 	b.revision++
 	b.edit.remove(id)
-	last := &Object{
+	finalState := &Object{
 		Key:      current.Key,
 		UID:      current.UID,
 		Revision: b.revision,
@@ -238,25 +237,25 @@ func (b *batch) delete(id string, current *Object, command *Command) {
 		Data:     current.Data,
 	}
 	if len(command.Object) > 0 && !bytes.Equal(command.Object, current.Data) {
-		last.Data = bytes.Clone(command.Object)
+		finalState.Data = bytes.Clone(command.Object)
 	}
-	b.next.window.append(Event{Type: Deleted, Revision: b.revision, Object: last, Previous: current})
+	b.next.window.append(Event{Type: Deleted, Revision: b.revision, Object: finalState, Previous: current})
 }
 
-// compact forgets the history up to the revision that the leader chose, and may set a new limit. It does so at this
-// place in the log, so all members forget the same.
-func (b *batch) compact(command *Command) {
+// applyCompact discards the history up to the revision that the leader chose, and may set a new size limit. Compaction goes through the log
+// so that all members discard the same events.
+func (b *batch) applyCompact(command *Command) {
 	if command.HistoryBytes > 0 {
-		b.next.window.shrink(b.next.limit) // by the old limit first: the result must not depend on where batches end
-		b.next.limit = command.HistoryBytes
-		b.next.window.shrink(b.next.limit)
+		b.next.window.compactToSize(b.next.historyLimit) // enforce the old limit first, so that the result does not depend on batch boundaries
+		b.next.historyLimit = command.HistoryBytes
+		b.next.window.compactToSize(b.next.historyLimit)
 	}
-	b.next.window.forget(command.Revision)
+	b.next.window.compactToRevision(command.Revision)
 }
 
-// form records the members of a new cluster. A second OpForm is a copy of the first, or comes from a node that did not
-// know of the first.
-func (b *batch) form(command *Command) Outcome {
+// applyForm records the initial members of a new cluster. Only the first OpForm has an effect. A later one is Accepted if it lists the same
+// members, as a retry does, and is rejected with Exists otherwise.
+func (b *batch) applyForm(command *Command) Outcome {
 	if len(b.next.incarnations) == 0 {
 		b.next.incarnations = make(map[string]string, len(command.Incarnations))
 		for node, incarnation := range command.Incarnations {

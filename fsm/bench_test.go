@@ -123,7 +123,7 @@ func BenchmarkApplyWaiters(b *testing.B) {
 		for i := range uint64(waiting) {
 			group.Go(func() { _ = m.WaitRevision(ctx, revision+1+i) })
 		}
-		for m.revisions.count() < waiting {
+		for m.revisionWaiters.count() < waiting {
 		}
 		b.StartTimer()
 		m.ApplyBatch(logs)
@@ -251,7 +251,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	b.Run("persist", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if err := m.share().write(io.Discard); err != nil {
+			if err := m.capture().write(io.Discard); err != nil {
 				b.Fatal(err)
 			}
 		}

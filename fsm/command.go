@@ -2,43 +2,43 @@ package fsm
 
 import "encoding/binary"
 
-// Op says what a command does. The numbers are part of the log's encoding and are never reused.
+// Op is the type of a command. The values are part of the log encoding and must never be reused.
 type Op uint8
 
-// Operations on objects come first, operations on the machine itself from 64 on.
+// Values below 64 are object commands, which change stored objects. Values from 64 on change the machine's own metadata.
 const (
-	OpCreate Op = 1 // refused with Exists when the key is taken
-	OpUpdate Op = 2 // refused with Missing or Conflict when Expect does not hold
-	OpDelete Op = 3 // refused with Missing or Conflict when Expect does not hold
-	OpMove   Op = 4 // see MoveCommand; refused with Conflict
+	OpCreate Op = 1 // rejected with Exists if the key exists
+	OpUpdate Op = 2 // rejected with Missing if the key does not exist, or with Conflict if Expect is not met
+	OpDelete Op = 3 // rejected with Missing if the key does not exist, or with Conflict if Expect is not met
+	OpMove   Op = 4 // changes the migration state (see MoveCommand); rejected with Conflict if the expected revision differs
 
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
-	OpEndSession  Op = 65 // ends the sessions of Node (its removal)
-	OpCompact     Op = 66 // forgets history up to and including Revision, and may set HistoryBytes
-	OpReady       Op = 67 // changes nothing: a new leader's first command, or one that waits for all before it
+	OpEndSession  Op = 65 // ends the sessions of Node, when Node is removed from the cluster
+	OpCompact     Op = 66 // discards the history up to and including Revision, and may set HistoryBytes
+	OpReady       Op = 67 // no-op: a new leader's first command, or a barrier that waits for all earlier commands
 	OpForm        Op = 68 // records the Incarnations of a new cluster's members; only the first has an effect
 	OpLevel       Op = 69 // raises the cluster's feature level to Level; a lower one changes nothing
-	OpMember      Op = 70 // records Node with Incarnation, Address and Nonvoter; refused with Exists when it is known with another Incarnation
-	OpForget      Op = 71 // ends the sessions of Node and forgets it (its removal)
+	OpMember      Op = 70 // records Node's Incarnation, Address and Nonvoter; rejected with Exists if it has another Incarnation
+	OpForget      Op = 71 // ends the sessions of Node and deletes its member record, when Node is removed from the cluster
 )
 
-// SessionID identifies one run of one node. It is random, chosen by the node.
+// SessionID identifies the session in which a node proposes commands. The node chooses a new random ID for each session.
 type SessionID [16]byte
 
-// Command is one change on its way through the log.
+// Command is one operation in the Raft log.
 type Command struct {
 	Op Op
 
-	// Session and Seq make an object command apply exactly once. Mark is the session's low-water mark: every Seq up to
-	// and including it has been answered or given up. The machine may forget its result, and refuses a late copy of its
-	// command. Commands on the machine itself carry Seq 0 and are idempotent.
+	// Session and Seq (a sequence number) make an object command apply exactly once. Mark is the session's low-water mark: the proposer has
+	// completed or abandoned every Seq up to and including Mark. The machine may discard those results, and rejects late duplicates of
+	// those commands. All other commands have Seq 0 and are idempotent.
 	Session SessionID
 	Seq     uint64
 	Mark    uint64
 
-	// Key, UID, Object and Expect belong to object commands. UID names a new object; an update keeps the UID that the
-	// object has. Object is the data to store, in the caller's encoding, which the machine never reads. A delete
-	// carries no Object, or the last state for its event. A create requires a free key and ignores Expect.
+	// Key, UID, Object and Expect are used by object commands. UID is the UID of a new object; an update keeps the existing UID. Object is
+	// the data to store, and is opaque to the machine. In a delete, Object is optional, and is the final state for the Deleted event. A
+	// create requires that the key does not exist, and ignores Expect.
 	Key    Key
 	UID    string
 	Object []byte
@@ -46,26 +46,25 @@ type Command struct {
 
 	Node         string            // OpOpenSession, OpEndSession, OpMember, OpForget
 	Revision     uint64            // OpCompact
-	HistoryBytes uint64            // OpCompact: the bound on History.Bytes from here on; 0 leaves it as it is
+	HistoryBytes uint64            // OpCompact: the new limit on History.Bytes; 0 keeps the current limit
 	Incarnations map[string]string // OpForm: node ID to the incarnation of its data directory
 	Level        uint64            // OpLevel
 	Incarnation  string            // OpMember: "" for a node that may join with any data directory
 	Address      string            // OpMember: host:port of the peer port
-	Nonvoter     bool              // OpMember: the leader does not promote the node by itself
+	Nonvoter     bool              // OpMember: the leader does not promote the node automatically
 }
 
-// SetNonce distinguishes an object command from others with the same Session and Seq, which a process sends after it was reverted
-// to a VM snapshot. The command then gets a stored result only if that was stored with the same nonce, and Stale otherwise.
-// Zero means no nonce.
+// SetNonce distinguishes an object command from others with the same Session and Seq, which a process reuses after a revert to a VM
+// snapshot. The machine returns a cached result only if the nonces match, and Stale otherwise. Zero means no nonce.
 //
-// The nonce replaces a field that Op ignores, so set Op first. It never affects the state: versions without it apply the same log.
+// The nonce is stored in a field that the Op does not use, so set Op first. It never affects the state, so older versions can ignore it.
 func (c *Command) SetNonce(nonce uint64) {
 	var field [nonceBytes]byte
 	binary.BigEndian.PutUint64(field[1:], nonce)
 	*c.nonceField() = string(field[:])
 }
 
-// nonceBytes is the size of an encoded nonce: a zero byte and the number.
+// nonceBytes is the size of an encoded nonce: a zero byte followed by a big-endian uint64.
 const nonceBytes = 1 + 8
 
 func (c *Command) nonce() uint64 {
@@ -82,29 +81,28 @@ func (c *Command) nonceField() *string {
 	return &c.UID
 }
 
-// Expect is what must hold of the present object for an update or a delete to be accepted. Zero values expect nothing.
+// Expect contains the preconditions that the current object must meet for an update or a delete. A zero field is not checked.
 type Expect struct {
 	Revision uint64
 	UID      string
 }
 
-// Outcome is how a command ended. Every outcome is definite for this copy of the command: the machine reached it in the
-// log, and it took effect or did not.
+// Outcome says whether a command took effect, and if not, why. It describes one occurrence of the command in the log; a retried command can
+// occur more than once.
 type Outcome uint8
 
 const (
 	Accepted Outcome = 1 // applied; Result.Revision is the revision of this change
-	Exists   Outcome = 2 // create: the key is taken
-	Missing  Outcome = 3 // update, delete: nothing under the key
-	Conflict Outcome = 4 // update, delete: Expect does not hold
-	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier copy may have been
-	Stale    Outcome = 6 // Seq is at or below the mark, or in use (see SetNonce): not applied now, but an earlier copy may have been
-	Early    Outcome = 7 // the command belongs to a feature level that the cluster has not reached
-	Moved    Outcome = 8 // create, update, delete: the phase of the move is not Own
+	Exists   Outcome = 2 // create: the key exists
+	Missing  Outcome = 3 // update, delete: the key does not exist
+	Conflict Outcome = 4 // update, delete: the preconditions in Expect are not met
+	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier attempt may have been
+	Stale    Outcome = 6 // Seq is at or below the low-water mark, or was reused (see SetNonce): not applied now, but an earlier attempt may have been
+	Early    Outcome = 7 // the command requires a feature level that the cluster has not reached
+	Moved    Outcome = 8 // create, update, delete: writes are disabled by a migration (the Phase is not Own)
 )
 
-// Result is the result of one command. Revision is that of the store after the command, also if the command was
-// refused.
+// Result is the result of one command. Revision is the store's revision after the command, even if the command was rejected.
 type Result struct {
 	Outcome  Outcome
 	Revision uint64

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// cursor reads encoded fields from a slice. After the first field that is missing, failed is set and every read returns
-// a zero value, so a decoder checks failed only at its end.
+// cursor decodes fields from a byte slice. After the first missing or invalid field, failed is set and every read returns a zero value, so
+// a decoder needs to check failed only once, at the end.
 type cursor struct {
 	data   []byte
 	failed bool
@@ -44,7 +44,7 @@ func (c *cursor) uvarint() uint64 {
 	return value
 }
 
-// fixed returns the next n bytes, nil when there are fewer.
+// fixed returns the next n bytes. If fewer remain, it sets failed and returns nil.
 func (c *cursor) fixed(n uint64) []byte {
 	if n > uint64(len(c.data)) {
 		c.fail()
@@ -55,7 +55,7 @@ func (c *cursor) fixed(n uint64) []byte {
 	return field
 }
 
-// bytes returns a field with its length before it; nil when it is empty. It shares memory with the data.
+// bytes reads a length-prefixed field, and returns nil if the field is empty. The result aliases c.data.
 func (c *cursor) bytes() []byte {
 	if field := c.fixed(c.uvarint()); len(field) > 0 {
 		return field
@@ -63,8 +63,7 @@ func (c *cursor) bytes() []byte {
 	return nil
 }
 
-// string is bytes as a string. It shares memory with the data too: clone it to keep it longer, and never write to data
-// that was decoded.
+// string reads a length-prefixed string. The result aliases c.data, so clone it to retain it, and never modify the decoded buffer.
 func (c *cursor) string() string {
 	field := c.bytes()
 	return unsafe.String(unsafe.SliceData(field), len(field))
@@ -79,12 +78,12 @@ func (c *cursor) session() (id SessionID) {
 	return id
 }
 
-// field appends value with its length before it, as cursor.bytes and cursor.string read it.
-func field[T ~string | ~[]byte](dst []byte, value T) []byte {
+// appendField appends a length-prefixed value, in the format that cursor.bytes and cursor.string read.
+func appendField[T ~string | ~[]byte](dst []byte, value T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(value)))
 	return append(dst, value...)
 }
 
 func (k Key) appendTo(dst []byte) []byte {
-	return field(field(field(dst, k.Resource), k.Namespace), k.Name)
+	return appendField(appendField(appendField(dst, k.Resource), k.Namespace), k.Name)
 }

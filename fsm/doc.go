@@ -1,19 +1,16 @@
-// Package fsm is the replicated state machine: commands and their encoding, the order in which they apply, the
-// immutable state they leave behind, the history of what they changed, sessions that make each command apply exactly
-// once, and snapshots of it all.
+// Package fsm is the replicated state machine. It defines the commands and their encoding, applies them to an immutable state, keeps a
+// history of the changes, applies each command exactly once by means of sessions, and writes and restores snapshots.
 //
-// Machines that apply the same log hold the same state, byte for byte. To keep that promise the package sees no clock,
-// no randomness, no map order, no environment and no network: time and uids ride in the command.
+// Machines that apply the same log have the same state, byte for byte. The package therefore must not depend on the clock, randomness, map
+// order, the environment or the network. Timestamps and UIDs are part of the command.
 //
-// What a batch changes becomes visible at once: the swap of one pointer publishes state, events and index together. So
-// a watch never sees an event before the state that contains it, and a list never returns a revision from which a watch
-// could not continue.
+// The changes of a batch become visible atomically: one pointer swap publishes the state, the events and the applied index. So a watch
+// never sees an event before the state that contains it, and a list never returns a revision from which a watch could not continue.
 //
-// The log alone decides what a machine forgets, so all members forget the same. OpCompact bounds the history by a
-// revision and a number of bytes. The results of a session are bounded by the mark in its commands, and by a window
-// behind the highest seq. Ended sessions are bounded by their number. A member that was restored from a snapshot has
-// less history, never different history.
+// Only the log determines what is discarded, so all members discard the same data. OpCompact limits the history by revision and by size. A
+// session's cached results are limited by Command.Mark and by sessionWindow, and the number of ended sessions by maxEndedSessions. A member
+// that was restored from a snapshot may have a shorter history than the others, but never a different one.
 //
-// The package starts no goroutine. One writer (Raft's apply thread) calls ApplyBatch, Snapshot and Restore. Any number
-// of readers use the published states and events without a lock.
+// The package starts no goroutine. One writer (Raft's apply goroutine) calls ApplyBatch, Snapshot and Restore. Any number of readers use
+// the published states and events without a lock.
 package fsm

@@ -2,24 +2,23 @@ package fsm
 
 import "io"
 
-// Dump writes a snapshot that holds a state at an index and term of the log, without history, sessions or members.
-// revision takes the place of the state's own and must be at least that. If it is higher, all older revisions have
-// expired in the machine that restores the snapshot.
+// Dump writes state as a snapshot at the given log index and term, without history, sessions or members. revision replaces the state's
+// revision and must not be lower. A machine that restores the snapshot treats all older revisions as expired.
 func Dump(to io.Writer, state *State, revision, index, term uint64) error {
 	s := snapshot{view: &view{
-		state:  &State{revision: revision, root: state.root},
-		window: window{oldest: revision, newest: revision},
-		limit:  DefaultHistoryBytes,
-		index:  index,
-		term:   term,
+		state:        &State{revision: revision, root: state.root},
+		window:       window{oldest: revision, newest: revision},
+		historyLimit: DefaultHistoryBytes,
+		index:        index,
+		term:         term,
 	}}
 	if state.Move().Revision != 0 {
-		s.view.level = LevelMove // an earlier version would take writes in every phase
+		s.view.level = LevelMove // older releases must reject the snapshot: they would accept writes in every migration phase
 	}
 	return s.write(to)
 }
 
-// Load reads the state of a snapshot. Errors: ErrSnapshot, those of from.
+// Load reads the state from a snapshot. An error wraps either ErrSnapshot or the reader's error.
 func Load(from io.Reader) (*State, error) {
 	view, _, err := readSnapshot(from)
 	if err != nil {

@@ -2,68 +2,68 @@ package fsm
 
 import "slices"
 
-// edit changes a tree on behalf of one batch. It copies each node once, on the first change below it, and then changes
-// its own copy in place; the tree it began with stays as it was. It must not be used after its root was published.
-type edit struct {
+// treeEditor modifies a tree by copy-on-write, so the original tree is unchanged. It copies each node before the first change to that
+// node's subtree, and afterwards modifies the copy in place. It must not be used after its root was published.
+type treeEditor struct {
 	root  *node
-	token *token
-	path  []step // of the last find
+	token *editToken
+	path  []pathStep // from the root to the object that find last returned
 }
 
-// step is one level of the path to an id.
-type step struct {
+// pathStep is a node on the path from the root to an object, and the slot at which the path continues.
+type pathStep struct {
 	node *node
 	slot int
 }
 
-func (e *edit) begin(root *node) { e.root, e.token = root, new(token) }
+func (e *treeEditor) start(root *node) { e.root, e.token = root, new(editToken) }
 
 // find returns the object under id, or nil, and remembers the path to it for replace.
-func (e *edit) find(id string) *Object {
+func (e *treeEditor) find(id string) *Object {
 	e.path = e.path[:0]
 	n := e.root
 	if n == nil {
 		return nil
 	}
 	for !n.leaf() {
-		i := n.slot(id)
-		e.path = append(e.path, step{n, i})
+		i := n.childIndex(id)
+		e.path = append(e.path, pathStep{n, i})
 		n = n.children[i]
 	}
 	i, found := n.position(id)
 	if !found {
 		return nil
 	}
-	e.path = append(e.path, step{n, i})
+	e.path = append(e.path, pathStep{n, i})
 	return n.objects[i]
 }
 
 // replace puts object in place of the object that the last find returned. The tree must not have changed since.
-func (e *edit) replace(object *Object) {
+func (e *treeEditor) replace(object *Object) {
 	last := e.path[len(e.path)-1]
-	growth := object.Size() - last.node.objects[last.slot].Size()
-	at := &e.root
+	sizeDelta := object.Size() - last.node.objects[last.slot].Size()
+	link := &e.root
 	for _, step := range e.path {
-		n := e.own(at)
-		n.bytes += growth
+		n := e.makeWritable(link)
+		n.bytes += sizeDelta
 		if n.leaf() {
 			n.objects[step.slot] = object
 			return
 		}
-		at = &n.children[step.slot]
+		link = &n.children[step.slot]
 	}
 }
 
-// own makes *at a node that this edit may change.
-func (e *edit) own(at **node) *node {
-	if (*at).owner != e.token {
-		*at = (*at).copyFor(e.token)
+// makeWritable replaces *link with a copy unless this editor already owns the node, and returns the owned node.
+func (e *treeEditor) makeWritable(link **node) *node {
+	if (*link).owner != e.token {
+		*link = (*link).copyFor(e.token)
 	}
-	return *at
+	return *link
 }
 
-// insert puts object under an id that the tree does not hold.
-func (e *edit) insert(id string, object *Object) {
+// insert adds object under id, which must not exist in the tree.
+func (e *treeEditor) insert(id string, object *Object) {
 	if e.root == nil {
 		e.root = newLeaf(e.token)
 		e.root.index = newIndex(0)
@@ -79,38 +79,38 @@ func (e *edit) insert(id string, object *Object) {
 	e.root = root
 }
 
-// insertBelow inserts at or below *at. If that fills the node, it splits the node and returns the new right one.
-func (e *edit) insertBelow(at **node, id string, object *Object) (right *node, separator string) {
-	n := e.own(at)
+// insertBelow inserts into the subtree at *link. If the subtree's root becomes full, insertBelow splits it and returns the new right sibling.
+func (e *treeEditor) insertBelow(link **node, id string, object *Object) (right *node, separator string) {
+	n := e.makeWritable(link)
 	n.count++
 	n.bytes += object.Size()
-	var last bool // the new slot is the rightmost
+	var rightmost bool // whether the insertion was into the node's last slot
 	if n.leaf() {
-		i := n.index.lower(id)
-		last = i == n.index.count
+		i := n.index.search(id)
+		rightmost = i == n.index.count
 		n.objects = slices.Insert(n.objects, i, object)
-		n.index = n.index.inserted(i, id)
+		n.index = n.index.withID(i, id)
 	} else {
-		i := n.slot(id)
-		child, from := e.insertBelow(&n.children[i], id, object)
+		i := n.childIndex(id)
+		child, childSeparator := e.insertBelow(&n.children[i], id, object)
 		if child == nil {
 			return nil, ""
 		}
-		last = i+1 == n.index.count
+		rightmost = i+1 == n.index.count
 		n.children = slices.Insert(n.children, i+1, child)
-		n.index = n.index.inserted(i+1, from)
+		n.index = n.index.withID(i+1, childSeparator)
 	}
-	if n.index.count < width {
+	if n.index.count < nodeSlots {
 		return nil, ""
 	}
-	if last {
-		return e.split(n, width-1) // ids that come in ascending order leave full nodes behind
+	if rightmost {
+		return e.split(n, nodeSlots-1) // keeps nodes nearly full when ids are inserted in ascending order
 	}
-	return e.split(n, width/2)
+	return e.split(n, nodeSlots/2)
 }
 
-// split moves the slots from position at on into a new node.
-func (e *edit) split(n *node, at int) (right *node, separator string) {
+// split moves the slots [at:] of n into a new right sibling, and returns that node and its first id.
+func (e *treeEditor) split(n *node, at int) (right *node, separator string) {
 	if n.leaf() {
 		right = newLeaf(e.token)
 		right.objects = append(right.objects, n.objects[at:]...)
@@ -138,8 +138,8 @@ func (e *edit) split(n *node, at int) (right *node, separator string) {
 	return right, ids[at]
 }
 
-// remove takes away the object under an id that the tree holds.
-func (e *edit) remove(id string) {
+// remove deletes the object under id, which must exist in the tree.
+func (e *treeEditor) remove(id string) {
 	e.removeBelow(&e.root, id, e.root.find(id).Size())
 	for !e.root.leaf() && len(e.root.children) == 1 {
 		e.root = e.root.children[0]
@@ -149,31 +149,31 @@ func (e *edit) remove(id string) {
 	}
 }
 
-func (e *edit) removeBelow(at **node, id string, size int64) {
-	n := e.own(at)
+func (e *treeEditor) removeBelow(link **node, id string, size int64) {
+	n := e.makeWritable(link)
 	n.count--
 	n.bytes -= size
 	if n.leaf() {
-		i := n.index.lower(id)
+		i := n.index.search(id)
 		n.objects = slices.Delete(n.objects, i, i+1)
-		n.index = n.index.removed(i)
+		n.index = n.index.withoutID(i)
 		return
 	}
-	i := n.slot(id)
+	i := n.childIndex(id)
 	e.removeBelow(&n.children[i], id, size)
-	switch left := n.children[i].index.count; {
-	case left == 0:
-		e.drop(n, i)
-	case i > 0 && n.children[i-1].index.count+left <= width/2:
+	switch remaining := n.children[i].index.count; {
+	case remaining == 0:
+		e.removeChild(n, i)
+	case i > 0 && n.children[i-1].index.count+remaining <= nodeSlots/2:
 		e.merge(n, i-1)
-	case i+1 < len(n.children) && left+n.children[i+1].index.count <= width/2:
+	case i+1 < len(n.children) && remaining+n.children[i+1].index.count <= nodeSlots/2:
 		e.merge(n, i)
 	}
 }
 
 // merge moves the slots of child i+1 into child i.
-func (e *edit) merge(n *node, i int) {
-	left, right := e.own(&n.children[i]), n.children[i+1]
+func (e *treeEditor) merge(n *node, i int) {
+	left, right := e.makeWritable(&n.children[i]), n.children[i+1]
 	ids := slices.Concat(left.index.all(), right.index.all())
 	if left.leaf() {
 		left.objects = append(left.objects, right.objects...)
@@ -184,10 +184,10 @@ func (e *edit) merge(n *node, i int) {
 	left.index = newIndex(left.index.first, ids)
 	left.count += right.count
 	left.bytes += right.bytes
-	e.drop(n, i+1)
+	e.removeChild(n, i+1)
 }
 
-func (e *edit) drop(n *node, i int) {
+func (e *treeEditor) removeChild(n *node, i int) {
 	n.children = slices.Delete(n.children, i, i+1)
-	n.index = n.index.removed(i)
+	n.index = n.index.withoutID(i)
 }

@@ -8,14 +8,14 @@ import (
 	"slices"
 )
 
-// ErrEncoding says that bytes are not commands of a version known here.
+// ErrEncoding means that a log entry is corrupt or contains a command that this version does not support.
 var ErrEncoding = errors.New("unknown or corrupt command encoding")
 
-// EntryHeader begins every log entry: a version byte. After it come encoded commands, one after the other.
+// EntryHeader is the format version byte at the start of every log entry. The encoded commands follow it.
 const EntryHeader = 1
 
-// AppendCommand appends one command's encoding to dst. A log entry is EntryHeader and any number of commands so
-// encoded. Fields that do not belong to the command's Op are left out; An empty Object or map decodes as nil.
+// AppendCommand appends the encoding of command to dst. A log entry is EntryHeader followed by any number of encoded commands. Fields that
+// the command's Op does not use are omitted. An empty Object or map decodes as nil.
 func AppendCommand(dst []byte, command *Command) []byte {
 	dst = append(dst, byte(command.Op))
 	switch command.Op {
@@ -24,15 +24,15 @@ func AppendCommand(dst []byte, command *Command) []byte {
 		dst = binary.AppendUvarint(dst, command.Seq)
 		dst = binary.AppendUvarint(dst, command.Mark)
 		dst = command.Key.appendTo(dst)
-		dst = field(dst, command.UID)
+		dst = appendField(dst, command.UID)
 		dst = binary.AppendUvarint(dst, command.Expect.Revision)
-		dst = field(dst, command.Expect.UID)
-		dst = field(dst, command.Object)
+		dst = appendField(dst, command.Expect.UID)
+		dst = appendField(dst, command.Object)
 	case OpOpenSession:
 		dst = append(dst, command.Session[:]...)
-		dst = field(dst, command.Node)
+		dst = appendField(dst, command.Node)
 	case OpEndSession, OpForget:
-		dst = field(dst, command.Node)
+		dst = appendField(dst, command.Node)
 	case OpCompact:
 		dst = binary.AppendUvarint(dst, command.Revision)
 		dst = binary.AppendUvarint(dst, command.HistoryBytes)
@@ -41,15 +41,14 @@ func AppendCommand(dst []byte, command *Command) []byte {
 	case OpLevel:
 		dst = binary.AppendUvarint(dst, command.Level)
 	case OpMember:
-		dst = field(field(field(dst, command.Node), command.Incarnation), command.Address)
-		dst = append(dst, flag(command.Nonvoter))
+		dst = appendField(appendField(appendField(dst, command.Node), command.Incarnation), command.Address)
+		dst = append(dst, boolByte(command.Nonvoter))
 	}
 	return dst
 }
 
-// DecodeCommand decodes one command and returns what follows it. The result, its strings included, shares memory with
-// data: data must not be written to as long as the result is used. Any bytes may be given: the error wraps ErrEncoding
-// if they are not a command known here.
+// DecodeCommand decodes the first command in data and returns the remaining bytes. The command, including its strings, aliases data, so data
+// must not be modified while the command is in use. Arbitrary input is safe: an invalid command returns an error that wraps ErrEncoding.
 func DecodeCommand(data []byte) (command Command, rest []byte, err error) {
 	rest, err = decodeCommand(data, &command)
 	return command, rest, err
@@ -69,7 +68,7 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 		command.Expect.Revision = c.uvarint()
 		command.Expect.UID = c.string()
 		command.Object = c.bytes()
-		if command.Op == OpMove && !isMove(command.Object) {
+		if command.Op == OpMove && !validMoveData(command.Object) {
 			c.fail()
 		}
 	case OpOpenSession:
@@ -85,18 +84,18 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 		command.Incarnations = c.stringMap()
 	case OpLevel:
 		if command.Level = c.uvarint(); command.Level > LevelNewest {
-			return nil, fmt.Errorf("feature level %d, this version supports up to %d: %w", command.Level, LevelNewest, ErrEncoding)
+			return nil, fmt.Errorf("command requires feature level %d, but this version supports up to %d: %w", command.Level, LevelNewest, ErrEncoding)
 		}
 	case OpMember:
 		command.Node, command.Incarnation, command.Address = c.string(), c.string(), c.string()
 		command.Nonvoter = c.boolean()
 	default:
 		if !c.failed {
-			return nil, fmt.Errorf("operation %d: %w", command.Op, ErrEncoding)
+			return nil, fmt.Errorf("unknown operation code %d: %w", command.Op, ErrEncoding)
 		}
 	}
 	if c.failed {
-		return nil, fmt.Errorf("operation %d is truncated: %w", command.Op, ErrEncoding)
+		return nil, fmt.Errorf("command with operation code %d is truncated or invalid: %w", command.Op, ErrEncoding)
 	}
 	return c.data, nil
 }
@@ -105,12 +104,12 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 func appendMap(dst []byte, m map[string]string) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(m)))
 	for _, key := range slices.Sorted(maps.Keys(m)) {
-		dst = field(field(dst, key), m[key])
+		dst = appendField(appendField(dst, key), m[key])
 	}
 	return dst
 }
 
-// stringMap reads what appendMap wrote; nil when it is empty. Keys out of order fail.
+// stringMap decodes the output of appendMap, and returns nil for an empty map. It sets failed if the keys are not strictly ascending.
 func (c *cursor) stringMap() map[string]string {
 	n := c.uvarint()
 	if n == 0 || n > uint64(len(c.data)) { // each pair takes two bytes at least

@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 )
 
-// Hash returns a digest of objects, revision and sessions, and above LevelFirst of the members too, but not of the history. It is equal
-// on machines with the same Applied index. Hash reads everything stored, without blocking the writer.
+// Hash returns the applied index and a digest of the objects, the revision, the sessions and, above LevelFirst, the members. It excludes
+// the history. Machines with the same applied index have the same digest. Hash reads every object, but does not block the writer.
 func (m *Machine) Hash() (index uint64, digest uint64) {
-	s := m.share()
+	s := m.capture()
 	return s.view.index, s.hash()
 }
 
@@ -22,7 +22,7 @@ func (s *snapshot) hash() uint64 {
 		buffer = append(buffer, id[:]...)
 	}
 	if s.view.level > LevelFirst {
-		buffer = s.view.appendLevel(appendMap(buffer, s.view.incarnations))
+		buffer = s.view.appendLevelFields(appendMap(buffer, s.view.incarnations))
 	}
 	s.view.state.root.each(func(object *Object) bool {
 		h.Write(buffer)

@@ -6,9 +6,9 @@ import (
 )
 
 var (
-	// ErrExpired says that a revision is older than what the history still holds.
+	// ErrExpired means that a revision was compacted out of the history.
 	ErrExpired = errors.New("revision is older than the retained history")
-	// ErrFuture says that a revision has not been reached on this node.
+	// ErrFuture means that this node has not reached a revision yet.
 	ErrFuture = errors.New("revision has not been reached")
 )
 
@@ -24,63 +24,61 @@ const (
 // Event is one change.
 type Event struct {
 	Type     EventType
-	size     uint32 // its share of History.Bytes
+	size     uint32 // bytes that this event adds to History.Bytes
 	Revision uint64
 	Object   *Object // the new version; for a deletion the last state, with the deletion's revision as its Revision
-	Previous *Object // the version before, nil for Added
+	Previous *Object // the previous version; nil for Added
 }
 
-// History is the window of changes that this machine still remembers. It may be used by any number of readers at once.
+// History gives access to the recent changes that have not been compacted. It is safe for concurrent use.
 type History struct {
-	machine *Machine
-	past    past
+	machine        *Machine
+	pastStateCache stateCache
 }
 
-// Oldest returns the smallest revision r for which After(r) and At(r) answer.
+// Oldest returns the lowest revision for which After and At do not return ErrExpired.
 func (h *History) Oldest() uint64 { return h.machine.view.Load().window.oldest }
 
-// Bytes returns the size of the history, for deciding on compaction. It does not include renderings, which httpapi
-// bounds.
+// Bytes returns the size of the history, which is used to decide when to compact. It excludes Object.Rendering values, which httpapi limits.
 func (h *History) Bytes() int { return int(h.machine.view.Load().window.bytes) }
 
-// Limit returns the bound on Bytes. Above it, the machine forgets the oldest changes.
-func (h *History) Limit() uint64 { return h.machine.view.Load().limit }
+// Limit returns the maximum of Bytes. When the history exceeds it, the machine discards the oldest changes.
+func (h *History) Limit() uint64 { return h.machine.view.Load().historyLimit }
 
-// After returns the changes with a revision above revision, in order and at most limit of them, and a channel that is
-// closed once there are more. It may return fewer changes than there are; the channel is then closed already. For a
-// revision in the future it returns no events, and the channel may be closed before that revision is reached. The error
-// is ErrExpired if the window does not reach back to revision, also after a Restore that left a gap.
+// After returns up to limit changes that follow revision, in order, and a channel that is closed when more are available. If it returns
+// only some of the available changes, the channel is closed already. For a future revision it returns no events, and the channel may be
+// closed before that revision is reached. It returns ErrExpired if revision is below Oldest, because of a compaction or a Restore.
 //
-// The events share the machine's memory: read only.
+// The returned events are shared with the machine and must not be modified.
 func (h *History) After(revision uint64, limit int) (events []Event, more <-chan struct{}, err error) {
 	v := h.machine.view.Load()
 	w := &v.window
 	if revision < w.oldest {
-		return nil, nil, fmt.Errorf("events after %d, oldest %d: %w", revision, w.oldest, ErrExpired)
+		return nil, nil, fmt.Errorf("read events after revision %d (oldest available is %d): %w", revision, w.oldest, ErrExpired)
 	}
 	if revision >= w.newest {
 		return nil, v.changed, nil
 	}
-	events = w.at(revision + 1)
+	events = w.eventsFrom(revision + 1)
 	if limit < len(events) {
 		events = events[:max(limit, 0):max(limit, 0)]
 	}
 	if revision+uint64(len(events)) < w.newest {
-		return events, h.machine.closed, nil
+		return events, h.machine.closedChan, nil
 	}
 	return events, v.changed, nil
 }
 
-// At returns the state as of revision: ErrExpired below the window, ErrFuture above the present.
+// At returns the state as of revision. It returns ErrExpired if revision is below Oldest, and ErrFuture if it is above the current revision.
 func (h *History) At(revision uint64) (*State, error) {
 	v := h.machine.view.Load()
 	switch {
 	case revision < v.window.oldest:
-		return nil, fmt.Errorf("state at %d, oldest %d: %w", revision, v.window.oldest, ErrExpired)
+		return nil, fmt.Errorf("read state at revision %d (oldest available is %d): %w", revision, v.window.oldest, ErrExpired)
 	case revision > v.state.revision:
-		return nil, fmt.Errorf("state at %d, newest %d: %w", revision, v.state.revision, ErrFuture)
+		return nil, fmt.Errorf("read state at revision %d (current revision is %d): %w", revision, v.state.revision, ErrFuture)
 	case revision == v.state.revision:
 		return v.state, nil
 	}
-	return h.past.at(v, revision), nil
+	return h.pastStateCache.get(v, revision), nil
 }

@@ -76,7 +76,7 @@ func TestLongHistory(t *testing.T) {
 		require.ErrorIs(t, err, ErrExpired)
 	}
 	require.Zero(t, h.Bytes())
-	require.Empty(t, h.past.kept, "no state is kept that the window does not hold")
+	require.Empty(t, h.pastStateCache.cached, "no state is kept that the window does not hold")
 }
 
 // TestHistoryIsBoundedWithoutALeadersHelp checks the bound in bytes, and that forgotten events are freed.

@@ -1,73 +1,71 @@
 package fsm
 
-// index holds the ids of a node's slots, in order. It never changes: versions of a node that have the same ids share
-// it.
+// idIndex contains the sorted ids of a node's slots. It is immutable, so copies of a node with the same ids share it.
 //
-// The ids of one node have most of their bytes in common and are scattered in memory. So index also keeps the eight
-// bytes after the common prefix, as numbers that sort like the ids, and reads an id itself only where these numbers are
-// equal. In a tree of 100,000 objects, where each id would be a cache miss, a lookup then takes a quarter less time.
-type index struct {
-	first  int // position of the first id that counts: 0 in a leaf, 1 in an inner node
-	count  int
-	common int // length of the prefix that the ids from first on share
-	heads  [width]uint64
-	ids    [width]string
+// The ids of a node have a long common prefix and are scattered in memory, so comparing each one would be a cache miss. idIndex therefore
+// stores abbreviated keys: the eight bytes after the common prefix, as integers that sort like the ids. A search compares full ids only if
+// their abbreviated keys are equal. With 100,000 objects, this saves a quarter of the lookup time.
+type idIndex struct {
+	first       int // position of the first id that is searched: 0 in a leaf, 1 in an inner node
+	count       int
+	prefixLen   int // length of the common prefix of ids[first:count]
+	abbreviated [nodeSlots]uint64
+	ids         [nodeSlots]string
 }
 
 // newIndex returns the index of the concatenation of parts.
-func newIndex(first int, parts ...[]string) *index {
-	x := &index{first: first}
+func newIndex(first int, parts ...[]string) *idIndex {
+	x := &idIndex{first: first}
 	for _, part := range parts {
 		x.count += copy(x.ids[x.count:], part)
 	}
 	if x.count <= first {
 		return x
 	}
-	x.common = commonPrefix(x.ids[first], x.ids[x.count-1])
+	x.prefixLen = commonPrefix(x.ids[first], x.ids[x.count-1])
 	for i := first; i < x.count; i++ {
-		x.heads[i] = head(x.ids[i][x.common:])
+		x.abbreviated[i] = abbreviate(x.ids[i][x.prefixLen:])
 	}
 	return x
 }
 
-func (x *index) inserted(i int, id string) *index {
+func (x *idIndex) withID(i int, id string) *idIndex {
 	return newIndex(x.first, x.ids[:i], []string{id}, x.ids[i:x.count])
 }
 
-func (x *index) removed(i int) *index { return newIndex(x.first, x.ids[:i], x.ids[i+1:x.count]) }
+func (x *idIndex) withoutID(i int) *idIndex { return newIndex(x.first, x.ids[:i], x.ids[i+1:x.count]) }
 
-// all returns the ids, one for each slot.
-func (x *index) all() []string { return x.ids[:x.count] }
+func (x *idIndex) all() []string { return x.ids[:x.count] }
 
-// lower returns the position, first at least, of the first id that is not less than id.
-func (x *index) lower(id string) int {
+// search returns the position of the first id in ids[first:count] that is >= id, or the end of that range if there is none.
+func (x *idIndex) search(id string) int {
 	if x.count <= x.first {
 		return x.first
 	}
-	if prefix := x.ids[x.first][:x.common]; len(id) < x.common || id[:x.common] != prefix {
+	if prefix := x.ids[x.first][:x.prefixLen]; len(id) < x.prefixLen || id[:x.prefixLen] != prefix {
 		if id < prefix {
 			return x.first
 		}
 		return x.count
 	}
-	wanted := head(id[x.common:])
+	wanted := abbreviate(id[x.prefixLen:])
 	low, high := x.first, x.count
 	for low < high {
 		middle := int(uint(low+high) >> 1)
-		if x.heads[middle] < wanted {
+		if x.abbreviated[middle] < wanted {
 			low = middle + 1
 		} else {
 			high = middle
 		}
 	}
 	high = low
-	for high < x.count && x.heads[high] == wanted { // none or one, as a rule
+	for high < x.count && x.abbreviated[high] == wanted { // usually at most one match
 		high++
 	}
 	return low + lowerBound(x.ids[low:high], id)
 }
 
-// lowerBound returns the position of the first of ids that is not less than id.
+// lowerBound returns the position of the first element of the sorted ids that is >= id.
 func lowerBound(ids []string, id string) int {
 	low, high := 0, len(ids)
 	for low < high {
@@ -81,8 +79,8 @@ func lowerBound(ids []string, id string) int {
 	return low
 }
 
-// head returns the first eight bytes of s as a number; where s is shorter, zeros follow.
-func head(s string) uint64 {
+// abbreviate returns the first eight bytes of s, padded with zeros, as a big-endian integer.
+func abbreviate(s string) uint64 {
 	if len(s) >= 8 {
 		return uint64(s[0])<<56 | uint64(s[1])<<48 | uint64(s[2])<<40 | uint64(s[3])<<32 |
 			uint64(s[4])<<24 | uint64(s[5])<<16 | uint64(s[6])<<8 | uint64(s[7])

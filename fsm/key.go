@@ -1,20 +1,20 @@
 package fsm
 
-// Key names one object. Its order, and that of every listing, is byte order of resource, then of namespace/name.
+// Key identifies an object. Keys, and therefore all lists, are sorted bytewise by resource and then by namespace/name.
 //
-// The caller guarantees that a resource contains no NUL and a namespace no slash. The machine does not check it: such a
-// key would name the same object as another key, on every replica alike.
+// Resource must not contain NUL, and Namespace must not contain a slash. The machine does not check this. Such a key could collide with
+// another key, but would do so on every replica.
 type Key struct {
-	Resource  string // the plural in the path, for example "leases"
+	Resource  string // the plural name in the URL path, for example "leases"
 	Namespace string
 	Name      string
 }
 
-// String returns namespace/name, as a log line or an error shows it.
+// String returns namespace/name, for logs and errors.
 func (k Key) String() string { return k.Namespace + "/" + k.Name }
 
-// appendID appends the string by which the tree orders its objects: resource, NUL, namespace/name. NUL sorts before
-// any byte of a resource, so "leases" comes whole before "leases-x".
+// appendID appends the key's id, the string by which the tree sorts objects: resource, NUL, namespace/name. NUL sorts before every other
+// byte, so all ids of "leases" come before those of "leases-x".
 func (k Key) appendID(dst []byte) []byte {
 	dst = append(dst, k.Resource...)
 	dst = append(dst, 0)
@@ -23,12 +23,12 @@ func (k Key) appendID(dst []byte) []byte {
 	return append(dst, k.Name...)
 }
 
-// owned copies k's id, k and uid into one new piece of memory. A lookup reads the id and then compares the UID, so it
-// is faster if they lie side by side.
-func (k Key) owned(uid string) (id string, key Key, ownUID string) {
+// cloneWithUID returns k's id and copies of k and uid, which all share one new allocation. A lookup reads the id and then compares the UID,
+// so it is faster if both are adjacent in memory.
+func (k Key) cloneWithUID(uid string) (id string, key Key, clonedUID string) {
 	size := len(k.Resource) + len(k.Namespace) + len(k.Name) + 2
-	all := string(append(k.appendID(make([]byte, 0, size+len(uid))), uid...))
-	namespace := len(k.Resource) + 1
-	name := namespace + len(k.Namespace) + 1
-	return all[:size], Key{Resource: all[:namespace-1], Namespace: all[namespace : name-1], Name: all[name:size]}, all[size:]
+	buffer := string(append(k.appendID(make([]byte, 0, size+len(uid))), uid...))
+	namespaceStart := len(k.Resource) + 1
+	nameStart := namespaceStart + len(k.Namespace) + 1
+	return buffer[:size], Key{Resource: buffer[:namespaceStart-1], Namespace: buffer[namespaceStart : nameStart-1], Name: buffer[nameStart:size]}, buffer[size:]
 }

@@ -13,44 +13,43 @@ const DefaultHistoryBytes = 1 << 30
 
 // Machine applies the log. It implements raft.BatchingFSM and raft.ConfigurationStore.
 type Machine struct {
-	options Options
-	history History
-	closed  chan struct{} // closed from the beginning
+	options    Options
+	history    History
+	closedChan chan struct{} // always closed; History.After returns it when more events are available already
 
-	// view is everything that readers see. It is replaced as a whole, so a reader that got an event or learned an index
-	// also finds the state that goes with it.
+	// view contains everything that readers see. It is replaced atomically, so a reader that has seen an event or an applied index also
+	// sees a state that includes it.
 	view atomic.Pointer[view]
 
-	mark atomic.Pointer[Mark] // nil before the first
+	mark atomic.Pointer[Mark] // the latest Mark, or nil
 
-	mu       sync.Mutex // guards sessions; the writer holds it for a batch, Hash for as long as it takes to share them
+	mu       sync.Mutex // guards sessions; ApplyBatch holds it for a whole batch, Hash and Snapshot only during capture
 	sessions sessions
 
-	indexes   waiters
-	revisions waiters
+	indexWaiters    waiters
+	revisionWaiters waiters
 }
 
-// view is the result of one batch. It never changes.
+// view is the immutable, published result of applying a batch of log entries.
 type view struct {
-	state        *State
-	window       window            // its newest is the state's revision
-	limit        uint64            // bound on window.bytes
-	changed      chan struct{}     // closed when a view with more events, or after a Restore, has been published
-	index, term  uint64            // of the last entry applied
-	incarnations map[string]string // by node ID, of the members that have joined
-	level        uint64            // 0 is LevelFirst
-	records      map[string]record // by node ID, as OpMember set them
+	state         *State
+	window        window                  // the history; window.newest equals state.revision
+	historyLimit  uint64                  // maximum of window.bytes
+	changed       chan struct{}           // closed when a view with more events, or after a Restore, has been published
+	index, term   uint64                  // of the last applied log entry
+	incarnations  map[string]string       // node ID to the random ID of its data directory, for members that have joined
+	level         uint64                  // the cluster's feature level; 0 means LevelFirst
+	memberConfigs map[string]memberConfig // by node ID; set by OpMember
 }
 
-// Options bound what a machine keeps. All members of a cluster use the same.
+// Options configures a Machine. All members of a cluster use the same options.
 type Options struct {
-	// TailEvents and TailBytes bound the history that a snapshot contains. Zero means the default; a negative value
-	// means no history.
+	// TailEvents and TailBytes limit how much recent history a snapshot includes. Zero means the default, and a negative value means none.
 	TailEvents int
 	TailBytes  int
 }
 
-// The default tail: 30 s at 10,000 changes a second.
+// By default, a snapshot includes up to 30 s of history at 10,000 changes a second.
 const (
 	DefaultTailEvents = 300_000
 	DefaultTailBytes  = 64 << 20
@@ -64,22 +63,22 @@ func New(options Options) *Machine {
 	if options.TailBytes == 0 {
 		options.TailBytes = DefaultTailBytes
 	}
-	m := &Machine{options: options, closed: make(chan struct{}), sessions: newSessions()}
+	m := &Machine{options: options, closedChan: make(chan struct{}), sessions: newSessions()}
 	m.history.machine = m
-	close(m.closed)
+	close(m.closedChan)
 	m.view.Store(&view{
-		state:   &State{revision: FirstRevision},
-		window:  window{oldest: FirstRevision, newest: FirstRevision},
-		limit:   DefaultHistoryBytes,
-		changed: make(chan struct{}),
+		state:        &State{revision: FirstRevision},
+		window:       window{oldest: FirstRevision, newest: FirstRevision},
+		historyLimit: DefaultHistoryBytes,
+		changed:      make(chan struct{}),
 	})
 	return m
 }
 
-// State returns the newest state. A reader that wants a newer one asks again.
+// State returns the current state. The result is immutable: call State again to see later changes.
 func (m *Machine) State() *State { return m.view.Load().state }
 
-// History returns the window of changes up to the newest state. The value stays valid across Restore.
+// History returns the retained changes up to the current state. The result stays valid across Restore.
 func (m *Machine) History() *History { return &m.history }
 
 // Applied returns the index and term of the last log entry of any kind that has been applied here.
@@ -90,24 +89,24 @@ func (m *Machine) Applied() (index, term uint64) {
 
 // WaitIndex returns once the machine has applied the log up to index, or with the context's error.
 func (m *Machine) WaitIndex(ctx context.Context, index uint64) error {
-	return m.indexes.wait(ctx, index, m.reachedIndex)
+	return m.indexWaiters.wait(ctx, index, m.appliedIndex)
 }
 
 // WaitRevision returns once the state has reached revision, or with the context's error.
 func (m *Machine) WaitRevision(ctx context.Context, revision uint64) error {
-	return m.revisions.wait(ctx, revision, m.reachedRevision)
+	return m.revisionWaiters.wait(ctx, revision, m.currentRevision)
 }
 
-func (m *Machine) reachedIndex() uint64    { return m.view.Load().index }
-func (m *Machine) reachedRevision() uint64 { return m.view.Load().state.revision }
+func (m *Machine) appliedIndex() uint64    { return m.view.Load().index }
+func (m *Machine) currentRevision() uint64 { return m.view.Load().state.revision }
 
-// Incarnation returns the recorded incarnation of a member's data directory, and whether one is recorded.
+// Incarnation returns the recorded incarnation of a member (the random ID of its data directory), and whether one is recorded.
 func (m *Machine) Incarnation(node string) (string, bool) {
 	incarnation, ok := m.view.Load().incarnations[node]
 	return incarnation, ok
 }
 
-// Sessions returns the open session of each node, and the result of Applied at the same moment.
+// Sessions returns the open session of each node, together with the applied index and term at which they were read.
 func (m *Machine) Sessions() (open map[string]SessionID, index, term uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,24 +118,24 @@ func (m *Machine) Sessions() (open map[string]SessionID, index, term uint64) {
 	return open, index, term
 }
 
-// StoreConfiguration implements raft.ConfigurationStore. Raft calls it instead of ApplyBatch when it applies entries
-// one at a time. The machine keeps only the index, which must advance, and not the configuration.
+// StoreConfiguration implements raft.ConfigurationStore. Raft calls it instead of ApplyBatch for a configuration entry when it applies
+// entries one at a time. The machine only advances its applied index, and does not store the configuration.
 func (m *Machine) StoreConfiguration(index uint64, _ raft.Configuration) {
 	next := *m.view.Load()
 	next.index = index
 	m.publish(&next)
 }
 
-// publish replaces the view, then wakes the callers that wait for its index, its revision or more events.
+// publish makes next visible to readers, then wakes the callers that wait for an index, a revision or new events.
 func (m *Machine) publish(next *view) {
-	last := m.view.Load()
+	previous := m.view.Load()
 	m.view.Store(next)
-	if next.changed != last.changed {
-		close(last.changed)
+	if next.changed != previous.changed {
+		close(previous.changed)
 	}
-	if next.window.oldest != last.window.oldest {
-		m.history.past.trim(next.window.oldest)
+	if next.window.oldest != previous.window.oldest {
+		m.history.pastStateCache.evictBefore(next.window.oldest)
 	}
-	m.indexes.wake(next.index)
-	m.revisions.wake(next.state.revision)
+	m.indexWaiters.wake(next.index)
+	m.revisionWaiters.wake(next.state.revision)
 }

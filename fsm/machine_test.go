@@ -182,6 +182,6 @@ func TestUndecodableEntryPanics(t *testing.T) {
 func TestEntryOutOfOrderPanics(t *testing.T) {
 	m := New(Options{})
 	m.Apply(entry(5, 1, Command{Op: OpReady}))
-	defer func() { require.Contains(t, recover(), "entry 5 comes after entry 5 was applied") }()
+	defer func() { require.Contains(t, recover(), "entry 5 is out of order: entry 5 is already applied") }()
 	m.Apply(entry(5, 1, Command{Op: OpReady}))
 }

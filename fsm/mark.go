@@ -6,15 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Mark is a machine's state right after one log entry, at which every machine takes a mark. Marks can be compared
-// between machines. Other states need not be comparable: machines cut the log into different batches, and publish a
-// state only at the end of a batch.
+// Mark is the state captured right after a MarkCommand was applied, for consistency checks between members. Every member captures it at the
+// same log index. Other published states may have no counterpart on another member, because members batch log entries differently.
 type Mark struct {
 	Index    uint64
 	snapshot *snapshot
 }
 
-// newMark drops the history from s. The hash does not cover it, and it would stay in memory until the next mark.
+// newMark returns a Mark for s without the history, which is not hashed and would otherwise stay in memory until the next Mark.
 func newMark(index uint64, s *snapshot) *Mark {
 	view := *s.view
 	view.window = window{}
@@ -22,21 +21,21 @@ func newMark(index uint64, s *snapshot) *Mark {
 	return &Mark{index, s}
 }
 
-// MarkCommand returns the command that makes every machine take a mark, if it is the only command of its entry. It changes nothing:
-// versions without marks take it for an OpCompact that forgets nothing.
+// MarkCommand returns the command that makes every machine capture a Mark. It must be the only command in its log entry. It does not change
+// the state: older versions apply it as an OpCompact that discards nothing.
 func MarkCommand() Command { return Command{Op: OpCompact} }
 
-// Hash returns the digest that Machine.Hash would have returned at the mark. It reads everything that was stored then.
+// Hash returns the digest that Machine.Hash would have returned at m.Index. It reads every object in the captured state.
 func (m *Mark) Hash() uint64 { return m.snapshot.hash() }
 
-// Mark returns this machine's last mark, nil before the first. A mark keeps everything that was stored then in memory.
+// Mark returns the machine's latest Mark, or nil if there is none. A Mark keeps all objects of its state in memory.
 func (m *Machine) Mark() *Mark { return m.mark.Load() }
 
-// TakeMark is Mark, but the machine forgets the mark, so that its memory is free once the caller is done with it.
+// TakeMark returns the latest Mark and clears it in the machine, so that its memory can be freed once the caller is done.
 func (m *Machine) TakeMark() *Mark { return m.mark.Swap(nil) }
 
-// marks reports whether machines take a mark at an entry.
-func marks(log *raft.Log) bool {
+// isMarkEntry reports whether a log entry consists of exactly one MarkCommand.
+func isMarkEntry(log *raft.Log) bool {
 	return log.Type == raft.LogCommand && bytes.Equal(log.Data, markEntry)
 }
 

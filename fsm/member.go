@@ -7,56 +7,55 @@ import (
 	"strings"
 )
 
-// Feature levels. A cluster begins at LevelFirst, and OpLevel raises its level. Commands and parts of a snapshot that
-// belong to a higher level are written only once the cluster has reached it. Until then every member can go back to the
-// version before.
+// Feature levels are the versions of the log and snapshot formats. A cluster starts at LevelFirst, and OpLevel raises its level. Commands
+// and snapshot fields of a level are written only once the cluster has reached it, so until then members can be downgraded.
 const (
-	LevelFirst   = 1 // known to v0.1.0
+	LevelFirst   = 1 // supported since v0.1.0
 	LevelMembers = 2 // OpMember, OpForget
 	LevelMove    = 3 // OpMove
 	LevelNewest  = LevelMove
 )
 
-// Member is what the machine knows of a member of the cluster, or of a node that may become one.
+// Member is the replicated record of a cluster member, or of a node that is allowed to join.
 type Member struct {
-	Incarnation string // the name of its data directory, "" until it has joined
+	Incarnation string // random ID of its data directory, "" until it has joined
 	Address     string // host:port of its peer port, "" if unknown
-	Nonvoter    bool   // it stays a non-voter until it is promoted by command
+	Nonvoter    bool   // it stays a non-voter until an operator promotes it
 }
 
-// record is the part of a Member that OpMember sets and OpForm does not.
-type record struct {
+// memberConfig contains the fields of a Member that OpMember sets and OpForm does not.
+type memberConfig struct {
 	address  string
 	nonvoter bool
 }
 
-// Level returns the cluster's feature level, LevelFirst at least.
+// Level returns the cluster's feature level, which is at least LevelFirst.
 func (m *Machine) Level() uint64 { return max(LevelFirst, m.view.Load().level) }
 
-// Members returns what is known of each member, by ID. The caller owns the map.
+// Members returns all member records by node ID. The caller may modify the map.
 func (m *Machine) Members() map[string]Member {
 	v := m.view.Load()
-	members := make(map[string]Member, len(v.incarnations)+len(v.records))
+	members := make(map[string]Member, len(v.incarnations)+len(v.memberConfigs))
 	for node, incarnation := range v.incarnations {
 		members[node] = Member{Incarnation: incarnation}
 	}
-	for node, record := range v.records {
-		members[node] = Member{v.incarnations[node], record.address, record.nonvoter}
+	for node, config := range v.memberConfigs {
+		members[node] = Member{v.incarnations[node], config.address, config.nonvoter}
 	}
 	return members
 }
 
-// Member returns what is known of one node, and whether anything is.
+// Member returns the record of one node, and whether it exists.
 func (m *Machine) Member(node string) (Member, bool) {
 	v := m.view.Load()
-	incarnation, formed := v.incarnations[node]
-	record, recorded := v.records[node]
-	return Member{incarnation, record.address, record.nonvoter}, formed || recorded
+	incarnation, hasIncarnation := v.incarnations[node]
+	config, hasConfig := v.memberConfigs[node]
+	return Member{incarnation, config.address, config.nonvoter}, hasIncarnation || hasConfig
 }
 
-// member records a node. If the node is known with another data directory, that directory was wiped: member then
-// returns Exists and changes nothing.
-func (b *batch) member(command *Command) Outcome {
+// applyMember adds or updates a member record. If the node is recorded with a different incarnation, its data directory was wiped, so
+// applyMember returns Exists and changes nothing.
+func (b *batch) applyMember(command *Command) Outcome {
 	if b.next.level < LevelMembers {
 		return Early
 	}
@@ -66,34 +65,33 @@ func (b *batch) member(command *Command) Outcome {
 	}
 	node := strings.Clone(command.Node)
 	if incarnation == "" && command.Incarnation != "" {
-		b.next.incarnations = with(b.next.incarnations, node, strings.Clone(command.Incarnation))
+		b.next.incarnations = withEntry(b.next.incarnations, node, strings.Clone(command.Incarnation))
 	}
-	b.next.records = with(b.next.records, node, record{strings.Clone(command.Address), command.Nonvoter})
+	b.next.memberConfigs = withEntry(b.next.memberConfigs, node, memberConfig{strings.Clone(command.Address), command.Nonvoter})
 	return Accepted
 }
 
-// forget removes a node from the records and ends its sessions. A node with the same ID may join later with another
-// data directory.
-func (b *batch) forget(node string) Outcome {
+// applyForget deletes a node's member record and ends its session. A node with the same ID may then join with a new data directory.
+func (b *batch) applyForget(node string) Outcome {
 	if b.next.level < LevelMembers {
 		return Early
 	}
-	b.sessions.end(node)
-	b.next.incarnations = without(b.next.incarnations, node)
-	b.next.records = without(b.next.records, node)
+	b.sessions.endSession(node)
+	b.next.incarnations = withoutEntry(b.next.incarnations, node)
+	b.next.memberConfigs = withoutEntry(b.next.memberConfigs, node)
 	return Accepted
 }
 
-// with returns a copy of m in which key is value. Published maps never change.
-func with[V any](m map[string]V, key string, value V) map[string]V {
+// withEntry returns a copy of m with key set to value. Maps in a published view must not be modified.
+func withEntry[V any](m map[string]V, key string, value V) map[string]V {
 	next := make(map[string]V, len(m)+1)
 	maps.Copy(next, m)
 	next[key] = value
 	return next
 }
 
-func without[V any](m map[string]V, key string) map[string]V {
-	if _, there := m[key]; !there {
+func withoutEntry[V any](m map[string]V, key string) map[string]V {
+	if _, ok := m[key]; !ok {
 		return m
 	}
 	next := maps.Clone(m)
@@ -101,34 +99,34 @@ func without[V any](m map[string]V, key string) map[string]V {
 	return next
 }
 
-// appendLevel writes the fields that a snapshot has only above LevelFirst.
-func (v *view) appendLevel(dst []byte) []byte {
+// appendLevelFields encodes the fields that a snapshot has only above LevelFirst: the feature level and the member configurations.
+func (v *view) appendLevelFields(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, v.level)
-	dst = binary.AppendUvarint(dst, uint64(len(v.records)))
-	for _, node := range slices.Sorted(maps.Keys(v.records)) {
-		record := v.records[node]
-		dst = field(field(dst, node), record.address)
-		dst = append(dst, flag(record.nonvoter))
+	dst = binary.AppendUvarint(dst, uint64(len(v.memberConfigs)))
+	for _, node := range slices.Sorted(maps.Keys(v.memberConfigs)) {
+		config := v.memberConfigs[node]
+		dst = appendField(appendField(dst, node), config.address)
+		dst = append(dst, boolByte(config.nonvoter))
 	}
 	return dst
 }
 
-// readLevel reads what appendLevel wrote.
-func (v *view) readLevel(c *cursor) {
+// readLevelFields decodes the output of appendLevelFields.
+func (v *view) readLevelFields(c *cursor) {
 	v.level = c.uvarint()
 	for range c.uvarint() {
 		node, address, nonvoter := strings.Clone(c.string()), strings.Clone(c.string()), c.boolean()
 		if c.failed {
 			return
 		}
-		if v.records == nil {
-			v.records = make(map[string]record)
+		if v.memberConfigs == nil {
+			v.memberConfigs = make(map[string]memberConfig)
 		}
-		v.records[node] = record{address, nonvoter}
+		v.memberConfigs[node] = memberConfig{address, nonvoter}
 	}
 }
 
-func flag(set bool) byte {
+func boolByte(set bool) byte {
 	if set {
 		return 1
 	}

@@ -68,14 +68,14 @@ func TestMembersComeAndGo(t *testing.T) {
 func TestForgettingAMemberEndsItsSession(t *testing.T) {
 	m := opened(t)
 	m.Apply(entry(2, 1, Command{Op: OpLevel, Level: LevelMembers}))
-	node := m.share().sessions[0].node
+	node := m.capture().sessions[0].node
 	results := m.Apply(entry(3, 1, Command{Op: OpForget, Node: node}, create(1, "late"))).([]Result)
 	assert.Equal(t, []Outcome{Accepted, Ended}, outcomes(results))
 }
 
 func TestLevelsBeyondThisVersionStopIt(t *testing.T) {
 	m := lively(t)
-	assert.PanicsWithValue(t, undecodable(entry(7, 4), func() error {
+	assert.PanicsWithValue(t, decodePanicMessage(entry(7, 4), func() error {
 		_, err := decodeCommand(AppendCommand(nil, &Command{Op: OpLevel, Level: LevelNewest + 1}), &Command{})
 		return err
 	}()), func() { m.Apply(entry(7, 4, Command{Op: OpLevel, Level: LevelNewest + 1})) })

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Phase says which store holds the Leases during a move from or to another store, such as a Kubernetes cluster's etcd.
+// Phase says which store accepts writes to Leases during a migration between this store and an external one, such as Kubernetes' etcd.
 type Phase uint8
 
-// The numbers are part of the stored record.
+// The values are stored in the Move record and must not change.
 const (
-	Own     Phase = 0 // this store takes writes
-	Relay   Phase = 1 // the other store does; the objects here are a copy
-	Leaving Phase = 2 // neither does: the last changes are on their way to the other store
-	Away    Phase = 3 // the other store does, and the move has ended; there is no copy
+	Own     Phase = 0 // this store accepts writes
+	Relay   Phase = 1 // the external store accepts writes, and this store keeps a copy
+	Leaving Phase = 2 // rollback: neither store accepts writes while the last changes are copied to the external store
+	Away    Phase = 3 // the rollback is complete: the external store accepts writes, and this store keeps no copy
 )
 
 func (p Phase) String() string {
@@ -23,28 +23,28 @@ func (p Phase) String() string {
 	return "unknown"
 }
 
-// Move is the record of a move. It is an object in the state, so snapshots and hashes cover it. The machine acts only on Phase and Base.
+// Move records the progress of a migration. It is stored as an object, so snapshots and hashes cover it. The machine uses only Phase and Base.
 type Move struct {
 	Phase  Phase
-	Epoch  uint64 // rises each time the other store begins to take writes
-	Cursor uint64 // the copy equals the other store at this revision of that store; 0 while the copy is incomplete
-	Last   uint64 // the other store changed no Lease after this revision, up to Cursor
-	Base   uint64 // the revision at which this store took over, 0 if it has not; the machine raises its revision to it
+	Epoch  uint64 // incremented for each attempt to hand writes to the external store
+	Cursor uint64 // the external store's revision up to which the copy is current; 0 while the copy is incomplete
+	Last   uint64 // no Lease changed in the external store after this revision, up to Cursor
+	Base   uint64 // this store's first revision after the cutover, 0 before; the machine raises its revision to Base
 
-	Candidates    bool   // LeaseCandidates move too
-	LastCandidate uint64 // as Last, for them
-	Returned      uint64 // Unix time in seconds at which the other store took over again, 0 if this store never had the Leases
-	Skipped       string // a key of the other store whose value could not be copied
+	Candidates    bool   // LeaseCandidates are migrated too
+	LastCandidate uint64 // like Last, but for LeaseCandidates
+	Returned      uint64 // Unix time in seconds of the rollback to the external store; 0 if there was none since the last cutover
+	Skipped       string // a key in the external store whose value could not be copied
 
-	Revision uint64 // of the record, 0 if there is none; MoveCommand ignores it
+	Revision uint64 // the revision of this record, 0 if none is stored; MoveCommand ignores it
 }
 
 var (
-	moveKey = Key{Resource: "move", Name: "etcd"} // the API has no path to it
+	moveKey = Key{Resource: "move", Name: "etcd"} // not reachable through the API
 	moveID  = string(moveKey.appendID(nil))
 )
 
-// Move returns the record of the last move. It is zero, and so in phase Own, before the first.
+// Move returns the record of the latest migration. If there was none, it returns the zero Move, whose phase is Own.
 func (s *State) Move() Move {
 	record := s.root.find(moveID)
 	if record == nil {
@@ -55,14 +55,14 @@ func (s *State) Move() Move {
 	return m
 }
 
-// WithoutMove returns the state without the record of a move.
+// WithoutMove returns the state without the migration record.
 func (s *State) WithoutMove() *State { return s.Without(moveKey) }
 
-// MoveCommand returns the OpMove that replaces the record by next, and stores copies with their own revisions. A copy with Revision 0
-// deletes its key. The command empties the history, which can hold neither gaps nor the revisions of another store.
+// MoveCommand returns an OpMove that sets the migration record to next and stores the objects in copies, keeping their revisions. An object
+// with Revision 0 deletes its key. The command clears the history, which cannot contain gaps or another store's revisions.
 //
-// The machine accepts it only if the store's revision is expect, so the command overwrites no write that its sender has not seen. If
-// next.Phase is Leaving, expect is the record's revision instead: clients go on writing until that command.
+// The machine accepts the command only if the store's revision equals expect, so it cannot overwrite a write that the proposer has not seen. If
+// next.Phase is Leaving, expect is compared with the record's revision instead, because clients keep writing until the command is applied.
 func MoveCommand(expect uint64, next Move, copies []*Object) Command {
 	data := next.appendTo(nil)
 	for _, o := range copies {
@@ -72,11 +72,11 @@ func MoveCommand(expect uint64, next Move, copies []*Object) Command {
 }
 
 func (m *Move) appendTo(dst []byte) []byte {
-	dst = append(dst, byte(m.Phase), flag(m.Candidates))
+	dst = append(dst, byte(m.Phase), boolByte(m.Candidates))
 	for _, number := range []uint64{m.Epoch, m.Cursor, m.Last, m.LastCandidate, m.Base, m.Returned} {
 		dst = binary.AppendUvarint(dst, number)
 	}
-	return field(dst, m.Skipped)
+	return appendField(dst, m.Skipped)
 }
 
 func (c *cursor) move() Move {
@@ -87,8 +87,8 @@ func (c *cursor) move() Move {
 	}
 }
 
-// isMove reports whether data is what MoveCommand encodes.
-func isMove(data []byte) bool {
+// validMoveData reports whether data is a valid encoding of the Object field of a MoveCommand.
+func validMoveData(data []byte) bool {
 	c := cursor{data: data}
 	phase := c.move().Phase
 	for len(c.data) > 0 {
@@ -101,30 +101,29 @@ func isMove(data []byte) bool {
 	return !c.failed && phase <= Away
 }
 
-// move carries out an OpMove.
-func (b *batch) move(command *Command) Outcome {
+func (b *batch) applyMove(command *Command) Outcome {
 	if b.next.level < LevelMove {
 		return Early
 	}
 	c := cursor{data: command.Object}
-	next, present := c.move(), b.revision
+	next, actualRevision := c.move(), b.revision
 	if next.Phase == Leaving {
-		present = (&State{root: b.edit.root}).Move().Revision
+		actualRevision = (&State{root: b.edit.root}).Move().Revision
 	}
-	if command.Expect.Revision != present {
+	if command.Expect.Revision != actualRevision {
 		return Conflict
 	}
 	for len(c.data) > 0 {
-		b.set(c.object())
+		b.putOrDelete(c.object())
 	}
 	b.revision, b.phase = max(b.revision+1, next.Base), next.Phase
-	b.set(moveID, &Object{Key: moveKey, Revision: b.revision, Data: slices.Clip(next.appendTo(nil))})
+	b.putOrDelete(moveID, &Object{Key: moveKey, Revision: b.revision, Data: slices.Clip(next.appendTo(nil))})
 	b.next.window = window{oldest: b.revision, newest: b.revision}
 	return Accepted
 }
 
-// set stores an object as it is, or deletes its key if its Revision is 0.
-func (b *batch) set(id string, o *Object) {
+// putOrDelete stores o under id without changing its revision, or deletes id if o.Revision is 0.
+func (b *batch) putOrDelete(id string, o *Object) {
 	switch exists, keep := b.edit.find(id) != nil, o.Revision != 0; {
 	case exists && keep:
 		b.edit.replace(o)

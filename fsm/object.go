@@ -2,26 +2,26 @@ package fsm
 
 import "sync/atomic"
 
-// Object is one version of one stored object. It never changes.
+// Object is one immutable version of a stored object.
 type Object struct {
 	Key      Key
 	UID      string
-	Revision uint64 // the change that made this version
-	Created  uint64 // the change that made the first version with this UID
-	Data     []byte // as it came in the command; read only
+	Revision uint64 // the revision that wrote this version
+	Created  uint64 // the revision that created the object with this UID
+	Data     []byte // the bytes of Command.Object; must not be modified
 
 	rendering atomic.Pointer[any]
 }
 
-// Rendering returns a value that httpapi derives from this version and keeps with it. It calls make if no value is kept
-// yet. Concurrent callers may each call make, but all get the same value. The machine never uses it.
-func (o *Object) Rendering(make func() any) any {
-	if kept := o.rendering.Load(); kept != nil {
-		return *kept
+// Rendering returns a value that httpapi derives from this version and caches here. It calls render if no value is cached yet. Concurrent
+// callers may each call render, but all get the same value. The machine itself never uses the value.
+func (o *Object) Rendering(render func() any) any {
+	if cached := o.rendering.Load(); cached != nil {
+		return *cached
 	}
-	made := make()
-	if o.rendering.CompareAndSwap(nil, &made) {
-		return made
+	rendered := render()
+	if o.rendering.CompareAndSwap(nil, &rendered) {
+		return rendered
 	}
 	return *o.rendering.Load()
 }

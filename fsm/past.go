@@ -6,90 +6,87 @@ import (
 	"sync"
 )
 
-// pastStates is how many reconstructed states are kept: enough for the paginated lists that go on at one time. Each
-// keeps in memory what later changes replaced, until the history has forgotten its revision.
-const pastStates = 8
+// maxCachedStates is how many rebuilt states are cached: enough for the paginated lists that run concurrently. A cached state keeps old
+// object versions in memory until its revision is compacted.
+const maxCachedStates = 8
 
-// past keeps the states that were reconstructed last.
-type past struct {
-	mu   sync.Mutex // guards kept; never held while a state is made
-	kept []*pastState
+// stateCache is an LRU cache of the past states that History.At has rebuilt.
+type stateCache struct {
+	mu     sync.Mutex // guards cached; never held while a state is rebuilt
+	cached []*cachedState
 
-	// making is held while a state is reconstructed, and guards the states of the entries. One reconstruction can take
-	// tens of milliseconds and megabytes: clients that ask for hundreds of revisions at a time must not occupy all
-	// processors and memory.
-	making sync.Mutex
+	// rebuildMu serializes rebuilds, and guards the state field of each entry. A rebuild can take tens of milliseconds and megabytes, so
+	// clients that request hundreds of revisions at once could otherwise exhaust CPU and memory.
+	rebuildMu sync.Mutex
 }
 
-type pastState struct {
+type cachedState struct {
 	revision uint64
 	once     sync.Once
 	state    *State
 }
 
-// at returns the state of a revision in v's window. It reconstructs the state once for all concurrent callers.
-func (p *past) at(v *view, revision uint64) *State {
+// get returns the state at a revision in v's window. Concurrent callers for the same revision share one rebuild.
+func (p *stateCache) get(v *view, revision uint64) *State {
 	entry := p.entry(revision)
 	entry.once.Do(func() {
-		p.making.Lock()
-		defer p.making.Unlock()
-		entry.state = v.rewind(revision, p.above(revision))
+		p.rebuildMu.Lock()
+		defer p.rebuildMu.Unlock()
+		entry.state = v.rewind(revision, p.nearestAtOrAbove(revision))
 	})
 	return entry.state
 }
 
-// entry returns the entry of a revision, made if there is none, and moves it to the end. The first entry is dropped
-// next.
-func (p *past) entry(revision uint64) *pastState {
+// entry finds or creates the entry for revision, and marks it most recently used. A full cache evicts its least recently used entry.
+func (p *stateCache) entry(revision uint64) *cachedState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	entry := &pastState{revision: revision}
-	for i, kept := range p.kept {
-		if kept.revision == revision {
-			entry = kept
-			p.kept = slices.Delete(p.kept, i, i+1)
+	entry := &cachedState{revision: revision}
+	for i, cached := range p.cached {
+		if cached.revision == revision {
+			entry = cached
+			p.cached = slices.Delete(p.cached, i, i+1)
 			break
 		}
 	}
-	if len(p.kept) == pastStates {
-		p.kept = slices.Delete(p.kept, 0, 1)
+	if len(p.cached) == maxCachedStates {
+		p.cached = slices.Delete(p.cached, 0, 1)
 	}
-	p.kept = append(p.kept, entry)
+	p.cached = append(p.cached, entry)
 	return entry
 }
 
-// above returns the kept state with the lowest revision that is at least revision, nil if there is none. The caller
-// holds making.
-func (p *past) above(revision uint64) (nearest *State) {
+// nearestAtOrAbove returns the cached state with the lowest revision >= revision, or nil. The caller must hold rebuildMu.
+func (p *stateCache) nearestAtOrAbove(revision uint64) (nearest *State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, kept := range p.kept {
-		if kept.state != nil && kept.revision >= revision && (nearest == nil || kept.revision < nearest.revision) {
-			nearest = kept.state
+	for _, cached := range p.cached {
+		if cached.state != nil && cached.revision >= revision && (nearest == nil || cached.revision < nearest.revision) {
+			nearest = cached.state
 		}
 	}
 	return nearest
 }
 
-// trim drops the states before a revision.
-func (p *past) trim(oldest uint64) {
+// evictBefore removes the cached states whose revision is below oldest.
+func (p *stateCache) evictBefore(oldest uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.kept = slices.DeleteFunc(p.kept, func(kept *pastState) bool { return kept.revision < oldest })
+	p.cached = slices.DeleteFunc(p.cached, func(cached *cachedState) bool { return cached.revision < oldest })
 }
 
-// rewind makes the state of a revision in the window by undoing the events since, newest first, from the nearest state
-// known above it: the present one, a checkpoint, or one made before.
-func (v *view) rewind(revision uint64, made *State) *State {
+// rewind rebuilds the state at a revision in the window by undoing later events, newest first. It starts from the nearest state at or above
+// that revision: the current state, a checkpoint, or cached, which may be nil.
+func (v *view) rewind(revision uint64, cached *State) *State {
 	base, w := v.state, &v.window
 	if i := sort.Search(len(w.checkpoints), func(i int) bool { return w.checkpoints[i].revision >= revision }); i < len(w.checkpoints) {
 		base = w.checkpoints[i]
 	}
-	if made != nil && made.revision < base.revision {
-		base = made
+	if cached != nil && cached.revision < base.revision {
+		base = cached
 	}
-	var edit edit
-	edit.begin(base.root)
+	var edit treeEditor
+	edit.start(base.root)
 	var id []byte
 	for r := base.revision; r > revision; r-- {
 		event := w.event(r)
@@ -99,7 +96,7 @@ func (v *view) rewind(revision uint64, made *State) *State {
 	return &State{revision: revision, root: edit.root}
 }
 
-func (e *edit) undo(id string, event *Event) {
+func (e *treeEditor) undo(id string, event *Event) {
 	switch event.Type {
 	case Added:
 		e.remove(id)

@@ -9,16 +9,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// Restore implements raft.FSM. It replaces the whole state by the snapshot's; after an error the state is as it was. It
-// wakes every watch: one that was behind the snapshot's history finds its revision expired. The old history is dropped
-// even where the snapshot's would continue it. A node restores at its start, when it has no history, or because it has
-// fallen behind by more than the log.
+// Restore implements raft.FSM. It replaces the whole state with the snapshot, or changes nothing if it fails. It wakes all watches, and
+// those that are older than the snapshot's history get ErrExpired. The existing history is always discarded: a node restores only at
+// startup, when it has no history, or when the leader no longer has the log entries that it needs. Raft closes from.
 //
-// Restore refuses a snapshot that ends before the last entry applied here, which Raft does not do. A leader gives up on
-// a call that takes too long, but the network may still deliver the snapshot, and the state must not go back behind
-// what clients have read.
-//
-// Raft closes the snapshot.
+// Restore rejects a snapshot that is older than the applied index, which Raft does not check. The network can still deliver a snapshot
+// after the leader's InstallSnapshot call has timed out, and the state must never become older than what clients have already read.
 func (m *Machine) Restore(from io.ReadCloser) error {
 	next, sessions, err := readSnapshot(from)
 	if err != nil {
@@ -27,20 +23,20 @@ func (m *Machine) Restore(from io.ReadCloser) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if applied := m.view.Load().index; next.index < applied {
-		return fmt.Errorf("restore snapshot: it ends at entry %d of the log, and entry %d has been applied", next.index, applied)
+		return fmt.Errorf("restore snapshot: its index %d is older than this node's applied index %d", next.index, applied)
 	}
 	m.sessions = sessions
 	m.publish(next)
-	m.history.past.trim(next.state.revision) // older states share no memory with the new one
+	m.history.pastStateCache.evictBefore(next.state.revision) // cached older states share no memory with the restored state, so free them
 	return nil
 }
 
-// restoring is a snapshot being read.
-type restoring struct {
+// snapshotDecoder builds a view and a session table from the records of a snapshot.
+type snapshotDecoder struct {
 	*blockReader
 	view     *view
 	sessions sessions
-	edit     edit
+	edit     treeEditor
 	counts   struct{ sessions, ended, objects, events uint64 }
 }
 
@@ -49,30 +45,30 @@ func readSnapshot(from io.Reader) (*view, sessions, error) {
 	if err != nil {
 		return nil, sessions{}, err
 	}
-	r := &restoring{blockReader: reader, sessions: newSessions()}
-	r.edit.begin(nil)
-	if err := r.readHead(); err != nil {
+	r := &snapshotDecoder{blockReader: reader, sessions: newSessions()}
+	r.edit.start(nil)
+	if err := r.readHeader(); err != nil {
 		return nil, sessions{}, err
 	}
-	for _, part := range []struct {
+	for _, section := range []struct {
 		count uint64
 		read  func(*cursor) error
 	}{
 		{r.counts.sessions, r.readSession},
-		{r.counts.ended, r.readEnded},
+		{r.counts.ended, r.readEndedSession},
 		{r.counts.objects, r.readObject},
 		{r.counts.events, r.readEvent},
 	} {
-		for range part.count {
-			c, err := r.record()
+		for range section.count {
+			c, err := r.nextRecord()
 			if err != nil {
 				return nil, sessions{}, err
 			}
-			if err := part.read(c); err != nil {
+			if err := section.read(c); err != nil {
 				return nil, sessions{}, err
 			}
 			if c.failed {
-				return nil, sessions{}, r.damaged("truncated record")
+				return nil, sessions{}, r.corruptError("truncated record")
 			}
 		}
 	}
@@ -83,16 +79,16 @@ func readSnapshot(from io.Reader) (*view, sessions, error) {
 		r.view.state.revision = FirstRevision
 		r.view.window = window{oldest: FirstRevision, newest: FirstRevision}
 	}
-	return r.view, r.sessions, r.end()
+	return r.view, r.sessions, r.expectEnd()
 }
 
-// damaged returns the error for records that are invalid although their checksum is right.
-func (r *restoring) damaged(what string) error {
-	return fmt.Errorf("block %d: %s: %w", r.number-1, what, ErrSnapshot)
+// corruptError returns the error for an invalid record in a block whose checksum is valid.
+func (r *snapshotDecoder) corruptError(problem string) error {
+	return fmt.Errorf("block %d: %s: %w", r.blockNumber-1, problem, ErrSnapshot)
 }
 
-func (r *restoring) readHead() error {
-	c, err := r.record()
+func (r *snapshotDecoder) readHeader() error {
+	c, err := r.nextRecord()
 	if err != nil {
 		return err
 	}
@@ -101,14 +97,14 @@ func (r *restoring) readHead() error {
 	v.state = &State{revision: c.uvarint()}
 	v.window.oldest = c.uvarint()
 	v.window.newest = v.window.oldest
-	v.limit = c.uvarint()
+	v.historyLimit = c.uvarint()
 	r.counts.sessions, r.counts.ended, r.counts.objects = c.uvarint(), c.uvarint(), c.uvarint()
 	incarnations := c.stringMap()
 	if r.level > LevelFirst {
-		v.readLevel(c)
+		v.readLevelFields(c)
 	}
 	if c.failed || v.state.revision < v.window.oldest || v.level > LevelNewest {
-		return r.damaged("head")
+		return r.corruptError("invalid header")
 	}
 	for node, incarnation := range incarnations {
 		if v.incarnations == nil {
@@ -121,43 +117,43 @@ func (r *restoring) readHead() error {
 	return nil
 }
 
-func (r *restoring) readSession(c *cursor) error {
+func (r *snapshotDecoder) readSession(c *cursor) error {
 	id, node, mark := c.session(), c.string(), c.uvarint()
-	if r.sessions.open[id] != nil || r.sessions.begin(id, node) != Accepted || len(r.sessions.ended) > 0 {
-		return r.damaged("duplicate session for a node")
+	if r.sessions.open[id] != nil || r.sessions.openSession(id, node) != Accepted || len(r.sessions.ended) > 0 {
+		return r.corruptError("duplicate session for a node")
 	}
-	restored := r.sessions.find(id)
-	restored.mark = mark
+	restored := r.sessions.getWritable(id)
+	restored.lowWaterMark = mark
 	for range c.uvarint() {
 		seq := c.uvarint()
 		result := Result{Outcome: Outcome(c.byte()), Revision: c.uvarint()}
 		if c.failed || seq <= mark || seq-mark > sessionWindow {
-			return r.damaged("session")
+			return r.corruptError("invalid session record")
 		}
-		restored.keep(seq, result, 0)
+		restored.storeResult(seq, result, 0)
 	}
 	return nil
 }
 
-func (r *restoring) readEnded(c *cursor) error {
+func (r *snapshotDecoder) readEndedSession(c *cursor) error {
 	r.sessions.ended = append(r.sessions.ended, c.session())
 	return nil
 }
 
-// readObject accepts the objects in any order, but refuses the same key twice.
-func (r *restoring) readObject(c *cursor) error {
+// readObject accepts the objects in any order, but rejects duplicate keys.
+func (r *snapshotDecoder) readObject(c *cursor) error {
 	id, object := c.object()
 	if r.edit.find(id) != nil {
-		return r.damaged("duplicate object")
+		return r.corruptError("duplicate object")
 	}
 	r.edit.insert(id, object)
 	r.view.state.root = r.edit.root
 	return nil
 }
 
-// object reads a version and copies it into memory of its own.
+// object decodes an Object and its tree id. The results do not alias c.data.
 func (c *cursor) object() (id string, object *Object) {
-	id, key, uid := c.key().owned(c.string())
+	id, key, uid := c.key().cloneWithUID(c.string())
 	return id, &Object{
 		Key:      key,
 		UID:      uid,
@@ -167,25 +163,25 @@ func (c *cursor) object() (id string, object *Object) {
 	}
 }
 
-func (r *restoring) readEvent(c *cursor) error {
+func (r *snapshotDecoder) readEvent(c *cursor) error {
 	w := &r.view.window
 	event := Event{Type: EventType(c.byte()), Revision: w.newest + 1}
 	switch c.byte() {
-	case stored:
+	case objectInState:
 		event.Object = r.view.state.Get(c.key())
-	case inline:
+	case objectInline:
 		_, event.Object = c.object()
 	}
 	switch c.byte() {
-	case earlier:
+	case objectInEarlierEvent:
 		if revision := c.uvarint(); revision > w.oldest && revision <= w.newest {
 			event.Previous = w.event(revision).Object
 		}
-	case inline:
+	case objectInline:
 		_, event.Previous = c.object()
 	}
-	if !event.sound() {
-		return r.damaged(fmt.Sprintf("event %d", event.Revision))
+	if !event.valid() {
+		return r.corruptError(fmt.Sprintf("invalid event at revision %d", event.Revision))
 	}
 	if event.Type == Deleted && bytes.Equal(event.Object.Data, event.Previous.Data) {
 		event.Object.Data = event.Previous.Data
@@ -194,10 +190,10 @@ func (r *restoring) readEvent(c *cursor) error {
 	return nil
 }
 
-// checkHistory refuses events that do not lead to the objects. History.At could not undo them.
-func (r *restoring) checkHistory() error {
+// checkHistory returns an error if the events are inconsistent with each other or with the objects, because History.At could not undo them.
+func (r *snapshotDecoder) checkHistory() error {
 	w := &r.view.window
-	before := map[string]*Object{} // by id: the version before the events that were checked, nil for none
+	before := map[string]*Object{} // by id: the object's version before the events checked so far, or nil if it did not exist
 	for revision := w.newest; revision > w.oldest; revision-- {
 		event := w.event(revision)
 		id := string(event.Object.Key.appendID(nil))
@@ -206,18 +202,18 @@ func (r *restoring) checkHistory() error {
 			after = r.view.state.root.find(id)
 		}
 		if (after == nil) != (event.Type == Deleted) || after != nil && (after.Revision != revision || after.Key != event.Object.Key) {
-			return r.damaged(fmt.Sprintf("event %d contradicts what follows it", revision))
+			return r.corruptError(fmt.Sprintf("event at revision %d is inconsistent with the object's later state", revision))
 		}
 		if previous := event.Previous; previous != nil && previous.Revision > w.oldest && w.event(previous.Revision).Object.Key != previous.Key {
-			return r.damaged(fmt.Sprintf("event %d contradicts event %d", revision, previous.Revision))
+			return r.corruptError(fmt.Sprintf("event at revision %d is inconsistent with the event at revision %d", revision, previous.Revision))
 		}
 		before[id] = event.Previous
 	}
 	return nil
 }
 
-// sound reports whether an event is one that apply could have made.
-func (e *Event) sound() bool {
+// valid reports whether the event's objects and revisions are consistent with its type.
+func (e *Event) valid() bool {
 	if e.Object == nil || e.Object.Revision != e.Revision {
 		return false
 	}

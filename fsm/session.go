@@ -7,40 +7,40 @@ import (
 )
 
 const (
-	// sessionWindow bounds the results kept for a session. A session keeps the results of the seqs above its mark, and
-	// its mark is never more than sessionWindow below the highest seq that was reached in the log. If a node has more
-	// proposals open than this and repeats the oldest, it gets Stale; none is ever applied twice.
+	// sessionWindow limits the results cached per session. A session caches the results above its low-water mark, which is never more than
+	// sessionWindow below the highest applied Seq. A node with more proposals in flight gets Stale when it retries the oldest, so no
+	// command is ever applied twice.
 	sessionWindow = 1 << 16
 
-	// endedSessions is how many ended sessions are remembered. A late copy of the command that opened a session must
-	// not open it again after its end: late copies of the session's changes would then be applied.
-	endedSessions = 1024
+	// maxEndedSessions is how many IDs of ended sessions are kept. They prevent a late duplicate of OpOpenSession from reopening a session,
+	// which would let late duplicates of that session's commands apply again.
+	maxEndedSessions = 1024
 )
 
 // sessions is the table of open sessions: at most one for each node.
 type sessions struct {
 	open  map[SessionID]*session
-	ended []SessionID // the last that ended, oldest first; replaced, never changed in place
+	ended []SessionID // the most recently ended sessions, oldest first; copied on write
 }
 
-// session is the machine's record of one run of one node.
+// session caches the results of one node's recent commands, so that duplicates are detected (Raft dissertation, section 6.3).
 type session struct {
-	node    string
-	mark    uint64 // every seq up to and including it is Stale
-	highest uint64 // highest seq that has a result
-	slots   []slot // a ring, seq modulo its length; a power of two, at least highest - mark
-	shared  bool   // a snapshot reads it, so the writer must change a copy
+	node         string
+	lowWaterMark uint64       // commands with a Seq up to and including this value get Stale
+	highestSeq   uint64       // highest Seq with a cached result
+	slots        []resultSlot // indexed by Seq modulo the length, which is a power of two >= highestSeq - lowWaterMark
+	shared       bool         // a snapshot references this session, so the writer must copy it before a change
 }
 
-// slot holds the result of seq. A slot with a seq at or below the mark is free.
-type slot struct {
+// resultSlot caches the result of one command. The slot is free if seq is at or below the session's low-water mark.
+type resultSlot struct {
 	seq    uint64
 	result Result
-	nonce  uint64 // of the command; in neither snapshots nor the hash, so 0 after a restore
+	nonce  uint64 // see Command.SetNonce; not included in snapshots or the hash, so 0 after a restore
 }
 
-// begin opens a session and ends every other one of its node.
-func (t *sessions) begin(id SessionID, node string) Outcome {
+// openSession opens the session id, and ends any other session of the same node.
+func (t *sessions) openSession(id SessionID, node string) Outcome {
 	if current := t.open[id]; current != nil {
 		if current.node != node {
 			return Conflict
@@ -50,23 +50,23 @@ func (t *sessions) begin(id SessionID, node string) Outcome {
 	if slices.Contains(t.ended, id) {
 		return Ended
 	}
-	t.end(node)
+	t.endSession(node)
 	t.open[id] = &session{node: strings.Clone(node)}
 	return Accepted
 }
 
-// end ends the sessions of a node.
-func (t *sessions) end(node string) {
+// endSession ends the node's open session, if it has one.
+func (t *sessions) endSession(node string) {
 	for id, current := range t.open { // at most one matches, so the map's order does not matter
 		if current.node == node {
 			delete(t.open, id)
-			t.ended = append(slices.Clone(t.ended[max(0, len(t.ended)-endedSessions+1):]), id)
+			t.ended = append(slices.Clone(t.ended[max(0, len(t.ended)-maxEndedSessions+1):]), id)
 		}
 	}
 }
 
-// find returns an open session for the writer to change, or nil.
-func (t *sessions) find(id SessionID) *session {
+// getWritable returns an open session that the writer may modify, or nil. It copies the session first if a snapshot references it.
+func (t *sessions) getWritable(id SessionID) *session {
 	current := t.open[id]
 	if current == nil || !current.shared {
 		return current
@@ -78,7 +78,7 @@ func (t *sessions) find(id SessionID) *session {
 	return &next
 }
 
-// share returns the present sessions in order of their ID. They do not change any more: the writer goes on with copies.
+// share returns the open sessions sorted by ID, and marks them as shared so that the writer copies them before any change.
 func (t *sessions) share() []sharedSession {
 	all := make([]sharedSession, 0, len(t.open))
 	for id, current := range t.open {
@@ -94,50 +94,50 @@ type sharedSession struct {
 	*session
 }
 
-// raise moves the mark up for a command that carries mark and seq.
-func (s *session) raise(mark, seq uint64) {
-	s.mark = max(s.mark, mark)
+// advanceLowWaterMark raises the low-water mark to at least mark, and to within sessionWindow of seq.
+func (s *session) advanceLowWaterMark(mark, seq uint64) {
+	s.lowWaterMark = max(s.lowWaterMark, mark)
 	if seq > sessionWindow {
-		s.mark = max(s.mark, seq-sessionWindow)
+		s.lowWaterMark = max(s.lowWaterMark, seq-sessionWindow)
 	}
 }
 
-// kept returns the slot of a seq above the mark, if it has one.
-func (s *session) kept(seq uint64) (slot, bool) {
+// lookupResult returns the cached result for seq, if there is one. seq must be above the low-water mark.
+func (s *session) lookupResult(seq uint64) (resultSlot, bool) {
 	if len(s.slots) == 0 {
-		return slot{}, false
+		return resultSlot{}, false
 	}
 	slot := s.slots[seq&uint64(len(s.slots)-1)]
 	return slot, slot.seq == seq
 }
 
-// keep stores the result of a seq above the mark.
-func (s *session) keep(seq uint64, result Result, nonce uint64) {
-	s.highest = max(s.highest, seq)
-	if s.highest-s.mark > uint64(len(s.slots)) {
+// storeResult caches the result for seq, which must be above the low-water mark.
+func (s *session) storeResult(seq uint64, result Result, nonce uint64) {
+	s.highestSeq = max(s.highestSeq, seq)
+	if s.highestSeq-s.lowWaterMark > uint64(len(s.slots)) {
 		s.grow()
 	}
-	s.slots[seq&uint64(len(s.slots)-1)] = slot{seq, result, nonce}
+	s.slots[seq&uint64(len(s.slots)-1)] = resultSlot{seq, result, nonce}
 }
 
 func (s *session) grow() {
 	size := uint64(max(64, len(s.slots)))
-	for size < s.highest-s.mark {
+	for size < s.highestSeq-s.lowWaterMark {
 		size *= 2
 	}
 	slots := s.slots
-	s.slots = make([]slot, size)
+	s.slots = make([]resultSlot, size)
 	for _, slot := range slots {
-		if slot.seq > s.mark {
+		if slot.seq > s.lowWaterMark {
 			s.slots[slot.seq&(size-1)] = slot
 		}
 	}
 }
 
-// results calls yield with each kept result in order of seq.
-func (s *session) results(yield func(seq uint64, result Result)) {
-	for seq := s.mark + 1; seq > s.mark && seq <= s.highest; seq++ {
-		if slot, ok := s.kept(seq); ok {
+// eachResult calls yield for each cached result in order of seq.
+func (s *session) eachResult(yield func(seq uint64, result Result)) {
+	for seq := s.lowWaterMark + 1; seq > s.lowWaterMark && seq <= s.highestSeq; seq++ {
+		if slot, ok := s.lookupResult(seq); ok {
 			yield(seq, slot.result)
 		}
 	}

@@ -73,10 +73,10 @@ func TestEndedSessionStaysEnded(t *testing.T) {
 
 func TestEndedSessionsAreRememberedUpToABound(t *testing.T) {
 	m := New(Options{})
-	for i := range endedSessions + 10 {
+	for i := range maxEndedSessions + 10 {
 		applied(m, Command{Op: OpOpenSession, Session: SessionID{byte(i), byte(i >> 8)}, Node: "n1"})
 	}
-	require.Len(t, m.sessions.ended, endedSessions)
+	require.Len(t, m.sessions.ended, maxEndedSessions)
 	require.Len(t, m.sessions.open, 1)
 	require.Equal(t, []Result{{Ended, 1000}}, applied(m, Command{Op: OpOpenSession, Session: SessionID{9}, Node: "n1"}))
 }

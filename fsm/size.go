@@ -1,10 +1,10 @@
 package fsm
 
-// objectOverhead is what each object counts besides its key and data, in bytes. A quarter of it is the memory of the version and of its
-// place in the tree. The rest pays in advance for the growth that a full store still allows (see store.Quota).
+// objectOverhead is the number of bytes charged to the quota for each object, in addition to its key and data. A quarter covers the Object
+// and its tree slot. The rest reserves space for the growth of existing objects, which is allowed even in a full store (see store.Quota).
 const objectOverhead = 1 << 10
 
-// Size returns what the object counts towards a quota, in bytes. Sizes are neither stored nor hashed, so versions may differ in them.
+// Size returns the number of bytes charged to a quota for the object. It is neither stored nor hashed, so releases may compute it differently.
 func (o *Object) Size() int64 {
 	return int64(objectOverhead + len(o.Key.Resource) + len(o.Key.Namespace) + len(o.Key.Name) + len(o.UID) + len(o.Data))
 }
@@ -19,7 +19,7 @@ func (s *State) Bytes() int64 {
 
 // BytesIn returns the sum of the sizes of the objects that Scan yields for a resource and a namespace, without visiting them all.
 func (s *State) BytesIn(resource, namespace string) int64 {
-	from, to := bounds(resource, namespace, "")
+	from, to := idRange(resource, namespace, "")
 	return s.root.bytesBefore(to) - s.root.bytesBefore(from)
 }
 
@@ -29,23 +29,23 @@ func (n *node) bytesBefore(id string) (bytes int64) {
 		return 0
 	}
 	for !n.leaf() {
-		i := n.slot(id)
+		i := n.childIndex(id)
 		for _, child := range n.children[:i] {
 			bytes += child.bytes
 		}
 		n = n.children[i]
 	}
-	for _, object := range n.objects[:n.index.lower(id)] {
+	for _, object := range n.objects[:n.index.search(id)] {
 		bytes += object.Size()
 	}
 	return bytes
 }
 
-// LargestNamespace returns the namespace whose objects of all resources have the largest sum of sizes, and that sum. Among equal ones
-// it returns the first by name. Objects without a namespace count as one with the empty name.
+// LargestNamespace returns the namespace with the largest total object size across all resources, and that size. A tie goes to the name
+// that sorts first. Objects without a namespace are counted under "".
 func (s *State) LargestNamespace() (namespace string, bytes int64) {
 	sums := make(map[string]int64)
-	s.root.sum(sums)
+	s.root.sumByNamespace(sums)
 	for name, sum := range sums {
 		if sum > bytes || sum == bytes && name < namespace {
 			namespace, bytes = name, sum
@@ -54,25 +54,25 @@ func (s *State) LargestNamespace() (namespace string, bytes int64) {
 	return namespace, bytes
 }
 
-// sum adds the sizes below n to those of their namespaces. It does not visit the objects of a node that lies within one namespace.
-func (n *node) sum(sums map[string]int64) {
+// sumByNamespace adds the sizes of the objects in n's subtree to sums. It uses the cached total of a subtree that has only one namespace.
+func (n *node) sumByNamespace(sums map[string]int64) {
 	if n == nil {
 		return
 	}
-	if first, last := n.ends(); first.Resource == last.Resource && first.Namespace == last.Namespace {
+	if first, last := n.keyRange(); first.Resource == last.Resource && first.Namespace == last.Namespace {
 		sums[first.Namespace] += n.bytes
 		return
 	}
 	for _, child := range n.children {
-		child.sum(sums)
+		child.sumByNamespace(sums)
 	}
 	for _, object := range n.objects {
 		sums[object.Key.Namespace] += object.Size()
 	}
 }
 
-// ends returns the keys of the first and the last object below n.
-func (n *node) ends() (first, last Key) {
+// keyRange returns the keys of the first and the last object in n's subtree.
+func (n *node) keyRange() (first, last Key) {
 	left, right := n, n
 	for !left.leaf() { // all leaves have the same depth
 		left, right = left.children[0], right.children[len(right.children)-1]

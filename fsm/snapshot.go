@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshot is a machine's state at one index. It holds pointers to data that never change.
+// snapshot is a machine's state at one log index. It references only immutable data.
 type snapshot struct {
 	view     *view
 	sessions []sharedSession
@@ -16,18 +16,18 @@ type snapshot struct {
 	options  Options
 }
 
-// Snapshot implements raft.FSM: it only takes pointers, all work is in Persist.
-func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.share(), nil }
+// Snapshot implements raft.FSM. It only copies pointers; Persist does the encoding.
+func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.capture(), nil }
 
-// share returns the machine's present state. The writer copies a session before it next changes it.
-func (m *Machine) share() *snapshot {
+// capture returns a snapshot of the current state. It is cheap, because the tree and the sessions are copied on write.
+func (m *Machine) capture() *snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.shareLocked()
+	return m.captureLocked()
 }
 
-// shareLocked is share for a caller that holds m.mu.
-func (m *Machine) shareLocked() *snapshot {
+// captureLocked is like capture, but the caller must hold m.mu.
+func (m *Machine) captureLocked() *snapshot {
 	return &snapshot{
 		view:     m.view.Load(),
 		sessions: m.sessions.share(),
@@ -39,67 +39,67 @@ func (m *Machine) shareLocked() *snapshot {
 // Release implements raft.FSMSnapshot.
 func (s *snapshot) Release() {}
 
-// Persist implements raft.FSMSnapshot. Equal machines write equal bytes.
+// Persist implements raft.FSMSnapshot. The encoding is deterministic: equal states produce equal bytes.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.write(sink); err != nil {
-		_ = sink.Cancel() // err is the cause
+		_ = sink.Cancel() // the write error is the one to report
 		return fmt.Errorf("write snapshot at index %d: %w", s.view.index, err)
 	}
 	return sink.Close()
 }
 
-// write writes a head with the numbers of all other records, and then sessions, ended sessions, objects and events.
+// write writes a header with the record counts, followed by the open sessions, the ended sessions, the objects and the events.
 func (s *snapshot) write(to io.Writer) error {
 	w, err := newBlockWriter(to, max(LevelFirst, s.view.level))
 	if err != nil {
 		return err
 	}
-	oldest := s.view.window.tail(s.options.TailEvents, uint64(max(0, s.options.TailBytes)))
-	w.buffer = s.appendHead(w.buffer, oldest)
+	oldest := s.view.window.tailStart(s.options.TailEvents, uint64(max(0, s.options.TailBytes)))
+	w.buffer = s.appendHeader(w.buffer, oldest)
 	for _, session := range s.sessions {
 		w.buffer = session.appendTo(w.buffer)
-		w.next()
+		w.endRecord()
 	}
 	for _, id := range s.ended {
 		w.buffer = append(w.buffer, id[:]...)
-		w.next()
+		w.endRecord()
 	}
 	s.view.state.root.each(func(object *Object) bool {
 		w.buffer = object.appendTo(w.buffer)
-		return w.next()
+		return w.endRecord()
 	})
 	for revision := oldest; revision < s.view.window.newest && w.err == nil; {
-		for _, event := range s.view.window.at(revision + 1) {
+		for _, event := range s.view.window.eventsFrom(revision + 1) {
 			w.buffer = s.appendEvent(w.buffer, &event, oldest)
-			w.next()
+			w.endRecord()
 			revision++
 		}
 	}
-	return w.end()
+	return w.finish()
 }
 
-func (s *snapshot) appendHead(dst []byte, oldest uint64) []byte {
+func (s *snapshot) appendHeader(dst []byte, oldest uint64) []byte {
 	for _, number := range []uint64{
-		s.view.index, s.view.term, s.view.state.revision, oldest, s.view.limit,
+		s.view.index, s.view.term, s.view.state.revision, oldest, s.view.historyLimit,
 		uint64(len(s.sessions)), uint64(len(s.ended)), uint64(s.view.state.Len()),
 	} {
 		dst = binary.AppendUvarint(dst, number)
 	}
 	dst = appendMap(dst, s.view.incarnations)
 	if s.view.level > LevelFirst {
-		dst = s.view.appendLevel(dst)
+		dst = s.view.appendLevelFields(dst)
 	}
 	return dst
 }
 
 func (s sharedSession) appendTo(dst []byte) []byte {
 	dst = append(dst, s.id[:]...)
-	dst = field(dst, s.node)
-	dst = binary.AppendUvarint(dst, s.mark)
+	dst = appendField(dst, s.node)
+	dst = binary.AppendUvarint(dst, s.lowWaterMark)
 	n := 0
-	s.results(func(uint64, Result) { n++ })
+	s.eachResult(func(uint64, Result) { n++ })
 	dst = binary.AppendUvarint(dst, uint64(n))
-	s.results(func(seq uint64, result Result) {
+	s.eachResult(func(seq uint64, result Result) {
 		dst = binary.AppendUvarint(dst, seq)
 		dst = append(dst, byte(result.Outcome))
 		dst = binary.AppendUvarint(dst, result.Revision)
@@ -109,46 +109,46 @@ func (s sharedSession) appendTo(dst []byte) []byte {
 
 func (o *Object) appendTo(dst []byte) []byte {
 	dst = o.Key.appendTo(dst)
-	dst = field(dst, o.UID)
+	dst = appendField(dst, o.UID)
 	dst = binary.AppendUvarint(dst, o.Revision)
 	dst = binary.AppendUvarint(dst, o.Created)
-	return field(dst, o.Data)
+	return appendField(dst, o.Data)
 }
 
-// Where a reader finds a version of an event's object. Each version is written once.
+// These tags say where the snapshot stores an event's Object or Previous, so that each object version is written only once.
 const (
-	absent  = 0 // there is none
-	inline  = 1 // in the event itself
-	stored  = 2 // among the objects
-	earlier = 3 // in an earlier event, whose revision follows
+	objectAbsent         = 0 // the event has no such version
+	objectInline         = 1 // in the event itself
+	objectInState        = 2 // among the current objects; the key follows
+	objectInEarlierEvent = 3 // in an earlier event; that event's revision follows
 )
 
-// appendEvent writes an event without its revision, which follows from its place. It includes the previous version, so
-// that At works for the whole tail.
+// appendEvent encodes an event. The revision is implied by the event's position. The previous version of the object is included, so that
+// History.At works for all restored history.
 func (s *snapshot) appendEvent(dst []byte, event *Event, oldest uint64) []byte {
 	dst = append(dst, byte(event.Type))
-	if present := s.view.state.Get(event.Object.Key); present == event.Object {
-		dst = append(dst, stored)
+	if current := s.view.state.Get(event.Object.Key); current == event.Object {
+		dst = append(dst, objectInState)
 		dst = event.Object.Key.appendTo(dst)
 	} else {
-		dst = append(dst, inline)
+		dst = append(dst, objectInline)
 		dst = event.Object.appendTo(dst)
 	}
 	switch previous := event.Previous; {
 	case previous == nil:
-		dst = append(dst, absent)
+		dst = append(dst, objectAbsent)
 	case previous.Revision > oldest:
-		dst = append(dst, earlier)
+		dst = append(dst, objectInEarlierEvent)
 		dst = binary.AppendUvarint(dst, previous.Revision)
 	default:
-		dst = append(dst, inline)
+		dst = append(dst, objectInline)
 		dst = previous.appendTo(dst)
 	}
 	return dst
 }
 
-// tail returns the revision after which the events go into a snapshot: the newest ones that fit into both bounds.
-func (w *window) tail(events int, bytes uint64) (oldest uint64) {
+// tailStart returns the revision after which events are included in a snapshot. It selects the newest events that fit both limits.
+func (w *window) tailStart(events int, bytes uint64) (oldest uint64) {
 	if w.newest-w.oldest <= uint64(max(0, events)) && w.bytes <= bytes {
 		return w.oldest
 	}

@@ -113,16 +113,16 @@ func TestSnapshotWhoseEventsContradictItsObjectsIsRefused(t *testing.T) {
 			records = object.appendTo(records)
 		}
 		for _, e := range c.events {
-			records = e.Object.appendTo(append(records, byte(e.Type), inline))
+			records = e.Object.appendTo(append(records, byte(e.Type), objectInline))
 			if e.Previous == nil {
-				records = append(records, absent)
+				records = append(records, objectAbsent)
 			} else {
-				records = e.Previous.appendTo(append(records, inline))
+				records = e.Previous.appendTo(append(records, objectInline))
 			}
 		}
 		err := New(Options{}).Restore(checksummed(t, LevelFirst, records))
 		assert.ErrorIs(t, err, ErrSnapshot, name)
-		assert.ErrorContains(t, err, "contradicts", name)
+		assert.ErrorContains(t, err, "is inconsistent with", name)
 	}
 }
 
@@ -135,7 +135,7 @@ func TestSnapshotWithOneSessionTwiceIsRefused(t *testing.T) {
 
 func TestSnapshotWithAnUnknownLevelInItsHeadIsRefused(t *testing.T) {
 	of := func(level uint64) io.ReadCloser {
-		return checksummed(t, LevelNewest, (&view{level: level}).appendLevel(headRecord(0, 0, 0)))
+		return checksummed(t, LevelNewest, (&view{level: level}).appendLevelFields(headRecord(0, 0, 0)))
 	}
 	require.NoError(t, New(Options{}).Restore(of(LevelNewest)))
 	require.ErrorIs(t, New(Options{}).Restore(of(LevelNewest+1)), ErrSnapshot)
@@ -155,7 +155,7 @@ func checksummed(t *testing.T, level uint64, records []byte) io.ReadCloser {
 	w, err := newBlockWriter(&data, level)
 	require.NoError(t, err)
 	w.buffer = append(w.buffer, records...)
-	require.NoError(t, w.end())
+	require.NoError(t, w.finish())
 	return io.NopCloser(&data)
 }
 
@@ -172,8 +172,8 @@ func wide(t testing.TB) *Machine {
 func TestBlocksDoNotChangePlaces(t *testing.T) {
 	snapshot := snapshotOf(t, wide(t))
 	first := len(snapshotMagic) + 1
-	second := first + blockHead + int(uint32(snapshot[first])|uint32(snapshot[first+1])<<8|uint32(snapshot[first+2])<<16)
-	third := second + blockHead + int(uint32(snapshot[second])|uint32(snapshot[second+1])<<8|uint32(snapshot[second+2])<<16)
+	second := first + blockHeaderSize + int(uint32(snapshot[first])|uint32(snapshot[first+1])<<8|uint32(snapshot[first+2])<<16)
+	third := second + blockHeaderSize + int(uint32(snapshot[second])|uint32(snapshot[second+1])<<8|uint32(snapshot[second+2])<<16)
 	swapped := bytes.Join([][]byte{snapshot[:first], snapshot[second:third], snapshot[first:second], snapshot[third:]}, nil)
 	require.ErrorContains(t, New(Options{}).Restore(readCloser(swapped)), "checksum does not match")
 }
@@ -272,7 +272,7 @@ func TestRestoreDoesNotGoBack(t *testing.T) {
 	former := snapshotOf(t, m)
 	m.Apply(entry(3, 1, create(2, "y")))
 	before := snapshotOf(t, m)
-	require.ErrorContains(t, m.Restore(readCloser(former)), "entry 3 has been applied")
+	require.ErrorContains(t, m.Restore(readCloser(former)), "applied index 3")
 	require.Equal(t, before, snapshotOf(t, m))
 }
 
@@ -291,7 +291,7 @@ func FuzzRestore(f *testing.F) {
 // FuzzRestoreRecords gives the decoder arbitrary records with correct checksums.
 func FuzzRestoreRecords(f *testing.F) {
 	snapshot := snapshotOf(f, lively(f))
-	f.Add(snapshot[len(snapshotMagic)+1+blockHead : len(snapshot)-blockHead])
+	f.Add(snapshot[len(snapshotMagic)+1+blockHeaderSize : len(snapshot)-blockHeaderSize])
 	f.Fuzz(func(t *testing.T, records []byte) {
 		m := New(Options{})
 		if err := m.Restore(checksummed(t, LevelFirst, records)); err != nil {

@@ -5,10 +5,10 @@ import (
 	"unsafe"
 )
 
-// FirstRevision is where a new cluster's counter starts; nothing older exists.
+// FirstRevision is the revision of a new, empty cluster. No lower revision exists.
 const FirstRevision = 1000
 
-// State is everything stored as of one revision. It never changes and may be kept as long as wanted.
+// State contains all stored objects as of one revision. It is immutable, so callers may keep it indefinitely.
 type State struct {
 	revision uint64
 	root     *node // nil when nothing is stored
@@ -27,8 +27,8 @@ func (s *State) Len() int {
 
 // Get returns the object under key, or nil.
 func (s *State) Get(key Key) *Object {
-	var space [128]byte
-	id := key.appendID(space[:0])
+	var buffer [128]byte
+	id := key.appendID(buffer[:0])
 	return s.root.find(unsafe.String(unsafe.SliceData(id), len(id))) // find does not keep the string
 }
 
@@ -37,10 +37,10 @@ func (s *State) All() iter.Seq[*Object] {
 	return func(yield func(*Object) bool) { s.root.each(yield) }
 }
 
-// Scan yields the objects of a resource in order. An empty namespace means all namespaces. after is a key as
-// namespace/name: Scan yields only the objects behind it, and with an empty after begins with the first.
+// Scan yields the objects of a resource in key order. An empty namespace means all namespaces. If after is not empty, it is a key in the
+// form namespace/name, and Scan yields only the objects that sort after it.
 func (s *State) Scan(resource, namespace, after string) iter.Seq[*Object] {
-	from, to := bounds(resource, namespace, after)
+	from, to := idRange(resource, namespace, after)
 	return func(yield func(*Object) bool) {
 		s.root.scan(from, to, yield)
 	}
@@ -48,14 +48,14 @@ func (s *State) Scan(resource, namespace, after string) iter.Seq[*Object] {
 
 // Count returns how many objects Scan with the same arguments would yield, without visiting them all.
 func (s *State) Count(resource, namespace, after string) int {
-	from, to := bounds(resource, namespace, after)
+	from, to := idRange(resource, namespace, after)
 	return max(0, s.root.rank(to)-s.root.rank(from))
 }
 
 // Between yields the objects of a resource whose namespace/name is at least from and less than to, in order, and counts
 // them without visiting them. An empty to means no upper bound.
 func (s *State) Between(resource, from, to string) (objects iter.Seq[*Object], count int) {
-	first, end := bounds(resource, "", "")
+	first, end := idRange(resource, "", "")
 	if to != "" {
 		end = first + to
 	}
@@ -63,8 +63,8 @@ func (s *State) Between(resource, from, to string) (objects iter.Seq[*Object], c
 	return func(yield func(*Object) bool) { s.root.scan(first, end, yield) }, max(0, s.root.rank(end)-s.root.rank(first))
 }
 
-// bounds returns the range of ids, to exclusive, of a listing.
-func bounds(resource, namespace, after string) (from, to string) {
+// idRange returns the half-open range [from, to) of the tree ids that Scan visits for the same arguments.
+func idRange(resource, namespace, after string) (from, to string) {
 	if namespace == "" {
 		from, to = resource+"\x00", resource+"\x01"
 	} else {

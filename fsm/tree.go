@@ -1,51 +1,51 @@
 package fsm
 
-// width is how many slots a node has. A node that fills them all is split at once. Wider nodes make a shallower tree
-// but more to copy for each change.
-const width = 32
+// nodeSlots is a node's capacity in objects or children. A full node is split at once. A higher value makes the tree shallower, but each
+// change copies more.
+const nodeSlots = 32
 
-// node is one node of a B+ tree ordered by id (see Key.appendID). Nodes reachable from a published State never change;
-// those that carry an edit's token are still private to that edit.
+// node is a node of a copy-on-write B+ tree ordered by id (see Key.appendID). Nodes that are reachable from a published State are
+// immutable. Until then, only the treeEditor whose token equals owner may modify a node.
 type node struct {
-	owner *token
+	owner *editToken
 	count int   // objects at and below this node
 	bytes int64 // sum of their sizes
 
-	// index has one id per slot. In a leaf it is the id of each object. In an inner node id i is at most every id below
-	// children[i] and greater than every id below children[i-1]; id 0 is never looked at.
-	index    *index
-	objects  []*Object // of a leaf
-	children []*node   // of an inner node
+	// index has one id per slot. In a leaf, ids[i] is the id of objects[i]. In an inner node, ids[i] is a separator: it is <= every id in
+	// children[i] and > every id in children[i-1]. An inner node's ids[0] is unused.
+	index    *idIndex
+	objects  []*Object // set only in a leaf
+	children []*node   // set only in an inner node
 }
 
-// token tells which edit made a node. It has a size, so that no two have the same address.
-type token struct{ _ byte }
+// editToken identifies, by its address, the treeEditor that created a node. It is not empty, because zero-size values may share an address.
+type editToken struct{ _ byte }
 
 func (n *node) leaf() bool { return n.children == nil }
 
-// newLeaf allocates node and slots together: copying the path to a leaf costs one allocation a level.
-func newLeaf(owner *token) *node {
-	box := &struct {
+// newLeaf allocates the node together with its slots, so that copying the path to a leaf costs one allocation per level.
+func newLeaf(owner *editToken) *node {
+	allocation := &struct {
 		node
-		slots [width]*Object
+		slots [nodeSlots]*Object
 	}{}
-	box.owner = owner
-	box.objects = box.slots[:0]
-	return &box.node
+	allocation.owner = owner
+	allocation.objects = allocation.slots[:0]
+	return &allocation.node
 }
 
-func newInner(owner *token) *node {
-	box := &struct {
+func newInner(owner *editToken) *node {
+	allocation := &struct {
 		node
-		slots [width]*node
+		slots [nodeSlots]*node
 	}{}
-	box.owner = owner
-	box.children = box.slots[:0]
-	return &box.node
+	allocation.owner = owner
+	allocation.children = allocation.slots[:0]
+	return &allocation.node
 }
 
-// copyFor returns a copy of n that the edit with this token may change.
-func (n *node) copyFor(owner *token) *node {
+// copyFor returns a copy of n that the treeEditor with the token owner may modify.
+func (n *node) copyFor(owner *editToken) *node {
 	var c *node
 	if n.leaf() {
 		c = newLeaf(owner)
@@ -58,18 +58,18 @@ func (n *node) copyFor(owner *token) *node {
 	return c
 }
 
-// slot returns the child below which id is or would be.
-func (n *node) slot(id string) int {
-	i := n.index.lower(id)
+// childIndex returns the index of the child whose subtree contains id, or would contain it.
+func (n *node) childIndex(id string) int {
+	i := n.index.search(id)
 	if i < n.index.count && n.index.ids[i] == id {
 		return i
 	}
 	return i - 1
 }
 
-// position returns where in a leaf id is, or would be, and whether it is there.
+// position returns the slot of a leaf that contains id or at which id would be inserted, and whether id was found.
 func (n *node) position(id string) (i int, found bool) {
-	i = n.index.lower(id)
+	i = n.index.search(id)
 	return i, i < n.index.count && n.index.ids[i] == id
 }
 
@@ -79,7 +79,7 @@ func (n *node) find(id string) *Object {
 		return nil
 	}
 	for !n.leaf() {
-		n = n.children[n.slot(id)]
+		n = n.children[n.childIndex(id)]
 	}
 	if i, found := n.position(id); found {
 		return n.objects[i]
@@ -94,22 +94,22 @@ func (n *node) rank(id string) int {
 	}
 	rank := 0
 	for !n.leaf() {
-		i := n.slot(id)
+		i := n.childIndex(id)
 		for _, child := range n.children[:i] {
 			rank += child.count
 		}
 		n = n.children[i]
 	}
-	return rank + n.index.lower(id)
+	return rank + n.index.search(id)
 }
 
-// scan yields the objects with from <= id < to in order, until yield returns false; it returns whether to go on.
+// scan yields the objects with from <= id < to in order. It stops and returns false as soon as yield returns false.
 func (n *node) scan(from, to string, yield func(*Object) bool) bool {
 	if n == nil {
 		return true
 	}
 	if n.leaf() {
-		first, last := n.index.lower(from), n.index.lower(to)
+		first, last := n.index.search(from), n.index.search(to)
 		for i := first; i < last; i++ {
 			if !yield(n.objects[i]) {
 				return false
@@ -117,7 +117,7 @@ func (n *node) scan(from, to string, yield func(*Object) bool) bool {
 		}
 		return true
 	}
-	for i := n.slot(from); i < len(n.children); i++ {
+	for i := n.childIndex(from); i < len(n.children); i++ {
 		if i > 0 && n.index.ids[i] >= to {
 			break
 		}

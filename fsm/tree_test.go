@@ -36,8 +36,8 @@ func TestTreeMatchesSortedMap(t *testing.T) {
 		spell := rapid.SampledFrom(spellings).Draw(t, "spelling")
 		span := rapid.SampledFrom([]int{10, 200, 5000}).Draw(t, "span")
 		for range rapid.IntRange(1, 12).Draw(t, "batches") {
-			var e edit
-			e.begin(root)
+			var e treeEditor
+			e.start(root)
 			keep := rapid.IntRange(0, 10).Draw(t, "keep") // out of ten
 			start := rapid.IntRange(0, span-1).Draw(t, "start")
 			stride := rapid.SampledFrom([]int{1, 1, 7, 4999}).Draw(t, "stride")
@@ -97,7 +97,7 @@ func checkTree(t *rapid.T, root *node) {
 	check = func(n *node, from, to string) (count, depth int) {
 		ids := n.index.all()
 		require.NotEmpty(t, ids)
-		require.Less(t, len(ids), width)
+		require.Less(t, len(ids), nodeSlots)
 		var bytes int64
 		n.each(func(object *Object) bool { bytes += object.Size(); return true })
 		require.Equal(t, bytes, n.bytes)

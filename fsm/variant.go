@@ -1,10 +1,10 @@
 package fsm
 
-// Without returns the state with nothing under key. Its revision stays.
+// Without returns a state like s, at the same revision, but without the object under key.
 func (s *State) Without(key Key) *State {
 	id := string(key.appendID(nil))
-	var e edit
-	e.begin(s.root)
+	var e treeEditor
+	e.start(s.root)
 	if e.find(id) == nil {
 		return s
 	}
@@ -12,11 +12,11 @@ func (s *State) Without(key Key) *State {
 	return &State{revision: s.revision, root: e.root}
 }
 
-// With returns the state with an object under its key, in place of what is there. Its revision stays.
+// With returns a state like s, at the same revision, in which object is added or replaces the object with the same key.
 func (s *State) With(object *Object) *State {
 	id := string(object.Key.appendID(nil))
-	var e edit
-	e.begin(s.root)
+	var e treeEditor
+	e.start(s.root)
 	if e.find(id) == nil {
 		e.insert(id, object)
 	} else {

@@ -6,28 +6,28 @@ import (
 	"sync"
 )
 
-// waiters are the callers that wait until a number reaches their target. Callers with the same target share a channel,
-// so that one close wakes a whole round of readers. No caller is woken before its target is reached.
+// waiters tracks the callers that wait for a counter (the applied index or the revision) to reach a target. Callers with the same target
+// share a channel, so one close wakes them all. No caller is woken before its target is reached.
 type waiters struct {
-	mu     sync.Mutex // guards groups; the writer holds it to wake, a caller to join or leave
-	groups []*group   // in order of target
+	mu     sync.Mutex     // guards groups
+	groups []*waiterGroup // in order of target
 }
 
-type group struct {
+type waiterGroup struct {
 	target  uint64
 	reached chan struct{} // closed when target has been reached
-	size    int           // how many wait
+	size    int           // number of waiting callers
 }
 
-// wait returns once reached reports a number of at least target. The writer calls wake after each change of it.
-func (w *waiters) wait(ctx context.Context, target uint64, reached func() uint64) error {
-	if reached() >= target {
+// wait blocks until current() >= target or ctx is done. The writer must call wake whenever the counter changes.
+func (w *waiters) wait(ctx context.Context, target uint64, current func() uint64) error {
+	if current() >= target {
 		return nil
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	joined := w.join(target, reached)
+	joined := w.join(target, current)
 	if joined == nil {
 		return nil
 	}
@@ -40,23 +40,23 @@ func (w *waiters) wait(ctx context.Context, target uint64, reached func() uint64
 	}
 }
 
-// join returns nil if target was reached meanwhile. It checks again with the lock held, so that no wake is missed:
-// either wake finds the group, or the number had changed before the check.
-func (w *waiters) join(target uint64, reached func() uint64) *group {
+// join adds the caller to the group for target, or returns nil if target has been reached. It rechecks the counter under the lock so that
+// no wakeup is lost: either wake finds the group, or the counter changed before the check.
+func (w *waiters) join(target uint64, current func() uint64) *waiterGroup {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if reached() >= target {
+	if current() >= target {
 		return nil
 	}
 	i := w.position(target)
 	if i == len(w.groups) || w.groups[i].target != target {
-		w.groups = slices.Insert(w.groups, i, &group{target: target, reached: make(chan struct{})})
+		w.groups = slices.Insert(w.groups, i, &waiterGroup{target: target, reached: make(chan struct{})})
 	}
 	w.groups[i].size++
 	return w.groups[i]
 }
 
-func (w *waiters) leave(joined *group) {
+func (w *waiters) leave(joined *waiterGroup) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	joined.size--
@@ -68,12 +68,12 @@ func (w *waiters) leave(joined *group) {
 	}
 }
 
-// wake wakes the callers whose target is number or less.
-func (w *waiters) wake(number uint64) {
+// wake wakes the callers whose target is at most value.
+func (w *waiters) wake(value uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := 0
-	for n < len(w.groups) && w.groups[n].target <= number {
+	for n < len(w.groups) && w.groups[n].target <= value {
 		close(w.groups[n].reached)
 		n++
 	}
@@ -81,7 +81,7 @@ func (w *waiters) wake(number uint64) {
 }
 
 func (w *waiters) position(target uint64) int {
-	i, _ := slices.BinarySearchFunc(w.groups, target, func(g *group, target uint64) int {
+	i, _ := slices.BinarySearchFunc(w.groups, target, func(g *waiterGroup, target uint64) int {
 		switch {
 		case g.target < target:
 			return -1

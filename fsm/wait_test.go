@@ -61,8 +61,8 @@ func TestWaitReturnsWhenReached(t *testing.T) {
 		m.Apply(entry(2+i, 1, create(1+i, string(rune('a'+i)))))
 	}
 	group.Wait()
-	assert.Empty(t, m.indexes.groups)
-	assert.Empty(t, m.revisions.groups)
+	assert.Empty(t, m.indexWaiters.groups)
+	assert.Empty(t, m.revisionWaiters.groups)
 }
 
 func TestWaitEndsWithItsContext(t *testing.T) {
@@ -76,6 +76,6 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 	for range 2 {
 		require.ErrorIs(t, <-ended, context.Canceled)
 	}
-	require.Empty(t, m.indexes.groups, "a waiter that went away leaves nothing behind")
+	require.Empty(t, m.indexWaiters.groups, "a waiter that went away leaves nothing behind")
 	require.NoError(t, m.WaitIndex(ctx, 1), "what is reached already needs no wait")
 }

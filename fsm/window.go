@@ -7,31 +7,27 @@ import (
 )
 
 const (
-	// A chunk is full once it holds this many events or bytes. Forgotten events stay in memory until their whole chunk
-	// is dropped.
+	// A chunk is full once it contains this many events or bytes. Compacted events stay in memory until their whole chunk is released.
 	chunkEvents = 256
 	chunkBytes  = 1 << 20
 
-	// checkpointEvents is the distance, in events, at which states are kept along the window. At undoes hardly more
-	// events than that.
+	// checkpointEvents is the number of events between two checkpoints. History.At has to undo at most about this many events.
 	checkpointEvents = 1 << 16
 
-	// eventBytes is the memory of one event without its data: the event's slot, and the object's version with the
-	// strings of its key and UID.
+	// eventBytes is the memory of one event without the object's data: the Event, the Object, and the strings of its key and UID.
 	eventBytes = 256
 )
 
-// window holds the events of the revisions oldest+1 to newest, one for each revision. A published window never changes:
-// the writer's next window shares the chunks, fills only slots beyond newest, and copies the slice of chunks to shorten
-// it.
+// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. A published window is immutable.
+// The next window shares its chunks, but writes only to slots beyond newest, and copies the chunks slice before removing any.
 type window struct {
 	oldest, newest uint64
 	bytes          uint64 // sum of the events' sizes
 	chunks         []*chunk
-	checkpoints    []*State // in order of revision, all within the window
+	checkpoints    []*State // past states from which History.At starts; sorted by revision, all within the window
 }
 
-// chunk is a run of events. used and bytes belong to the writer; readers know the end from the window.
+// chunk contains consecutive events. Only the writer accesses used and bytes; readers derive the number of events from their window.
 type chunk struct {
 	first  uint64 // revision of events[0]
 	used   int
@@ -41,7 +37,7 @@ type chunk struct {
 
 // append adds the event of revision newest+1.
 func (w *window) append(event Event) {
-	event.size = event.pinned()
+	event.size = event.retainedBytes()
 	w.newest++
 	w.bytes += uint64(event.size)
 	var last *chunk
@@ -57,10 +53,9 @@ func (w *window) append(event Event) {
 	last.bytes += int(event.size)
 }
 
-// pinned returns the bytes that the history keeps in memory for this event: the previous version, which the present
-// state does not hold, and a deletion's last state if that differs from it. The result depends on the event alone, so
-// replicas agree.
-func (e *Event) pinned() uint32 {
+// retainedBytes returns the memory that the history retains for this event: the event itself, the previous version of the object, and a
+// deletion's final state if that differs from the previous version. The result depends only on the event, so all replicas agree on it.
+func (e *Event) retainedBytes() uint32 {
 	size := eventBytes
 	if e.Previous != nil {
 		size += len(e.Previous.Data)
@@ -71,8 +66,8 @@ func (e *Event) pinned() uint32 {
 	return uint32(size)
 }
 
-// at returns the events of one chunk from revision on, which must be in the window.
-func (w *window) at(revision uint64) []Event {
+// eventsFrom returns the events from revision to the end of its chunk. revision must be in the window.
+func (w *window) eventsFrom(revision uint64) []Event {
 	i := len(w.chunks) - 1
 	if revision < w.chunks[i].first {
 		i = sort.Search(i, func(i int) bool { return w.chunks[i].first > revision }) - 1
@@ -86,27 +81,27 @@ func (w *window) at(revision uint64) []Event {
 }
 
 // event returns the event of one revision in the window.
-func (w *window) event(revision uint64) *Event { return &w.at(revision)[0] }
+func (w *window) event(revision uint64) *Event { return &w.eventsFrom(revision)[0] }
 
-// forget drops the events up to and including revision.
-func (w *window) forget(revision uint64) {
+// compactToRevision discards the events up to and including revision.
+func (w *window) compactToRevision(revision uint64) {
 	revision = min(revision, w.newest)
 	for w.oldest < revision {
-		events := w.at(w.oldest + 1)
+		events := w.eventsFrom(w.oldest + 1)
 		events = events[:min(uint64(len(events)), revision-w.oldest)]
 		for i := range events {
 			w.bytes -= uint64(events[i].size)
 		}
 		w.oldest += uint64(len(events))
 	}
-	w.drop()
+	w.releaseCompacted()
 }
 
-// shrink forgets the oldest events until the rest takes no more than limit bytes. The result depends only on the newest
-// events and their sizes. So a machine that was restored with a part of the window forgets the same as the others.
-func (w *window) shrink(limit uint64) {
+// compactToSize discards the oldest events until the rest take at most limit bytes. The result depends only on the sizes of the newest
+// events, so a machine that was restored with a shorter history discards the same events as the others.
+func (w *window) compactToSize(limit uint64) {
 	for w.bytes > limit {
-		events := w.at(w.oldest + 1)
+		events := w.eventsFrom(w.oldest + 1)
 		for i := range events {
 			w.bytes -= uint64(events[i].size)
 			w.oldest++
@@ -115,30 +110,30 @@ func (w *window) shrink(limit uint64) {
 			}
 		}
 	}
-	w.drop()
+	w.releaseCompacted()
 }
 
-// drop removes the chunks and checkpoints that lie before the window. It copies the remaining ones: a slice that is
-// only cut at its front would keep the removed ones in memory.
-func (w *window) drop() {
-	gone := 0
-	for gone < len(w.chunks) && w.chunks[gone].first+uint64(w.chunks[gone].used) <= w.oldest+1 {
-		gone++
+// releaseCompacted removes the chunks and checkpoints that precede the window. It clones the slices, because reslicing would keep the
+// removed elements in memory.
+func (w *window) releaseCompacted() {
+	compacted := 0
+	for compacted < len(w.chunks) && w.chunks[compacted].first+uint64(w.chunks[compacted].used) <= w.oldest+1 {
+		compacted++
 	}
-	if gone > 0 {
-		w.chunks = slices.Clone(w.chunks[gone:])
+	if compacted > 0 {
+		w.chunks = slices.Clone(w.chunks[compacted:])
 	}
-	gone = 0
-	for gone < len(w.checkpoints) && w.checkpoints[gone].revision < w.oldest {
-		gone++
+	compacted = 0
+	for compacted < len(w.checkpoints) && w.checkpoints[compacted].revision < w.oldest {
+		compacted++
 	}
-	if gone > 0 {
-		w.checkpoints = slices.Clone(w.checkpoints[gone:])
+	if compacted > 0 {
+		w.checkpoints = slices.Clone(w.checkpoints[compacted:])
 	}
 }
 
-// checkpoint keeps state, which is that of newest, if the last state kept is checkpointEvents or more behind.
-func (w *window) checkpoint(state *State) {
+// maybeCheckpoint adds state, which must be at revision w.newest, as a checkpoint if at least checkpointEvents events follow the last one.
+func (w *window) maybeCheckpoint(state *State) {
 	last := w.oldest
 	if n := len(w.checkpoints); n > 0 {
 		last = w.checkpoints[n-1].revision

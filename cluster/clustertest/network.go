@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errCut = errors.New("the network is cut here")
+var errCut = errors.New("simulated network partition")
 
 // Network connects nodes by their IDs, over loopback or over pipes in memory.
 type Network struct {
@@ -58,7 +58,7 @@ func (n *Network) Dial(ctx context.Context, from, to, service string) (net.Conn,
 		return nil, fmt.Errorf("dial %s from %s: %w", to, from, errCut)
 	}
 	if far == nil {
-		return nil, fmt.Errorf("dial %s: nobody listens", to)
+		return nil, fmt.Errorf("dial %s: no listener at this address", to)
 	}
 	inner, err := far.dial(ctx)
 	if err != nil {

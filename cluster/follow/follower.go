@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// Follower wakes the readers of a node. One goroutine follows the history and rings only the readers that a change may concern, so a
-// reader of one object costs nothing while others change. The goroutine runs while there is at least one reader.
+// Follower dispatches changes to the watches (Readers) of a node. It is unrelated to a Raft follower. While there is at least one Reader,
+// one goroutine tails the history and wakes only the Readers whose Interest matches a change, so unrelated changes cost a watch nothing.
 //
-// After ringing many readers, the goroutine pauses in proportion. Changes that arrive meanwhile share one write to each client, and the
-// fan-out cannot starve the writes that cause it.
+// After waking many Readers, the goroutine pauses for a time proportional to their number. Changes that arrive during the pause are sent to
+// each client in one write, and the fan-out cannot starve the API writes that cause it.
 type Follower struct {
 	vary     vary.Func
 	node     Node

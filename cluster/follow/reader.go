@@ -43,7 +43,7 @@ const (
 )
 
 // ErrOver means that the reader ended before its client had taken all changes.
-var ErrOver = errors.New("the watch is over")
+var ErrOver = errors.New("the watch is closed")
 
 // Read returns a reader of the changes after a revision, which must be closed. At end, or when the node stops serving, the client gets no
 // further write. abort makes a write to the client fail that is under way. It is called from another goroutine.

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrDamaged says that a file is no backup, or not whole, or not what was written.
-var ErrDamaged = errors.New("the file is corrupt or not a backup: use another one")
+var ErrDamaged = errors.New("the file is corrupt or not a backup: use another backup")
 
 // magic is the first line; the number is the format's version.
 const magic = "LEASEHOLD BACKUP 1\n"
@@ -51,7 +51,7 @@ func Write(to io.Writer, state *fsm.State, manifest Manifest) (Manifest, error) 
 // all that they know has expired.
 func WriteAt(to io.Writer, state *fsm.State, revision uint64, manifest Manifest) (Manifest, error) {
 	if revision < state.Revision() {
-		return manifest, fmt.Errorf("revision %d is lower than that of the state, %d", revision, state.Revision())
+		return manifest, fmt.Errorf("revision %d must not be lower than the state's revision %d", revision, state.Revision())
 	}
 	return write(to, state, revision, manifest)
 }
@@ -112,7 +112,7 @@ func read(from io.Reader, size int64) (Manifest, *fsm.State, error) {
 	var manifest Manifest
 	body := size - sha256.Size
 	if body < int64(len(magic)) {
-		return manifest, nil, fmt.Errorf("too short (%d bytes): %w", size, ErrDamaged)
+		return manifest, nil, fmt.Errorf("file is too short (%d bytes): %w", size, ErrDamaged)
 	}
 	sum := sha256.New()
 	summed := &summing{from: io.LimitReader(from, body), sum: sum}
@@ -122,14 +122,14 @@ func read(from io.Reader, size int64) (Manifest, *fsm.State, error) {
 		return manifest, nil, err
 	}
 	if string(first) != magic {
-		return manifest, nil, fmt.Errorf("begins with %q: %w", first, ErrDamaged)
+		return manifest, nil, fmt.Errorf("invalid file header %q: %w", first, ErrDamaged)
 	}
 	line, err := in.ReadSlice('\n')
 	if err == nil {
 		err = json.Unmarshal(line, &manifest)
 	}
 	if err != nil {
-		return manifest, nil, fmt.Errorf("its manifest cannot be read (%v): %w", err, ErrDamaged)
+		return manifest, nil, fmt.Errorf("failed to read the backup's manifest (%v): %w", err, ErrDamaged)
 	}
 	state, err := fsm.Load(in)
 	if errors.Is(err, fsm.ErrSnapshot) {
@@ -143,10 +143,10 @@ func read(from io.Reader, size int64) (Manifest, *fsm.State, error) {
 		return manifest, nil, err
 	}
 	if !bytes.Equal(told, sum.Sum(nil)) {
-		return manifest, nil, fmt.Errorf("its SHA-256 does not match: %w", ErrDamaged)
+		return manifest, nil, fmt.Errorf("SHA-256 checksum does not match: %w", ErrDamaged)
 	}
 	if manifest.Revision != state.Revision() || manifest.Objects != state.Len() {
-		return manifest, nil, fmt.Errorf("it holds revision %d with %d objects, but its manifest lists revision %d with %d objects: %w",
+		return manifest, nil, fmt.Errorf("the backup contains revision %d with %d objects, but its manifest lists revision %d with %d objects: %w",
 			state.Revision(), state.Len(), manifest.Revision, manifest.Objects, ErrDamaged)
 	}
 	return manifest, state, nil

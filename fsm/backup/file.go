@@ -36,7 +36,7 @@ func savePlace(path string, write func(io.Writer) error) (Manifest, error) {
 	}
 	manifest, err := save(path, write)
 	if errors.Is(err, syscall.EBUSY) { // for example a container's volume that is a single file
-		err = fmt.Errorf("%w: it is a mount point, which cannot be replaced; mount its directory, or write it with `leasehold snapshot save - > %s`", err, path)
+		err = fmt.Errorf("%w: the file is a mount point and cannot be replaced; mount its directory instead, or use `leasehold snapshot save - > %s`", err, path)
 	}
 	return manifest, err
 }

@@ -60,7 +60,7 @@ func waitForProbe(ctx context.Context, probe func() error, report func(reason er
 		// A probe of a disk that hangs cannot be cancelled, so this waits for it until ctx ends.
 		result := make(chan error, 1)
 		go func() { result <- probe() }()
-		err := errors.New("disk is not responding: a write and sync has not returned")
+		err := errors.New("disk is not responding: a test write and fsync has not completed")
 		select {
 		case err = <-result:
 		case <-time.After(diskProbePause):

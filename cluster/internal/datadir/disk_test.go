@@ -36,7 +36,7 @@ func TestAStartWaitsForTheDiskAndSaysWhy(t *testing.T) {
 			}
 			reasons = append(reasons, reason.Error())
 		}))
-		hangs := "disk is not responding: a write and sync has not returned"
+		hangs := "disk is not responding: a test write and fsync has not completed"
 		assert.Equal(t, []string{full.Error(), hangs, full.Error(), "works"}, reasons)
 	})
 }

@@ -18,7 +18,7 @@ import (
 // directory holds more: a second process would remove the snapshot that the first one is about to write.
 const lockFile = "lock"
 
-var errInUse = errors.New("it is in use by another process; stop that process, or give this node its own directory")
+var errInUse = errors.New("the data directory is in use by another process; stop that process, or give this node its own directory")
 
 // lock locks a data directory for this process and returns the function that unlocks it; further calls of that do
 // nothing. It waits up to raftstore.LockTimeout for a process that is just ending. The end of this process unlocks the

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrSound says that nothing is wrong with a data directory.
-var ErrSound = errors.New("its data is intact")
+var ErrSound = errors.New("the node's data is intact")
 
 // keptPrefix begins the names of directories, in a data directory, that keep what a Repair found there. Their names end
 // with the time in UTC.
@@ -103,7 +103,7 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 			r.fault, r.known = fmt.Errorf("the restored state was not used, because %s was already running", claimant), r.recall()
 			return nil
 		}
-		return fmt.Errorf("%s exists: the directory was prepared for a new cluster, which the node's next start would begin; "+
+		return fmt.Errorf("%s exists: the directory was prepared for a new cluster, which the node will create when it next starts; "+
 			"to rejoin the existing cluster instead, use --config and --abandon-recovery, or move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {

@@ -10,9 +10,9 @@ import (
 
 var (
 	// ErrOtherCluster says that a data directory belongs to another cluster than the one that was asked.
-	ErrOtherCluster = errors.New("it belongs to another cluster")
+	ErrOtherCluster = errors.New("the data directory belongs to another cluster")
 	// ErrNoCluster says that nothing in a data directory tells which cluster it belongs to.
-	ErrNoCluster = errors.New("its files do not identify its cluster")
+	ErrNoCluster = errors.New("the data directory's files do not identify its cluster")
 )
 
 // BelongsTo returns nil if the directory belongs to the cluster with these members: it must know at least one of them, which may be its
@@ -41,5 +41,5 @@ func (r *Repair) BelongsTo(members Members) error {
 		return ErrNoCluster
 	}
 	slices.Sort(others)
-	return fmt.Errorf("%w: the contacted cluster has no %s", ErrOtherCluster, strings.Join(others, " and no "))
+	return fmt.Errorf("%w: the contacted cluster has no member %s", ErrOtherCluster, strings.Join(others, " or "))
 }

@@ -83,7 +83,7 @@ func salvageCopy(dir string, logger hclog.Logger) (Contents, error) {
 			err = copyFile(filepath.Join(copied, name), from)
 		}
 		if err != nil {
-			return Contents{}, fmt.Errorf("copy %s, which cannot be written: %w", dir, err)
+			return Contents{}, fmt.Errorf("failed to make a temporary copy of the read-only directory %s: %w", dir, err)
 		}
 	}
 	data, err := salvageLocked(copied, logger)

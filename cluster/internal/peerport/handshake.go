@@ -14,7 +14,7 @@ var (
 	// ErrWrongPeer says that another node than the one that was dialed proved itself at the other end.
 	ErrWrongPeer = errors.New("certificate names another node")
 
-	errNoAddress = errors.New("no address is known")
+	errNoAddress = errors.New("no peer address is known for this member")
 )
 
 // Handshaker authenticates both ends of a connection and negotiates its protocol: the first supported one that is offered. It calls

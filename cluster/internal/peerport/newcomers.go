@@ -11,7 +11,7 @@ import (
 const maxHandshakes = 64
 
 // errGaveWay says that a connection was the oldest newcomer when there was no place for a new one.
-var errGaveWay = errors.New("closed for a newer connection: too many handshakes are in progress")
+var errGaveWay = errors.New("connection closed to make room for a newer one: too many handshakes are in progress")
 
 // newcomers are the accepted connections on the peer port that have not reached their consumer yet. Silent ones must not keep members
 // out: if there are maxHandshakes of them, the oldest is closed for a new one. To push a member out, an attacker has to open that many

@@ -103,7 +103,7 @@ func (c *trackedConn) check() error {
 	}
 	err := verifyChain(c.chain, roots, x509.ExtKeyUsageAny, c.opened)
 	if err != nil && verifyChain(c.chain, roots, x509.ExtKeyUsageAny, time.Now()) != nil { // a CA may be reissued with the same key
-		return fmt.Errorf("its CA was removed: %w", err)
+		return fmt.Errorf("the CA of the peer's certificate is no longer trusted: %w", err)
 	}
 	c.roots = roots
 	return nil

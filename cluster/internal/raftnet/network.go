@@ -74,7 +74,7 @@ type Port interface {
 	Addr() net.Addr
 }
 
-var errLayerClosed = fmt.Errorf("raft's part of the peer port is closed: %w", net.ErrClosed)
+var errLayerClosed = fmt.Errorf("the raft listener on the peer port is closed: %w", net.ErrClosed)
 
 // layer is raft's part of the peer port. Its address is this node's ID, and it dials what ServerAddr returns. It closes its connections
 // itself: raft's transport leaves them open when it is closed, each with a goroutine that reads from it.

@@ -28,7 +28,7 @@ var (
 	// The first two travel between nodes by their text, which must not change.
 	errLeaderLacks  = errors.New("the leader lacks an entry of its own term")
 	errEntryDiffers = errors.New("the leader and a follower have different entries, as after a leader was reverted to a VM snapshot")
-	errOwnEntry     = errors.New("this follower has a wrong entry, and is about to exit")
+	errOwnEntry     = errors.New("this follower has a log entry that conflicts with the leader's, and is about to exit")
 	errStillLeads   = errors.New("this node has not stepped down yet")
 )
 

@@ -34,7 +34,7 @@ func neverThere(path string, snapshot *raft.SnapshotMeta) error {
 	case durable.Exists(path + boltSum):
 		return fmt.Errorf("%s is missing although its checksum file exists: %w", path, ErrDamaged)
 	case durable.Exists(filepath.Join(filepath.Dir(path), SegmentDir)):
-		return fmt.Errorf("%s is missing although there are segments of the log: %w", path, ErrDamaged)
+		return fmt.Errorf("%s is missing although log segments exist: %w", path, ErrDamaged)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func boltOptions(readOnly bool) *bbolt.Options {
 // recoverDamage turns a panic or a memory fault of bolt into an error that wraps ErrDamaged.
 func recoverDamage(path string, err *error) {
 	if cause := recover(); cause != nil {
-		*err = fmt.Errorf("%s: bolt cannot open it (%v): %w", path, cause, ErrDamaged)
+		*err = fmt.Errorf("%s: failed to open the bolt database (%v): %w", path, cause, ErrDamaged)
 	}
 }
 

@@ -63,21 +63,21 @@ func verifyPages(path string) (conf map[string][]byte, err error) {
 	}
 	b := &boltPages{path: path, file: file, size: meta.pageSize, meta: meta}
 	if meta.high > uint64(info.Size()/b.size) {
-		return nil, b.fault("%d bytes are too few for its %d pages", info.Size(), meta.high)
+		return nil, b.fault("file is truncated: %d bytes is too small for %d pages", info.Size(), meta.high)
 	}
 	b.used = make([]bool, meta.high)
 	conf = make(map[string][]byte)
 	buckets := map[string]leaf{
 		"conf": func(key, value []byte, isBucket bool) error {
 			if isBucket {
-				return b.fault("%q is a bucket", key)
+				return b.fault("key %q is a bucket, expected a value", key)
 			}
 			conf[string(key)] = bytes.Clone(value)
 			return nil
 		},
 		"logs": func(key, _ []byte, isBucket bool) error {
 			if isBucket || len(key) != 8 {
-				return b.fault("%x is not a log index", key)
+				return b.fault("key %x is not a valid log index", key)
 			}
 			return nil
 		},
@@ -85,7 +85,7 @@ func verifyPages(path string) (conf map[string][]byte, err error) {
 	err = b.tree(meta.root, nil, nil, func(key, value []byte, isBucket bool) error {
 		inside, known := buckets[string(key)]
 		if !known || !isBucket || len(value) < boltHeader {
-			return b.fault("%q is not one of its buckets", key)
+			return b.fault("unexpected or invalid bucket %q", key)
 		}
 		delete(buckets, string(key)) // a second bucket of this name is a fault
 		switch root := binary.NativeEndian.Uint64(value); {
@@ -98,7 +98,7 @@ func verifyPages(path string) (conf map[string][]byte, err error) {
 		}
 	})
 	if err == nil && len(buckets) > 0 {
-		err = b.fault("a bucket is missing")
+		err = b.fault("a required bucket is missing")
 	}
 	return conf, err
 }
@@ -130,7 +130,7 @@ func (b *boltPages) tree(number uint64, least, limit []byte, each leaf) error {
 
 func (b *boltPages) branch(page []byte, count int, least, limit []byte, each leaf) error {
 	if count == 0 {
-		return b.fault("page %d: a branch without elements", binary.NativeEndian.Uint64(page))
+		return b.fault("page %d: branch page has no elements", binary.NativeEndian.Uint64(page))
 	}
 	keys, children := make([][]byte, count), make([]uint64, count)
 	end := boltHeader * (count + 1)
@@ -192,7 +192,7 @@ func (b *boltPages) leaf(page []byte, count int, least, limit []byte, each leaf)
 func (b *boltPages) rest(page []byte, end int) error {
 	for _, left := range page[end:] {
 		if left != 0 {
-			return b.fault("page %d: holds more than its elements", binary.NativeEndian.Uint64(page))
+			return b.fault("page %d: unexpected data after the last element", binary.NativeEndian.Uint64(page))
 		}
 	}
 	return nil
@@ -202,7 +202,7 @@ func (b *boltPages) rest(page []byte, end int) error {
 // bytes before them ended.
 func (b *boltPages) next(page []byte, end *int, from int, distance, length uint32) ([]byte, error) {
 	if from+int(distance) != *end || *end+int(length) > len(page) {
-		return nil, b.fault("page %d: an element is not where it should be", binary.NativeEndian.Uint64(page))
+		return nil, b.fault("page %d: an element has an invalid offset or length", binary.NativeEndian.Uint64(page))
 	}
 	part := page[*end : *end+int(length)]
 	*end += int(length)
@@ -212,15 +212,15 @@ func (b *boltPages) next(page []byte, end *int, from int, distance, length uint3
 // inline checks a leaf page that is stored in a bucket's value. Its page number is 0.
 func (b *boltPages) inline(page []byte, each leaf) error {
 	if len(page) < boltHeader {
-		return b.fault("a bucket is truncated")
+		return b.fault("an inline bucket is truncated")
 	}
 	flags, count := binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	if binary.NativeEndian.Uint64(page) != 0 || flags != boltLeaf || boltHeader*(count+1) > len(page) {
-		return b.fault("a bucket is not a leaf")
+		return b.fault("an inline bucket is not a valid leaf page")
 	}
 	end, err := b.leaf(page, count, nil, nil, each)
 	if err == nil && end != len(page) {
-		err = b.fault("a bucket holds more than its elements")
+		err = b.fault("an inline bucket has unexpected data after its last element")
 	}
 	return err
 }
@@ -228,7 +228,7 @@ func (b *boltPages) inline(page []byte, each leaf) error {
 // page reads a page together with its overflow pages. It returns an error if one of them has been read before.
 func (b *boltPages) page(number uint64) (page []byte, flags uint16, count int, err error) {
 	if number < 2 || number >= b.meta.high {
-		return nil, 0, 0, b.fault("page %d: is not in use", number)
+		return nil, 0, 0, b.fault("page %d: page number is out of range", number)
 	}
 	page, err = b.read(number, 1)
 	if err != nil {
@@ -237,11 +237,11 @@ func (b *boltPages) page(number uint64) (page []byte, flags uint16, count int, e
 	flags, count = binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	more := uint64(binary.NativeEndian.Uint32(page[12:]))
 	if at := binary.NativeEndian.Uint64(page); at != number || more >= b.meta.high-number {
-		return nil, 0, 0, b.fault("page %d: header has ID %d and %d overflow pages", number, at, more)
+		return nil, 0, 0, b.fault("page %d: invalid header with ID %d and %d overflow pages", number, at, more)
 	}
 	for i := range more + 1 {
 		if b.used[number+i] {
-			return nil, 0, 0, b.fault("page %d: is used twice", number+i)
+			return nil, 0, 0, b.fault("page %d: referenced more than once", number+i)
 		}
 		b.used[number+i] = true
 	}
@@ -249,7 +249,7 @@ func (b *boltPages) page(number uint64) (page []byte, flags uint16, count int, e
 		page, err = b.read(number, more+1)
 	}
 	if err == nil && boltHeader*(count+1) > len(page) {
-		err = b.fault("page %d: %d elements do not fit", number, count)
+		err = b.fault("page %d: %d elements exceed the page size", number, count)
 	}
 	return page, flags, count, err
 }
@@ -261,7 +261,7 @@ func (b *boltPages) read(number, pages uint64) ([]byte, error) {
 	}
 	page = page[:int64(pages)*b.size]
 	if _, err := b.file.ReadAt(page, int64(number)*b.size); errors.Is(err, io.EOF) {
-		return nil, b.fault("truncated within page %d", number)
+		return nil, b.fault("file is truncated within page %d", number)
 	} else if err != nil {
 		return nil, fmt.Errorf("read %s: %w", b.path, err)
 	}

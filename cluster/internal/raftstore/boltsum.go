@@ -61,7 +61,7 @@ func checkSeal(path string) error {
 	case err != nil:
 		return err
 	case now != sum:
-		return fmt.Errorf("%s: has changed since the node stopped: %w", path, ErrDamaged)
+		return fmt.Errorf("%s: the file has changed since the node stopped: %w", path, ErrDamaged)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func verifyBolt(path string, snapshot *raft.SnapshotMeta) (err error) {
 		return fmt.Errorf("%s: %w", path, Damaged(err))
 	}
 	if voted > current { // raft stores a term before it votes in it
-		return fmt.Errorf("%s: vote in term %d, beyond the current term %d: %w", path, voted, current, ErrDamaged)
+		return fmt.Errorf("%s: the stored vote is for term %d, which is after the current term %d: %w", path, voted, current, ErrDamaged)
 	}
 	if list, migrated := conf[keySegments]; migrated {
 		err = verifySegments(filepath.Dir(path), list, snapshot)
@@ -129,7 +129,7 @@ func verifyMeta(path string) (newest boltMeta, err error) {
 		_, _ = sum.Write(meta[:56])
 		number := binary.NativeEndian.Uint64
 		if binary.NativeEndian.Uint32(meta[0:]) != 0xED0CDAED || number(meta[56:]) != sum.Sum64() {
-			return newest, fmt.Errorf("%s: meta page %d: %w", path, page, ErrDamaged)
+			return newest, fmt.Errorf("%s: invalid meta page %d: %w", path, page, ErrDamaged)
 		}
 		says := boltMeta{
 			pageSize: int64(binary.NativeEndian.Uint32(meta[8:])), root: number(meta[16:]), high: number(meta[40:]), transaction: number(meta[48:]),
@@ -152,7 +152,7 @@ func verifyNames(conf map[string][]byte) error {
 	for name := range conf {
 		for _, known := range known {
 			if differing(name, known) == 1 {
-				return fmt.Errorf("%q instead of %s: %w", name, known, ErrDamaged)
+				return fmt.Errorf("found key %q, expected %s: %w", name, known, ErrDamaged)
 			}
 		}
 	}

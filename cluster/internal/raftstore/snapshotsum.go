@@ -91,7 +91,7 @@ func verifyDescription(dir string) error {
 		return fmt.Errorf("%s: %w", path, Damaged(err))
 	}
 	if name := filepath.Base(dir); says.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", says.Term, says.Index)) {
-		return fmt.Errorf("%s: describes snapshot %s, index %d of term %d: %w", path, says.ID, says.Index, says.Term, ErrDamaged)
+		return fmt.Errorf("%s: metadata (snapshot %s, index %d, term %d) does not match the directory name: %w", path, says.ID, says.Index, says.Term, ErrDamaged)
 	}
 	sum, err := os.ReadFile(filepath.Join(dir, metaSum))
 	switch {

@@ -44,7 +44,7 @@ func TestAVoteThatFailsIsForgotten(t *testing.T) {
 	votes := newVoteStore(failingStable{raft.NewInmemStore(), full})
 	require.NoError(t, votes.SetUint64([]byte(keyVoteTerm), 7))
 	require.ErrorIs(t, votes.Set([]byte(keyVoteCandidate), []byte("a")), full)
-	require.ErrorContains(t, votes.Set([]byte(keyVoteCandidate), []byte("b")), "candidate without a term")
+	require.ErrorContains(t, votes.Set([]byte(keyVoteCandidate), []byte("b")), "candidate was set before")
 }
 
 type failingStable struct {

@@ -6,7 +6,7 @@ var (
 	// ErrNotApplied says that surely nothing was done.
 	ErrNotApplied = errors.New("not applied")
 	// ErrUncertain says that what was asked may have been done, or may still be.
-	ErrUncertain = errors.New("may have been applied")
+	ErrUncertain = errors.New("the request may have been applied")
 	// ErrOverloaded says that nothing was done because too much is waiting already.
 	ErrOverloaded = errors.New("too many proposals are waiting")
 	// ErrClosed says that nothing was done because this node is stopping.

@@ -23,7 +23,7 @@ func decodeList(dir string, data []byte) (*list, error) {
 		return l, nil
 	}
 	if err := json.Unmarshal(data, l); err != nil {
-		return nil, &DamageError{dir, fmt.Sprintf("its list of segments cannot be read: %v", err)}
+		return nil, &DamageError{dir, fmt.Sprintf("failed to decode the list of log segments: %v", err)}
 	}
 	return l, nil
 }

@@ -57,7 +57,7 @@ func damage(info types.SegmentInfo, file []byte, c contents, reached uint64) str
 	case len(file) < int(info.SizeLimit):
 		return fmt.Sprintf("the file is truncated to %d of %d bytes", len(file), info.SizeLimit)
 	case c.end > 0 && (binary.LittleEndian.Uint64(file[8:]) != info.BaseIndex || binary.LittleEndian.Uint64(file[16:]) != info.ID):
-		return "the file holds another segment"
+		return "the file's header belongs to a different log segment"
 	case c.end < c.synced,
 		sealed && uint64(c.indexStart) != info.IndexStart,
 		!sealed && next <= reached,

@@ -56,13 +56,13 @@ func (g Generation) mayReplace(id string) bool {
 	return slices.Contains(g.Replaces, id) || slices.Contains(g.Replaces, Unidentified)
 }
 
-// Standing is what shows that a restored or recovered cluster is not a drill.
+// Standing is the strength of the evidence that a restored or recovered cluster is the real replacement of its source, and not a test copy.
 type Standing int
 
 const (
-	Elsewhere  Standing = iota // nothing: it has moved, or was forced on a host without data
-	Unopposed                  // it was restored on a host without data, and found no working cluster
-	InOwnPlace                 // it runs at the address that the old data records for its node
+	Elsewhere  Standing = iota // no evidence: the cluster runs at a different address, or was forced to start on a host without data
+	Unopposed                  // weak evidence: the cluster was restored on a host without data, and found no working cluster
+	InOwnPlace                 // strong evidence: a member runs at the peer address that the old data records for the restored node
 )
 
 // Claims reports whether g must treat the node at a former member's address as that member without its volume (see Claim). It never

@@ -148,7 +148,7 @@ func (w *waiter) observe(current *coordinationv1.Lease) {
 			former = w.duration
 		}
 		if w.overwrittenUntil = w.seen.Add(former); by == "" {
-			w.logger.Info("The Lease was deleted or replaced, so its former holder gets time to stop", "wait", former.Round(time.Second))
+			w.logger.Info("The Lease was deleted or replaced; waiting for its former holder to stop", "wait", former.Round(time.Second))
 		}
 	}
 	stale := mark == w.staleMark && !w.seen.Before(w.staleAt)
@@ -211,7 +211,7 @@ func (w *waiter) turnPause(current *coordinationv1.Lease, first bool) (pause tim
 		pause -= longer(time.Since(last.Finished.Time), 0)
 	}
 	if pause > time.Second {
-		w.logger.Info("The last term has failed, so other standbys come first", "wait", pause.Round(retryPause))
+		w.logger.Info("The previous leader's work failed; letting other standbys acquire the Lease first", "wait", pause.Round(retryPause))
 	}
 	return pause
 }
@@ -251,7 +251,7 @@ func (w *waiter) interrupted(err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) || w.last == nil || w.rival() == "" || w.failures > 0 || silence < longestPoll {
 		return err
 	}
-	return fmt.Errorf("%w: the holder %q of the Lease %s has not renewed for %v, but a takeover needs a wait of %v; use Election.Wait to limit only the wait for a live holder",
+	return fmt.Errorf("%w: the holder %q of the Lease %s has not renewed for %v, but a takeover requires waiting %v; use Election.Wait instead of a context deadline",
 		err, w.rival(), w.key, silence.Round(time.Second), w.grace)
 }
 

@@ -10,14 +10,14 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// Both returns a lock that an elector holds only while it holds from and to. It therefore excludes electors that use either alone.
-// To migrate, roll out Both to all replicas, and only then to alone. A controller in several Kubernetes clusters keeps Both(local, shared)
-// permanently, so that a leader that cannot reach its own cluster gives way.
+// Both returns a lock that is held only while both from and to are held, so it excludes candidates that use just one of them. To migrate a
+// controller, first deploy Both(oldLock, newLock) to all replicas, and then deploy a version that uses only newLock. A controller that runs
+// in several Kubernetes clusters can use Both(local, shared) permanently, so that a leader that cannot reach its own cluster steps down.
 //
-//   - Both servers must answer. The two writes of a renewal together get an eighth of the lease duration.
-//   - A release clears only this elector's holds. After a failed renewal it clears nothing, and the locks expire.
-//   - The locks must have the same identity. Otherwise Both logs the cause and returns a lock that has no identity and fails every call.
-//   - One elector may use the result, without coordinated leader election. Nothing else may use from and to.
+//   - Both servers must be available. A renewal fails if its two writes together take more than an eighth of the lease duration.
+//   - A release clears only the locks that this candidate holds. After a failed renewal, it clears neither lock, and both are left to expire.
+//   - The two locks must have the same identity. Otherwise Both logs an error and returns a lock with an empty identity whose calls all fail.
+//   - Use the result in only one LeaderElector, without coordinated leader election. Do not use from or to anywhere else.
 func Both(from, to resourcelock.Interface) resourcelock.Interface {
 	if err := validate(from, to); err != nil {
 		return newInvalid("Both", err)

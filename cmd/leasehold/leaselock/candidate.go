@@ -31,7 +31,7 @@ const (
 // global because calls share nothing else. Without an entry, a later call only waits longer.
 var finished = lru.New(10000)
 
-var errTaken = errors.New("it was deleted, or its holder was changed")
+var errTaken = errors.New("the Lease was deleted, or its holder was changed")
 
 // candidate holds a Lease at most once. Its methods run one after the other: acquire, keep and release.
 type candidate struct {
@@ -139,7 +139,7 @@ func (c *candidate) release(result *run, deadline time.Time) {
 	}
 	finished.Add(c.identity, nil) // even if the Lease is another's, an acquisition that timed out can still take effect
 	if err != nil {
-		c.logger.Error(err, "Did not release the Lease, so standbys wait until it has expired")
+		c.logger.Error(err, "Failed to release the Lease; standbys must wait until it expires")
 	}
 }
 

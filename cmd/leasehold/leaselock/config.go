@@ -34,19 +34,19 @@ const (
 var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
 	`(http2: Transport received Server's graceful shutdown GOAWAY\]|stream error: stream ID \d+; REFUSED_STREAM)`)
 
-// LoadConfig reads the kubeconfig at a path, and returns a client configuration that fails over between the nodes of its cluster. These
-// are the contexts named node-* with the user and CAs of the current context. The current context's own server is tried last, unless that
-// context is named node-* too. A local proxy in front of remote nodes is skipped. No server has to be reachable yet. LoadConfig
-// logs these servers with klog, and warns about other contexts that probably belong to the cluster.
+// LoadConfig reads a kubeconfig file and returns a client configuration that fails over between the nodes of a Leasehold cluster. Each
+// context named node-* with the same user and CAs as the current context is a node. If the current context is not a node, its server is
+// tried last, or skipped if it is a localhost proxy for remote nodes. LoadConfig succeeds even if no server is reachable. It logs the
+// servers with klog, and warns about unused contexts that appear to belong to the same cluster.
 //
-//   - Clients leave a node that is unavailable or overloaded, and an HTTP/2 connection that is silent for about 2 s. Its watches end, and
-//     can be resumed. The round-trip time to the nodes must be below 1 s.
-//   - A write is sent again only if it had no effect. If its outcome is unknown, the caller gets the error.
-//   - While clients send requests or get events, changes to the kubeconfig and the files that it names take effect within seconds. A change
-//     that does not work, or that keeps no former CA or no former node, is logged with klog and ignored.
+//   - Clients switch to another node if theirs is unavailable or overloaded, or if its HTTP/2 connection is silent for about 2 s. Watches
+//     on a silent connection are closed and can be resumed. The round-trip time to the nodes must be below 1 s.
+//   - A write is retried only if it is known to have had no effect. If its outcome is unknown, the error is returned to the caller.
+//   - While clients are active, the kubeconfig and the files that it references are reloaded within seconds of a change. A new version is
+//     logged and ignored if it does not work, or if it has no CA or no node in common with the previous version.
 //
-// All clients of the result share one connection. You may set fields such as Timeout, QPS and WrapTransport. The servers and credentials
-// are inside Transport, so leave it, Host, Dial, Proxy, and the TLS and authentication fields unchanged.
+// All clients created from the returned config share one connection. You may set fields such as Timeout, QPS and WrapTransport. Do not
+// change Transport, Host, Dial, Proxy, or the TLS and authentication fields, because Transport contains the servers and credentials.
 func LoadConfig(kubeconfig string) (*rest.Config, error) {
 	return loadConfig(kubeconfig, newDialer())
 }
@@ -101,7 +101,7 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 	}
 	if request.URL.Host != f.host {
-		return nil, fmt.Errorf("%q is not the server of kubeconfig %q", request.URL.Host, f.path)
+		return nil, fmt.Errorf("request host %q does not match the server in kubeconfig %q: do not change the Host of the rest.Config", request.URL.Host, f.path)
 	}
 	for attempt := 1; ; attempt++ {
 		c, err := f.connection(request.Context())
@@ -211,7 +211,7 @@ func (f *failover) connection(ctx context.Context) (*connection, error) {
 	case <-s.done:
 		return s.found, s.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("no server of the kubeconfig has responded: %w", ctx.Err())
+		return nil, fmt.Errorf("no server in the kubeconfig has responded: %w", ctx.Err())
 	}
 }
 
@@ -289,7 +289,7 @@ func (f *failover) readChange(current *cluster) (*cluster, *connection, error) {
 	}
 	if c.status == http.StatusUnauthorized {
 		c.retire()
-		return nil, nil, fmt.Errorf("%s rejects its credentials", c.server.url.Host)
+		return nil, nil, fmt.Errorf("server %s rejected the new credentials", c.server.url.Host)
 	}
 	return next, c, nil
 }

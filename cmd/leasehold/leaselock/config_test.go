@@ -317,7 +317,7 @@ func TestARefusedOptionalRequestKeepsTheConnection(t *testing.T) {
 func TestChangedHostIsAnError(t *testing.T) {
 	s := newScene(t).load()
 	_, err := (&http.Client{Transport: s.config.Transport}).Get(s.b.URL)
-	assert.ErrorContains(t, err, "is not the server of kubeconfig")
+	assert.ErrorContains(t, err, "does not match the server in kubeconfig")
 }
 
 func TestFailoverNeedsNoDNS(t *testing.T) {

@@ -17,46 +17,46 @@ const (
 	longestPrefix    = 256 // bytes
 )
 
-// Election describes the election that [Lead] joins.
+// Election configures the leader election that [Lead] takes part in.
 type Election struct {
 	// Namespace and Name identify the Lease, and are required. Lead creates the Lease if necessary.
 	Namespace, Name string
 
-	// Duration is the lease duration: how long the standbys wait after the leader's last renewal. It must be whole seconds from 10 s to
-	// 24 h. Zero means 25 s. A leader that cannot renew cancels its work after three fifths of it.
+	// Duration is how long other candidates wait after the leader's last renewal before they take over. It must be a whole number of
+	// seconds from 10 s to 24 h, and defaults to 25 s. A leader that cannot renew the Lease for three fifths of Duration cancels its work.
 	//
-	// Standbys that run client-go 0.26, also inside v0.5.0's Lead, wait for their own duration. Upgrade them before you raise this one.
+	// Candidates that use client-go 0.26 or leaselock v0.5.0 wait for their own duration, not the leader's. Upgrade them before raising Duration.
 	Duration time.Duration
 
-	// Wait limits the wait for the Lease, but not the work. Zero means no limit; to try only once, use time.Nanosecond. After Wait, Lead
-	// returns [ErrBusy] as soon as it has seen the holder renew. If it sees no renewal, it takes over when the Lease expires, even if that
-	// is later. If requests have been failing for 5 s, it returns their error.
+	// Wait limits how long Lead waits to acquire the Lease; it does not limit the work. Zero means no limit. To try only once, use
+	// time.Nanosecond. Once Wait has elapsed, Lead returns [ErrBusy] as soon as it has seen the holder renew the Lease, or the last error
+	// if requests have been failing for 5 s. If the holder does not renew, Lead keeps waiting and takes over when the Lease expires.
 	Wait time.Duration
 
-	// IdentityPrefix replaces the host name in the holder's identity, for example with the address at which this replica serves. Lead
-	// appends an underscore and a random suffix, so replicas may share it. It must be UTF-8 of at most 256 bytes.
+	// IdentityPrefix replaces the host name in the holder identity, for example with this replica's address. Lead appends an underscore and
+	// a random suffix, so replicas may use the same prefix. It must be valid UTF-8 of at most 256 bytes.
 	IdentityPrefix string
 
-	// OnNewLeader, if not nil, is told each holder that Lead sees, including this replica. The Identity is empty when the Lease has
-	// no holder, and when this replica's term ends. A holder may have died, so this is no basis for mutual exclusion.
+	// OnNewLeader, if not nil, is called when Lead observes a new holder, including this replica. Leader.Identity is empty when the Lease
+	// has no holder, and when this replica stops leading. The reported holder may have crashed, so do not rely on it for mutual exclusion.
 	//
-	// The calls come in order from one goroutine. A slow call does not delay the election, but may miss all changes except the latest.
-	// Before it returns, Lead waits up to 1 s for the calls, unless it returns [ErrStillRunning]. After that, it starts no other.
+	// Calls are made in order from one goroutine. A slow callback does not delay the election, but is then given only the latest change.
+	// Lead waits up to 1 s for pending calls before it returns (unless it returns [ErrStillRunning]), and starts no calls afterwards.
 	OnNewLeader func(Leader)
 
-	_ [0]func() // fields of any type may be added
+	_ [0]func() // prevents comparison and unkeyed literals, so that fields can be added
 }
 
 // Leader describes the holder of a Lease.
 type Leader struct {
 	// Identity is the Lease's holderIdentity, or "" if it has none.
 	Identity string
-	// IdentityPrefix is the holder's Election.IdentityPrefix or host name: Identity up to its last underscore, or "" without one.
+	// IdentityPrefix is the holder's Election.IdentityPrefix or host name: the part of Identity before the last underscore, or "" if there is none.
 	IdentityPrefix string
-	// Self is true if the holder is this call of Lead.
+	// Self is true if this call of Lead holds the Lease.
 	Self bool
 
-	_ [0]func() // fields of any type may be added
+	_ [0]func() // prevents comparison and unkeyed literals, so that fields can be added
 }
 
 func (e Election) validate() error {

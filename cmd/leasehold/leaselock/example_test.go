@@ -50,7 +50,7 @@ func ExampleElection_onNewLeader() {
 		Namespace: "kube-system", Name: "my-controller",
 		IdentityPrefix: "10.0.0.7:8443",
 		OnNewLeader: func(leader leaselock.Leader) {
-			log.Printf("the leader is at %q", leader.IdentityPrefix) // "" while there is none
+			log.Printf("the leader is at %q", leader.IdentityPrefix) // empty while there is no leader
 		},
 	}
 	log.Fatal(leaselock.Lead(context.Background(), config, election, func(ctx context.Context, _ leaselock.Term) error {
@@ -84,7 +84,7 @@ func ExampleTerm_held() {
 	err = leaselock.Lead(ctx, config, election, func(ctx context.Context, term leaselock.Term) error {
 		<-ctx.Done()
 		if term.Held.Err() != nil {
-			return nil // the Lease is lost
+			return nil // the Lease was lost
 		}
 		return saveState(term.Held)
 	})

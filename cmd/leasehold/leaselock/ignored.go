@@ -15,11 +15,11 @@ import (
 
 // The causes for which a context is ignored, each with its remedy.
 const (
-	otherName   = "the name does not begin with node-; rename the context"
+	otherName   = "the context name does not start with node-; rename the context"
 	otherUser   = "the user differs; give all contexts the same user"
 	otherCAs    = "the CAs differ; give all contexts the same CAs"
 	otherURL    = "the scheme or path of the server differs; correct the URL"
-	rivalFormat = "it could also belong to context %q; use a node-* context, or name yours cluster"
+	rivalFormat = "the node could also belong to the cluster of context %q; select a node-* context, or rename the current context to \"cluster\""
 )
 
 // log reports the servers in use, and warns about those that are probably missing.
@@ -78,7 +78,7 @@ func (c *cluster) ignored() string {
 		return ""
 	}
 	sort.Strings(parts)
-	return fmt.Sprintf("no failover from context %q to %s; if these are other clusters, use a kubeconfig without them", first.name, strings.Join(parts, " or "))
+	return fmt.Sprintf("context %q will not fail over to %s; if those contexts belong to other clusters, use a kubeconfig without them", first.name, strings.Join(parts, " or "))
 }
 
 // outline is what can be read of a context without its credentials.

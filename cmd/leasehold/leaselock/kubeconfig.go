@@ -175,16 +175,16 @@ func withNodes(file *api.Config, first *server) ([]*server, error) {
 // checkSuccessor returns an error unless next shares a CA and a server with c. Either alone proves little: clusters can share a CA, and
 // a reinstalled cluster keeps its names. If both list nodes, the server must be a node, because all local proxies have the same URL.
 func (c *cluster) checkSuccessor(next *cluster) error {
-	const remedy = ", so it may be another cluster; restart the program to use it"
+	const remedy = ", so it may be for another cluster; restart the program to use it"
 	if a, b := c.servers[0].cas, next.servers[0].cas; len(a)+len(b) > 0 && !intersect(a, b) {
-		return errors.New("it trusts none of the former CAs" + remedy)
+		return errors.New("the new kubeconfig trusts none of the previous CAs" + remedy)
 	}
 	if next.servers[0].anonymous() && !c.servers[0].anonymous() { // /readyz would accept it
-		return errors.New("it has no credentials")
+		return errors.New("the new kubeconfig has no credentials")
 	}
 	nodesOnly := len(c.urls(true)) > 0 && len(next.urls(true)) > 0
 	if !intersect(c.urls(nodesOnly), next.urls(nodesOnly)) {
-		return errors.New("it names none of the former nodes" + remedy)
+		return errors.New("the new kubeconfig lists none of the previous nodes" + remedy)
 	}
 	return nil
 }

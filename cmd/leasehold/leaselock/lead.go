@@ -10,43 +10,45 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// ErrLost means that [Lead] lost the Lease, and that its function is not running. Test for it with errors.Is.
+// ErrLost is returned by [Lead] when the Lease was lost and the work function is not running. Test for it with errors.Is.
 var ErrLost = errors.New("lost the Lease")
 
-// ErrStillRunning means that [Lead] or [ReleasingLock.Run] lost the Lease, and that its function did not return in time. The process must
-// exit. Such an error does not match [ErrLost].
+// ErrStillRunning is returned by [Lead] and [ReleasingLock.Run] when the Lease was lost and the caller's function did not return in time.
+// The process must exit, because another replica may become the leader. The error does not match [ErrLost].
 var ErrStillRunning = errors.New("the work is still running, so the process must exit")
 
-// ErrBusy means that Election.Wait has passed, and that another holder has renewed the Lease meanwhile. Test for it with errors.Is.
+// ErrBusy is returned by [Lead] when Election.Wait has elapsed and another holder is still renewing the Lease. Test for it with errors.Is.
 var ErrBusy = errors.New("the Lease is still held")
 
 // Term describes one period of leadership.
 type Term struct {
-	// Token is the fencing token. It is higher than that of every earlier leader.
+	// Token is the fencing token. It is greater than the token of every earlier term, so other systems can reject a former leader's requests.
 	Token uint64
-	// Identity is the Lease's holderIdentity. It begins with Election.IdentityPrefix or the host name, and is unique to the call of Lead.
+	// Identity is the Lease's holderIdentity. It starts with Election.IdentityPrefix or the host name, and is unique to each call of Lead.
 	Identity string
-	// Held is canceled when the Lease is lost and when the work has returned, but not by a shutdown. Use it for the last steps of the work,
-	// such as saving its state. At a loss, it is canceled before the context of the work.
+	// Held is canceled when the Lease is lost or the work function has returned, but not when the context passed to Lead is canceled. Use
+	// it for cleanup that needs the Lease, such as saving state. If the Lease is lost, Held is canceled before the work function's context.
 	Held context.Context
 
-	_ [0]func() // fields of any type may be added
+	_ [0]func() // prevents comparison and unkeyed literals, so that fields can be added
 }
 
-// Lead waits until it holds a Lease, and then calls work once, in another goroutine. It renews the Lease until work returns, even after
-// ctx is canceled. Then it releases the Lease and returns work's error. If ctx ends before work starts, it returns ctx.Err(), wrapped
-// if the deadline passed beside a holder that had stopped renewing. It logs failed requests with klog and retries them, even after 401 or
-// 403. It ignores the Timeout and the rate limit of config.
+// Lead blocks until it acquires the Lease, and then calls work once, in a new goroutine. It renews the Lease until work returns, even after
+// ctx is canceled. It then releases the Lease and returns work's error. Failed requests, including 401 and 403, are logged with klog and
+// retried. The Timeout and rate limit of config are ignored.
 //
-// The context of work is canceled with ctx, and when the Lease is lost. From Go 1.20 on, the context.Cause of a loss matches [ErrLost].
-// After a loss, work has a fifth of the lease duration to return, by default 5 s, during which the Lease does not expire. Lead then returns
-// ErrLost, with only the text of work's error, and may be called again. If work takes longer, Lead returns [ErrStillRunning] without
-// waiting for it. Lead can also return ErrLost before work starts.
+// If ctx is done before work starts, Lead returns an error that matches ctx.Err(). If the deadline of ctx passed while Lead was waiting for
+// an abandoned Lease to expire, the error says so.
 //
-// The release records in the Lease whether work failed or was stopped. For 5 s after a failure, a new call leaves the Lease to the standbys.
-// Unless work was stopped, standbys take the Lease in roughly the order of their arrival, for which they pause briefly.
+// The context passed to work is canceled when ctx is canceled or the Lease is lost. After a loss, its context.Cause matches [ErrLost] (Go
+// 1.20 and later), and work must return within a fifth of the lease duration (5 s by default), which is before the Lease expires. If it
+// does, Lead returns ErrLost, which quotes but does not wrap work's error, and you may call Lead again. Otherwise Lead returns
+// [ErrStillRunning] without waiting any longer. Lead can also return ErrLost without having called work.
 //
-// Two leaders can still overlap if one is paused, or if someone deletes or overwrites the Lease. Only Term.Token protects against that.
+// On release, Lead records in the Lease whether work succeeded, failed or was stopped by ctx. For 5 s after a failure, a new call of Lead lets
+// waiting replicas go first. Unless work was stopped by ctx, waiting replicas pause briefly so that they acquire the Lease roughly in arrival order.
+//
+// Two leaders can still overlap if a process is paused, or if someone deletes or overwrites the Lease. Only Term.Token protects against that.
 func Lead(ctx context.Context, config *rest.Config, election Election, work func(context.Context, Term) error) error {
 	if config == nil || work == nil {
 		return errors.New("leaselock.Lead: config and work must not be nil")
@@ -86,7 +88,7 @@ type outcome struct {
 func (c *candidate) supervise(ctx context.Context, work func(context.Context, Term) error, end *outcome) {
 	token, err := strconv.ParseUint(c.lease.ResourceVersion, 10, 64)
 	if err != nil {
-		end.err = fmt.Errorf("the resourceVersion is not a fencing token: %w", err)
+		end.err = fmt.Errorf("failed to parse the Lease's resourceVersion as a fencing token: %w", err)
 		c.leaders.notify("")
 		return
 	}
@@ -127,7 +129,7 @@ func (c *candidate) supervise(ctx context.Context, work func(context.Context, Te
 	select {
 	case err := <-returned:
 		if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, ErrLost) {
-			end.err = fmt.Errorf("%w; the work returned: %v", end.err, err)
+			end.err = fmt.Errorf("%w; the work function returned: %v", end.err, err)
 		}
 		if started {
 			end.result = c.newRun(statusLost)
@@ -155,7 +157,7 @@ func (c *candidate) awaitReturn(returned chan error, taken <-chan struct{}) bool
 
 // call sends the error of work, unless it panics: its other goroutines may still be working then, so the Lease must not be released.
 func call(work func() error, returned chan<- error) {
-	err := errors.New("the work called runtime.Goexit") // as t.Fatal does
+	err := errors.New("the work function called runtime.Goexit") // as t.Fatal does
 	defer func() {
 		if cause := recover(); cause != nil {
 			panic(cause)

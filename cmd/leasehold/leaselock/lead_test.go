@@ -395,7 +395,7 @@ func TestADeadlineBesideADeadHolderSaysWhyItIsTooShort(t *testing.T) {
 		a.set(silent)
 		err := try()
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
-		assert.ErrorContains(t, err, "has not renewed for 15s, but a takeover needs a wait of 25s; use Election.Wait")
+		assert.ErrorContains(t, err, "has not renewed for 15s, but a takeover requires waiting 25s; use Election.Wait")
 	})
 }
 
@@ -413,7 +413,7 @@ func TestWorkDoesNotStartAfterAnInvalidResponse(t *testing.T) {
 	for metadata, cause := range map[string]string{
 		`{"name": "other", "resourceVersion": "1"}`: "not the requested Lease",
 		`{"name": "lock"}`:                          "not the requested Lease",
-		`{"name": "lock", "resourceVersion": "x"}`:  "not a fencing token",
+		`{"name": "lock", "resourceVersion": "x"}`:  "as a fencing token",
 	} {
 		simulate(t, func(w *world) {
 			config := w.replica("a", defaults).config()

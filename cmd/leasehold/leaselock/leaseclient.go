@@ -159,7 +159,7 @@ func (l *leaseClient) startWatch() {
 			switch err := l.watch(); {
 			case isRefusal(err) || apierrors.IsTooManyRequests(err):
 				if pause < refusedPause {
-					l.logger.Info("Cannot watch the Lease, so a takeover can take some seconds longer", "err", err)
+					l.logger.Info("Cannot watch the Lease, so a takeover may take a few seconds longer", "err", err)
 				}
 				pause = shorter(longer(2*pause, refusedPause), watchLifetime)
 			case err == nil && time.Since(began) > pollPeriod:

@@ -13,8 +13,8 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// ReleasingLock is a lock for controller-runtime that is released after the manager has stopped all its work, so that a standby need not
-// wait for it to expire. Set it as LeaderElectionResourceLockInterface, and start the manager with [ReleasingLock.Run].
+// ReleasingLock is a controller-runtime lock that is released once the manager has stopped all its work, so that another replica need not
+// wait for it to expire. Set it as the manager's LeaderElectionResourceLockInterface, and start the manager with [ReleasingLock.Run].
 type ReleasingLock struct {
 	lock      resourcelock.Interface
 	deadlines chan time.Time // by when the work must have stopped, after the latest successful write
@@ -34,8 +34,8 @@ type ReleasingLock struct {
 // minReleasingSeconds leaves time for a renewal before the deadline, although standbys compare renewal times in whole seconds.
 const minReleasingSeconds = 3
 
-// Releasing wraps a lock, which may be the result of [Both]. One manager may use the result, and nothing else may use lock. With a lease
-// duration below 3 s, every attempt to acquire it fails.
+// Releasing wraps lock, which may be the result of [Both], in a [ReleasingLock]. Use the result in only one manager, and do not use lock
+// anywhere else. The lease duration must be at least 3 s, or every attempt to acquire the lock fails.
 func Releasing(lock resourcelock.Interface) *ReleasingLock {
 	if isNil(lock) {
 		lock = newInvalid("Releasing", errors.New("the lock is nil"))
@@ -43,15 +43,15 @@ func Releasing(lock resourcelock.Interface) *ReleasingLock {
 	return &ReleasingLock{lock: lock, deadlines: make(chan time.Time, 1)}
 }
 
-// Run calls start, which is the manager's method Start, and returns its error. If that is nil, Run releases the lock first. It never
-// clears another holder, tries for 5 s, and only logs a failure.
+// Run calls start, normally the manager's Start method, and returns its error. If start returns nil, Run first releases the lock, provided
+// that this replica still holds it. Run retries the release for up to 5 s, and logs a failure instead of returning it. The lock is left to
+// expire if start returns an error (for example, after a shutdown timeout) or if the last renewal failed.
 //
-// start must return nil only after the elector and all work have stopped. A manager's Start does, unless its GracefulShutdownTimeout is set
-// to 0. The lock is left to expire if start fails, as when the shutdown times out, and if the last renewal failed.
+// start must return nil only after leader election and all work have stopped. Manager.Start does so unless GracefulShutdownTimeout is 0.
 //
-// A manager that loses its Lease during a shutdown may keep waiting for its work, or return nil while it runs. So Run returns [ErrStillRunning]
-// if the elector has given up, and without waiting for start when no renewal has succeeded for four fifths of the lease duration. Exit the
-// process when Run returns.
+// A manager that loses its Lease during shutdown may keep waiting for its work, or return nil while the work is still running. Run
+// therefore returns [ErrStillRunning] if start returns nil after RenewDeadline was exceeded. It also returns ErrStillRunning, without
+// waiting for start, if no renewal has succeeded for four fifths of the lease duration. Exit the process when Run returns.
 func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -63,7 +63,7 @@ func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) err
 	if err := l.release(detached{ctx}); errors.Is(err, ErrStillRunning) {
 		return err
 	} else if err != nil {
-		klog.FromContext(ctx).Error(err, "Did not release the Lease, so standbys wait until it has expired", "lock", l.Describe())
+		klog.FromContext(ctx).Error(err, "Failed to release the Lease; standbys must wait until it expires", "lock", l.Describe())
 	}
 	return nil
 }
@@ -135,8 +135,8 @@ func (l *ReleasingLock) Create(ctx context.Context, record resourcelock.LeaderEl
 	return l.write(ctx, record, l.lock.Create)
 }
 
-// Update implements resourcelock.Interface. It ignores the release of LeaderElectionReleaseOnCancel, which also follows a shutdown that
-// timed out.
+// Update implements resourcelock.Interface. It ignores the release that LeaderElectionReleaseOnCancel requests, because the manager
+// requests it even after a shutdown timeout, when work may still be running.
 func (l *ReleasingLock) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
 	if record.HolderIdentity == "" {
 		return nil

@@ -161,7 +161,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 					c.members[i].Incarnation += " of another cluster"
 				}
 			},
-			says: "it belongs to another cluster: the contacted cluster has different data directories on record for n2", asked: 1,
+			says: "the data directory belongs to another cluster: the contacted cluster has different data directories on record for n2", asked: 1,
 		},
 		"the cluster is another one, which has no such member": {
 			change: func(c *clusterOfThree, dir string) {
@@ -175,7 +175,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 			change: func(c *clusterOfThree, _ string) {
 				c.members[1] = cluster.MemberStatus{ID: "n4", Address: "h4:7543", Role: "voter", Responding: true, Incarnation: "FOUR"}
 			},
-			says: "its files do not identify its cluster; if this is the right cluster", asked: 1,
+			says: "the data directory's files do not identify its cluster; if this is the right cluster", asked: 1,
 		},
 		"there is no such directory": {args: []string{"--data-dir", "/nowhere/at/all"}, says: "--data-dir: "},
 	} {
@@ -219,7 +219,7 @@ func TestRepairOfAnEmptyDirectoryKeepsToItsCluster(t *testing.T) {
 	c, dir := newClusterOfThree(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "members"), []byte(`{"n3":"OTHER"}`), 0o600))
 	_, err := c.repair(t, "--data-dir", dir, "--id", "n2", "--data-is-lost")
-	require.ErrorContains(t, err, "it belongs to another cluster: the contacted cluster has different data directories on record for n3")
+	require.ErrorContains(t, err, "the data directory belongs to another cluster: the contacted cluster has different data directories on record for n3")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "members"), []byte(`{"n3":"THREE"}`), 0o600))
 	_, err = c.repair(t, "--data-dir", dir, "--id", "n2", "--data-is-lost")
 	require.NoError(t, err)
@@ -229,7 +229,7 @@ func TestRepairOfAnEmptyDirectoryKeepsToItsCluster(t *testing.T) {
 		other.members[i].Incarnation += " of another cluster"
 	}
 	_, err = other.repair(t, "--data-dir", dir, "--id", "n2")
-	require.ErrorContains(t, err, "it belongs to another cluster: the contacted cluster has different data directories on record for n1 and n3")
+	require.ErrorContains(t, err, "the data directory belongs to another cluster: the contacted cluster has different data directories on record for n1 and n3")
 	assert.Len(t, other.members, 3)
 	_, err = c.repair(t, "--data-dir", dir, "--id", "n2")
 	require.NoError(t, err)
@@ -241,7 +241,7 @@ func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
 	own, err := os.ReadFile(filepath.Join(dir, "incarnation"))
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{
-		strings.TrimSpace(string(own)): "its data is intact; start node-2 with `leasehold serve`",
+		strings.TrimSpace(string(own)): "the node's data is intact; start node-2 with `leasehold serve`",
 		"OTHER": "start node-2 with the other directory; if that is lost, move the contents of " + dir +
 			" elsewhere and run this command again with --data-is-lost",
 		"": "start the node with `leasehold serve --join h1:7543,h3:7543`",
