@@ -167,7 +167,7 @@ func TestACheckAndAStartAgree(t *testing.T) {
 		"a broken authority": {func(s *startable) {
 			s.write("ca", s.read("pki/ca.crt")[:300])
 			s.lines["client-ca-file"] = s.path("ca")
-		}, "line 1: the CERTIFICATE that begins here is truncated"},
+		}, "line 1: the CERTIFICATE that starts here is truncated"},
 		"bad tokens": {func(s *startable) { s.write("tokens.csv", "token,user,1\ntoken\n") }, "line 2"},
 		"bad rights": {func(s *startable) { s.write("roles", "kind: Role\nrules: 5\n"); s.lines["rbac-path"] = s.path("roles") }, "--rbac-path"},
 		"bad issuers": {func(s *startable) {

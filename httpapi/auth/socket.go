@@ -37,11 +37,11 @@ func takeSocketToken(header http.Header) (string, error) {
 	token, err := base64.RawURLEncoding.DecodeString(tokens[0])
 	switch {
 	case len(tokens) > 1:
-		err = errors.New("more than one token among the subprotocols")
+		err = errors.New("the WebSocket subprotocols contain more than one bearer token")
 	case len(others) == 0:
-		err = errors.New("no subprotocol other than the token")
+		err = errors.New("a WebSocket subprotocol is required in addition to the bearer token")
 	case err != nil:
-		err = errors.New("the token among the subprotocols is not in base64url without padding")
+		err = errors.New("the bearer token in the WebSocket subprotocols must be base64url-encoded without padding")
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrUnknownToken, err)

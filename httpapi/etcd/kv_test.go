@@ -111,7 +111,7 @@ func TestRefusedTransactionsNameTheCauseAndWriteNothing(t *testing.T) {
 		{with([]byte(`{"kind":"Lease"}`)), "--storage-media-type=application/vnd.kubernetes.protobuf"},
 		{with([]byte("k8s\x00\xff")), "InvalidArgument"},
 		{with(media.AppendEnveloped(nil, "v1", "Pod", nil)), `is a "Pod", not a Lease`},
-		{with(leaseValue("ns/b", "")), `has the name "ns/b"`},
+		{with(leaseValue("ns/b", "")), `a different name, "ns/b"`},
 		{with(leaseValue("ns/a", "", func(l *coordinationv1.Lease) { l.UID = "" })), "has no uid"},
 		{with(leaseValue("ns/a", "", func(l *coordinationv1.Lease) { l.UID = "other" })), "cannot change the uid"},
 		{with(leaseValue("ns/a", strings.Repeat("x", 2<<20))), "InvalidArgument desc = etcdserver: request is too large"},

@@ -83,7 +83,7 @@ func (r relay) narrow(key, end []byte) (_, _ []byte, err error) {
 	case len(spans) == 0:
 		return r.noKey(), nil, nil
 	case len(spans) > 1:
-		return nil, nil, status.Error(codes.Unimplemented, "during a migration, Leasehold reads one resource at a time")
+		return nil, nil, status.Error(codes.Unimplemented, "during a migration, a range must not span more than one resource type")
 	case spans[0].resource == mainetcd.Candidates && !r.move.Candidates:
 		return nil, nil, errCandidates
 	case len(end) == 0:

@@ -22,9 +22,9 @@ const holdLimit = 5 * time.Second
 
 var (
 	errNotStarted = status.Error(codes.FailedPrecondition,
-		"the Leases are in the main etcd, and Leasehold does not relay: run `leasehold move start` before kube-apiserver gets its override. "+
+		"the Leases are in the main etcd, and no migration is in progress: run `leasehold move start` before setting kube-apiserver's --etcd-servers-overrides. "+
 			"If Leasehold has lost its data, restore a backup, or see \"After a restore\" in docs/reference/live-migration.md")
-	errNoMain = status.Error(codes.FailedPrecondition, "the Leases are in the main etcd, and this node lacks --move-etcd-endpoints")
+	errNoMain = status.Error(codes.FailedPrecondition, "the Leases are in the main etcd, and this node was started without --move-etcd-endpoints")
 )
 
 // router passes each call to the store that holds the Leases: this one, or the main etcd during a move.

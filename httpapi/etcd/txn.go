@@ -14,7 +14,7 @@ import (
 )
 
 var errTxnForm = status.Error(codes.Unimplemented,
-	"Leasehold supports only the transactions of kube-apiserver: if a key has a mod_revision, put or delete that key without options, else get it")
+	"Leasehold supports only the transactions that kube-apiserver sends: compare one key's mod_revision; on success, put or delete that key without options; on failure, get it")
 
 // txn does a transaction that is about one key.
 func (s *kvService) txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {

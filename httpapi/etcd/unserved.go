@@ -24,13 +24,13 @@ var instead = map[string]string{
 	"MemberUpdate":  "restart the node with its new address in `leasehold serve --peer-advertise`",
 	"MoveLeader":    "run `leasehold cluster transfer-leader`",
 	"Snapshot":      "run `leasehold snapshot save`",
-	"Hash":          "`leasehold status` compares the replicas",
-	"HashKV":        "`leasehold status` compares the replicas",
+	"Hash":          "run `leasehold status`, which checks that the nodes have the same data",
+	"HashKV":        "run `leasehold status`, which checks that the nodes have the same data",
 	"Defragment":    "Leasehold needs no defragmentation; `leasehold status` shows its size",
 	"Downgrade":     "run `leasehold snapshot save`, then `leasehold snapshot restore` with the earlier release",
 
 	"/etcdserverpb.Auth":  "clients are authenticated by their certificates; see `leasehold serve --etcd-client-names`",
-	"/etcdserverpb.Lease": "etcd's leases, locks and elections are not Kubernetes' Leases, which `leasehold leases` lists",
+	"/etcdserverpb.Lease": "etcd leases, locks and elections are unrelated to Kubernetes Leases; to list those, run `leasehold leases`",
 }
 
 // registerUnserved adds the services of which no call is served, so that explainUnserved sees their calls. A handler for unknown services

@@ -55,7 +55,7 @@ func (e *envelope) open(key fsm.Key, value []byte) (*fsm.Object, error) {
 	}
 	switch {
 	case o.GetNamespace() != key.Namespace || o.GetName() != key.Name:
-		return nil, fmt.Errorf("value of %s has the name %.400q", key, o.GetNamespace()+"/"+o.GetName())
+		return nil, fmt.Errorf("value of %s contains an object with a different name, %.400q", key, o.GetNamespace()+"/"+o.GetName())
 	case o.GetUID() == "":
 		return nil, fmt.Errorf("value of %s has no uid", key)
 	case !storedas.Allows(unknown.Raw):
@@ -96,7 +96,7 @@ func prepareFor(ctx context.Context, node Node, data []byte) error {
 	}
 	err := levels.RaiseLevel(ctx, fsm.LevelMove)
 	if errors.Is(err, cluster.ErrRefused) {
-		return status.Errorf(codes.FailedPrecondition, "the first object of version %.40q requires all Leasehold members to be upgraded and running: %v", version, err)
+		return status.Errorf(codes.FailedPrecondition, "storing the first object of API version %.40q requires all Leasehold members to be upgraded and running: %v", version, err)
 	}
 	return err
 }

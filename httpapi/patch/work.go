@@ -40,7 +40,7 @@ func workFits(operations jsonpatch.Patch, size int) error {
 	}
 	if most := min(bound.MaxDepth, maxReach/(size+copied)); longest+moved > most {
 		return refuse(ErrTooManyOperations, fmt.Sprintf(
-			"The paths and moves of a JSON patch of this size may reach %d levels of nesting, got %d", most, longest+moved))
+			"JSON patch is nested too deeply: at this size, its paths and move operations may reach %d levels, got %d", most, longest+moved))
 	}
 	if shifts > maxShifts {
 		return refuse(ErrTooManyOperations, fmt.Sprintf(

@@ -57,11 +57,11 @@ func Blocks(path string, data []byte) ([]Block, error) {
 		case open < 0 && commentedOut(text, found[0], found[1]):
 			continue
 		case open >= 0 && (begins || name != kind):
-			return nil, fault(open, "the %s that begins here is truncated before line %d: copy or generate the file again", kind, lineAt(found[0]))
+			return nil, fault(open, "the %s that starts here is truncated before line %d: copy or generate the file again", kind, lineAt(found[0]))
 		case open >= 0:
 			decoded := decode(kind, text[done:found[0]])
 			if decoded == nil {
-				return nil, fault(open, "the %s that begins here is corrupt: copy or generate the file again", kind)
+				return nil, fault(open, "the %s that starts here is corrupt: copy or generate the file again", kind)
 			}
 			all = append(all, Block{decoded, line})
 			open = -1
@@ -79,7 +79,7 @@ func Blocks(path string, data []byte) ([]Block, error) {
 		done = found[1]
 	}
 	if open >= 0 {
-		return nil, fault(open, "the %s that begins here is truncated: copy or generate the file again", kind)
+		return nil, fault(open, "the %s that starts here is truncated: copy or generate the file again", kind)
 	}
 	if err := noSpoilt(done, len(text)); err != nil {
 		return nil, err

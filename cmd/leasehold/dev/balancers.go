@@ -35,7 +35,7 @@ func (d *devCluster) startBalancer(name string, flags []string) error {
 	d.mu.Lock()
 	d.balancers = append(d.balancers, p)
 	d.mu.Unlock()
-	go d.reportEnd(p, "the nodes keep running without it")
+	go d.reportEnd(p, "the nodes keep running without this load balancer")
 	return nil
 }
 

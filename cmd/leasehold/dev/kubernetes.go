@@ -112,7 +112,7 @@ func (l Layout) kubernetesServeFlags(k int, certs pki.Files) []string {
 
 func (d *devCluster) sayKubernetesSteps() {
 	kubectl := "kubectl --kubeconfig " + d.layout.shellPath(apiServerKubeconfig)
-	d.say("with your etcd, start: kube-apiserver $(cat %s) --etcd-servers=http://127.0.0.1:2379", d.layout.shellPath(apiServerFlagsFile))
-	d.say("reach it with: %s get leases --all-namespaces", kubectl)
-	d.say("for the aggregated API: %s apply -f %s", kubectl, d.layout.shellPath(aggregatedFile))
+	d.say("start your own etcd, then run: kube-apiserver $(cat %s) --etcd-servers=http://127.0.0.1:2379", d.layout.shellPath(apiServerFlagsFile))
+	d.say("query that kube-apiserver with: %s get leases --all-namespaces", kubectl)
+	d.say("to register Leasehold as an aggregated API: %s apply -f %s", kubectl, d.layout.shellPath(aggregatedFile))
 }

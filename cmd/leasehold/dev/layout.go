@@ -65,7 +65,7 @@ func (l Layout) checkPorts() error {
 	try := func(address, purpose string) {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
-			taken = append(taken, fmt.Errorf("%s, for %s, cannot be used: %w", address, purpose, err))
+			taken = append(taken, fmt.Errorf("cannot listen on %s for %s: %w", address, purpose, err))
 			return
 		}
 		listener.Close()

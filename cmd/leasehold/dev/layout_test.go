@@ -48,7 +48,7 @@ func TestDevTellsWhichPortIsTaken(t *testing.T) {
 	require.NoError(t, err)
 
 	err = Layout{Dir: "d", BasePort: number - BalancerOffset, Nodes: 1}.checkPorts()
-	assert.ErrorContains(t, err, listener.Addr().String()+", for the load balancer")
+	assert.ErrorContains(t, err, listener.Addr().String()+" for the load balancer")
 	assert.ErrorContains(t, err, "--base-port")
 }
 

@@ -102,7 +102,7 @@ func (p *child) stop(grace time.Duration) error {
 		return fmt.Errorf("%s was killed because it did not stop within %s", p.name, grace)
 	}
 	if p.err != nil {
-		return fmt.Errorf("%s stopped with %w", p.name, p.err)
+		return fmt.Errorf("%s exited with an error: %w", p.name, p.err)
 	}
 	return nil
 }

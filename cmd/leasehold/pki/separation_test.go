@@ -126,9 +126,9 @@ func TestIntermediatesOfOneRootStayApart(t *testing.T) {
 
 func TestAuthoritiesThatCannotBeSeparatedAreRefused(t *testing.T) {
 	for _, one := range []struct{ users, peers, cause string }{
-		{"root", "peers", `"CN=root", which is above "CN=peers"`},
-		{"users root", "root", `"CN=root", which is above "CN=users"`},
-		{"deep middle", "root", `"CN=root", which is above "CN=deep"`},
+		{"root", "peers", `"CN=root", which is a parent CA of "CN=peers"`},
+		{"users root", "root", `"CN=root", which is a parent CA of "CN=users"`},
+		{"deep middle", "root", `"CN=root", which is a parent CA of "CN=deep"`},
 		{"users other", "peers other", `both contain the CA "CN=other"`},
 		{"users root", "peers users root", `both contain the CA "CN=users"`},
 	} {

@@ -99,9 +99,9 @@ func (s *backends) advise(b *backend, avoid string) {
 	switch {
 	case avoid == was:
 	case avoid == "":
-		s.config.Logger.Info("backend is no longer avoided", "backend", b.address)
+		s.config.Logger.Info("backend is no longer deprioritized for new connections", "backend", b.address)
 	default:
-		s.config.Logger.Info("backend asks to be avoided, so new connections prefer the others", "backend", b.address, "why", printable.Line(avoid))
+		s.config.Logger.Info("backend reports that it may reject valid clients; new connections prefer other backends", "backend", b.address, "why", printable.Line(avoid))
 	}
 }
 

@@ -113,7 +113,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
 	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig whose node-* contexts provide the backends and their CA; reloaded when it changes; its credentials are not used")
 	flags.StringVar(&nodes.context, "context", "", "context in --kubeconfig that selects the cluster (default the current context)")
-	flags.BoolVar(&idleChecks, "idle-checks", true, "check the nodes even without clients; if false, health checks stop about 10s after the last client, and resume with the next")
+	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, they pause about 10s after the last client disconnects, until the next one connects")
 	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
 	setting.List(flags, &config.ForwardPorts, "forward-port", "node port to forward connections to, such as the etcd port: one for all backends, or one for each; health checks still use --backends (default the ports of --backends)")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")

@@ -67,6 +67,6 @@ func (l *connectionLog) run(ctx context.Context) {
 
 func (l *connectionLog) reportOmitted() {
 	if count := l.omitted.Swap(0); count > 0 {
-		l.logger.Warn("some connections were not logged", "count", count)
+		l.logger.Warn("some connections were not logged because of the rate limit on connection logs", "count", count)
 	}
 }

@@ -33,7 +33,7 @@ func TestAFloodNeitherFillsTheLogNorHidesOtherClients(t *testing.T) {
 			connect(host, maxLoggedPerSource)
 		}
 		time.Sleep(logPeriod + time.Second)
-		assert.Contains(t, text.String(), "some connections were not logged: count=9001")
+		assert.Contains(t, text.String(), "some connections were not logged because of the rate limit on connection logs: count=9001")
 		assert.Equal(t, maxLogged+1, connect(0, 1))
 	})
 }

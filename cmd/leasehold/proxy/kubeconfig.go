@@ -76,7 +76,7 @@ func (f *nodeFile) reload(p *Proxy) {
 	}
 	next, err := readNodes(f.path, f.context)
 	if err == nil && !slices.ContainsFunc(f.nodes.Load().addresses(), func(address string) bool { return next[address] != nil }) {
-		err = errors.New("it names none of the former nodes, so it may be another cluster; restart the proxy to use it")
+		err = errors.New("the new kubeconfig contains none of the current backends, so it may be for another cluster; restart the proxy to use it")
 	}
 	if err != nil {
 		if err.Error() != f.failure {

@@ -30,7 +30,7 @@ type identities struct {
 	clusterHost   string // the name that clusterDialer dials; written by each load of --authorization-kubeconfig
 	reviews       reviews
 	issuers       jwt.Holder
-	rejected      *rejections
+	rejected      *rejectionTracker
 }
 
 // openIdentities reads all files for the first time. The error joins the faults of all of them.
@@ -41,7 +41,7 @@ func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
 		authenticator: &expiryAuthenticator{auth.New(nil, config.AnonymousAuth), clientCertificates{logger: logger}},
 		rights:        rbac.NewCurrent(rbac.Shipped()),
 		clusterDialer: dial.Dialer{Timeout: 30 * time.Second}, // as in client-go
-		rejected:      newRejections(logger),
+		rejected:      newRejectionTracker(logger),
 	}
 	who.allRights = who.rights
 	var faults []error
@@ -151,7 +151,7 @@ func (who *identities) takeManifests(path string, files []reload.File) error {
 		who.logger.Warn("part of the RBAC manifests has no effect", "warning", warning)
 	}
 	if more := len(warnings) - maxWarnings; more > 0 {
-		who.logger.Warn("further parts of the RBAC manifests have no effect", "count", more)
+		who.logger.Warn("more RBAC manifest warnings were omitted", "count", more)
 	}
 	who.rights.Set(policy)
 	who.logger.Info("loaded RBAC manifests", "objects", manifests.Count(), "files", len(files))

@@ -41,7 +41,7 @@ func (c *client) noteIssuer(leaf *x509.Certificate, now time.Time) {
 
 func subjectOf(leaf *x509.Certificate) (name string, groups []string) {
 	if len(leaf.RawSubject) > maxSubject {
-		return clip(leaf.Subject.CommonName), nil
+		return truncateName(leaf.Subject.CommonName), nil
 	}
 	return leaf.Subject.CommonName, leaf.Subject.Organization
 }

@@ -143,7 +143,7 @@ func (a *agreement) found() (differs map[string][]string, clocks map[string]floa
 }
 
 var (
-	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Members whose files for the flag differ from those that this node has loaded.", []string{"flag"}, nil)
+	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members that have loaded different file contents for this flag than this node.", []string{"flag"}, nil)
 	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Lower bound of the largest difference between this node's clock and another member's.", nil, nil)
 )
 

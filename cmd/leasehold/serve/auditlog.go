@@ -68,7 +68,7 @@ func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, lo
 	}
 	log = audit.NewLog(out, logger.Named("audit"))
 	reopen = func() { _ = out.Close() } // the next event opens it; if Close fails, writing fails too
-	return log, reopen, process.StopWithin(process.Background(ctx, log.Run), grace, "write the audit log", logger), nil
+	return log, reopen, process.StopWithin(process.Background(ctx, log.Run), grace, "audit log writer", logger), nil
 }
 
 // prepareAudit makes the directory of path if it is missing, as kube-apiserver does, and returns an error unless path is a

@@ -102,7 +102,7 @@ func (who *identities) rememberAddresses(cluster *rest.Config) {
 const failureTold = time.Minute
 
 var reviewsTotal = prometheus.NewDesc("leasehold_authorization_reviews_total",
-	"SubjectAccessReviews for the cluster in --authorization-kubeconfig after a cache miss, by result: answered or failed (503).",
+	"SubjectAccessReviews sent to the cluster in --authorization-kubeconfig after a cache miss, by result: answered or failed (503).",
 	[]string{"result"}, nil)
 
 // reviews records how the cluster of --authorization-kubeconfig answers.

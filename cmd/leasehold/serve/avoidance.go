@@ -16,8 +16,8 @@ const (
 )
 
 // adviseBalancer sets httpapi.AvoidHeader if this node may reject clients that the others accept.
-func (d *doorway) adviseBalancer(header http.Header) {
-	if reason := d.agreement.avoid(); reason != "" {
+func (h *startupHandler) adviseBalancer(header http.Header) {
+	if reason := h.agreement.avoid(); reason != "" {
 		header.Set(httpapi.AvoidHeader, reason)
 	}
 }

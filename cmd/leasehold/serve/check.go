@@ -45,7 +45,7 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 	}
 	config.Complete()
 	logger := r.logger()
-	tellUnknownVariables(flags, logger)
+	warnUnknownVariables(flags, logger)
 	config.offline = true
 	keeper, _, err := readFiles(*config, logger)
 	r.fault(err)
@@ -215,7 +215,7 @@ func (r *report) dataDirectory(config *Config) (inUse bool) {
 		return false
 	}
 	if nodemetrics.IsFull(dir) {
-		r.warn("--data-dir: the disk that holds %s is full: the node would wait for free space", dir)
+		r.warn("--data-dir: the disk that contains %s is full: the node would wait for free space", dir)
 	}
 	if inUse, err = cluster.Inspect(dir, config.ID); err != nil {
 		r.fault(&setting.Fault{Flag: "data-dir", Err: err})

@@ -45,7 +45,7 @@ func (r *report) ports(config *Config, inUse bool) {
 	}
 }
 
-var errTried = errors.New("the port was tried")
+var errTried = errors.New("port check finished without listening")
 
 // tryPort returns an error if a process could not listen at an address now. It binds the port and never listens, which disturbs
 // neither a node that listens there nor one that begins to. It skips host names other than localhost: resolving them needs the

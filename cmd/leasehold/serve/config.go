@@ -172,7 +172,7 @@ func NodeFlags() *pflag.FlagSet {
 // register binds every field to a flag and sets the defaults.
 func (c *Config) register(flags *pflag.FlagSet) {
 	c.flags = flags
-	flags.StringVar(&c.ID, "id", "", "ID of this node, as in its peer certificate and, unless it uses --join, in --initial-cluster (required)")
+	flags.StringVar(&c.ID, "id", "", "ID of this node; must match its peer certificate and, unless --join is set, its entry in --initial-cluster (required)")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
@@ -198,7 +198,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"treat requests without credentials as the user system:anonymous instead of responding with 401")
 	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port to listen on for traffic from the other nodes")
 	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "",
-		`host:port at which the other nodes reach this one, or "none" if each uses a different address `+
+		`host:port at which the other nodes reach this one, or "none" if each of them reaches it at a different address `+
 			"(default its address in --initial-cluster, otherwise --peer-listen)")
 	setting.Pairs(flags, &c.InitialCluster, "initial-cluster",
 		"members of a new cluster and their peer addresses, as ID=HOST:PORT,...; must be the same on all nodes "+
@@ -207,7 +207,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
 	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `with --join, remain a non-voter until "leasehold cluster promote" is run`)
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
-		"promote all non-voters once this many members respond; with --join-as-nonvoter, 3 avoids a cluster of two voters (default never)")
+		"promote all non-voters to voters once this many members are reachable; use 3 with --join-as-nonvoter to grow from one voter directly to three (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
 		"with --join, bootstrap --initial-cluster only if this file does not exist, and then create the file; keep it outside the data volume")
 	flags.StringVar(&c.podUID, "pod-uid", "",
@@ -220,7 +220,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "PEM file with the private key for --peer-cert-file (required)")
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "PEM file with the CAs that sign peer certificates (required)")
 	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0,
-		"total size of stored objects above which creates and growing updates are rejected "+
+		"total size of stored objects above which creates, and updates that enlarge an object, are rejected "+
 			"(default 2 GiB, or less with under 8.25 GiB of memory or a data volume under 10 GiB)")
 	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long to keep past changes for watches")
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
@@ -251,7 +251,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"maintain an identity Lease for this process in kube-system, like kube-apiserver; "+
 			"unless set explicitly, disabled while any member has --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "",
-		"identity from which the name of the --publish-identity Lease is derived; must differ between nodes on one host "+
+		"string from which the name of the --publish-identity Lease is derived; must differ between nodes on one host "+
 			"(default the host name)")
 	c.RequestHeader.register(flags)
 	c.Authorization.register(flags)

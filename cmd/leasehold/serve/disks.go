@@ -20,7 +20,7 @@ func startBackups(ctx context.Context, store backups.Store, identify backups.Ide
 	}
 	schedule := backups.Config{Node: config.ID, Dir: config.BackupDir, Interval: config.BackupInterval, Retain: config.BackupRetain, Ancestry: ancestry}
 	b := backups.New(store, identify, schedule, logger.Named("backups"))
-	return b.Collectors(), process.StopWithin(process.Background(ctx, b.Run), config.ShutdownGrace, "save a backup", logger)
+	return b.Collectors(), process.StopWithin(process.Background(ctx, b.Run), config.ShutdownGrace, "scheduled backups", logger)
 }
 
 // startDiskMetrics measures the file systems of the data and of the backups until parts stop.
@@ -30,7 +30,7 @@ func startDiskMetrics(ctx context.Context, config *Config, parts *started) (coll
 			continue
 		}
 		m := nodemetrics.NewDisk(dir.label, dir.path)
-		parts.addWithin(process.ReadGrace, "measurement of the "+dir.label+" disk", process.Background(ctx, m.Run))
+		parts.addWithin(process.ReadGrace, dir.label+" disk metrics", process.Background(ctx, m.Run))
 		collectors = append(collectors, m)
 	}
 	return collectors

@@ -32,6 +32,6 @@ func TestABackupThatHangsDoesNotKeepTheProcess(t *testing.T) {
 		start := time.Now()
 		stop()
 		assert.Equal(t, config.ShutdownGrace, time.Since(start))
-		assert.Contains(t, told.String(), "save a backup")
+		assert.Contains(t, told.String(), "scheduled backups")
 	})
 }

@@ -65,18 +65,18 @@ func (c *EtcdConfig) validate(found *faults) {
 // it sends one error to failed.
 //
 // It takes the node and not the leavingStore: calls must succeed until shutdown. When leaving is closed, the clients reconnect.
-func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, mover *etcd.Mover, leaving <-chan struct{}, keeper *trust.Keeper, handshakes *handshakes, rejected *rejections, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
+func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, mover *etcd.Mover, leaving <-chan struct{}, keeper *trust.Keeper, handshakes *handshakeFailures, rejected *rejectionTracker, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
 	if listener == nil {
 		return nil, func() {}
 	}
 	handshakeFailed := func(from net.Addr, err error) {
-		handshakes.ofEtcd(from, err)
+		handshakes.recordEtcd(from, err)
 		rejected.etcdHandshakeFailed(err, keeper.EtcdAuthorities())
 	}
 	server := etcd.New(etcd.Config{
 		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
 		ElectionTimeout: config.ElectionTimeout, Leaving: leaving, HandshakeFailed: handshakeFailed, Main: main, Logger: logger.Named("etcd"),
-		Connecting: mover.Adopt, Authorities: keeper.EtcdAuthorities, Revocations: keeper.ClientRevocations, Unlisted: rejected.unlisted,
+		Connecting: mover.Adopt, Authorities: keeper.EtcdAuthorities, Revocations: keeper.ClientRevocations, Unlisted: rejected.etcdClientNotAllowed,
 	}, node)
 	mover.WatchCaches = server.WatchCaches
 	ended := make(chan struct{})

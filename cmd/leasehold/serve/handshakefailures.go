@@ -12,41 +12,40 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// handshakeLogEvery is the least time between two log lines about the failed handshakes of one port.
-const handshakeLogEvery = 10 * time.Second
+// handshakeLogInterval is the minimum time between two log lines about failed handshakes on the same port.
+const handshakeLogInterval = 10 * time.Second
 
-// hangUps end the errors of handshakes that the client gave up without a reason, as a balancer's TCP check does.
-var hangUps = []string{"EOF", "connection reset by peer", "broken pipe", "i/o timeout", net.ErrClosed.Error()}
+// disconnectSuffixes match the errors of handshakes in which the client only disconnected, as a load balancer's TCP health check does.
+var disconnectSuffixes = []string{"EOF", "connection reset by peer", "broken pipe", "i/o timeout", net.ErrClosed.Error()}
 
-// handshakes counts and logs the failed TLS handshakes of the API port and the etcd port. The peer port logs its own. It is a
-// prometheus.Collector.
-type handshakes struct {
+// handshakeFailures is a prometheus.Collector that counts and logs failed TLS handshakes on the API and etcd ports, but not the peer port.
+type handshakeFailures struct {
 	*prometheus.CounterVec
 	logger hclog.Logger
 
-	mu      sync.Mutex           // guards what follows
-	logged  map[string]time.Time // by port, of the last line
-	leftOut map[string]int       // by port, since the last line
+	mu         sync.Mutex           // guards the fields below
+	lastLogged map[string]time.Time // time of the last log line, by port
+	suppressed map[string]int       // failures not logged since the last log line, by port
 }
 
-func newHandshakes(logger hclog.Logger) *handshakes {
+func newHandshakeFailures(logger hclog.Logger) *handshakeFailures {
 	failures := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "leasehold_tls_handshake_failures_total", Help: "Failed TLS handshakes, by port: api or etcd. Clients that only disconnect are not counted.",
 	}, []string{"port"})
-	failures.WithLabelValues("api") // Prometheus misses the first failures of a series that does not begin at 0
+	failures.WithLabelValues("api") // export 0 from the start, or rate() would miss the first failures
 	failures.WithLabelValues("etcd")
-	return &handshakes{CounterVec: failures, logger: logger, logged: make(map[string]time.Time), leftOut: make(map[string]int)}
+	return &handshakeFailures{CounterVec: failures, logger: logger, lastLogged: make(map[string]time.Time), suppressed: make(map[string]int)}
 }
 
-// failed records a handshake with the client at the address from.
-func (h *handshakes) failed(port, from, reason string) {
-	if slices.ContainsFunc(hangUps, func(end string) bool { return strings.HasSuffix(reason, end) }) {
+// record counts a failed handshake and logs it, subject to the rate limit. from is the client's address. Plain disconnects are ignored.
+func (h *handshakeFailures) record(port, from, reason string) {
+	if slices.ContainsFunc(disconnectSuffixes, func(suffix string) bool { return strings.HasSuffix(reason, suffix) }) {
 		return
 	}
 	h.WithLabelValues(port).Inc()
-	if due, leftOut := h.due(port); due {
-		// Some reasons repeat what the client has sent.
-		fields := []any{"port", port, "from", from, "error", hclog.Quote(reason[:min(len(reason), 400)]), "left-out", leftOut}
+	if ok, suppressed := h.shouldLog(port); ok {
+		// Quote and truncate the reason, because it can contain bytes that the client sent.
+		fields := []any{"port", port, "from", from, "error", hclog.Quote(reason[:min(len(reason), 400)]), "left-out", suppressed}
 		if hint := versionHint(reason); hint != "" {
 			fields = append(fields, "hint", hint)
 		}
@@ -66,36 +65,40 @@ func versionHint(reason string) string {
 	return "the client supports neither TLS 1.2 nor TLS 1.3: upgrade it"
 }
 
-// due reports whether a failure gets a line, and how many before it got none.
-func (h *handshakes) due(port string) (due bool, leftOut int) {
+// shouldLog reports whether to log a failure on this port now and, if so, how many failures were suppressed since the last log line.
+func (h *handshakeFailures) shouldLog(port string) (ok bool, suppressed int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if time.Since(h.logged[port]) < handshakeLogEvery {
-		h.leftOut[port]++
+	if time.Since(h.lastLogged[port]) < handshakeLogInterval {
+		h.suppressed[port]++
 		return false, 0
 	}
-	leftOut = h.leftOut[port]
-	h.logged[port], h.leftOut[port] = time.Now(), 0
-	return true, leftOut
+	suppressed = h.suppressed[port]
+	h.lastLogged[port], h.suppressed[port] = time.Now(), 0
+	return true, suppressed
 }
 
-// ofEtcd is etcd.Config.HandshakeFailed.
-func (h *handshakes) ofEtcd(from net.Addr, err error) { h.failed("etcd", from.String(), err.Error()) }
-
-// ofAPI returns the ErrorLog of the API's server, which is the only place where net/http tells of handshakes. All lines go on to rest.
-func (h *handshakes) ofAPI(rest *log.Logger) *log.Logger { return log.New(apiErrors{h, rest}, "", 0) }
-
-type apiErrors struct {
-	handshakes *handshakes
-	rest       *log.Logger
+// recordEtcd implements etcd.Config.HandshakeFailed.
+func (h *handshakeFailures) recordEtcd(from net.Addr, err error) {
+	h.record("etcd", from.String(), err.Error())
 }
 
-func (e apiErrors) Write(line []byte) (int, error) {
+// wrapErrorLog returns an http.Server.ErrorLog that records failed handshakes, which net/http reports nowhere else. It forwards all lines to next.
+func (h *handshakeFailures) wrapErrorLog(next *log.Logger) *log.Logger {
+	return log.New(errorLogWriter{h, next}, "", 0)
+}
+
+type errorLogWriter struct {
+	handshakes *handshakeFailures
+	next       *log.Logger
+}
+
+func (e errorLogWriter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	if failure, ok := strings.CutPrefix(text, "http: TLS handshake error from "); ok {
 		from, reason, _ := strings.Cut(failure, ": ")
-		e.handshakes.failed("api", from, reason)
+		e.handshakes.record("api", from, reason)
 	}
-	e.rest.Print(text)
+	e.next.Print(text)
 	return len(line), nil
 }

@@ -76,14 +76,14 @@ func upToTLS12(config *tls.Config) *tls.Config {
 func TestAFloodOfFailedHandshakesGetsFewLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log stopLog
-		h := newHandshakes(log.logger())
-		h.failed("etcd", "a", "EOF")
+		h := newHandshakeFailures(log.logger())
+		h.record("etcd", "a", "EOF")
 		for range 100 {
-			h.failed("api", "a", "tls: bad")
+			h.record("api", "a", "tls: bad")
 		}
-		h.failed("etcd", "a", "tls: bad")
-		time.Sleep(handshakeLogEvery)
-		h.failed("api", "a", "tls: bad")
+		h.record("etcd", "a", "tls: bad")
+		time.Sleep(handshakeLogInterval)
+		h.record("api", "a", "tls: bad")
 		assert.Equal(t, 3, strings.Count(log.String(), "TLS handshake failed"))
 		assert.Contains(t, log.String(), "left-out=99")
 		assert.NotContains(t, log.String(), "EOF", "a client that hangs up does not count")

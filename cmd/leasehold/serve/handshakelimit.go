@@ -10,114 +10,113 @@ import (
 )
 
 const (
-	// greetWithin is how long a TLS handshake may wait for its turn. Most clients give up after ten seconds, and a handshake with
-	// a client that has gone is wasted work.
-	greetWithin = 8 * time.Second
-	// certificateAtLeast is less than what a server sends with its certificate, and more than a request for another client hello.
-	certificateAtLeast = 256 // bytes
+	// handshakeQueueTimeout is how long a TLS handshake may wait for a slot. Most clients time out after ten seconds, and a handshake with
+	// a client that has disconnected wastes CPU time.
+	handshakeQueueTimeout = 8 * time.Second
+	// minCertificateWrite identifies the write with the server's certificate, which is larger than this. A HelloRetryRequest is smaller.
+	minCertificateWrite = 256 // bytes
 )
 
-var errCrowded = errors.New("too many clients are connecting at the same time")
+var errHandshakeQueueTimeout = errors.New("too many clients are connecting at the same time")
 
-// greeter is a listener that limits how many TLS handshakes are computed at once. A handshake costs as much CPU time as some
-// renewals do, and needs no credentials. If thousands of clients reconnect at once, or an attacker imitates that, all handshakes
-// together would keep Raft off the CPUs for longer than the election timeout.
-type greeter struct {
+// handshakeListener limits how many TLS handshakes are computed concurrently. A handshake costs as much CPU time as several Lease renewals, and needs no
+// credentials. Without a limit, thousands of reconnecting clients, or an attacker, could starve Raft of CPU time for longer than the election timeout.
+type handshakeListener struct {
 	net.Listener
-	turns *turns
+	scheduler *handshakeScheduler
 }
 
-func (g *greeter) Accept() (net.Conn, error) {
-	conn, err := g.Listener.Accept()
+func (l *handshakeListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &guest{Conn: conn, turns: g.turns}, nil
+	return &handshakeConn{Conn: conn, scheduler: l.scheduler}, nil
 }
 
-// guest is a connection that holds a turn from the Read that completes a TLS record to the next Read or Write: while the server
-// computes its part of the handshake, and never while it waits for the client.
-type guest struct {
+// handshakeConn is a connection that holds a handshake slot from the Read that completes a TLS record until the next Read or Write. It
+// therefore holds the slot while the server computes its part of the handshake, but never while the server waits for the client.
+type handshakeConn struct {
 	net.Conn
-	turns   *turns
-	turn    atomic.Pointer[turn] // nil while this connection holds none
-	greeted bool                 // the server has sent its certificate; until then one goroutine at a time reads and writes
-	records records              // read until then
+	scheduler       *handshakeScheduler
+	slot            atomic.Pointer[handshakeSlot] // nil while this connection holds no slot
+	certificateSent bool                          // needs no lock: until it is set, Read and Write are never called concurrently
+	records         tlsRecordScanner              // scans the client's bytes until certificateSent is set
 }
 
-func (g *guest) Read(p []byte) (int, error) {
-	if g.greeted {
-		return g.Conn.Read(p)
+func (c *handshakeConn) Read(p []byte) (int, error) {
+	if c.certificateSent {
+		return c.Conn.Read(p)
 	}
-	g.leave()
-	n, err := g.Conn.Read(p)
+	c.releaseSlot()
+	n, err := c.Conn.Read(p)
 	if n == 0 || err != nil {
 		return n, err
 	}
-	if !g.records.complete(p[:n]) {
+	if !c.records.consume(p[:n]) {
 		return n, nil
 	}
-	return n, g.enter()
+	return n, c.acquireSlot()
 }
 
-func (g *guest) Write(p []byte) (int, error) {
-	if g.greeted {
-		return g.Conn.Write(p)
+func (c *handshakeConn) Write(p []byte) (int, error) {
+	if c.certificateSent {
+		return c.Conn.Write(p)
 	}
-	g.greeted = len(p) >= certificateAtLeast
-	g.leave()
-	return g.Conn.Write(p)
+	c.certificateSent = len(p) >= minCertificateWrite
+	c.releaseSlot()
+	return c.Conn.Write(p)
 }
 
-func (g *guest) Close() error {
-	g.leave()
-	return g.Conn.Close()
+func (c *handshakeConn) Close() error {
+	c.releaseSlot()
+	return c.Conn.Close()
 }
 
-func (g *guest) enter() error {
+func (c *handshakeConn) acquireSlot() error {
 	var closed <-chan struct{}
-	if conn, ok := g.Conn.(interface{ Closed() <-chan struct{} }); ok {
+	if conn, ok := c.Conn.(interface{ Closed() <-chan struct{} }); ok {
 		closed = conn.Closed()
 	}
-	from := source{hello: g.records.first}
-	if peer, ok := g.RemoteAddr().(*net.TCPAddr); ok {
+	from := handshakeSource{helloSize: c.records.firstLength}
+	if peer, ok := c.RemoteAddr().(*net.TCPAddr); ok {
 		from.address = peer.AddrPort().Addr().Unmap()
 	}
-	own, err := g.turns.take(from, closed)
-	g.turn.Store(own)
+	slot, err := c.scheduler.acquire(from, closed)
+	c.slot.Store(slot)
 	return err
 }
 
-func (g *guest) leave() {
-	if own := g.turn.Swap(nil); own != nil {
-		g.turns.release(own)
+func (c *handshakeConn) releaseSlot() {
+	if slot := c.slot.Swap(nil); slot != nil {
+		c.scheduler.release(slot)
 	}
 }
 
-// records finds the ends of the TLS records in a stream (RFC 8446, section 5.1). crypto/tls computes nothing before a record is complete, and
-// needs two reads for a hello with a post-quantum key.
-type records struct {
-	header [5]byte // type, version and length
-	filled int     // bytes of header
-	left   int     // bytes of the body, once header is filled
-	first  int     // bytes of the first body that is not empty
+// tlsRecordScanner finds the ends of the TLS records in a stream (RFC 8446, section 5.1). crypto/tls does no work until a record is
+// complete, so a partial record needs no slot. A ClientHello with a post-quantum key share takes two reads.
+type tlsRecordScanner struct {
+	header        [5]byte // type, version and length
+	headerRead    int     // bytes of header received so far
+	bodyRemaining int     // bytes of the record body not yet received; valid once header is complete
+	firstLength   int     // body length of the first non-empty record, normally the ClientHello
 }
 
-// complete consumes the next bytes, and reports whether a record ends in them.
-func (r *records) complete(data []byte) (ended bool) {
+// consume scans the next bytes of the stream, and reports whether they complete at least one record.
+func (r *tlsRecordScanner) consume(data []byte) (recordComplete bool) {
 	for len(data) > 0 {
-		if r.filled < len(r.header) {
-			n := copy(r.header[r.filled:], data)
-			if data, r.filled = data[n:], r.filled+n; r.filled < len(r.header) {
+		if r.headerRead < len(r.header) {
+			n := copy(r.header[r.headerRead:], data)
+			if data, r.headerRead = data[n:], r.headerRead+n; r.headerRead < len(r.header) {
 				break
 			}
-			r.left = int(binary.BigEndian.Uint16(r.header[3:]))
-			r.first = cmp.Or(r.first, r.left)
+			r.bodyRemaining = int(binary.BigEndian.Uint16(r.header[3:]))
+			r.firstLength = cmp.Or(r.firstLength, r.bodyRemaining)
 		}
-		n := min(r.left, len(data))
-		if data, r.left = data[n:], r.left-n; r.left == 0 {
-			r.filled, ended = 0, true
+		n := min(r.bodyRemaining, len(data))
+		if data, r.bodyRemaining = data[n:], r.bodyRemaining-n; r.bodyRemaining == 0 {
+			r.headerRead, recordComplete = 0, true
 		}
 	}
-	return ended
+	return recordComplete
 }

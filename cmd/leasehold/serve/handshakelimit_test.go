@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// greeting serves TLS behind a greeter with one turn.
+// greeting serves TLS behind a handshakeListener with one slot.
 func greeting(t *testing.T) (address string) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	server.Listener = &greeter{server.Listener, newTurns(1)}
+	server.Listener = &handshakeListener{server.Listener, newHandshakeScheduler(1)}
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
@@ -35,15 +35,15 @@ func greet(address string) error {
 	return err
 }
 
-// In real time, the last handshakes could wait longer than greetWithin on a busy machine.
+// In real time, the last handshakes could wait longer than handshakeQueueTimeout on a busy machine.
 func TestHellosAreAnsweredOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var computing atomic.Int32
 		listener := bufconn.Listen(1 << 16)
-		server := &httptest.Server{Listener: &greeter{listener, newTurns(1)}, Config: &http.Server{}}
+		server := &httptest.Server{Listener: &handshakeListener{listener, newHandshakeScheduler(1)}, Config: &http.Server{}}
 		server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			assert.EqualValues(t, 1, computing.Add(1))
-			time.Sleep(2 * time.Millisecond) // every other handshake starts meanwhile, if the greeter allows it
+			time.Sleep(2 * time.Millisecond) // every other handshake starts meanwhile, if the listener allows it
 			computing.Add(-1)
 			return nil, nil
 		}}
@@ -84,16 +84,16 @@ func TestWhoSaysHalfAHelloHoldsNobodyUp(t *testing.T) {
 }
 
 func TestAHelloQueuesOnceHoweverManyReadsItTakes(t *testing.T) {
-	turns, order := newTurns(1), make(chan string, 8)
+	turns, order := newHandshakeScheduler(1), make(chan string, 8)
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
-	server.Listener = &greeter{server.Listener, turns}
+	server.Listener = &handshakeListener{server.Listener, turns}
 	server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		order <- hello.ServerName
 		return nil, nil
 	}}
 	server.StartTLS()
 	defer server.Close()
-	own, err := turns.take(source{}, nil)
+	own, err := turns.acquire(handshakeSource{}, nil)
 	require.NoError(t, err)
 	var all sync.WaitGroup
 	for i, name := range "abcdefgh" {
@@ -109,7 +109,7 @@ func TestAHelloQueuesOnceHoweverManyReadsItTakes(t *testing.T) {
 			return turns.waiting.Len() == i+1
 		}, time.Minute, time.Millisecond)
 	}
-	turns.pass(own)
+	turns.returnSlot(own)
 	all.Wait()
 	got := ""
 	for len(order) > 0 {
@@ -119,13 +119,13 @@ func TestAHelloQueuesOnceHoweverManyReadsItTakes(t *testing.T) {
 }
 
 func TestClientsAtOneAddressAreTheSameSourceOnlyWithTheSameTLSSettings(t *testing.T) {
-	turns := newTurns(1)
+	turns := newHandshakeScheduler(1)
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
-	server.Listener = &greeter{server.Listener, turns}
+	server.Listener = &handshakeListener{server.Listener, turns}
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
-	own, err := turns.take(source{}, nil)
+	own, err := turns.acquire(handshakeSource{}, nil)
 	require.NoError(t, err)
 	var all sync.WaitGroup
 	for _, protocols := range [][]string{{"http/1.1"}, {"http/1.1"}, {"http/1.1"}, {"h2", "http/1.1"}, {"h2", "http/1.1"}} {
@@ -143,13 +143,13 @@ func TestClientsAtOneAddressAreTheSameSourceOnlyWithTheSameTLSSettings(t *testin
 	}, time.Minute, time.Millisecond)
 	var sizes []int
 	turns.mu.Lock()
-	for from, waiters := range turns.sources {
+	for from, waiters := range turns.waitingBySource {
 		assert.True(t, from.address.IsLoopback(), from.address)
 		sizes = append(sizes, waiters.Len())
 	}
 	turns.mu.Unlock()
 	assert.ElementsMatch(t, []int{3, 2}, sizes)
-	turns.pass(own)
+	turns.returnSlot(own)
 	all.Wait()
 }
 
@@ -161,13 +161,13 @@ func TestTheEndsOfRecordsAreFoundWithReadsOfAnySize(t *testing.T) {
 		ends = append(ends, len(stream))
 	}
 	for size := 1; size <= len(stream); size++ {
-		var r records
+		var r tlsRecordScanner
 		at := 0
 		for read := range slices.Chunk(stream, size) {
 			want := slices.ContainsFunc(ends, func(end int) bool { return at < end && end <= at+len(read) })
-			require.Equal(t, want, r.complete(read), "%d bytes at %d", len(read), at)
+			require.Equal(t, want, r.consume(read), "%d bytes at %d", len(read), at)
 			at += len(read)
 		}
-		require.Equal(t, 300, r.first, "reads of %d bytes", size)
+		require.Equal(t, 300, r.firstLength, "reads of %d bytes", size)
 	}
 }

@@ -88,13 +88,13 @@ func (b *budget) shed(cause string, least int64) {
 // attributing counts each connection towards the user who last authenticated on it, and remembers the credentials of its first request.
 type attributing struct {
 	httpapi.Authenticator
-	rejected *rejections
+	rejected *rejectionTracker
 }
 
 func (a attributing) Authenticate(r *http.Request) (*auth.User, error) {
 	user, err := a.Authenticator.Authenticate(r)
 	if user != nil && memory.Attribute(r, user.Name) && !user.Forwarded {
-		a.rejected.remember(r, user.Name)
+		a.rejected.rememberCredentials(r, user.Name)
 	}
 	return user, err
 }

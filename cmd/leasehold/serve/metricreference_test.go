@@ -75,7 +75,7 @@ func metricReference(t *testing.T) string {
 	api, node := prometheus.NewRegistry(), prometheus.NewRegistry()
 	_, err := httpapi.New(httpapi.Config{Authenticator: &auth.Authenticator{}, Metrics: api}, emptyStore{machine: fsm.New(fsm.Options{})})
 	require.NoError(t, err)
-	node.MustRegister(nodemetrics.Status{Node: emptyStore{}}, nodemetrics.NewMeters(), newHandshakes(nil), new(memory.Clients), version.Collector())
+	node.MustRegister(nodemetrics.Status{Node: emptyStore{}}, nodemetrics.NewMeters(), newHandshakeFailures(nil), new(memory.Clients), version.Collector())
 	node.MustRegister(nodemetrics.Quota(fsm.New(fsm.Options{}), 0)...)
 	etcdPort := etcd.New(etcd.Config{}, nil)
 	defer etcdPort.Shutdown(t.Context())

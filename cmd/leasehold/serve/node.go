@@ -26,7 +26,7 @@ func closeNode(node *cluster.Node, grace time.Duration, logger hclog.Logger) err
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	defer time.AfterFunc(grace+closeTimeout, func() {
-		exitFatally(ctx, errors.New("the node cannot stop: the disk is not responding"), logger)
+		exitFatally(ctx, errors.New("failed to stop the node: the disk is not responding"), logger)
 	}).Stop()
 	if err := node.Close(ctx); err != nil {
 		return fmt.Errorf("failed to close the node: %w", err)

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-var errRejoin = errors.New("the volume is that of a removed member, so this node joins again as a new one")
+var errRejoin = errors.New("the volume belongs to a removed member; rejoining the cluster as a new member")
 
 func (c *Config) validatePod(found *faults) {
 	if (c.podUID == "") != (c.podKubeconfig == "") {
@@ -37,9 +37,9 @@ func preparePod(ctx context.Context, p *pod.Pod, node *cluster.Config, report fu
 	node.Exit = func(err error) {
 		if empty && errors.Is(err, cluster.ErrWiped) {
 			if err = p.RemoveFormerMember(ctx); err == nil {
-				restartPod(ctx, errors.New("the volume was lost, so this node has removed its former member and joins as a new one"), p.Logger)
+				restartPod(ctx, errors.New("the data volume was lost; removed this node's old member entry, and rejoining the cluster as a new member"), p.Logger)
 			}
-			err = fmt.Errorf("the volume was lost, and this node cannot replace its former member: %w", err)
+			err = fmt.Errorf("the data volume was lost, and removing this node's old member entry failed: %w", err)
 		}
 		exit(err)
 	}

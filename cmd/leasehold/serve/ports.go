@@ -13,12 +13,12 @@ import (
 // ports are a node's listeners. etcd is nil without --etcd-listen.
 type ports struct {
 	api, peer, etcd net.Listener
-	turns           *turns // of the handshakes on api and etcd
+	scheduler       *handshakeScheduler // shared by the TLS handshakes of the API port and the etcd port
 }
 
-// openPorts opens the ports and adds each to parts. The etcd port has a quarter of the limit on open files to itself, so that the clients
-// of one port cannot lock out those of the other.
-func openPorts(config Config, room *budget, parts *started) (open ports, err error) {
+// openPorts opens the listeners and adds each to parts, which closes them at shutdown. A quarter of the connections that the open file
+// limit allows is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
+func openPorts(config Config, memoryBudget *budget, parts *started) (opened ports, err error) {
 	listen := func(part, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
@@ -32,28 +32,28 @@ func openPorts(config Config, room *budget, parts *started) (open ports, err err
 	if err != nil {
 		return ports{}, err
 	}
-	if open.api, err = listen("API port", "listen", config.Listen); err != nil {
+	if opened.api, err = listen("API port", "listen", config.Listen); err != nil {
 		return ports{}, err
 	}
-	if open.peer, err = listen("peer port", "peer-listen", config.PeerListen); err != nil {
+	if opened.peer, err = listen("peer port", "peer-listen", config.PeerListen); err != nil {
 		return ports{}, err
 	}
-	open.turns = newTurns(runtime.GOMAXPROCS(0))
+	opened.scheduler = newHandshakeScheduler(runtime.GOMAXPROCS(0))
 	if config.Etcd.Listen != "" {
-		if open.etcd, err = listen("etcd port", "etcd-listen", config.Etcd.Listen); err != nil {
+		if opened.etcd, err = listen("etcd port", "etcd-listen", config.Etcd.Listen); err != nil {
 			return ports{}, err
 		}
-		open.etcd = &greeter{netutil.LimitListener(open.etcd, etcdConnections), open.turns}
+		opened.etcd = &handshakeListener{netutil.LimitListener(opened.etcd, etcdConnections), opened.scheduler}
 	}
-	open.api = &greeter{room.listen(open.api, apiConnections), open.turns}
-	return open, nil
+	opened.api = &handshakeListener{memoryBudget.listen(opened.api, apiConnections), opened.scheduler}
+	return opened, nil
 }
 
-// connectionLimits returns how many connections the API port and the etcd port may have.
+// connectionLimits returns the maximum number of connections to the API port and to the etcd port.
 func connectionLimits(config Config) (api, etcd int, err error) {
-	most, err := process.MaxConnections(1)
+	total, err := process.MaxConnections(1)
 	if config.Etcd.Listen == "" {
-		return most, 0, err
+		return total, 0, err
 	}
-	return most - most/4, max(1, most/4), err
+	return total - total/4, max(1, total/4), err
 }

@@ -48,7 +48,7 @@ func promoteResponding(ctx context.Context, count int, node *cluster.Node, logge
 		if _, err := node.PromoteMember(ctx, member.ID); err != nil {
 			return err
 		}
-		logger.Info("promoting a non-voter, because enough members respond", "member", member.ID, "responding", len(members))
+		logger.Info("promoting a non-voter: the number of reachable members has reached --promote-at", "member", member.ID, "responding", len(members))
 	}
 	return nil
 }

@@ -25,83 +25,84 @@ import (
 )
 
 const (
-	// rejectionKept is how long an entry lasts after its last rejection.
-	rejectionKept = time.Minute
-	// handshakeRejectionKept replaces it for a failed handshake on the etcd port: gRPC waits up to 144 s to reconnect (backoff.DefaultConfig).
-	handshakeRejectionKept = 3 * time.Minute
-	// rejectionsToReport is how many rejections tell a program that retries from a person's single command.
-	rejectionsToReport = 3
+	// rejectionTTL is how long an entry is kept after its most recent rejection.
+	rejectionTTL = time.Minute
+	// handshakeRejectionTTL applies to failed handshakes on the etcd port, where gRPC waits up to 144 s to reconnect (backoff.DefaultConfig).
+	handshakeRejectionTTL = 3 * time.Minute
+	// minRejectionsToReport distinguishes a program that keeps retrying from a single command that a person ran.
+	minRejectionsToReport = 3
 
 	maxRejectedUsers  = 1024
 	maxRejectedLeases = 16 // for each user
 	maxCredentials    = 16384
 )
 
-// rejections knows which known clients get 401, 403 or 429 for Leases.
-type rejections struct {
-	logger   hclog.Logger
-	logLimit *rate.Limiter
-	active   atomic.Bool // users has entries; written under mu
+// rejectionTracker records identified users whose Lease requests get 401, 403 or 429, for the log and for "leasehold status".
+type rejectionTracker struct {
+	logger     hclog.Logger
+	logLimit   *rate.Limiter
+	hasEntries atomic.Bool // whether users is non-empty; written under mu, read without it
 
-	mu          sync.Mutex                       // guards what follows, and the entries
+	mu          sync.Mutex                       // guards the fields below and every rejection in users
 	users       map[string]map[string]*rejection // by user and Lease; no inner map is empty
-	swept       time.Time
-	credentials map[[sha256.Size]byte]string // the users of credentials that were valid
+	lastSweep   time.Time
+	credentials map[[sha256.Size]byte]string // user names, by the digest of credentials that once authenticated
 }
 
 type rejection struct {
 	admin.Rejection
-	reported, logged bool
-	// After a success, a 401 is hidden until the next one. That comes from another client of the same user, so no later success hides it.
-	hidden, shared bool
+	reportable, logged bool
+	// A successful request sets hidden on a 401 entry. If another 401 follows, it must come from a second client of the same user, so
+	// multipleClients is set and later successes no longer hide the entry.
+	hidden, multipleClients bool
 }
 
-func (r *rejection) kept() time.Duration {
+func (r *rejection) ttl() time.Duration {
 	if r.EtcdPort && r.Code == http.StatusUnauthorized {
-		return handshakeRejectionKept
+		return handshakeRejectionTTL
 	}
-	return rejectionKept
+	return rejectionTTL
 }
 
-func newRejections(logger hclog.Logger) *rejections {
-	return &rejections{
+func newRejectionTracker(logger hclog.Logger) *rejectionTracker {
+	return &rejectionTracker{
 		logger: logger, logLimit: rate.NewLimiter(rate.Every(10*time.Second), 10),
 		users: make(map[string]map[string]*rejection), credentials: make(map[[sha256.Size]byte]string),
 	}
 }
 
-// responded implements httpapi.Config.Responded.
-func (t *rejections) responded(r httpapi.LeaseResponse) {
+// recordResponse implements httpapi.Config.Responded.
+func (t *rejectionTracker) recordResponse(r httpapi.LeaseResponse) {
 	if r.Code/100 == 2 {
-		if t.active.Load() {
-			t.served(r)
+		if t.hasEntries.Load() {
+			t.recordSuccess(r)
 		}
 		return
 	}
-	reads := r.Verb == "list" || r.Verb == "watch"
+	isListOrWatch := r.Verb == "list" || r.Verb == "watch"
 	switch {
 	case strings.HasPrefix(r.Verb, "delete"):
 		return
 	case r.Code == http.StatusUnauthorized:
 		r.User = cmp.Or(r.User, t.formerUser(r.Request))
-	case r.Code == http.StatusForbidden && !reads: // a standby may try a watch that it does not need
+	case r.Code == http.StatusForbidden && !isListOrWatch: // a standby client may try a list or watch that it can work without
 	case r.Code == http.StatusTooManyRequests:
 	default:
 		return
 	}
 	if r.User != "" && r.User != auth.Anonymous {
-		urgent := r.Verb == "update" || r.Verb == "watch" && r.Code == http.StatusTooManyRequests
-		t.add(admin.Rejection{User: r.User, Lease: leaseOf(r.Namespace, r.Name), Verb: r.Verb, Code: r.Code}, urgent)
+		reportNow := r.Verb == "update" || r.Verb == "watch" && r.Code == http.StatusTooManyRequests
+		t.add(admin.Rejection{User: r.User, Lease: leaseKey(r.Namespace, r.Name), Verb: r.Verb, Code: r.Code}, reportNow)
 	}
 }
 
-// unlisted implements etcd.Config.Unlisted.
-func (t *rejections) unlisted(name string) {
+// etcdClientNotAllowed implements etcd.Config.Unlisted: it records a certificate whose common name is not in --etcd-client-names.
+func (t *rejectionTracker) etcdClientNotAllowed(name string) {
 	t.add(admin.Rejection{User: name, Code: http.StatusForbidden, EtcdPort: true}, false)
 }
 
-// etcdHandshakeFailed records a client of the etcd port whose certificate one of cas has signed, but that is revoked or has expired.
-func (t *rejections) etcdHandshakeFailed(err error, cas *x509.CertPool) {
+// etcdHandshakeFailed records a client of the etcd port whose certificate is signed by a CA in cas, but is revoked or has expired.
+func (t *rejectionTracker) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 	if revoked, ok := errors.AsType[*trust.RevokedError](err); ok {
 		t.add(admin.Rejection{User: revoked.CommonName, Code: http.StatusUnauthorized, EtcdPort: true}, false)
 	}
@@ -110,58 +111,60 @@ func (t *rejections) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 		if !auth.Expired(leaf, err) {
 			return
 		}
-		// crypto/x509 reports the expiry before it checks the signature.
-		before := x509.VerifyOptions{Roots: cas, CurrentTime: leaf.NotAfter, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-		before.Intermediates = x509.NewCertPool()
+		// crypto/x509 reports expiry before it checks the signature, so verify again at a time when the certificate was valid.
+		beforeExpiry := x509.VerifyOptions{Roots: cas, CurrentTime: leaf.NotAfter, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+		beforeExpiry.Intermediates = x509.NewCertPool()
 		for _, certificate := range failed.UnverifiedCertificates[1:] {
-			before.Intermediates.AddCert(certificate)
+			beforeExpiry.Intermediates.AddCert(certificate)
 		}
-		if _, err := leaf.Verify(before); err == nil {
+		if _, err := leaf.Verify(beforeExpiry); err == nil {
 			t.add(admin.Rejection{User: leaf.Subject.CommonName, Code: http.StatusUnauthorized, EtcdPort: true}, false)
 		}
 	}
 }
 
-// add records a rejection. At a limit the entries that still count stay, or many Leases would displace each other before any is reported.
-func (t *rejections) add(next admin.Rejection, urgent bool) {
-	next.User, next.Last = clip(next.User), time.Now()
+// add records a rejection. reportNow reports it without waiting for minRejectionsToReport. At maxRejectedLeases, add evicts only hidden
+// entries and, with reportNow, unreported ones. Otherwise many Leases would evict each other before any was reported.
+func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
+	next.User, next.Last = truncateName(next.User), time.Now()
 	t.mu.Lock()
 	t.sweep(next.Last)
 	leases := t.users[next.User]
 	if leases == nil && len(t.users) < maxRejectedUsers {
 		leases = make(map[string]*rejection)
 		t.users[next.User] = leases
-		t.active.Store(true)
+		t.hasEntries.Store(true)
 	}
 	entry := leases[next.Lease]
 	if entry == nil && len(leases) >= maxRejectedLeases {
-		maps.DeleteFunc(leases, func(_ string, other *rejection) bool { return other.hidden || urgent && !other.reported })
+		maps.DeleteFunc(leases, func(_ string, other *rejection) bool { return other.hidden || reportNow && !other.reportable })
 	}
 	if entry == nil && leases != nil && len(leases) < maxRejectedLeases {
 		entry = &rejection{}
 		leases[next.Lease] = entry
 	}
-	log := false
+	shouldLog := false
 	if entry != nil {
-		if entry.Verb == "update" { // so that a read does not disprove it
+		if entry.Verb == "update" { // keep this verb, so that a later successful read does not clear the entry
 			next.Verb = entry.Verb
 		}
-		next.Count, entry.shared, entry.hidden = entry.Count+1, entry.shared || entry.hidden, false
-		entry.Rejection, entry.reported = next, entry.reported || urgent || next.Count >= rejectionsToReport
-		log = entry.reported && !entry.logged && t.logLimit.Allow()
-		entry.logged = entry.logged || log
+		next.Count, entry.multipleClients, entry.hidden = entry.Count+1, entry.multipleClients || entry.hidden, false
+		entry.Rejection, entry.reportable = next, entry.reportable || reportNow || next.Count >= minRejectionsToReport
+		shouldLog = entry.reportable && !entry.logged && t.logLimit.Allow()
+		entry.logged = entry.logged || shouldLog
 	}
 	t.mu.Unlock()
 	switch {
-	case log && next.EtcdPort:
+	case shouldLog && next.EtcdPort:
 		t.logger.Warn("rejecting a known client on the etcd port", "user", hclog.Quote(next.User), "code", next.Code)
-	case log:
+	case shouldLog:
 		t.logger.Warn("rejecting a known client", "user", hclog.Quote(next.User), "lease", hclog.Quote(next.Lease), "verb", next.Verb, "code", next.Code)
 	}
 }
 
-// served removes the entries that a successful request disproves. A watch disproves none, because it is reported when it ends.
-func (t *rejections) served(r httpapi.LeaseResponse) {
+// recordSuccess clears the entries that a successful request shows to be resolved. Watches are ignored: their success is recorded only when
+// they close, so it may be out of date.
+func (t *rejectionTracker) recordSuccess(r httpapi.LeaseResponse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sweep(time.Now())
@@ -169,44 +172,44 @@ func (t *rejections) served(r httpapi.LeaseResponse) {
 	if leases == nil || r.Verb == "watch" {
 		return
 	}
-	own, writes := leaseOf(r.Namespace, r.Name), r.Verb == "create" || r.Verb == "update" || r.Verb == "patch"
-	for _, lease := range []string{own, leaseOf(r.Namespace, "")} { // a rejected create may have no name
+	requested, isWrite := leaseKey(r.Namespace, r.Name), r.Verb == "create" || r.Verb == "update" || r.Verb == "patch"
+	for _, lease := range []string{requested, leaseKey(r.Namespace, "")} { // a rejected create may have no name
 		switch entry := leases[lease]; {
-		case entry == nil, entry.Verb != r.Verb && !(writes && lease == own):
+		case entry == nil, entry.Verb != r.Verb && !(isWrite && lease == requested):
 		case entry.Code == http.StatusUnauthorized:
-			entry.hidden = !entry.shared
+			entry.hidden = !entry.multipleClients
 		default:
 			delete(leases, lease)
 		}
 	}
 	if len(leases) == 0 {
-		delete(t.users, clip(r.User))
+		delete(t.users, truncateName(r.User))
 	}
-	t.active.Store(len(t.users) > 0)
+	t.hasEntries.Store(len(t.users) > 0)
 }
 
-// sweep removes expired entries, at most once a second. The caller holds t.mu.
-func (t *rejections) sweep(now time.Time) {
-	if now.Sub(t.swept) < time.Second {
+// sweep removes expired entries, at most once a second. The caller must hold t.mu.
+func (t *rejectionTracker) sweep(now time.Time) {
+	if now.Sub(t.lastSweep) < time.Second {
 		return
 	}
 	maps.DeleteFunc(t.users, func(_ string, leases map[string]*rejection) bool {
-		maps.DeleteFunc(leases, func(_ string, entry *rejection) bool { return now.Sub(entry.Last) >= entry.kept() })
+		maps.DeleteFunc(leases, func(_ string, entry *rejection) bool { return now.Sub(entry.Last) >= entry.ttl() })
 		return len(leases) == 0
 	})
-	t.swept = now
-	t.active.Store(len(t.users) > 0)
+	t.lastSweep = now
+	t.hasEntries.Store(len(t.users) > 0)
 }
 
-// report returns the entries for the status. Every user's first Lease comes before any user's second.
-func (t *rejections) report() []admin.Rejection {
+// report returns the rejections to show in the node status. The order lists one Lease per user first, so that truncation keeps most users.
+func (t *rejectionTracker) report() []admin.Rejection {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sweep(time.Now())
 	var all []admin.Rejection
 	for _, leases := range t.users {
 		for _, entry := range leases {
-			if entry.reported && !entry.hidden {
+			if entry.reportable && !entry.hidden {
 				all = append(all, entry.Rejection)
 			}
 		}
@@ -215,52 +218,52 @@ func (t *rejections) report() []admin.Rejection {
 	return slices.Clip(all[:min(len(all), admin.MaxRejections)])
 }
 
-// remember records the user of a request's credentials, so that the client is still known after they have become invalid.
-func (t *rejections) remember(r *http.Request, user string) {
-	digest, given := credentialsOf(r)
-	if !given || user == auth.Anonymous {
+// rememberCredentials maps a request's credentials to their user, so that a 401 can be attributed after the credentials become invalid.
+func (t *rejectionTracker) rememberCredentials(r *http.Request, user string) {
+	digest, present := credentialsDigest(r)
+	if !present || user == auth.Anonymous {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, known := t.credentials[digest]; !known && len(t.credentials) >= maxCredentials {
-		for other := range t.credentials { // a random one
+		for other := range t.credentials { // evict an arbitrary entry
 			delete(t.credentials, other)
 			break
 		}
 	}
-	t.credentials[digest] = clip(user)
+	t.credentials[digest] = truncateName(user)
 }
 
-// formerUser returns the user that a request's credentials or its connection had while they were valid, or "".
-func (t *rejections) formerUser(r *http.Request) string {
-	digest, given := credentialsOf(r)
-	if !given {
+// formerUser returns the user that the request's credentials, or else its connection, last authenticated as. It returns "" if unknown.
+func (t *rejectionTracker) formerUser(r *http.Request) string {
+	digest, present := credentialsDigest(r)
+	if !present {
 		return ""
 	}
 	t.mu.Lock()
 	user := t.credentials[digest]
 	t.mu.Unlock()
 	if user == "" {
-		if user = memory.UserOf(r); user != "" { // its token has changed since the connection's first request
-			t.remember(r, user)
+		if user = memory.UserOf(r); user != "" { // the client has rotated its token since the connection's first request
+			t.rememberCredentials(r, user)
 		}
 	}
 	return user
 }
 
-// credentialsOf returns a digest of a request's certificate and token, and whether it has either.
-func credentialsOf(r *http.Request) (digest [sha256.Size]byte, given bool) {
+// credentialsDigest returns a digest of a request's client certificate and Authorization header, and whether either is present.
+func credentialsDigest(r *http.Request) (digest [sha256.Size]byte, present bool) {
 	sent := []byte(r.Header.Get("Authorization"))
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		sent = append(append(sent, 0), r.TLS.PeerCertificates[0].Raw...) // a header has no zero byte
+		sent = append(append(sent, 0), r.TLS.PeerCertificates[0].Raw...) // 0 is a safe separator: a header cannot contain it
 	}
 	return sha256.Sum256(sent), len(sent) > 0
 }
 
-func leaseOf(namespace, name string) string {
-	return clip(cmp.Or(namespace, "*")) + "/" + clip(cmp.Or(name, "*"))
+func leaseKey(namespace, name string) string {
+	return truncateName(cmp.Or(namespace, "*")) + "/" + truncateName(cmp.Or(name, "*"))
 }
 
-// clip returns a bounded copy of a client's text.
-func clip(text string) string { return strings.Clone(text[:min(len(text), maxClientName)]) }
+// truncateName copies at most maxClientName bytes of a client-supplied string, so that the original is not kept in memory.
+func truncateName(text string) string { return strings.Clone(text[:min(len(text), maxClientName)]) }

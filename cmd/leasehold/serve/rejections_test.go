@@ -29,8 +29,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
-func respond(table *rejections, user, verb, name string, code int) {
-	table.responded(httpapi.LeaseResponse{Request: new(http.Request), User: user, Verb: verb, Namespace: "ns", Name: name, Code: code})
+func respond(table *rejectionTracker, user, verb, name string, code int) {
+	table.recordResponse(httpapi.LeaseResponse{Request: new(http.Request), User: user, Verb: verb, Namespace: "ns", Name: name, Code: code})
 }
 
 func TestWhichRejectionsAreReported(t *testing.T) {
@@ -65,7 +65,7 @@ func TestWhichRejectionsAreReported(t *testing.T) {
 		"create 403, create 403, create 403, create 201":                false,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			table := newRejections(hclog.NewNullLogger())
+			table := newRejectionTracker(hclog.NewNullLogger())
 			for step := range strings.SplitSeq(script, ", ") {
 				if pause, err := time.ParseDuration(step); err == nil {
 					time.Sleep(pause)
@@ -80,9 +80,9 @@ func TestWhichRejectionsAreReported(t *testing.T) {
 			}
 			assert.Equal(t, reported, len(table.report()) > 0, script)
 
-			time.Sleep(rejectionKept)
+			time.Sleep(rejectionTTL)
 			respond(table, "carol", "update", "lease", 200)
-			assert.False(t, table.active.Load(), "renewals take no lock once the entries have expired: %s", script)
+			assert.False(t, table.hasEntries.Load(), "renewals take no lock once the entries have expired: %s", script)
 		})
 	}
 }
@@ -90,9 +90,9 @@ func TestWhichRejectionsAreReported(t *testing.T) {
 func TestRejectionsAreBoundedAndOneUserCannotHideAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		table := newRejections(hclog.New(&hclog.LoggerOptions{Output: &log}))
+		table := newRejectionTracker(hclog.New(&hclog.LoggerOptions{Output: &log}))
 		long := "a\n" + strings.Repeat("a", 1000)
-		for range rejectionsToReport {
+		for range minRejectionsToReport {
 			for i := range 5000 {
 				respond(table, long, "patch", fmt.Sprint(i, long), 403)
 			}
@@ -109,7 +109,7 @@ func TestRejectionsAreBoundedAndOneUserCannotHideAnother(t *testing.T) {
 
 		for i := range 2 * maxCredentials {
 			respond(table, fmt.Sprint("user", i), "update", "lease", 403)
-			table.remember(&http.Request{Header: http.Header{"Authorization": {fmt.Sprint("Bearer ", i)}}}, "user")
+			table.rememberCredentials(&http.Request{Header: http.Header{"Authorization": {fmt.Sprint("Bearer ", i)}}}, "user")
 		}
 		assert.Len(t, table.users, maxRejectedUsers)
 		assert.Len(t, table.credentials, maxCredentials)
@@ -119,14 +119,14 @@ func TestRejectionsAreBoundedAndOneUserCannotHideAnother(t *testing.T) {
 }
 
 func TestHostsThatHaveNewCredentialsDoNotHideThoseThatDoNot(t *testing.T) {
-	table := newRejections(hclog.NewNullLogger())
+	table := newRejectionTracker(hclog.NewNullLogger())
 	for _, code := range []int{401, 200} {
 		for i := range maxRejectedLeases {
 			respond(table, "hosts", "update", fmt.Sprint("renewed", i), code)
 		}
 	}
 	require.Empty(t, table.report())
-	for range rejectionsToReport {
+	for range minRejectionsToReport {
 		respond(table, "hosts", "get", "standby", 401)
 	}
 	respond(table, "hosts", "update", "forgotten", 401)
@@ -135,14 +135,14 @@ func TestHostsThatHaveNewCredentialsDoNotHideThoseThatDoNot(t *testing.T) {
 
 func TestAFailedEtcdHandshakeStaysReportedAtTheLongestBackoffOfGRPC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		table := newRejections(hclog.NewNullLogger())
+		table := newRejectionTracker(hclog.NewNullLogger())
 		longest := time.Duration(float64(backoff.DefaultConfig.MaxDelay) * (1 + backoff.DefaultConfig.Jitter))
-		for range rejectionsToReport {
+		for range minRejectionsToReport {
 			table.etcdHandshakeFailed(&trust.RevokedError{CommonName: "apiserver"}, nil)
 			time.Sleep(longest)
 		}
 		assert.Len(t, table.report(), 1)
-		time.Sleep(handshakeRejectionKept - longest)
+		time.Sleep(handshakeRejectionTTL - longest)
 		assert.Empty(t, table.report())
 	})
 }
@@ -176,8 +176,8 @@ func TestAnExpiredEtcdClientOfAnIntermediateCAIsReported(t *testing.T) {
 	roots.AddCert(chain[2])
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots})
 
-	table := newRejections(hclog.NewNullLogger())
-	for range rejectionsToReport {
+	table := newRejectionTracker(hclog.NewNullLogger())
+	for range minRejectionsToReport {
 		table.etcdHandshakeFailed(&tls.CertificateVerificationError{UnverifiedCertificates: chain[:2], Err: err}, roots)
 	}
 	require.Len(t, table.report(), 1)
@@ -185,10 +185,10 @@ func TestAnExpiredEtcdClientOfAnIntermediateCAIsReported(t *testing.T) {
 }
 
 func TestASuccessfulRenewalIsObservedWithoutAnAllocation(t *testing.T) {
-	table, renewal := newRejections(hclog.NewNullLogger()), httpapi.LeaseResponse{User: "alice", Verb: "update", Namespace: "ns", Name: "a", Code: 200}
-	assert.Zero(t, testing.AllocsPerRun(10, func() { table.responded(renewal) }))
+	table, renewal := newRejectionTracker(hclog.NewNullLogger()), httpapi.LeaseResponse{User: "alice", Verb: "update", Namespace: "ns", Name: "a", Code: 200}
+	assert.Zero(t, testing.AllocsPerRun(10, func() { table.recordResponse(renewal) }))
 	respond(table, "bob", "update", "b", 403)
-	assert.Zero(t, testing.AllocsPerRun(10, func() { table.responded(renewal) }))
+	assert.Zero(t, testing.AllocsPerRun(10, func() { table.recordResponse(renewal) }))
 }
 
 // Each request has a new connection.
@@ -249,7 +249,7 @@ func TestTheStatusHasRejectedClientsOnlyIfTheyAreKnown(t *testing.T) {
 	assert.Equal(t, 403, send(j.client("ca", "dry-run"), "", "PUT", lease+"?dryRun=All"))
 	assert.Equal(t, 403, send(j.client("ca", "no-lease"), "", "PUT", "/api/v1/namespaces/default"))
 	lapsed := []*tls.Config{expired("etcd-ca", "expired-apiserver"), expired("other-ca", "expired-etcd-stranger")}
-	for range rejectionsToReport {
+	for range minRejectionsToReport {
 		for _, client := range lapsed {
 			assert.Equal(t, codes.Unavailable, j.callEtcd(client))
 		}

@@ -84,12 +84,12 @@ func tellRemoval(node *cluster.Node, config Config, logger hclog.Logger) error {
 		return nil
 	case errors.Is(err, cluster.ErrNotMember) && config.podUID != "":
 		if err := config.pod(logger).Rejoin(); err != nil {
-			logger.Info("this node is not a member and exits", "reason", err)
+			logger.Info("exiting because this node is not a member of the cluster", "reason", err)
 			return nil
 		}
 		return errRejoin
 	case errors.Is(err, cluster.ErrNotMember):
-		logger.Info("this node was removed from the cluster and exits; to add it again, start it with --join and a new, empty data directory",
+		logger.Info("this node was removed from the cluster and is exiting; to add it again, start it with --join and a new, empty data directory",
 			"reason", err, "directory", config.DataDir)
 		return nil
 	}
@@ -101,7 +101,7 @@ func unlessStopped(ctx context.Context, err error, logger hclog.Logger) error {
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err
 	}
-	logger.Info("stopped before the data directory was open", "reason", err)
+	logger.Info("stopped during startup, before the data directory was open", "reason", err)
 	return nil
 }
 

@@ -32,7 +32,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-// Command returns the command serve.
+// Command returns the "leasehold serve" command.
 func Command() *cobra.Command {
 	var (
 		config           Config
@@ -84,9 +84,9 @@ Certificates, tokens, RBAC manifests and the authentication configuration are re
 			}
 			logger := process.NewLogger(cmd.ErrOrStderr(), config.LogLevel, config.LogFormat)
 			process.LogLibraries(logger.Named("library"))
-			tellUnknownVariables(cmd.Flags(), logger)
+			warnUnknownVariables(cmd.Flags(), logger)
 			err := serve(ctx, config, hangup, logger)
-			if errors.Is(err, errStillMember) || errors.Is(err, errRejoin) || diskFull(err) { // a disk can fill up again during the start
+			if errors.Is(err, errStillMember) || errors.Is(err, errRejoin) || diskFull(err) { // the disk can fill up again during startup
 				process.Restart(ctx, err, logger)
 			}
 			return err
@@ -100,28 +100,27 @@ Certificates, tokens, RBAC manifests and the authentication configuration are re
 	return command
 }
 
-func tellUnknownVariables(flags *pflag.FlagSet, logger hclog.Logger) {
+func warnUnknownVariables(flags *pflag.FlagSet, logger hclog.Logger) {
 	if seeded.Instrumented {
-		return // the instrumented binary reads variables that are no flags
+		return // the fault injection build reads environment variables that have no flag
 	}
 	for _, name := range setting.Unknown(flags, os.Environ()) {
-		logger.Warn("ignoring environment variable that matches no flag of serve", "variable", name)
+		logger.Warn("ignoring environment variable that does not match any flag of leasehold serve", "variable", name)
 	}
 }
 
-// serve runs a node until ctx ends or something fails. On each SIGHUP it reloads its files.
+// serve runs a node until ctx is canceled, a listener fails, or the node is removed from the cluster. SIGHUP reloads certificates, tokens and RBAC.
 //
-// Each part that has started is added to parts, which stop in reverse when serve returns, after a failed start too.
+// Each component is added to parts once it has started. When serve returns, even after a failed startup, they are stopped in reverse order.
 func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger hclog.Logger) (err error) {
 	parts := &started{logger: logger}
 	defer parts.stop()
 
-	giveBack := borrowFiles(config, parts, logger)
+	restoreOwnership := borrowFiles(config, parts, logger)
+	memoryBudget := newBudget(logger)
 
-	room := newBudget(logger)
-
-	// The ports come first: a port in use is a fault of the configuration, and must show before the node takes part in anything.
-	ports, err := openPorts(config, room, parts)
+	// Open the ports first: a port in use is a configuration error, which must be reported before the node contacts the cluster.
+	ports, err := openPorts(config, memoryBudget, parts)
 	if err != nil {
 		return err
 	}
@@ -129,28 +128,28 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	parts.add("profiles", stopDebug) // until the node has closed, so that a stop that hangs can be profiled
+	parts.add("profiles", stopDebug) // stops after the Raft node, so that a hanging shutdown can be profiled
 
-	// Files are reloaded, and requests audited, until the API server has closed.
-	keeper, who, err := readFiles(config, logger)
+	// The file reloaders and the audit log start before the API server, so that they keep running until it has closed.
+	certificates, access, err := readFiles(config, logger)
 	if err != nil {
 		return err
 	}
-	parts.addWithin(process.ReadGrace, "reload of certificates", process.Background(ctx, keeper.Run))
-	who.authenticator.Authorities = keeper.ClientAuthorities
-	who.authenticator.Revocations = keeper.ClientRevocations
+	parts.addWithin(process.ReadGrace, "certificate reloader", process.Background(ctx, certificates.Run))
+	access.authenticator.Authorities = certificates.ClientAuthorities
+	access.authenticator.Revocations = certificates.ClientRevocations
 	if config.SharedCA {
-		who.authenticator.CertificateGroups = []string{auth.Masters} // each holder could join as a member anyway
+		access.authenticator.CertificateGroups = []string{auth.Masters} // any certificate from the shared CA could join the cluster anyway
 	}
-	who.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, keeper.FrontProxyAuthorities)
-	parts.addWithin(process.ReadGrace, "reload of tokens and RBAC", who.start())
-	events, reopenAudit, stopAudit, err := startAudit(ctx, config.Audit, config.ShutdownGrace, logger)
+	access.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, certificates.FrontProxyAuthorities)
+	parts.addWithin(process.ReadGrace, "token and RBAC reloader", access.start())
+	auditLog, reopenAudit, stopAudit, err := startAudit(ctx, config.Audit, config.ShutdownGrace, logger)
 	if err != nil {
 		return err
 	}
 	parts.add("audit log", stopAudit)
-	reload := process.OnHangup(hangup, reloadNode(keeper, who, reopenAudit, logger))
-	parts.addWithin(process.ReadGrace, "reload on SIGHUP", process.Background(ctx, reload)) // it reopens the audit log, so it stops before that
+	reload := process.OnHangup(hangup, reloadNode(certificates, access, reopenAudit, logger))
+	parts.addWithin(process.ReadGrace, "SIGHUP handler", process.Background(ctx, reload)) // reopens the audit log, so it must stop before the audit log
 
 	tracer, stopTracing, err := startTracing(ctx, config.Tracing, config.ID, logger)
 	if err != nil {
@@ -164,47 +163,47 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if seeded.Instrumented {
 		logger.Warn("this binary is for fault injection tests only: it can be configured to lose data")
 	}
-	entrance := &doorway{who: who}
-	server := newAPIServer(httpapi.NewHTTPServer(entrance, keeper.API(), logger.Named("http")), ports.api)
-	handshakes := newHandshakes(logger.Named("tls"))
-	server.ErrorLog = handshakes.ofAPI(server.ErrorLog)
-	room.clients.Observe(server.Server)
-	failed := make(chan error, 2) // of the API port and the etcd port
-	go func() { failed <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
-	parts.add("API server", func() { server.Close() }) // it answers health checks while the node opens
+	startup := &startupHandler{access: access}
+	server := newAPIServer(httpapi.NewHTTPServer(startup, certificates.API(), logger.Named("http")), ports.api)
+	handshakeErrors := newHandshakeFailures(logger.Named("tls"))
+	server.ErrorLog = handshakeErrors.wrapErrorLog(server.ErrorLog)
+	memoryBudget.clients.Observe(server.Server)
+	serveErrors := make(chan error, 2) // one error each from the API server and the etcd server
+	go func() { serveErrors <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
+	parts.add("API server", func() { server.Close() }) // started early, to serve health checks while the data directory is opened
 
-	data := newVolume(config.DataDir)
-	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(room.limit.Quota(), data.quota))
-	self, costs, leaving := newAccount(config, keeper, who), nodemetrics.NewMeters(), newRemoval()
-	self.clients = &room.clients
-	directory := nodeDirectory(config, ports.peer, keeper, events, logger)
-	directory.Answer = self.answer
-	directory.Meters = data.observe(costs.Reporters())
-	directory.Exit = func(err error) { exitFatally(ctx, err, logger) }
-	directory.Leave = leaving.leave
-	directory.AwaitDisk = entrance.awaitDisk
+	dataVolume := newVolume(config.DataDir)
+	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(memoryBudget.limit.Quota(), dataVolume.quota))
+	nodeStatus, meters, removalRequest := newAccount(config, certificates, access), nodemetrics.NewMeters(), newRemoval()
+	nodeStatus.clients = &memoryBudget.clients
+	nodeConfig := nodeDirectory(config, ports.peer, certificates, auditLog, logger)
+	nodeConfig.Answer = nodeStatus.answer
+	nodeConfig.Meters = dataVolume.observe(meters.Reporters())
+	nodeConfig.Exit = func(err error) { exitFatally(ctx, err, logger) }
+	nodeConfig.Leave = removalRequest.leave
+	nodeConfig.AwaitDisk = startup.setDiskError
 	pod := config.pod(logger)
 	if config.podUID != "" {
-		parts.addWithin(process.ReadGrace, "configuration of the Pod", watchPodConfig(ctx, self, logger))
+		parts.addWithin(process.ReadGrace, "Pod configuration watcher", watchPodConfig(ctx, nodeStatus, logger))
 		pod.BeginSettling(ctx)
-		entrance.settling, self.settling = pod.Settling, pod.Settling
-		if self.emptyPod, err = preparePod(ctx, pod, &directory.Config, entrance.awaitPod); err != nil {
+		startup.settling, nodeStatus.settling = pod.Settling, pod.Settling
+		if nodeStatus.emptyPod, err = preparePod(ctx, pod, &nodeConfig.Config, startup.setPodWaitReason); err != nil {
 			return unlessStopped(ctx, err, logger)
 		}
 	}
-	stopTelling := process.TellSystemdOfWait(ctx, entrance.awaited, logger)
-	node, err := cluster.OpenDirectory(ctx, directory)
-	stopTelling()
+	stopNotifying := process.TellSystemdOfWait(ctx, startup.waitStatus, logger)
+	node, err := cluster.OpenDirectory(ctx, nodeConfig)
+	stopNotifying()
 	if err != nil {
 		return unlessStopped(ctx, explainOwner(err, config.DataDir), logger)
 	}
-	ports.turns.yieldTo(node.Barrier)
-	limited := newClientNode(node, config.QuotaBytes, data)
-	store := newLeavingStore(limited)
-	// The next parts stop after the node: operators can ask for the status until it has closed, and a slow disk of backups does not delay
-	// the transfer of its leadership. No return may come before the node itself is added, or it would stay open.
-	parts.add("comparison with other members", self.begin(ctx, node))
-	parts.addWithin(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, self.members, logger))
+	ports.scheduler.setReadBarrier(node.Barrier)
+	quotaNode := newClientNode(node, config.QuotaBytes, dataVolume)
+	store := newLeavingStore(quotaNode)
+	// The next components are added before "node", so they stop after it: the status stays available until the node has closed, and a slow
+	// backup disk does not delay the leadership transfer. Do not return before "node" is added, or the node would never be closed.
+	parts.add("member settings comparison", nodeStatus.begin(ctx, node))
+	parts.addWithin(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.members, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
 	parts.add("backups", stopBackups)
 	if config.mayBootstrap() {
@@ -213,126 +212,127 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if config.podUID != "" {
 		parts.addWithin(process.ReadGrace, "Pod", watchPod(ctx, pod, node))
 	}
-	disks := startDiskMetrics(ctx, &config, parts)
+	diskMetrics := startDiskMetrics(ctx, &config, parts)
 	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
 
-	monitor := holders.New(node, config.DataDir, logger.Named("leases"))
-	parts.addWithin(process.ReadGrace, "log of holders", process.Background(ctx, monitor.Run))
-	runControllers, controllerMetrics, err := newControllers(node, node, self, &config, logger)
+	holderMonitor := holders.New(node, config.DataDir, logger.Named("leases"))
+	parts.addWithin(process.ReadGrace, "Lease holder log", process.Background(ctx, holderMonitor.Run))
+	runControllers, controllerMetrics, err := newControllers(node, node, nodeStatus, &config, logger)
 	if err != nil {
 		return err
 	}
-	publishIdentity, err := newPublisher(node, self, &config, logger)
+	publishIdentity, err := newPublisher(node, nodeStatus, &config, logger)
 	if err != nil {
 		return err
 	}
-	mainEtcd, err := openMainEtcd(&config, keeper, parts)
+	mainEtcd, err := openMainEtcd(&config, certificates, parts)
 	if err != nil {
 		return err
 	}
 	mover := newMover(node, mainEtcd, &config, logger)
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, limited, mainEtcd, mover, store.leaving, keeper, handshakes, who.rejected, tracer, config, failed, logger)
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, mover, store.leaving, certificates, handshakeErrors, access.rejected, tracer, config, serveErrors, logger)
 	parts.add("etcd server", stopEtcd)
 	var etcdMetrics []prometheus.Collector
 	if etcdPort != nil {
 		etcdMetrics = []prometheus.Collector{etcdPort, mover}
 	}
-	self.mover.Store(mover)
+	nodeStatus.mover.Store(mover)
 	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
 	if config.PromoteAt > 0 {
 		promotion := promoteAt(config.PromoteAt, node, logger)
 		parts.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
 	}
-	collectors := slices.Concat(etcdMetrics, backupMetrics, disks, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{self, nodemetrics.Status{Node: node}, version.Collector(), costs, raftMetrics, keeper, handshakes, who, &room.clients, monitor})
-	elections := newElection(node, cluster.TimingOf(config.ElectionTimeout), ports.turns.remeasure)
+	collectors := slices.Concat(etcdMetrics, backupMetrics, diskMetrics, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{nodeStatus, nodemetrics.Status{Node: node}, version.Collector(), meters, raftMetrics, certificates, handshakeErrors, access, &memoryBudget.clients, holderMonitor})
+	elections := newElection(node, cluster.TimingOf(config.ElectionTimeout), ports.scheduler.resetBarrierLatency)
 	parts.add("election observer", process.Background(ctx, elections.run))
-	door, err := openDoor(store, node, elections, who, self, events, tracer, collectors, monitor, room, config, logger)
+	apiHandler, err := newAPIHandler(store, node, elections, access, nodeStatus, auditLog, tracer, collectors, holderMonitor, memoryBudget, config, logger)
 	if err != nil {
 		return err
 	}
-	giveBack()
-	entrance.agreement = &self.agreement
-	entrance.open(door)
-	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // before the node closes: a node without requests can transfer its leadership
-	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // its writes need a node that serves
-	parts.add("controllers", process.Background(ctx, runControllers))         // their writes need a node that serves
-	parts.add("check of connections", process.Background(ctx, func(ctx context.Context) { who.checkConnections(ctx, &room.clients) }))
-	parts.add("memory management", process.Background(ctx, room.run))
-	depart := func(longest time.Duration) {
-		self.leaving.Store(true)
-		store.leave(min(reconnect.Period(room.clients.Count()), longest), elections.awaitAlone)
+	restoreOwnership()
+	startup.agreement = &nodeStatus.agreement
+	startup.setAPIHandler(apiHandler)
+	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // drain first, so that the node can transfer leadership when it closes
+	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // writes to the store, so it must stop before the node
+	parts.add("controllers", process.Background(ctx, runControllers))         // write to the store, so they must stop before the node
+	parts.add("client certificate recheck", process.Background(ctx, func(ctx context.Context) { access.checkConnections(ctx, &memoryBudget.clients) }))
+	parts.add("memory management", process.Background(ctx, memoryBudget.run))
+	closeWatches := func(maxDuration time.Duration) {
+		nodeStatus.leaving.Store(true)
+		store.leave(min(reconnect.Period(memoryBudget.clients.Count()), maxDuration), elections.awaitAlone)
 	}
-	parts.add("watches", func() { depart(reconnect.Longest) }) // it can take long, so all other parts still run
+	parts.add("watches", func() { closeWatches(reconnect.Longest) }) // closing watches can be slow, so it runs before anything else stops
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
-		"memory", int64(room.limit), "quota", config.QuotaBytes, "max_connections", room.clients.Max)
-	// The start is complete without a quorum, or the first node of three could not be started.
+		"memory", int64(memoryBudget.limit), "quota", config.QuotaBytes, "max_connections", memoryBudget.clients.Max)
+	// Report readiness to systemd without waiting for a quorum. Otherwise, starting the first of three nodes would time out.
 	defer process.NotifySystemd(ctx, progressCheck(node.Summary), logger)()
 
 	select {
 	case <-ctx.Done():
 		logger.Info("stopping")
-	case err = <-failed:
-	case <-leaving.asked:
+	case err = <-serveErrors:
+	case <-removalRequest.asked:
 		if config.podUID != "" {
-			_ = pod.RecordService() // it may not have been ready yet; if this fails, it joins again
+			// Record that this Pod was a member, in case it never became ready. If this fails, the node rejoins after its removal.
+			_ = pod.RecordService()
 		}
-		depart(departForRemoval)
-		leaving.empty(func() { drain(server, stopEtcd, config, logger) })
+		closeWatches(departForRemoval)
+		removalRequest.empty(func() { drain(server, stopEtcd, config, logger) })
 		err = awaitRemoval(ctx, node)
 	case <-node.Removed():
 	}
 	return errors.Join(err, tellRemoval(node, config, logger))
 }
 
-// openDoor returns the handler of the API port.
-func openDoor(store httpapi.Store, node *cluster.Node, elections *election, who *identities, self *account, events *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, monitor *holders.Monitor, room *budget, config Config, logger hclog.Logger) (http.Handler, error) {
+// newAPIHandler registers the metrics collectors and returns the HTTP handler of the API port.
+func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *election, access *identities, nodeStatus *account, auditLog *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, holderMonitor *holders.Monitor, memoryBudget *budget, config Config, logger hclog.Logger) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	for _, collector := range collectors {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
 		}
 	}
-	extra := map[string]httpapi.Extra{
-		admin.StatusPath:   {Method: http.MethodGet, Answer: self.tell},
-		admin.UsersPath:    {Method: http.MethodGet, Answer: self.tellUsers},
-		admin.MovePath:     admin.Move(self.mover.Load()),
+	adminRoutes := map[string]httpapi.Extra{
+		admin.StatusPath:   {Method: http.MethodGet, Answer: nodeStatus.tell},
+		admin.UsersPath:    {Method: http.MethodGet, Answer: nodeStatus.tellUsers},
+		admin.MovePath:     admin.Move(nodeStatus.mover.Load()),
 		admin.TransferPath: {Method: http.MethodPost, Answer: admin.TransferLeader(node)},
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID, node.Ancestry)},
 	}
-	admin.AddMemberPaths(extra, node)
+	admin.AddMemberPaths(adminRoutes, node)
 	connections, _, err := connectionLimits(config)
 	if err != nil {
 		return nil, err
 	}
-	settings := httpapi.Config{
-		Authenticator: attributing{who.authenticator, who.rejected},
-		Rights:        who.allRights,
+	apiConfig := httpapi.Config{
+		Authenticator: attributing{access.authenticator, access.rejected},
+		Rights:        access.allRights,
 		Logger:        logger.Named("httpapi"),
 		Version:       version.Number,
 		Metrics:       registry,
-		CountLeases:   monitor.CountLeases,
+		CountLeases:   holderMonitor.CountLeases,
 		MaxInFlight:   config.MaxInFlight,
 		MaxWatches:    config.MaxWatches,
 		QueueWait:     cluster.TimingOf(config.ElectionTimeout).QueueWait,
 		Tracer:        tracer,
-		Extra:         extra,
-		Guest:         self.isGuest,
+		Extra:         adminRoutes,
+		Guest:         nodeStatus.isGuest,
 		Electing:      elections.inProgress,
-		Responded:     who.rejected.responded,
+		Responded:     access.rejected.recordResponse,
 
-		Reauthenticator:     who.authenticator.Authenticator, // an open watch does not count as a use of its certificate
+		Reauthenticator:     access.authenticator.Authenticator, // rechecking an open watch is not recorded as a use of its certificate
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),
 		LenientMicroTime:    config.LenientMicroTime,
-		GarbageCollected:    garbageCollected(self, &config),
+		GarbageCollected:    garbageCollected(nodeStatus, &config),
 	}
-	room.apply(&settings, store)
-	if events != nil {
-		settings.Audit, settings.AuditOmitsRenewals = events, config.Audit.OmitRenewals
-		if err := registry.Register(events); err != nil {
+	memoryBudget.apply(&apiConfig, store)
+	if auditLog != nil {
+		apiConfig.Audit, apiConfig.AuditOmitsRenewals = auditLog, config.Audit.OmitRenewals
+		if err := registry.Register(auditLog); err != nil {
 			return nil, err
 		}
 	}
-	return httpapi.New(settings, store)
+	return httpapi.New(apiConfig, store)
 }

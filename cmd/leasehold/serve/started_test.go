@@ -61,8 +61,8 @@ func (l *stopLog) logger() hclog.Logger {
 }
 
 var (
-	partsBeforeNode = []string{"API server", "traces", "reload on SIGHUP", "audit log", "reload of tokens and RBAC", "reload of certificates", "profiles", "peer port", "API port"}
-	partsOfNode     = []string{"watches", "memory management", "check of connections", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "log of holders", "node", "measurement of the data disk", "backups", "status socket", "comparison with other members"}
+	partsBeforeNode = []string{"API server", "traces", "SIGHUP handler", "audit log", "token and RBAC reloader", "certificate reloader", "profiles", "peer port", "API port"}
+	partsOfNode     = []string{"watches", "memory management", "client certificate recheck", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "Lease holder log", "node", "data disk metrics", "backups", "status socket", "member settings comparison"}
 )
 
 func TestANodeStopsItsPartsInTheReverseOrderOfTheirStart(t *testing.T) {

@@ -10,74 +10,73 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
-// doorway answers requests while a node opens its data directory, which lasts as long as its disk takes no writes. After open it
-// passes every request on to the API's handler, door.
-type doorway struct {
-	who       *identities
-	agreement *agreement                   // written before open
-	settling  func() bool                  // pod.Settling, or nil; written before open
-	door      atomic.Pointer[http.Handler] // nil until opened
-	fault     atomic.Pointer[error]        // why the disk takes no writes, nil if it does
-	pod       atomic.Value                 // string: what the node of a Pod waits for
+// startupHandler serves the API port while the node opens its data directory, which can block until the disk accepts writes. Liveness
+// checks succeed, and all other requests get 503. After setAPIHandler, it forwards requests to the API handler.
+type startupHandler struct {
+	access        *identities
+	agreement     *agreement                   // set before setAPIHandler is called
+	settling      func() bool                  // pod.Settling, or nil outside a Pod; set before setAPIHandler is called
+	apiHandler    atomic.Pointer[http.Handler] // nil until startup is complete
+	diskErr       atomic.Pointer[error]        // why the disk rejects writes; nil if it accepts them
+	podWaitReason atomic.Value                 // string: what startup is waiting for, if the node runs in a Pod
 }
 
-func (d *doorway) awaitPod(reason string) { d.pod.Store(reason) }
+func (h *startupHandler) setPodWaitReason(reason string) { h.podWaitReason.Store(reason) }
 
-// awaitDisk records why the node waits for its disk, or nil when the disk accepts writes again.
-func (d *doorway) awaitDisk(reason error) {
+// setDiskError records why the disk rejects writes. reason is nil once the disk accepts them again.
+func (h *startupHandler) setDiskError(reason error) {
 	if reason == nil {
-		d.fault.Store(nil)
+		h.diskErr.Store(nil)
 		return
 	}
-	d.fault.Store(&reason)
+	h.diskErr.Store(&reason)
 }
 
-// awaited says what the start waits for, "" for nothing.
-func (d *doorway) awaited() string {
-	if fault := d.fault.Load(); fault != nil {
-		return "waiting until the disk accepts writes: " + (*fault).Error()
+// waitStatus returns a status line for systemd while startup is blocked on the disk, and otherwise "".
+func (h *startupHandler) waitStatus() string {
+	if diskErr := h.diskErr.Load(); diskErr != nil {
+		return "waiting until the disk accepts writes: " + (*diskErr).Error()
 	}
 	return ""
 }
 
-// open makes the doorway pass requests on to door.
-func (d *doorway) open(door http.Handler) { d.door.Store(&door) }
+func (h *startupHandler) setAPIHandler(apiHandler http.Handler) { h.apiHandler.Store(&apiHandler) }
 
-func (d *doorway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if door := d.door.Load(); door != nil {
+func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if apiHandler := h.apiHandler.Load(); apiHandler != nil {
 		if r.URL.Path == "/readyz" {
-			if r.URL.Query().Has("settled") && d.settling != nil && d.settling() {
+			if r.URL.Query().Has("settled") && h.settling != nil && h.settling() {
 				http.Error(w, "not ready: DNS caches may still have the previous Pod's address", http.StatusServiceUnavailable)
 				return
 			}
-			d.adviseBalancer(w.Header())
+			h.adviseBalancer(w.Header())
 		}
-		(*door).ServeHTTP(w, r)
+		(*apiHandler).ServeHTTP(w, r)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	switch r.URL.Path {
 	case "/livez", "/healthz":
-		_, _ = io.WriteString(w, "ok") // fails when the client is gone
+		_, _ = io.WriteString(w, "ok") // fails only if the client has disconnected
 	default:
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		reason := "the data directory is being opened"
-		if awaited, _ := d.pod.Load().(string); awaited != "" && d.informs(r) {
-			reason = awaited
+		if podReason, _ := h.podWaitReason.Load().(string); podReason != "" && h.mayReadStatus(r) {
+			reason = podReason
 		}
-		if fault := d.fault.Load(); fault != nil {
+		if diskErr := h.diskErr.Load(); diskErr != nil {
 			reason = "waiting until the disk accepts writes"
-			if d.informs(r) {
-				reason += ": " + (*fault).Error()
+			if h.mayReadStatus(r) {
+				reason += ": " + (*diskErr).Error()
 			}
 		}
 		_, _ = io.WriteString(w, "not ready: "+printable.Line(reason)+"\n")
 	}
 }
 
-// informs reports whether the user may read the status. Others must not see the fault, which names paths of this machine.
-func (d *doorway) informs(r *http.Request) bool {
-	user, err := d.who.authenticator.Authenticate(r)
-	return err == nil && auth.Authorise(d.who.rights, user, auth.Action{Verb: "get", OnPath: true, Path: admin.StatusPath}) == nil
+// mayReadStatus reports whether the user may read the node status. Other users must not see error details, which contain local paths.
+func (h *startupHandler) mayReadStatus(r *http.Request) bool {
+	user, err := h.access.authenticator.Authenticate(r)
+	return err == nil && auth.Authorise(h.access.rights, user, auth.Action{Verb: "get", OnPath: true, Path: admin.StatusPath}) == nil
 }

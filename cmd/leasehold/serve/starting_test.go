@@ -18,7 +18,7 @@ import (
 func TestNodeThatIsStillOpeningIsAliveAndNotReady(t *testing.T) {
 	tokens, err := auth.ParseTokens(strings.NewReader("secret,admin,,system:masters\nother,user,"))
 	require.NoError(t, err)
-	d := doorway{who: &identities{authenticator: &expiryAuthenticator{Authenticator: auth.New(tokens, true)}, rights: rbac.NewCurrent(rbac.Shipped())}}
+	d := startupHandler{access: &identities{authenticator: &expiryAuthenticator{Authenticator: auth.New(tokens, true)}, rights: rbac.NewCurrent(rbac.Shipped())}}
 	askAs := func(token, path string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, path, nil)
 		r.Header.Set("Authorization", token)
@@ -33,14 +33,14 @@ func TestNodeThatIsStillOpeningIsAliveAndNotReady(t *testing.T) {
 		assert.Equal(t, "1", answer.Header().Get("Retry-After"), path)
 		assert.Contains(t, answer.Body.String(), "not ready", path)
 	}
-	d.awaitDisk(errors.New("no space left on device"))
+	d.setDiskError(errors.New("no space left on device"))
 	assert.Contains(t, askAs("Bearer secret", admin.StatusPath).Body.String(), "disk accepts writes: no space left on device")
 	for _, token := range []string{"", "Bearer wrong", "Bearer other"} {
 		assert.Equal(t, "not ready: waiting until the disk accepts writes\n", askAs(token, "/readyz").Body.String(), "the fault may name paths")
 	}
-	d.awaitDisk(nil)
+	d.setDiskError(nil)
 	assert.NotContains(t, ask("/readyz").Body.String(), "disk")
 
-	d.open(http.NotFoundHandler())
+	d.setAPIHandler(http.NotFoundHandler())
 	assert.Equal(t, http.StatusNotFound, ask("/readyz").Code)
 }

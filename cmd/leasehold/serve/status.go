@@ -101,7 +101,7 @@ func (a *account) status() (admin.NodeStatus, error) {
 	status.Rejections = a.who.rejected.report()
 	if a.clients != nil {
 		status.ConnectionLimit = admin.ConnectionLimit(a.clients.AtLimit())
-		status.ConnectionLimit.User = clip(status.ConnectionLimit.User)
+		status.ConnectionLimit.User = truncateName(status.ConnectionLimit.User)
 	}
 	if mover := a.mover.Load(); mover != nil {
 		status.MoveAlarms, status.SilentAPIServers = mover.Alarms(), mover.SilentServers()
@@ -173,7 +173,7 @@ func (a *account) answer(ctx context.Context, question string) ([]byte, error) {
 	if answer, known := mover.Answer(ctx, question); known {
 		return answer, nil
 	}
-	return nil, fmt.Errorf("question %q: %w", question, cluster.ErrNotTold)
+	return nil, fmt.Errorf("unsupported peer request %q: %w", question, cluster.ErrNotTold)
 }
 
 // members returns the status of this node and, asked over the peer port, of the other members.

@@ -77,7 +77,7 @@ var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
 		"Days until the earliest expiry among the certificates loaded from a file; negative after that.", []string{"certificate"}, nil)
 	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
-		"Days left at which expiry warnings for a file begin: 30, or a quarter of the lifetime of the certificate that expires first, if that is less.", []string{"certificate"}, nil)
+		"Days before expiry at which warnings start for a certificate file: 30, or a quarter of the lifetime of its first certificate to expire, whichever is less.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",

@@ -40,7 +40,7 @@ func (h Hierarchy) Overlap(nameA string, a []*x509.Certificate, nameB string, b 
 			return fmt.Sprintf("%s and %s both contain the CA %q", nameA, nameB, c.Subject)
 		}
 	}
-	const above = "%s contains the CA %q, which is above %q in %s"
+	const above = "%s contains the CA %q, which is a parent CA of %q in %s"
 	if upper, lower := h.over(a, b); upper != nil {
 		return fmt.Sprintf(above, nameA, upper.Subject, lower.Subject, nameB)
 	}

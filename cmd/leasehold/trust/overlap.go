@@ -48,7 +48,7 @@ func (k *Keeper) compareRoles() {
 	}
 	for _, o := range before {
 		if !slices.ContainsFunc(next, func(other Overlap) bool { return other.Flags == o.Flags }) {
-			k.config.Logger.Info("the CAs no longer overlap", "flags", o.Flags)
+			k.config.Logger.Info("the CA files no longer trust the same certificates", "flags", o.Flags)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		{proxies, peers, "a front proxy can authenticate as a node, or a node as a front proxy", ofNodes, false},
 		{etcd, peers, "an etcd client can authenticate as a node, or a node as an etcd client", ofNodes, false},
 		// --etcd-client-names guards the etcd port alone: at the API, every certificate counts with its groups.
-		{users, etcd, "an etcd client can authenticate as a user, or a user with a listed name as an etcd client", "give the etcd clients their own root CA", false},
+		{users, etcd, "an etcd client can authenticate as a user, or a user named in --etcd-client-names as an etcd client", "give the etcd clients their own root CA", false},
 		{users, proxies, "users and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 		{etcd, proxies, "etcd clients and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 	} {
@@ -89,7 +89,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
 		if cause != "" && !pair.byName {
 			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(
-				"%s, so %s: keep in each file only the intermediate CA that signs for its role, without the CAs above it; if a role has none, %s; no restart is needed for changed files",
+				"%s, so %s: keep in each file only the intermediate CA that issues that file's certificates, and remove its parent CAs. If there is no such intermediate CA, %s. Changed files are reloaded without a restart",
 				cause, pair.harm, pair.remedy)})
 		}
 	}

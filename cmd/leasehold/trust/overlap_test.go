@@ -64,9 +64,9 @@ func TestEveryOverlapOfTwoRolesIsFound(t *testing.T) {
 		"one authority":           {left.pem, left.pem, nil, `both contain the CA "CN=left"`, true},
 		"one key":                 {left.pem, other.certify(t, left), nil, `both contain the CA "CN=left"`, true},
 		"one root":                {slices.Concat(left.pem, root.pem), slices.Concat(root.pem, right.pem), nil, `both contain the CA "CN=root"`, true},
-		"root and intermediate":   {root.pem, left.pem, nil, `"CN=root", which is above "CN=left"`, true},
-		"link in the own chain":   {root.pem, deep.pem, left.pem, `"CN=root", which is above "CN=deep"`, false},
-		"a root signed by a root": {root.pem, other.pem, root.certify(t, other), `"CN=root", which is above "CN=other"`, false},
+		"root and intermediate":   {root.pem, left.pem, nil, `"CN=root", which is a parent CA of "CN=left"`, true},
+		"link in the own chain":   {root.pem, deep.pem, left.pem, `"CN=root", which is a parent CA of "CN=deep"`, false},
+		"a root signed by a root": {root.pem, other.pem, root.certify(t, other), `"CN=root", which is a parent CA of "CN=other"`, false},
 		"two intermediates":       {left.pem, right.pem, root.pem, "", false},
 		"cousins":                 {deep.pem, right.pem, slices.Concat(left.pem, root.pem), "", false},
 		"one name, two keys":      {new(authority).below(t, "root").pem, slices.Concat(left.pem, root.pem), nil, "", false},
@@ -113,7 +113,7 @@ func TestTheWarningOfAnOverlapFollowsTheFiles(t *testing.T) {
 	d.write(t, "peer-ca.crt", d.own.pem)
 	d.reload()
 	assert.Empty(t, d.Overlaps())
-	assert.Contains(t, d.log.String(), "no longer overlap")
+	assert.Contains(t, d.log.String(), "no longer trust the same certificates")
 }
 
 func TestAuthoritiesThatSignedEachOtherAreLevel(t *testing.T) {

@@ -69,15 +69,15 @@ func TestABundleWithAnythingElseIsRefusedWithItsLine(t *testing.T) {
 	lines := strings.Count(one, "\n")
 	rename := func(to string) string { return strings.ReplaceAll(two, "CERTIFICATE", to) }
 	for name, c := range map[string]struct{ bundle, says string }{
-		"an end is missing":         {strings.Replace(one, "-----END CERTIFICATE-----", "", 1) + two, "line 1: the CERTIFICATE that begins here is truncated before line "},
+		"an end is missing":         {strings.Replace(one, "-----END CERTIFICATE-----", "", 1) + two, "line 1: the CERTIFICATE that starts here is truncated before line "},
 		"a begin is missing":        {one + strings.Replace(two, "-----BEGIN CERTIFICATE-----", "", 1), "has no BEGIN line"},
 		"a dash is missing":         {one + strings.Replace(two, "-----BEGIN", "----BEGIN", 1), "invalid PEM marker"},
 		"no dashes":                 {one + strings.ReplaceAll(two, "-----", ""), "invalid PEM marker"},
 		"long dashes":               {strings.ReplaceAll(one, "-----", "\u2014\u2013") + two, "line 1: invalid PEM marker"},
 		"long dashes at the end":    {one + strings.ReplaceAll(two, "-----", "\u2014\u2013"), "invalid PEM marker"},
 		"a line is missing":         {one + two[:100] + two[165:], "certificate"},
-		"a character is missing":    {one + two[:100] + two[101:], "that begins here is corrupt"},
-		"a character too many":      {one + two[:100] + "*" + two[100:], "that begins here is corrupt"},
+		"a character is missing":    {one + two[:100] + two[101:], "that starts here is corrupt"},
+		"a character too many":      {one + two[:100] + "*" + two[100:], "that starts here is corrupt"},
 		"nothing in it":             {one + "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n", "is corrupt"},
 		"a key":                     {one + string(key), "contains a PRIVATE KEY: only certificates are allowed"},
 		"a request":                 {one + rename("CERTIFICATE REQUEST"), "contains a CERTIFICATE REQUEST"},

@@ -66,7 +66,7 @@ func (k *Keeper) checkAPIIssuer(chain []*x509.Certificate) (reason string, likel
 	default:
 		return "", false
 	}
-	return fmt.Sprintf("is signed by a CA in %s and by none in %s: unless the API's clients trust that CA, replace it with the API port's certificate",
+	return fmt.Sprintf("is signed by a CA in %s, not by a CA in %s: unless the API's clients trust that CA, replace it with the API port's certificate",
 		other, k.config.ClientCA), false
 }
 

@@ -23,7 +23,7 @@ const (
 	firstRetry    = 500 * time.Millisecond
 )
 
-var errNoAnswer = errors.New("no response in time")
+var errNoAnswer = errors.New("timed out waiting for a response")
 
 type (
 	digest = [sha256.Size]byte                         // of a review's spec

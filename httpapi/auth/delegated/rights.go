@@ -81,7 +81,7 @@ func (r *Rights) review(ctx context.Context, spec authorizationv1.SubjectAccessR
 	}
 	defer r.waiting.Add(-1)
 	if r.waiting.Add(1) > int64(r.MaxWaiting) {
-		return nil, fmt.Errorf("%d requests are already waiting for the cluster", r.MaxWaiting)
+		return nil, fmt.Errorf("%d requests are already waiting for a SubjectAccessReview", r.MaxWaiting)
 	}
 	status, err := cluster.underWay.await(ctx, key, func(ctx context.Context) (*answer, error) { return cluster.review(ctx, key, spec) })
 	if err == nil && r.Answered != nil {

@@ -96,7 +96,7 @@ func Parse(data []byte, keys map[string][]byte) (*Config, error) {
 	}
 	for _, url := range slices.Sorted(maps.Keys(keys)) {
 		if c.keys[url] == nil {
-			return nil, &KeysError{url, errors.New("no jwt[].issuer has this url")}
+			return nil, &KeysError{url, errors.New("this URL does not match any jwt[].issuer.url")}
 		}
 	}
 	return c, nil
@@ -138,7 +138,7 @@ func checkSaysSomething(text []byte) error {
 		JWT, Anonymous any
 	}
 	if json.Unmarshal(text, &file) == nil && file.Kind == "AuthenticationConfiguration" && file.JWT == nil && file.Anonymous == nil {
-		return errors.New("the file names no issuer: to accept no JWTs, write jwt: []")
+		return errors.New("the file lists no issuer: to accept no JWTs, write jwt: []")
 	}
 	return nil
 }

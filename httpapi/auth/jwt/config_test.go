@@ -53,7 +53,7 @@ func TestConfigurationsThatSayNothingOrTooMuchAreRefused(t *testing.T) {
 	const head = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n"
 	for _, c := range []struct{ config, keys, want string }{
 		{"# nothing\n", keys, "the file is empty"},
-		{head + "jwt:\n", keys, "names no issuer"},
+		{head + "jwt:\n", keys, "lists no issuer"},
 		{oneIssuer + "---\n" + oneIssuer, keys, "line 9: found a second document"},
 		{oneIssuer + "jwt: []\n", keys, `line 7: key "jwt" already set in map`},
 		{oneIssuer, "", "keys of " + far + ": the file is empty"},

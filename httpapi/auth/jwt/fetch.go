@@ -22,7 +22,7 @@ const (
 	maxDocument = 1 << 20
 )
 
-var errPaced = errors.New("too soon after the last request")
+var errPaced = errors.New("requests to the JWT issuer are rate limited")
 
 // newTransport returns a transport to an issuer. The issuer's certificate must be signed by the given authorities, or by the
 // system's if there are none.
@@ -88,7 +88,7 @@ func (p *paced) take(url string) error {
 	defer p.mu.Unlock()
 	now := time.Now()
 	if since := now.Sub(p.asked[url]); since < p.every {
-		return fmt.Errorf("%w, %s ago; %s must pass", errPaced, since.Round(time.Millisecond), p.every)
+		return fmt.Errorf("%w: the last request was %s ago, and the minimum interval is %s", errPaced, since.Round(time.Millisecond), p.every)
 	}
 	if len(p.asked) >= 1000 { // distributed claims may name further issuers
 		clear(p.asked)

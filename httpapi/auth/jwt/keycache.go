@@ -144,7 +144,7 @@ func (c *keyCache) persist(path string, logger hclog.Logger) {
 	go func() {
 		defer close(stopped)
 		if err := c.load(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			logger.Warn("ignoring the saved keys of JWT issuers", "file", path, "error", err)
+			logger.Warn("ignoring the cached keys of JWT issuers: failed to read the cache file", "file", path, "error", err)
 		}
 		close(loaded)
 		c.saveChanges(ctx, path, logger)
@@ -153,7 +153,7 @@ func (c *keyCache) persist(path string, logger hclog.Logger) {
 		select {
 		case <-done:
 		case <-time.After(diskWait):
-			logger.Warn("not waiting for the saved keys of JWT issuers: the disk is slow", "file", path)
+			logger.Warn("continuing without the cached keys of JWT issuers: reading the cache file is too slow", "file", path)
 		}
 	}
 	await(loaded)
@@ -174,7 +174,7 @@ func (c *keyCache) load(path string) error {
 		return err
 	}
 	if saved.Version != keyFileVersion {
-		return fmt.Errorf("unknown version %d", saved.Version)
+		return fmt.Errorf("unsupported key cache version %d", saved.Version)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -34,7 +34,7 @@ func parseKeys(data []byte) (*keySet, error) {
 		set.keys = append(set.keys, key)
 	}
 	if len(set.keys) == 0 {
-		return nil, errors.New("none of its keys can verify a signature")
+		return nil, errors.New("the JSON Web Key Set has no key that can verify signatures")
 	}
 	return set, nil
 }

@@ -55,7 +55,7 @@ func TestKeysForOtherEndsDoNotCount(t *testing.T) {
 		return err
 	}
 	require.NoError(t, parse(others+","+string(good)))
-	require.ErrorContains(t, parse(others), "none of its keys can verify a signature")
+	require.ErrorContains(t, parse(others), "has no key that can verify signatures")
 	require.ErrorContains(t, parse(string(good)+`,{"kty":"EC","crv":"P-256","x":"MTEx","y":"MTEx"}`), "keys[1]: ")
 }
 

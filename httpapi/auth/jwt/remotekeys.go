@@ -101,7 +101,7 @@ func (r *remoteKeys) health() error {
 	if r.keys() != nil {
 		return nil
 	}
-	cause := errors.New("its keys have not been read yet")
+	cause := errors.New("its signing keys have not been fetched yet")
 	if fault := r.fault.Load(); fault != nil {
 		cause = *fault
 	}
@@ -127,7 +127,7 @@ func (r *remoteKeys) VerifySignature(ctx context.Context, token string) ([]byte,
 	// Also after a failure: another request may have brought the key in the meantime.
 	payload, unsigned := known.VerifySignature(ctx, token)
 	if unsigned != nil && err != nil {
-		return nil, fmt.Errorf("%w, and new ones could not be fetched: %w", unsigned, err)
+		return nil, fmt.Errorf("%w, and fetching new keys failed: %w", unsigned, err)
 	}
 	return payload, unsigned
 }

@@ -25,7 +25,7 @@ func NewMetrics() *Metrics {
 	}
 	m := &Metrics{
 		elections: vector("elections_total", "Decisions of coordinated elections: elected, preferred (preferredHolder set), cleared (preferredHolder removed) or ended (Lease deleted). "+
-			"The outcome is done, refused (conflict) or failed. A blocked election counts as trouble, with the outcome no_answer or strategies_disagree.", "decision", "outcome"),
+			"The outcome is done, refused (conflict) or failed. A blocked election has decision=trouble, and the outcome no_answer or strategies_disagree.", "decision", "outcome"),
 		pings: vector("pings_total", "Pings of candidates by outcome: sent, refused (conflict) or failed. A sent ping is later also counted as answered or silent (no response).", "outcome"),
 		removed: vector("candidates_removed_total", "Deletions of expired candidates by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),

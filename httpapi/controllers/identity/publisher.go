@@ -35,7 +35,7 @@ const (
 )
 
 // errLags means that this node's state does not contain the last write of this process yet.
-var errLags = errors.New("this node has not applied its last write yet")
+var errLags = errors.New("this node has not yet applied the previous update of its identity Lease")
 
 // Store holds this node's state, which may lag.
 type Store interface{ State() *fsm.State }
@@ -158,7 +158,7 @@ func (p *Publisher) written(err error) error {
 		return err
 	}
 	if p.published.IsZero() || p.quiet {
-		p.logger.Info("published this node's identity", "lease", p.key.Namespace+"/"+p.key.Name, "holder", p.holder)
+		p.logger.Info("published this node's identity Lease", "lease", p.key.Namespace+"/"+p.key.Name, "holder", p.holder)
 	}
 	p.published, p.quiet = time.Now(), false
 	return nil
@@ -172,9 +172,9 @@ func (p *Publisher) missed(started time.Time, err error) {
 		last = started
 	}
 	if p.quiet || time.Since(last) < silence {
-		p.logger.Debug("failed to publish this node's identity; will retry", "error", err)
+		p.logger.Debug("failed to publish this node's identity Lease; will retry", "error", err)
 		return
 	}
 	p.quiet = true
-	p.logger.Warn("this node's identity has not been published for a while; the node keeps running and will retry", "seconds", int(time.Since(last).Seconds()), "error", err)
+	p.logger.Warn("this node's identity Lease has not been renewed recently; the node keeps running and will retry", "seconds", int(time.Since(last).Seconds()), "error", err)
 }

@@ -185,7 +185,7 @@ func TestACopyThatLagsShowsNoOtherProcess(t *testing.T) {
 		p.Run(ctx)
 		assert.Equal(t, p.holder, c.holder(), "written once")
 		assert.Zero(t, c.said("another process"))
-		assert.Equal(t, 1, c.said("has not been published for a while"))
+		assert.Equal(t, 1, c.said("has not been renewed recently"))
 	})
 }
 
@@ -196,7 +196,7 @@ func TestWhatCannotBePublishedIsTriedAgainAndTold(t *testing.T) {
 		defer stop()
 		time.Sleep(10 * time.Minute)
 		assert.Empty(t, c.leases())
-		assert.Equal(t, 1, c.said("has not been published for a while"))
+		assert.Equal(t, 1, c.said("has not been renewed recently"))
 		c.fail(nil)
 		time.Sleep(10 * time.Second)
 		synctest.Wait() // for a renewal at this very moment

@@ -19,7 +19,7 @@ func Faults(found field.ErrorList) field.ErrorList {
 	for i, fault := range found {
 		if i == MaxFaults || size > maxFaultBytes {
 			return append(found[:i:i], &field.Error{Type: field.ErrorTypeTooMany, Field: fault.Field, BadValue: field.OmitValueType{},
-				Detail: fmt.Sprintf("further errors are not shown: the limit is %d, or %d bytes", MaxFaults, maxFaultBytes)})
+				Detail: fmt.Sprintf("further errors are not shown: the limit is %d errors or %d bytes", MaxFaults, maxFaultBytes)})
 		}
 		size += len(fault.Error())
 	}

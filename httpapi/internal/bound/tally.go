@@ -73,7 +73,7 @@ func (t *tally) value(size int) {
 	case in.members > MaxElements:
 		t.err = exceeded("more than %d elements in one list", MaxElements)
 	case t.nested > MaxNested:
-		t.err = exceeded("more than %d bytes if each value counts once for each level, and with the keys above it", MaxNested)
+		t.err = exceeded("too much deeply nested data: more than %d bytes when each value is weighted by its depth and its parent keys", MaxNested)
 	}
 }
 

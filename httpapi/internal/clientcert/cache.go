@@ -55,7 +55,7 @@ func verify(sent []*x509.Certificate, authorities *x509.CertPool) ([][]*x509.Cer
 		// crypto/x509 reports the expiry before it checks any signature, but expiry is the cause only if nothing else is wrong.
 		options.CurrentTime = sent[0].NotAfter
 		if _, other := sent[0].Verify(options); other != nil {
-			err = fmt.Errorf("it has expired, and was not valid before either: %v", other) // not %w: see auth.Authenticator.Authenticate
+			err = fmt.Errorf("the certificate has expired, and also fails verification for another reason: %v", other) // not %w: see auth.Authenticator.Authenticate
 		}
 	}
 	return chains, err

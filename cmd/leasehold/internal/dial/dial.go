@@ -58,7 +58,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 	}
 	conn, err := d.race(ctx, network, port, addresses, l)
 	if err != nil && l.ended() && l.err != nil {
-		return nil, fmt.Errorf("%w (the last known address; %w)", err, l.err)
+		return nil, fmt.Errorf("%w (dialed the last known address because the DNS lookup failed: %w)", err, l.err)
 	}
 	return conn, err
 }

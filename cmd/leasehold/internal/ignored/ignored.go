@@ -28,13 +28,13 @@ func (s Source) content() *api.Config { return s.file }
 
 // The causes, each with its remedy.
 const (
-	otherName   = "the name does not begin with node-; rename the context"
+	otherName   = "the context name does not start with node-; rename the context"
 	otherUser   = "the user differs; give all contexts the same user"
-	otherFile   = "it is in another file; move it to the same file"
+	otherFile   = "the context is in another kubeconfig file; put all contexts in one file"
 	otherCAs    = "the CAs differ; give all contexts the same CAs"
 	otherURL    = "the scheme or path of the server differs; correct the URL"
-	unreadable  = "it cannot be read; correct its cluster entry"
-	rivalFormat = "it could also belong to context %q; use a node-* context, or name yours cluster"
+	unreadable  = "the context is invalid; correct its cluster entry"
+	rivalFormat = "the node could also belong to the cluster of context %q; select a node-* context, or rename the current context to \"cluster\""
 )
 
 // Warning returns the text of a warning, or "". used names the contexts in use, of which the first is the selected one.
@@ -84,7 +84,7 @@ func Warning(config interface{ content() *api.Config }, used []string) string {
 		return ""
 	}
 	slices.Sort(parts)
-	return fmt.Sprintf("no failover from context %q to %s; if these are other clusters, use a kubeconfig without them", used[0], strings.Join(parts, " or "))
+	return fmt.Sprintf("context %q will not fail over to %s; if those contexts belong to other clusters, use a kubeconfig without them", used[0], strings.Join(parts, " or "))
 }
 
 // context is what can be read of a context without its credentials.

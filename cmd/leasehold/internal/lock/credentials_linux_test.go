@@ -123,7 +123,7 @@ func (s *scene) lostFailover() {
 	s.edit(flag, func(config *api.Config) {
 		config.Contexts["node-2"] = &api.Context{Cluster: "missing", AuthInfo: "user"}
 	})
-	const warning = `warning: no failover from context "node-1" to "node-2"`
+	const warning = `warning: context "node-1" will not fail over to "node-2"`
 	a.awaitOutput(warning)
 	s.signal(syscall.SIGUSR1, s.last("A").pid)
 	assert.Zero(s.t, a.status())

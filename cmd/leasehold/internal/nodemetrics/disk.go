@@ -50,7 +50,7 @@ func newDisk(directory string, measure func() (diskSpace, error)) *Disk {
 	return &Disk{
 		measure:   measure,
 		size:      prometheus.NewDesc("leasehold_disk_size_bytes", "Size of the file system of the data or backup directory; on Linux only.", nil, labels),
-		available: prometheus.NewDesc("leasehold_disk_available_bytes", "Space left on the file system of the data or backup directory, without that reserved for root; on Linux only.", nil, labels),
+		available: prometheus.NewDesc("leasehold_disk_available_bytes", "Free space on the file system of the data or backup directory, excluding space reserved for root; on Linux only.", nil, labels),
 	}
 }
 

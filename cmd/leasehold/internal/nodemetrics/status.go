@@ -36,16 +36,16 @@ func nodeGauges() []nodeGauge {
 		{"leasehold_members", "Cluster members known to this node, including non-voters.", func(s *cluster.Status) float64 { return float64(len(s.Members)) }},
 		{"leasehold_voters", "Voting members known to this node.", func(s *cluster.Status) float64 { return float64(len(voterIDs(s))) }},
 		{"leasehold_log_conflicts", "Members whose committed log conflicts with this node's, for example after a revert to a disk image.", func(s *cluster.Status) float64 { return float64(len(s.Conflicts)) }},
-		{"leasehold_revision", "Revision of the last change applied here.", func(s *cluster.Status) float64 { return float64(s.Revision) }},
+		{"leasehold_revision", "Revision of the last change applied on this node.", func(s *cluster.Status) float64 { return float64(s.Revision) }},
 		{"leasehold_oldest_revision", "Oldest revision that a watch can start from; the history ranges from here to leasehold_revision.", func(s *cluster.Status) float64 { return float64(s.Oldest) }},
 		{"leasehold_objects", "Leases stored. apiserver_storage_objects also counts the other resources.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
 		{"leasehold_raft_term", "Raft's current term.", func(s *cluster.Status) float64 { return float64(s.Term) }},
 		{"leasehold_raft_commit_index", "Last log index known to be committed.", func(s *cluster.Status) float64 { return float64(s.CommitIndex) }},
 		{"leasehold_raft_applied_index", "Last log index applied.", func(s *cluster.Status) float64 { return float64(s.AppliedIndex) }},
-		{"leasehold_raft_applied_lag", "Entries known to be committed and not applied here yet.", func(s *cluster.Status) float64 {
+		{"leasehold_raft_applied_lag", "Committed log entries that this node has not applied yet.", func(s *cluster.Status) float64 {
 			return float64(s.CommitIndex) - float64(min(s.AppliedIndex, s.CommitIndex))
 		}},
-		{"leasehold_raft_first_index", "First log index stored: a member that lacks an earlier one needs a snapshot.", func(s *cluster.Status) float64 { return float64(s.FirstIndex) }},
+		{"leasehold_raft_first_index", "First log index stored. A member that is missing earlier entries needs a snapshot.", func(s *cluster.Status) float64 { return float64(s.FirstIndex) }},
 		{"leasehold_raft_last_index", "Last log index stored.", func(s *cluster.Status) float64 { return float64(s.LastIndex) }},
 		{"leasehold_raft_snapshot_index", "Last log index in a snapshot.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }},
 		{"leasehold_agreed_index", "Last log index at which a majority of the members held the same data as this node; compared once a minute, 0 until the first match.", func(s *cluster.Status) float64 { return float64(s.AgreedIndex) }},
@@ -78,7 +78,7 @@ func clusterInfo() *prometheus.Desc {
 
 func formerServing() *prometheus.Desc {
 	return prometheus.NewDesc("leasehold_former_member_serving",
-		"Always 1; the label is a peer address from before a recovery or restore at which another cluster serves. Normally absent.", []string{"address"}, nil)
+		"1 for each peer address that was a member before a recovery or restore, and now serves a different cluster. Normally absent.", []string{"address"}, nil)
 }
 
 // Describe implements prometheus.Collector.
@@ -111,7 +111,7 @@ func Quota(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.
 			Name: "leasehold_stored_bytes", Help: "Size of the stored objects of all kinds, as the quota counts it.",
 		}, func() float64 { return float64(node.State().Bytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_quota_bytes", Help: "Value of leasehold_stored_bytes above which this node rejects creates and growing updates, except in namespaces that use little.",
+			Name: "leasehold_quota_bytes", Help: "Storage quota. When leasehold_stored_bytes exceeds it, this node rejects creates and updates that enlarge an object, except in namespaces with little data.",
 		}, func() float64 { return float64(quotaBytes) }),
 	}
 }

@@ -32,7 +32,7 @@ func StopWithin(stop func(), grace time.Duration, task string, logger hclog.Logg
 		select {
 		case <-ended:
 		case <-time.After(grace):
-			logger.Error("exiting without waiting for a task: its disk is not responding", "task", task)
+			logger.Error("exiting without waiting for a background task that is blocked on disk I/O", "task", task)
 		}
 	}
 }

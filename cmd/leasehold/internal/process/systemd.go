@@ -108,7 +108,7 @@ func (n *notifier) run(ctx context.Context, check Check) {
 			n.send(alive + statusLine(status))
 		} else {
 			if !wasStuck {
-				n.logger.Warn("no progress; if this continues, the systemd watchdog will restart the process", "error", stuck)
+				n.logger.Warn("the process appears to be stuck; if this continues, the systemd watchdog will restart it", "error", stuck)
 			}
 			n.send(statusLine("stuck: " + stuck.Error()))
 		}

@@ -54,7 +54,7 @@ func TestDevSaysWhichPortIsTakenBeforeItStartsAnything(t *testing.T) {
 	dir := t.TempDir()
 	out, err := exec.Command(leasehold, "dev", "--dir", dir, "--base-port", strconv.Itoa(base)).CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), listener.Addr().String()+", for the peer port of node-2")
+	assert.Contains(t, string(out), listener.Addr().String()+" for the peer port of node-2")
 	assert.NoFileExists(t, dir+"/node-1/log")
 }
 

@@ -110,7 +110,7 @@ func TestThreeNodesBecomeFiveBecomeThree(t *testing.T) {
 		c.ours("cluster", "remove", nodeName(k), "--kubeconfig", c.path("kubeconfig"))
 		require.Eventually(t, ended, patience, 10*time.Millisecond)
 		assert.Contains(t, c.said(), fmt.Sprintf("%s: exited (exit status 0)", nodeName(k)))
-		assert.Contains(t, c.file(nodeName(k), "log"), "this node was removed from the cluster and exits")
+		assert.Contains(t, c.file(nodeName(k), "log"), "this node was removed from the cluster and is exiting")
 		staying.more(t, rate)
 		added.more(t, rate)
 	}

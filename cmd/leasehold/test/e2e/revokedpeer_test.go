@@ -53,7 +53,7 @@ func TestARetiredHostExitsAndCannotJoinAgainWithAnEmptyDisk(t *testing.T) {
 
 	host = boot()
 	require.NoError(t, host.Wait(t))
-	assert.Contains(t, host.Output(), "this node was removed from the cluster and exits")
+	assert.Contains(t, host.Output(), "this node was removed from the cluster and is exiting")
 
 	require.NoError(t, os.RemoveAll(c.path(id, "data")))
 	awaitLog(boot().Output, "node-1 says: certificate is revoked")

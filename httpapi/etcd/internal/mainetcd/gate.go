@@ -55,7 +55,9 @@ func (f Found) JustClosed(open Found) bool {
 // GateError means that a comparison with the gate failed. Nothing was done.
 type GateError struct{ Found }
 
-func (e *GateError) Error() string { return fmt.Sprintf("the gate in the main etcd is %q", e.Gate) }
+func (e *GateError) Error() string {
+	return fmt.Sprintf("the migration gate in the main etcd is %q", e.Gate)
+}
 
 // Claim is the revision at which a writer rewrote the gate. Its writes compare that revision, so the next claim voids them.
 type Claim int64

@@ -21,9 +21,9 @@ const minDistance = 10_000_000
 func (r *round) back(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Relay && gate == r.closed():
-		return r.awaitLeader("a cut is in progress")
+		return r.awaitLeader("a cutover is in progress")
 	case r.Phase == fsm.Relay && r.leader == nil && r.waited() > 0:
-		return r.awaitLeader("the leader has not reported the pause yet")
+		return r.awaitLeader("waiting for the leader to report how long writes were paused")
 	case r.Phase != fsm.Own && r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
 	case r.Phase == fsm.Relay || r.Phase == fsm.Away:
@@ -53,7 +53,7 @@ func (r *round) back(ctx context.Context) error {
 		if err := r.Etcd.Turn(ctx, "", r.closed()); err != nil {
 			return err
 		}
-		return wait("the gate is in place")
+		return wait("created the migration gate in the main etcd")
 	}
 	// A backup does not say whether LeaseCandidates have moved, but a sealed one does.
 	prefix := r.Etcd.Prefix(mainetcd.Candidates)
@@ -73,7 +73,7 @@ func (r *round) mayGoBack() error {
 		return err
 	}
 	if caches := r.watchCaches(); caches > 0 {
-		return refuse("Leasehold serves %d watch caches, whose informers would receive no events after the rollback: "+
+		return refuse("%d kube-apiserver watch caches use Leasehold, and their informers would receive no events after the rollback: "+
 			"restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
 	if r.revisionsAreNear() {
@@ -83,17 +83,17 @@ func (r *round) mayGoBack() error {
 	seen := r.leader
 	switch {
 	case slices.Contains(r.members, Member{ID: r.leaderID, Problem: unconfigured}):
-		return refuse("the leader %s lacks --move-etcd-endpoints: add the flag, or run `leasehold cluster transfer-leader`", r.leaderID)
+		return refuse("the leader %s was started without --move-etcd-endpoints: add the flag, or run `leasehold cluster transfer-leader`", r.leaderID)
 	case seen == nil:
-		return r.awaitLeader("the leader has not reported yet")
+		return r.awaitLeader("waiting for the leader's migration status")
 	case seen.SinceGaveUp < r.waited():
-		return refuse("the Leases stay in Leasehold: %s", seen.GaveUp)
+		return refuse("the rollback was aborted, and the Leases remain in Leasehold: %s", seen.GaveUp)
 	case seen.Alarms[directAlarm] != "":
 		return Refusal(seen.Alarms[directAlarm])
 	case seen.Alarms[skipAlarm] != "":
 		return Refusal(seen.Alarms[skipAlarm])
 	case seen.Watched < r.Quiet:
-		return r.awaitLeader(fmt.Sprintf("no direct write to the main etcd for %d of %.0f s", seen.Watched/time.Second, r.Quiet.Seconds()))
+		return r.awaitLeader(fmt.Sprintf("checking that no kube-apiserver writes Leases directly to the main etcd (%d of %.0f s)", seen.Watched/time.Second, r.Quiet.Seconds()))
 	}
 	return nil
 }
@@ -111,15 +111,15 @@ func (r *round) finish(ctx context.Context) error {
 			if err := r.Etcd.Remove(ctx, gate); err != nil {
 				return err
 			}
-			return wait("the gate is deleted")
+			return wait("deleted the migration gate from the main etcd")
 		}
 		return nil
 	case r.Phase != fsm.Relay || gate == r.closed():
 		return refuse("Leasehold still stores the Leases: run `leasehold move back` first")
 	case gate == r.ended():
-		return r.awaitLeader("deleting the copy")
+		return r.awaitLeader("deleting Leasehold's copy of the Leases")
 	case gate == r.nextOpen():
-		return r.awaitLeader("copying")
+		return r.awaitLeader("copying Leases")
 	case gate != r.open() && gate != "":
 		return Refusal(r.misfit(r.place, gate))
 	case gate == r.open():
@@ -130,7 +130,7 @@ func (r *round) finish(ctx context.Context) error {
 	if err := r.Etcd.Turn(ctx, r.gate.Gate, r.ended()); err != nil {
 		return err
 	}
-	return wait("deleting the copy")
+	return wait("deleting Leasehold's copy of the Leases")
 }
 
 func (r *round) mayFinish() error {
@@ -138,10 +138,10 @@ func (r *round) mayFinish() error {
 		return r.awaitLeader("the leader is not watching the main etcd yet")
 	}
 	if r.leader.SinceRelayed < r.waited() {
-		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without the override", cmp.Or(named(r.servers(), relayed), "without an identity Lease"))
+		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without --etcd-servers-overrides for Leases", cmp.Or(named(r.servers(), relayed), "without an identity Lease"))
 	}
 	if quiet := min(r.leader.Watched, r.leader.SinceRelayed) - r.leader.Lag; quiet < r.Quiet {
-		return wait("no write through Leasehold for %d of %.0f s", max(0, quiet)/time.Second, r.Quiet.Seconds())
+		return wait("checking that no kube-apiserver still writes through Leasehold (%d of %.0f s)", max(0, quiet)/time.Second, r.Quiet.Seconds())
 	}
 	return nil
 }

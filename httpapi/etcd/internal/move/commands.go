@@ -117,8 +117,8 @@ func (v *Mover) enlist(ctx context.Context, p *place) error {
 }
 
 func (r *round) foreignGate(command string) error {
-	return refuse("the gate in the main etcd is %q, which this cluster (%s) has not written. If the Leasehold that wrote it is permanently gone, %s",
-		r.gate.Gate, cmp.Or(r.cluster, "without an ID yet"), r.replaceGate(r.gate.Gate, command))
+	return refuse("the migration gate in the main etcd is %q, which this cluster (%s) did not write. If the Leasehold cluster that wrote it is permanently gone, %s",
+		r.gate.Gate, cmp.Or(r.cluster, "no cluster ID yet"), r.replaceGate(r.gate.Gate, command))
 }
 
 // awaitLeader waits with the leader's progress, or else with what.
@@ -130,14 +130,14 @@ func (r *round) awaitLeader(what string) error {
 		return waiting(what)
 	}
 	if r.leader.Problem != "" {
-		what += "; the leader retries after this error: " + r.leader.Problem
+		what += "; the leader is retrying after an error: " + r.leader.Problem
 	}
 	return waiting(cmp.Or(r.leader.Progress, what))
 }
 
 func (r *round) checkMembers() error {
 	if unable := r.unable(); unable != "" && !r.Force {
-		return refuse("%s. Fix that, or use --force", unable)
+		return refuse("%s. Fix these members, or use --force to ignore them", unable)
 	}
 	return nil
 }

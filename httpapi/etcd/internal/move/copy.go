@@ -182,9 +182,9 @@ func (v *Mover) copyOf(key fsm.Key, kv *mvccpb.KeyValue, record *fsm.Move) *fsm.
 func (v *Mover) decode(kv *mvccpb.KeyValue) (*fsm.Object, error) {
 	switch {
 	case mainetcd.IsSealed(kv):
-		return nil, errors.New("an earlier migration sealed it: run `leasehold move unseal` or `leasehold snapshot to-etcd`")
+		return nil, errors.New("the value was overwritten by `leasehold move seal` in an earlier migration: run `leasehold move unseal` or `leasehold snapshot to-etcd`")
 	case len(kv.Value) > mainetcd.MaxValue:
-		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(kv.Value), mainetcd.MaxValue)
+		return nil, fmt.Errorf("the value has %d bytes, and the limit is %d", len(kv.Value), mainetcd.MaxValue)
 	}
 	return v.Keys.Decode(kv.Key, kv.Value)
 }
@@ -209,7 +209,7 @@ func (v *Mover) checkSkipped(ctx context.Context) (stale bool) {
 		}
 		for _, kv := range read.Kvs {
 			if _, err := v.decode(kv); err != nil && (!mainetcd.IsSealed(kv) || v.Node.State().Move().Phase != fsm.Own) {
-				alarm = fmt.Sprintf("%.300q in the main etcd was not copied: %v. Rewrite or delete it there", key, err)
+				alarm = fmt.Sprintf("%.300q in the main etcd was not copied: %v. Rewrite or delete that key in the main etcd", key, err)
 			}
 		}
 	}
@@ -221,7 +221,7 @@ func (v *Mover) checkSkipped(ctx context.Context) (stale bool) {
 func (v *Mover) store(ctx context.Context, p *place, next fsm.Move, copies []*fsm.Object) error {
 	step := "stored in Leasehold"
 	if next.Phase == fsm.Away {
-		step = "deleted from the copy"
+		step = "deleted from Leasehold"
 	}
 	for from := 0; ; {
 		to, size := from, 0

@@ -22,7 +22,7 @@ func (r *round) cut(ctx context.Context) error {
 	case r.Phase == fsm.Own && gate == "" && r.leader != nil && r.leader.Alarms[directAlarm] != "":
 		return Refusal(r.leader.Alarms[directAlarm]) // the Leases may have gone back since this state
 	case r.Phase == fsm.Own && r.Base > 0 && gate == "":
-		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("the gate is in place"))
+		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("created the migration gate in the main etcd"))
 	case r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
 	case r.Phase == fsm.Own && !Unstarted(r.state):
@@ -32,9 +32,9 @@ func (r *round) cut(ctx context.Context) error {
 	case r.Phase != fsm.Relay || gate == r.ended():
 		return refuse("no migration is in progress: run `leasehold move start` first")
 	case gate == r.closed():
-		return r.awaitLeader("the gate is closed, and the leader is copying the last changes")
+		return r.awaitLeader("the migration gate is closed; the leader is copying the last changes from the main etcd")
 	case gate == r.nextOpen():
-		return r.awaitLeader("copying")
+		return r.awaitLeader("copying Leases")
 	}
 	if err := r.mayCut(); err != nil {
 		return err
@@ -48,7 +48,7 @@ func (r *round) cut(ctx context.Context) error {
 	if AwaitPhase(ctx, r.Node, r.Move) == nil {
 		r.pause = time.Since(began)
 	}
-	return wait("the gate is closed")
+	return wait("closed the migration gate: Lease writes no longer go to the main etcd")
 }
 
 func (r *round) mayCut() error {
@@ -59,7 +59,7 @@ func (r *round) mayCut() error {
 		return err
 	}
 	if bytes := r.state.Bytes(); r.Quota > 0 && bytes > r.Quota {
-		return refuse("the Leases take %d bytes, and --quota-bytes is %d: after the cut no Lease could be created", bytes, r.Quota)
+		return refuse("the Leases take %d bytes, and --quota-bytes is %d: no Lease could be created after the cutover; raise --quota-bytes", bytes, r.Quota)
 	}
 	all := r.servers()
 	for _, name := range r.Gone {
@@ -71,19 +71,19 @@ func (r *round) mayCut() error {
 	seen, behind := r.leader, named(servers, direct, unseen)
 	switch quiet := min(seen.Watched, seen.SinceDirect); {
 	case seen.SinceDirect < r.waited():
-		return refuse("the kube-apiserver %s still writes to the main etcd directly, most recently %.300q: restart it with the override",
+		return refuse("the kube-apiserver %s still writes to the main etcd directly, most recently %.300q: restart it with --etcd-servers-overrides pointing to Leasehold",
 			cmp.Or(named(r.servers(), direct), "without an identity Lease"), seen.LastDirect)
 	case quiet < r.Quiet:
-		return wait("no direct write to the main etcd for %d of %.0f s", quiet/time.Second, r.Quiet.Seconds())
+		return wait("checking that no kube-apiserver writes Leases directly to the main etcd (%d of %.0f s)", quiet/time.Second, r.Quiet.Seconds())
 	case behind != "":
-		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start it with the override. "+
+		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start it with --etcd-servers-overrides pointing to Leasehold. "+
 			"If it was permanently removed, name it with --gone", behind)
 	case seen.SinceRelayed > r.Quiet && r.waited() < renewal:
 		return wait("no kube-apiserver has written through Leasehold yet")
 	case seen.SinceRelayed > max(r.Quiet, r.waited()):
-		return refuse("no kube-apiserver has written through Leasehold for %s: restart them with the override", r.Quiet)
+		return refuse("no kube-apiserver has written through Leasehold for %s: restart the kube-apiservers with --etcd-servers-overrides pointing to Leasehold", r.Quiet)
 	case seen.Lag > maxLag:
-		return wait("the copy is %s behind, and the cut needs less than %s", seen.Lag.Round(time.Millisecond), maxLag)
+		return wait("Leasehold's copy is %s behind the main etcd; the cutover requires a lag under %s", seen.Lag.Round(time.Millisecond), maxLag)
 	}
 	return nil
 }

@@ -253,7 +253,7 @@ func (v *Mover) misfit(p *place, gate mainetcd.Gate) string {
 	if fits {
 		return ""
 	}
-	return fmt.Sprintf("the gate in the main etcd is %q, but cluster %s is in phase %s of epoch %d: one of the two stores was restored, "+
+	return fmt.Sprintf("the migration gate in the main etcd is %q, which does not match cluster %s (phase %s, epoch %d): etcd or Leasehold was restored, "+
 		"or the gate was deleted. If Leasehold was restored, read \"After a restore\" in docs/reference/live-migration.md first. Otherwise %s",
 		gate, p.cluster, p.Phase, p.Epoch, v.replaceGate(gate, command))
 }

@@ -94,7 +94,7 @@ type phaseNotes struct {
 func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
 	return &observer{logger: logger, quiet: quiet, direct: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "leasehold_move_direct_writes_total",
-		Help: "Writes of Leases to the main etcd that this node saw as the leader after the cutover. Each came from a kube-apiserver without its override.",
+		Help: "Lease writes to the main etcd after the cutover, seen by this node while it was the leader. Each came from a kube-apiserver without --etcd-servers-overrides.",
 	})}
 }
 
@@ -139,7 +139,7 @@ func (o *observer) write(key fsm.Key, kv *mvccpb.KeyValue, stamped bool) {
 			o.deletedAt = now
 		case own:
 			if age(o.directAt) >= o.quiet {
-				o.logger.Error("a kube-apiserver without its override writes Leases to the main etcd; two clients can hold one Lease", "lease", key.String())
+				o.logger.Error("a kube-apiserver without --etcd-servers-overrides writes Leases to the main etcd; two clients can hold one Lease", "lease", key.String())
 			}
 			o.direct.Inc()
 			fallthrough

@@ -44,7 +44,7 @@ func (r *round) start(ctx context.Context) error {
 			return err
 		}
 	}
-	return wait("the copy has started")
+	return wait("started copying Leases from the main etcd")
 }
 
 func (r *round) mayStart(ctx context.Context) error {
@@ -53,7 +53,7 @@ func (r *round) mayStart(ctx context.Context) error {
 			"if no kube-apiserver uses them, delete them, or start all nodes with empty data directories", o.Key.String())
 	}
 	if unable := r.unable(); unable != "" {
-		return refuse("every node must be able to relay: %s", unable)
+		return refuse("every node must be able to forward requests to the main etcd: %s", unable)
 	}
 	if gate := r.gate.Gate; gate != "" && !r.isOurs(gate) {
 		return r.foreignGate("start")
@@ -82,5 +82,5 @@ func (r *round) awaitCopy() error {
 	case r.copied() && r.Skipped == "":
 		return nil
 	}
-	return r.awaitLeader("copying")
+	return r.awaitLeader("copying Leases")
 }

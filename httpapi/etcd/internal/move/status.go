@@ -211,16 +211,16 @@ func (s *survey) nextInRelay(status *Status) string {
 	toRelay, toDirect := named(status.Servers, direct, unseen), named(status.Servers, relayed)
 	switch left := Settle - s.sinceReturn(); {
 	case s.Returned != 0 && left > 0:
-		return fmt.Sprintf("wait %s, until all informers have relisted; then restart the kube-apiservers one at a time without the override and %s",
+		return fmt.Sprintf("wait %s, until all informers have relisted; then restart the kube-apiservers one at a time, removing --etcd-servers-overrides for Leases and %s",
 			left.Round(time.Second), cacheFlag(s.Candidates))
 	case s.Returned != 0 && toDirect != "":
-		return fmt.Sprintf("restart the kube-apiserver %s without the override and --watch-cache-sizes, one at a time; then run `leasehold move finish`", toDirect)
+		return fmt.Sprintf("restart the kube-apiserver %s without --etcd-servers-overrides and --watch-cache-sizes for Leases, one at a time; then run `leasehold move finish`", toDirect)
 	case s.Returned != 0:
-		return "once no kube-apiserver has the override, run `leasehold move finish`"
+		return "once no kube-apiserver has --etcd-servers-overrides pointing to Leasehold, run `leasehold move finish`"
 	case !status.Copied:
-		return "wait for the copy; `leasehold move start` shows its progress"
+		return "wait until the Leases are copied; `leasehold move start` shows its progress"
 	case toRelay != "":
-		return fmt.Sprintf("restart the kube-apiserver %s with the override, one at a time (see `leasehold kubernetes patch`); then run `leasehold move cut`", toRelay)
+		return fmt.Sprintf("restart the kube-apiserver %s with --etcd-servers-overrides pointing to Leasehold, one at a time (see `leasehold kubernetes patch`); then run `leasehold move cut`", toRelay)
 	}
 	return "run `leasehold move cut`"
 }

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	errReopen = errors.New("a new copy is needed")
+	errReopen = errors.New("the Leases must be copied from the main etcd again")
 	errSilent = errors.New("the watch of the main etcd stopped responding")
 )
 

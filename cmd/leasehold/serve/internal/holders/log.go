@@ -85,7 +85,7 @@ func (l *changeLog) add(c change) {
 // addLostLabel logs the write that has deleted a monitored Lease or overwritten its label.
 func (l *changeLog) addLostLabel(event *fsm.Event) {
 	if l.common.Allow() {
-		l.logger.Warn("a monitored Lease lost its label", "lease", hclog.Quote(event.Object.Key.String()), "deleted", event.Type == fsm.Deleted, "token", event.Revision)
+		l.logger.Warn("a monitored Lease was deleted or lost its label, and is no longer monitored", "lease", hclog.Quote(event.Object.Key.String()), "deleted", event.Type == fsm.Deleted, "token", event.Revision)
 		l.unsaved = true
 	} else {
 		l.dropped, l.firstDropped = l.dropped+1, cmp.Or(l.firstDropped, event.Revision)
@@ -106,7 +106,7 @@ func (l *changeLog) useReserve(name string) bool {
 // skipTo continues after revisions that the history no longer has.
 func (l *changeLog) skipTo(revision uint64, warn bool) {
 	if warn && l.revision != 0 {
-		l.logger.Warn("changes of holders may be missing from this node's log: they have left the watch history", "from_token", l.revision+1, "to_token", revision)
+		l.logger.Warn("changes of holders may be missing from this node's log: their revisions were already compacted", "from_token", l.revision+1, "to_token", revision)
 		l.unsaved = true
 	}
 	l.revision = revision
@@ -138,7 +138,7 @@ func (l *changeLog) save() {
 	if err == nil {
 		l.saved = l.position
 	} else if !l.saveFailed {
-		l.logger.Warn("failed to save the position; a restart may repeat lines, marked as late", "error", err)
+		l.logger.Warn("failed to write .holder-log; after a restart, some Lease holder changes may be logged twice", "error", err)
 	}
 	l.unsaved, l.saveFailed = false, err != nil
 }

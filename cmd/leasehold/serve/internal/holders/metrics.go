@@ -30,11 +30,11 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often a Lease went to another holder without a release, or its run failed, in the last 30 minutes, up to 50. Leases with at least 3 have a series. If there are more than 20, namespaces share 20 series among those with at least 5. Identity Leases are excluded.",
+		"Takeovers of a Lease in the last 30 minutes, capped at 50: holder changes without a release, and failed runs of a locked command. Reported for Leases with at least 3. If over 20 Leases qualify, up to 20 with at least 5 are reported, spread across namespaces. Excludes identity Leases.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
-	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that have a valid holder, or count as recently expired.", nil, nil)
+	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that have an unexpired holder, or are counted in leasehold_recently_expired_leases.", nil, nil)
 )
 
 // Metrics is the prometheus.Collector of a Monitor.

@@ -258,7 +258,7 @@ func TestAnUnwritablePositionIsReportedOnce(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		require.NoError(t, os.RemoveAll(n.dir))
 		n.hold("x", "a")
-		assert.Contains(t, n.lines()[1], "failed to save the position")
+		assert.Contains(t, n.lines()[1], "failed to write .holder-log")
 		n.hold("x", "b")
 		assert.Len(t, n.lines(), 1)
 	})

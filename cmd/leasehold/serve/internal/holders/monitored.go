@@ -33,12 +33,12 @@ var (
 	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a monitored Lease has a holder that has not expired.")
 	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a monitored Lease was last acquired, renewed or released.")
 	lastRunDesc   = monitoredLeaseDesc("leasehold_lease_last_run_timestamp_seconds",
-		"When the last run under a monitored Lease ended, by result: succeeded, failed, stopped, expired or unknown.", "result")
+		"When the last command run under a monitored Lease finished, by result: succeeded, failed, stopped, expired or unknown.", "result")
 	lostDesc = monitoredLeaseDesc("leasehold_lease_label_lost",
-		"1 if a monitored Lease was deleted, or a client overwrote its label, in the last 7 days, and it has not been labeled again.")
+		"1 if a monitored Lease was deleted or lost its monitoring label in the last 7 days, and has not been labeled again.")
 	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are selected for monitoring.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
-		"Monitored Leases without series. Only 1,000 have series. Namespaces share them, those that need attention first.", nil, nil)
+		"Monitored Leases that have no per-Lease metrics because of the limit of 1,000. The limit is shared across namespaces, and unhealthy Leases have priority.", nil, nil)
 )
 
 func monitoredLeaseDesc(name, help string, labels ...string) *prometheus.Desc {
@@ -142,7 +142,7 @@ func (m *monitored) commit(state *fsm.State, now time.Time, logger hclog.Logger)
 	data, _ := json.Marshal(slices.Collect(maps.Values(m.lost))) // no field can fail
 	err := durable.WriteShared(m.path, data)
 	if err != nil && !m.saveFailed {
-		logger.Warn("failed to save the monitored Leases that lost their label; a restart would forget them", "error", err)
+		logger.Warn("failed to write .lost-labels; after a restart, leasehold_lease_label_lost may omit some Leases", "error", err)
 	}
 	m.unsaved, m.saveFailed = false, err != nil
 }

@@ -182,11 +182,11 @@ func (a *admission) unlink(conn *connection) {
 
 var (
 	openMetric = prometheus.NewDesc("leasehold_connections",
-		"Open connections to the API port that count towards the limit: those of authenticated clients.", nil, nil)
+		"Open connections of authenticated clients to the API port. Only these count towards the connection limit.", nil, nil)
 	limitMetric = prometheus.NewDesc("leasehold_connections_limit",
-		"Maximum connections to the API port, derived from the node's memory and open file limit. The node keeps fewer if its heap is full.", nil, nil)
+		"Maximum connections to the API port, derived from the node's memory and open file limit. The node accepts fewer if its heap is full.", nil, nil)
 	refusedMetric = prometheus.NewDesc("leasehold_connections_over_limit_total",
-		"Requests whose connection was closed after the response, because the node was at its limit.", nil, nil)
+		"Requests whose connection was closed after the response, because the node was at its connection limit.", nil, nil)
 	replacedMetric = prometheus.NewDesc("leasehold_connections_evicted_total",
 		"Connections that were closed to make room for new ones.", nil, nil)
 )

@@ -113,14 +113,14 @@ func TestLoadConfigAndLockWarnAlikeAboutLostFailover(t *testing.T) {
 		"public CAs":                 {"a=7,ca=system b=8,ca=system", "7", ""},
 		"the CA of an organization":  {"cluster=1 node-2=2 kube=7,user=plugin", "1 2", ""},
 		"clusters behind a gateway":  {"a=7/a b=7/b", "7", ""},
-		"prefixed names":             {"a-cluster=1 a-node-1=1 a-node-2=2 a-node-3=3", "1", `"a-node-2", "a-node-3" (the name does not begin with node-;`},
+		"prefixed names":             {"a-cluster=1 a-node-1=1 a-node-2=2 a-node-3=3", "1", `"a-node-2", "a-node-3" (the context name does not start with node-;`},
 		"one renamed node":           {"cluster=1 node-2=2 third=3", "1 2", `to "third" (the name`},
 		"a prefix and another user":  {"a-cluster=1,user=you a-node-2=2", "1", `to "a-node-2" (the name`},
 		"another user":               {"cluster=1 node-1=1,user=plugin node-2=2,user=plugin", "1", `to "node-2" (the user differs;`},
 		"a CA rotation in one entry": {"cluster=1,ca=both node-2=2", "1", `to "node-2" (the CAs differ;`},
 		"no common CA":               {"cluster=1,ca=system node-2=2", "1", `to "node-2" (the CAs differ;`},
 		"another path":               {"cluster=1 node-2=2/x", "1", `to "node-2" (the scheme or path`},
-		"a rival":                    {"prod=9 test=8 node-1=1", "9", `to "node-1" (it could also belong to context "test"; use a node-* context, or name yours cluster);`},
+		"a rival":                    {"prod=9 test=8 node-1=1", "9", `to "node-1" (the node could also belong to the cluster of context "test"; select a node-* context, or rename the current context to "cluster");`},
 		"two causes":                 {"cluster=1 b=2 node-3=3,user=you", "1", `rename the context) or "node-3" (the user`},
 		"a control character":        {"cluster=1 \x1b[2J=2", "1", `to "\x1b[2J" (`},
 	} {
@@ -140,7 +140,7 @@ func TestLoadConfigAndLockWarnAlikeAboutLostFailover(t *testing.T) {
 func TestAnUnreadableNodeIsAWarningOfLockAndAnErrorOfLoadConfig(t *testing.T) {
 	path := write(t, newCAs(t), "cluster=1 node-2=2,ca=missing")
 	_, warning := lock(t, path)
-	assert.Contains(t, warning, `to "node-2" (it cannot be read;`)
+	assert.Contains(t, warning, `to "node-2" (the context is invalid;`)
 	_, err := leaselock.LoadConfig(path)
 	assert.ErrorContains(t, err, `context "node-2"`)
 }
@@ -149,7 +149,7 @@ func TestLockWarnsAboutAnotherFileOnlyIfItHasTheSameCA(t *testing.T) {
 	cas := newCAs(t)
 	t.Setenv("KUBECONFIG", write(t, cas, "cluster=1")+string(os.PathListSeparator)+write(t, cas, "node-2=2 node-3=3,ca=theirs"))
 	_, warning := lock(t, "")
-	assert.Contains(t, warning, `to "node-2" (it is in another file; move it to the same file);`)
+	assert.Contains(t, warning, `to "node-2" (the context is in another kubeconfig file; put all contexts in one file);`)
 }
 
 func TestLoadConfigWarnsAfterAReload(t *testing.T) {
@@ -168,7 +168,7 @@ func TestLoadConfigWarnsAfterAReload(t *testing.T) {
 	response, err := (&http.Client{Transport: config.Transport}).Get(config.Host)
 	require.NoError(t, err)
 	response.Body.Close()
-	for _, want := range []string{`"servers"=["` + server.Listener.Addr().String(), "no failover from context"} {
+	for _, want := range []string{`"servers"=["` + server.Listener.Addr().String(), "will not fail over to"} {
 		select {
 		case line := <-lines:
 			assert.Contains(t, line, want)

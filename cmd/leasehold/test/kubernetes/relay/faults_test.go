@@ -179,7 +179,7 @@ func TestTheLeasesStayIfEtcdRefusesTheLastRound(t *testing.T) {
 		return send()
 	})
 	_, err := w.move("back")
-	require.ErrorContains(t, err, "the Leases stay in Leasehold: ")
+	require.ErrorContains(t, err, "the Leases remain in Leasehold: ")
 	assert.ErrorContains(t, err, "request is too large")
 	assert.Equal(t, []any{fsm.Own, uint64(2)}, []any{w.record().Phase, w.record().Epoch})
 	w.writeLease("default/a", "still served")
@@ -240,7 +240,7 @@ func TestAGateThatDoesNotFitStopsTheRelayUntilAnOperatorActs(t *testing.T) {
 	w := relaying(t, options{})
 	open := w.stored(gateKey)[""]
 	w.put(gateKey, "closed 7 OLD") // as after a restore of etcd
-	assert.Error(t, w.awaitStatus("one of the two stores was restored"))
+	assert.Error(t, w.awaitStatus("etcd or Leasehold was restored"))
 	assert.ErrorContains(t, write(t.Context(), w.via, leases+"default/a", leaseValue("default/a", "a")), "does not match Leasehold's migration state")
 	for _, command := range []string{"start", "cut", "back", "finish"} {
 		w.refused("etcdctl del "+gateKey, command)
@@ -250,7 +250,7 @@ func TestAGateThatDoesNotFitStopsTheRelayUntilAnOperatorActs(t *testing.T) {
 	w.must("cut")
 
 	w.put(gateKey, open)
-	assert.Error(t, w.awaitStatus("one of the two stores was restored"))
+	assert.Error(t, w.awaitStatus("etcd or Leasehold was restored"))
 	w.writeLease("default/a", "Leasehold serves on")
 	assert.NotContains(t, w.stored(leases), "default/a")
 	w.refused("etcdctl del "+gateKey, "back")

@@ -181,7 +181,7 @@ func TestTheRelayPassesOnNothingButLeases(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, read.Kvs, 1)
 	_, err = w.via.Get(ctx, "/", clientv3.WithPrefix())
-	assert.ErrorContains(t, err, "one resource at a time")
+	assert.ErrorContains(t, err, "more than one resource type")
 	assert.ErrorContains(t, write(ctx, w.via, secret, leaseValue("default/password", "a")), "is not under")
 	assert.ErrorContains(t, write(ctx, w.via, leases+"default/a", "k8s:enc:aescbc:v1:key:"), "must not be encrypted")
 

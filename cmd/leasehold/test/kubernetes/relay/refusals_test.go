@@ -81,7 +81,7 @@ func TestCutWaitsForEveryKubeAPIServerAndNode(t *testing.T) {
 	w.must("start")
 	w.apiServer("one", w.via)
 	w.refused(`on "two" still writes to the main etcd directly`, "cut", "--gone", "retired,two")
-	require.NoError(t, w.awaitStatus(`next: restart the kube-apiserver on "retired", on "two" with the override`))
+	require.NoError(t, w.awaitStatus(`next: restart the kube-apiserver on "retired", on "two" with --etcd-servers-overrides`))
 	stop()
 	w.apiServer("two", w.via)
 	w.refused(`on "retired" has not renewed`, "cut")
@@ -128,7 +128,7 @@ func TestBackRefusesALeaderWithoutTheMainEtcd(t *testing.T) {
 	w.unserve(3)
 	w.serve(3)
 	w.Eventually(func() error { _, err := w.Node(1).TransferLeadership(t.Context(), "node-3"); return err })
-	w.refused("the leader node-3 lacks --move-etcd-endpoints", "back", "--force")
+	w.refused("the leader node-3 was started without --move-etcd-endpoints", "back", "--force")
 }
 
 func TestCutWritesNoNewGateWhileAKubeAPIServerUsesTheMainEtcd(t *testing.T) {

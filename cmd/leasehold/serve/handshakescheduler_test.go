@@ -17,12 +17,12 @@ import (
 func TestTheOldestHandshakeGetsEveryOtherTurnOnlyInAShortQueue(t *testing.T) {
 	for waited, want := range map[time.Duration][]int{3 * time.Second: {2, 0, 1}, 5 * time.Second: {2, 1, 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			turns, order := newTurns(1), make(chan int, 3)
-			first, err := turns.take(source{}, nil)
+			turns, order := newHandshakeScheduler(1), make(chan int, 3)
+			first, err := turns.acquire(handshakeSource{}, nil)
 			require.NoError(t, err)
 			for i := range 3 {
 				go func() {
-					own, _ := turns.take(source{}, nil)
+					own, _ := turns.acquire(handshakeSource{}, nil)
 					order <- i
 					turns.release(own)
 				}()
@@ -38,23 +38,23 @@ func TestTheOldestHandshakeGetsEveryOtherTurnOnlyInAShortQueue(t *testing.T) {
 // turnsOf queues a handshake for each letter, which is its source. It returns their places in the queue in the order of their turns.
 func turnsOf(t *testing.T, letters string, waited time.Duration) (order []int) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(1)
-		first, err := turns.take(source{}, nil)
+		turns := newHandshakeScheduler(1)
+		first, err := turns.acquire(handshakeSource{}, nil)
 		require.NoError(t, err)
 		var all sync.WaitGroup
 		for i, letter := range letters {
 			all.Go(func() {
-				if own, err := turns.take(source{hello: int(letter)}, nil); assert.NoError(t, err) {
+				if own, err := turns.acquire(handshakeSource{helloSize: int(letter)}, nil); assert.NoError(t, err) {
 					order = append(order, i)
-					turns.pass(own)
+					turns.returnSlot(own)
 				}
 			})
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(waited)
-		turns.pass(first)
+		turns.returnSlot(first)
 		all.Wait()
-		assert.Empty(t, turns.sources)
+		assert.Empty(t, turns.waitingBySource)
 	})
 	return order
 }
@@ -79,12 +79,12 @@ func TestOnlyASourceWithManyHandshakesSharesAndOnlyWithAMuchSmallerOne(t *testin
 // The node computes 250 handshakes a second, and the flood opens 500 connections.
 func TestAFloodOfConnectionsDoesNotKeepOtherSourcesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(1)
+		turns := newHandshakeScheduler(1)
 		var all sync.WaitGroup
 		var refused [2]atomic.Int32
 		connect := func(who int) {
 			all.Go(func() {
-				own, err := turns.take(source{hello: who}, nil)
+				own, err := turns.acquire(handshakeSource{helloSize: who}, nil)
 				if err != nil {
 					refused[who].Add(1)
 					return
@@ -105,21 +105,21 @@ func TestAFloodOfConnectionsDoesNotKeepOtherSourcesOut(t *testing.T) {
 		time.Sleep(time.Second) // the last rest
 		assert.Positive(t, refused[0].Load(), "the flood did not overload the node")
 		assert.Zero(t, refused[1].Load())
-		assert.Empty(t, turns.sources)
+		assert.Empty(t, turns.waitingBySource)
 	})
 }
 
 func TestAHandshakeLeavesTheQueueWithItsConnectionOrItsClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns, closed := newTurns(1), make(chan struct{})
-		first, _ := turns.take(source{}, nil)
+		turns, closed := newHandshakeScheduler(1), make(chan struct{})
+		first, _ := turns.acquire(handshakeSource{}, nil)
 		close(closed)
-		_, err := turns.take(source{}, closed)
+		_, err := turns.acquire(handshakeSource{}, closed)
 		assert.ErrorIs(t, err, net.ErrClosed)
-		_, err = turns.take(source{}, nil)
-		assert.ErrorIs(t, err, errCrowded)
+		_, err = turns.acquire(handshakeSource{}, nil)
+		assert.ErrorIs(t, err, errHandshakeQueueTimeout)
 		turns.release(first)
-		_, err = turns.take(source{}, nil)
+		_, err = turns.acquire(handshakeSource{}, nil)
 		assert.NoError(t, err, "the turn went to a handshake that had left")
 	})
 }
@@ -127,8 +127,8 @@ func TestAHandshakeLeavesTheQueueWithItsConnectionOrItsClient(t *testing.T) {
 // crowd starts 5,000 handshakes of 0.5 ms at once, and returns how many get a turn. The first read barrier takes usual, and the others later.
 func crowd(t *testing.T, usual, later time.Duration) (served int) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns(1)
-		turns.yieldTo(func(ctx context.Context) error {
+		turns := newHandshakeScheduler(1)
+		turns.setReadBarrier(func(ctx context.Context) error {
 			defer func() { usual = later }()
 			select {
 			case <-time.After(usual):
@@ -139,7 +139,7 @@ func crowd(t *testing.T, usual, later time.Duration) (served int) {
 		var all sync.WaitGroup
 		for range 5000 {
 			all.Go(func() {
-				if own, err := turns.take(source{}, nil); err == nil {
+				if own, err := turns.acquire(handshakeSource{}, nil); err == nil {
 					served++
 					time.Sleep(time.Millisecond / 2)
 					turns.release(own)
