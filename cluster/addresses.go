@@ -12,40 +12,40 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// addresses finds the members' peer ports (see of). The node at the other end proves its ID, so a wrong address costs an attempt.
+// addresses resolves member IDs to peer addresses. Every peer proves its ID, so a wrong address only causes a failed dial.
 type addresses struct {
-	given     map[string]string    // Config.Initial; never changes
-	placement placement.Record     // set by settle, before the node starts
-	node      atomic.Pointer[Node] // nil until there is one
+	initial   map[string]string    // Config.Initial; never changes
+	placement placement.Record     // set by decidePlacement, before the node starts
+	node      atomic.Pointer[Node] // nil until the Node has been created
 
-	mu    sync.Mutex                   // guards what follows
-	shown map[string]string            // what each member has sent for itself in this run
-	kept  map[string]string            // what is stored under raftstore.KeyAddresses
-	heard map[string]map[string]string // what each other member has sent last
+	mu         sync.Mutex                   // guards what follows
+	advertised map[string]string            // by ID: the address that the member itself has advertised since this process started
+	stored     map[string]string            // by ID: the addresses in the stable store, under raftstore.KeyAddresses
+	reported   map[string]map[string]string // by sender ID: the addresses of all members, as that sender last reported them
 }
 
-func newAddresses(given map[string]string) *addresses {
-	return &addresses{given: given, shown: make(map[string]string), heard: make(map[string]map[string]string)}
+func newAddresses(initial map[string]string) *addresses {
+	return &addresses{initial: initial, advertised: make(map[string]string), reported: make(map[string]map[string]string)}
 }
 
-// show records the address that an authenticated member sends for itself.
-func (a *addresses) show(id, address string) {
+// setAdvertised records the address that an authenticated member advertises as its own.
+func (a *addresses) setAdvertised(id, address string) {
 	if address == "" {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.shown[id] = address
+	a.advertised[id] = address
 }
 
-// hear records the addresses that a member sends for all members.
-func (a *addresses) hear(from string, all map[string]string) {
+// setReported records the addresses of all members, as reported by the member from.
+func (a *addresses) setReported(from string, all map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.heard[from] = all
+	a.reported[from] = all
 }
 
-// of returns the addresses at which a member may be, the likeliest first.
+// of returns the candidate addresses of a member, the most likely first.
 func (a *addresses) of(id string) []string {
 	recorded := ""
 	if n := a.node.Load(); n != nil {
@@ -55,26 +55,26 @@ func (a *addresses) of(id string) []string {
 		if member, _ := n.machine.Member(id); a.placement.State() == placement.Settled {
 			recorded = member.Address
 		}
-		if at := a.given[id]; at != "" && n.config.Advertise == "" {
-			return []string{at}
+		if address := a.initial[id]; address != "" && n.config.Advertise == "" {
+			return []string{address}
 		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	given := a.given[id]
-	if given == a.placement.Ignored[id] {
-		given = ""
+	initial := a.initial[id]
+	if initial == a.placement.Ignored[id] {
+		initial = ""
 	}
-	// The stored address comes before flags and snapshots, which may be older. So only the member itself replaces it.
-	candidates := []string{a.shown[id], a.kept[id], given, recorded}
-	for _, from := range slices.Sorted(maps.Keys(a.heard)) {
-		candidates = append(candidates, a.heard[from][id])
+	// The stored address takes priority over flags and snapshots, which may be older. Only the member itself can override it.
+	candidates := []string{a.advertised[id], a.stored[id], initial, recorded}
+	for _, from := range slices.Sorted(maps.Keys(a.reported)) {
+		candidates = append(candidates, a.reported[from][id])
 	}
-	return nonEmpty(candidates...)
+	return distinct(candidates...)
 }
 
-// nonEmpty returns the candidates without empty and repeated ones.
-func nonEmpty(candidates ...string) (all []string) {
+// distinct returns the candidates in order, without empty strings and duplicates.
+func distinct(candidates ...string) (all []string) {
 	for _, address := range candidates {
 		if address != "" && !slices.Contains(all, address) {
 			all = append(all, address)
@@ -83,7 +83,7 @@ func nonEmpty(candidates ...string) (all []string) {
 	return all
 }
 
-// first returns the likeliest address of a member, "" if none is known.
+// first returns the most likely address of a member, or "" if none is known.
 func (a *addresses) first(id string) string {
 	if all := a.of(id); len(all) > 0 {
 		return all[0]
@@ -91,22 +91,22 @@ func (a *addresses) first(id string) string {
 	return ""
 }
 
-// shownBy returns the address that a member has sent for itself in this run, "" if none.
-func (a *addresses) shownBy(id string) string {
+// advertisedBy returns the address that a member has advertised since this process started, or "".
+func (a *addresses) advertisedBy(id string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.shown[id]
+	return a.advertised[id]
 }
 
-// forget drops the address that a removed member has sent for itself.
+// forget drops the addresses that a removed member has advertised or reported.
 func (a *addresses) forget(id string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.shown, id)
-	delete(a.heard, id)
+	delete(a.advertised, id)
+	delete(a.reported, id)
 }
 
-// known returns the likeliest address of each member that this node knows of, "" where it knows none.
+// known returns the most likely address of each known member, by ID. The address is "" if it is unknown.
 func (a *addresses) known() map[string]string {
 	ids := make(map[string]bool)
 	n := a.node.Load()
@@ -118,9 +118,9 @@ func (a *addresses) known() map[string]string {
 			ids[string(server.ID)] = true
 		}
 	}
-	if len(ids) == 0 || n.admission.Load() != 0 { // nothing has been applied yet, or only an early part of the log
+	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the applied log is empty or may be outdated
 		a.mu.Lock()
-		for _, source := range []map[string]string{a.kept, a.given} {
+		for _, source := range []map[string]string{a.stored, a.initial} {
 			for id := range source {
 				ids[id] = true
 			}
@@ -134,17 +134,17 @@ func (a *addresses) known() map[string]string {
 	return all
 }
 
-// load reads the addresses that an earlier run stored.
+// load reads the addresses that were stored before a restart.
 func (a *addresses) load(stable raft.StableStore) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return loadJSON(stable, raftstore.KeyAddresses, &a.kept)
+	return loadJSON(stable, raftstore.KeyAddresses, &a.stored)
 }
 
-// keep stores all, unless it is stored already.
-func (a *addresses) keep(stable raft.StableStore, all map[string]string) error {
+// store writes the members' addresses to the stable store if they have changed.
+func (a *addresses) store(stable raft.StableStore, all map[string]string) error {
 	a.mu.Lock()
-	same := maps.Equal(a.kept, all)
+	same := maps.Equal(a.stored, all)
 	a.mu.Unlock()
 	if same {
 		return nil
@@ -154,16 +154,16 @@ func (a *addresses) keep(stable raft.StableStore, all map[string]string) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.kept = all
+	a.stored = all
 	return nil
 }
 
-// member reports whether a node belongs to the cluster, as far as this node knows. Once the machine knows the members,
-// they and the nodes in Raft's configuration belong to it. Before that, the nodes in given and kept do too.
-func (a *addresses) member(id string) bool {
+// isMember reports whether a node belongs to the cluster, as far as this node knows. Nodes in the state machine or in Raft's configuration
+// always count. Until the state machine lists this node, those in a.initial and a.stored count too.
+func (a *addresses) isMember(id string) bool {
 	n := a.node.Load()
 	if n != nil {
-		if _, known := n.machine.Member(id); known || n.configured(id) {
+		if _, known := n.machine.Member(id); known || n.inConfiguration(id) {
 			return true
 		}
 		if n.formed() {
@@ -172,7 +172,7 @@ func (a *addresses) member(id string) bool {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	_, given := a.given[id]
-	_, kept := a.kept[id]
-	return given || kept
+	_, initial := a.initial[id]
+	_, stored := a.stored[id]
+	return initial || stored
 }

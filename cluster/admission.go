@@ -11,27 +11,27 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// A node that has joined receives the log from its start, and Raft acts on each configuration in it. An early one may give a vote to a
-// former member with the same ID, or even list no other voter. So the node stands for no election until its log reaches the index of
-// its admission, which the leader sends with its answer. The leader promotes it only after that.
+// A node that has joined receives the log from the start, and Raft acts on each configuration in it. An early configuration may list a
+// former member with the same ID as a voter, or even as the only voter. So the node does not stand for election until its log reaches its
+// admission index, which the leader sends in the response to the join. The leader does not promote the node before then.
 
-// noElection is an election timeout that never passes. The library has no other way to keep a voter from standing.
-const noElection = 10 * 365 * 24 * time.Hour
+// infiniteElectionTimeout never expires in practice. hashicorp/raft has no other way to keep a voter from starting an election.
+const infiniteElectionTimeout = 10 * 365 * 24 * time.Hour
 
-// keepAdmission stores the index that this node's log has yet to reach, 0 for none.
-func (n *Node) keepAdmission(index uint64) error {
-	if index == n.admission.Load() {
+// storeAdmissionIndex persists the log index that this node must reach before it may stand for election. 0 lifts the restriction.
+func (n *Node) storeAdmissionIndex(index uint64) error {
+	if index == n.admissionIndex.Load() {
 		return nil
 	}
 	if err := n.stores.Stable.Set([]byte(raftstore.KeyAdmission), binary.BigEndian.AppendUint64(nil, index)); err != nil {
 		return err
 	}
-	n.admission.Store(index)
+	n.admissionIndex.Store(index)
 	return nil
 }
 
-// loadAdmission reads what an earlier run of this node stored.
-func (n *Node) loadAdmission() error {
+// loadAdmissionIndex reads the index that storeAdmissionIndex wrote before a restart.
+func (n *Node) loadAdmissionIndex() error {
 	data, err := n.stores.Stable.Get([]byte(raftstore.KeyAdmission))
 	switch {
 	case raftstore.NotFound(err), err == nil && len(data) == 0:
@@ -39,18 +39,18 @@ func (n *Node) loadAdmission() error {
 	case err != nil:
 		return err
 	case len(data) != 8:
-		return fmt.Errorf("%s has %d bytes", raftstore.KeyAdmission, len(data))
+		return fmt.Errorf("invalid %s in the stable store: %d bytes instead of 8", raftstore.KeyAdmission, len(data))
 	}
-	n.admission.Store(binary.BigEndian.Uint64(data))
+	n.admissionIndex.Store(binary.BigEndian.Uint64(data))
 	return nil
 }
 
 // awaitAdmission returns nil once this node may stand for election.
 func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
-	if n.admission.Load() == 0 {
+	if n.admissionIndex.Load() == 0 {
 		return nil
 	}
-	for r.LastIndex() < n.admission.Load() {
+	for r.LastIndex() < n.admissionIndex.Load() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -63,5 +63,5 @@ func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
 	if err != nil {
 		return err
 	}
-	return n.keepAdmission(0)
+	return n.storeAdmissionIndex(0)
 }

@@ -13,50 +13,49 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
 )
 
-// Kinds of calls between nodes. They are never reused. Beside each kind stand its purpose, its payload and, after the
-// semicolon, the payload of the reply.
+// Kinds of RPCs between nodes. The numbers are never reused. Each comment has the form "purpose: request payload -> response payload".
 const (
-	kindIdentity  byte = 2  // asks for a node's identity, and whether it belongs to a cluster: nothing; identity
-	kindPropose   byte = 3  // commands for the log: count (4 bytes), commands; results, perhaps a raftnet.Notice
-	kindReadIndex byte = 4  // asks the leader for a read index: nothing; index (8 bytes)
-	kindTransfer  byte = 5  // asks the leader to resign in favour of another voter: its ID, or nothing for any; nothing
-	kindMember    byte = 6  // asks the leader about the members, or to change them: memberRequest; memberAnswer
-	kindLeave     byte = 7  // tells a member that it is about to be removed: its incarnation, if known; nothing, once its clients have left
-	kindHash      byte = 8  // asks what the state was at a mark: index (8 bytes); hash (8 bytes)
-	kindQuestion  byte = 9  // asks the program around a member: question; answer
-	kindSyncTime  byte = 10 // asks a member that is ready how long its syncs take on average: nothing; nanoseconds (8 bytes)
-	kindBlame     byte = 11 // asks which leader a member reaches badly: the one that the caller does, if any; last index (8 bytes), ID
+	kindIdentity   byte = 2  // get a node's identity and cluster membership: empty -> identity
+	kindPropose    byte = 3  // propose commands: count (4 bytes), commands -> results, optional raftnet.Notice
+	kindReadIndex  byte = 4  // get a read index from the leader: empty -> index (8 bytes)
+	kindTransfer   byte = 5  // transfer leadership: ID of the target, or empty for any voter -> empty
+	kindMember     byte = 6  // list or change the members: memberRequest -> memberResponse
+	kindLeave      byte = 7  // notify a member of its removal: its incarnation, if known -> empty, once its clients are drained
+	kindHash       byte = 8  // get the state hash at a log index: index (8 bytes) -> hash (8 bytes)
+	kindQuestion   byte = 9  // call Config.Answer on a member: question -> its result
+	kindSyncTime   byte = 10 // get the mean fsync latency of a ready member: empty -> nanoseconds (8 bytes)
+	kindSlowLeader byte = 11 // exchange the leader that each node finds slow, if any: its ID -> last log index (8 bytes), its ID
 )
 
-// links makes this node's calls to its peers.
-type links struct{ *rpc.Client }
+// peerClient sends this node's RPCs to its peers.
+type peerClient struct{ *rpc.Client }
 
-// newLinks keeps a connection young for longer than the proposer takes to notice a late group (see rpc.Client.Hung).
-func newLinks(n *Node) *links {
-	return &links{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call, n.timing.Call/2)}
+// newPeerClient protects a new connection from rpc.Client.Hung for longer than the proposer waits before it reports a hung call.
+func newPeerClient(n *Node) *peerClient {
+	return &peerClient{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call, n.timing.Call/2)}
 }
 
 // readIndex asks the leader for a read index.
-func (l *links) readIndex(ctx context.Context, leader string) (uint64, error) {
-	payload, err := l.Ask(ctx, leader, kindReadIndex)
+func (c *peerClient) readIndex(ctx context.Context, leader string) (uint64, error) {
+	payload, err := c.Ask(ctx, leader, kindReadIndex)
 	if err != nil {
 		return 0, err
 	}
 	if len(payload) != 8 {
-		return 0, fmt.Errorf("read index of %d bytes", len(payload))
+		return 0, fmt.Errorf("invalid read index from the leader: %d bytes instead of 8", len(payload))
 	}
 	return binary.BigEndian.Uint64(payload), nil
 }
 
 // transfer asks the leader to make another voter lead.
-func (l *links) transfer(ctx context.Context, leader, to string) error {
-	_, err := l.Ask(ctx, leader, kindTransfer, []byte(to))
+func (c *peerClient) transfer(ctx context.Context, leader, to string) error {
+	_, err := c.Ask(ctx, leader, kindTransfer, []byte(to))
 	return err
 }
 
 // identity asks a peer for its identity.
-func (l *links) identity(ctx context.Context, peer string) (identity, error) {
-	payload, err := l.Ask(ctx, peer, kindIdentity)
+func (c *peerClient) identity(ctx context.Context, peer string) (identity, error) {
+	payload, err := c.Ask(ctx, peer, kindIdentity)
 	if err != nil {
 		return identity{}, err
 	}
@@ -64,63 +63,61 @@ func (l *links) identity(ctx context.Context, peer string) (identity, error) {
 	return id, json.Unmarshal(payload, &id)
 }
 
-// unknownKind returns the error text for a call that only newer versions know. Callers of newer versions look for this
-// text.
+// unknownKind returns the error text for an RPC kind that this version does not support. Newer versions match this text: do not change it.
 func unknownKind(kind byte) string { return fmt.Sprintf("call of kind %d is not known here", kind) }
 
-// ErrNotTold means that a member runs a version that answers no questions of AskMembers.
+// ErrNotTold means that a member's version is too old to support AskMembers.
 var ErrNotTold = errors.New("it runs an older version, which does not report its status to other members")
 
-var errNoAnswer = errors.New("no response in time: its process or network may be hung")
+var errNoResponse = errors.New("no response in time: its process or network may be hung")
 
-// Answer is one member's answer to a question. Asked and Answered are this node's times right before and right after
-// it.
+// Answer is one member's response to AskMembers. Asked and Answered are the local times just before the request and just after the response.
 type Answer struct {
 	Body            []byte
 	Err             error
 	Asked, Answered time.Time
 }
 
-// AskMembers sends a question to all other members, where Config.Answer answers it. It returns the answers by node ID, once all members
-// have answered or ctx has ended.
+// AskMembers sends a question to all other members, which pass it to their Config.Answer. It returns the responses by node ID, once all
+// members have responded or ctx is done.
 func (n *Node) AskMembers(ctx context.Context, question string) map[string]Answer {
 	return n.askMembers(ctx, kindQuestion, []byte(question))
 }
 
 func (n *Node) askMembers(ctx context.Context, kind byte, question []byte) map[string]Answer {
-	answers := make(map[string]Answer)
-	var mu sync.Mutex // guards answers
-	var asking sync.WaitGroup
+	responses := make(map[string]Answer)
+	var mu sync.Mutex // guards responses
+	var wg sync.WaitGroup
 	for _, server := range n.servers() {
 		id := string(server.ID)
 		if id == n.config.ID {
 			continue
 		}
-		asking.Go(func() {
-			answer := n.question(ctx, id, kind, question)
+		wg.Go(func() {
+			resp := n.askMember(ctx, id, kind, question)
 			mu.Lock()
 			defer mu.Unlock()
-			answers[id] = answer
+			responses[id] = resp
 		})
 	}
-	asking.Wait()
-	return answers
+	wg.Wait()
+	return responses
 }
 
-// question asks one member. Unlike links.Ask it leaves the connection alone if there is no answer in time: proposals share it.
-func (n *Node) question(ctx context.Context, id string, kind byte, question []byte) Answer {
-	answered := make(chan Answer, 1)
+// askMember sends one RPC to a member. Unlike peerClient.Ask, it keeps the connection open after a timeout, because proposals share it.
+func (n *Node) askMember(ctx context.Context, id string, kind byte, askMember []byte) Answer {
+	done := make(chan Answer, 1)
 	asked := time.Now()
-	n.links.Call(id, kind, func(payload []byte, err error) {
-		answered <- Answer{Body: payload, Err: err, Asked: asked, Answered: time.Now()}
-	}, question)
+	n.client.Call(id, kind, func(payload []byte, err error) {
+		done <- Answer{Body: payload, Err: err, Asked: asked, Answered: time.Now()}
+	}, askMember)
 	select {
-	case answer := <-answered:
-		if answer.Err != nil && strings.Contains(answer.Err.Error(), unknownKind(kind)) {
-			answer.Err = ErrNotTold
+	case resp := <-done:
+		if resp.Err != nil && strings.Contains(resp.Err.Error(), unknownKind(kind)) {
+			resp.Err = ErrNotTold
 		}
-		return answer
+		return resp
 	case <-ctx.Done():
-		return Answer{Err: errNoAnswer, Asked: asked, Answered: time.Now()}
+		return Answer{Err: errNoResponse, Asked: asked, Answered: time.Now()}
 	}
 }

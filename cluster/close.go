@@ -8,23 +8,23 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 )
 
-// shutTimeout is how long a node waits for Raft to stop. Only a hung disk takes longer.
-const shutTimeout = 10 * time.Second
+// raftShutdownTimeout is how long a node waits for Raft to stop. Only a hung disk takes longer.
+const raftShutdownTimeout = 10 * time.Second
 
-// Close ends the watches, waits for this node's proposals for as long as ctx allows, hands the leadership over, stops
-// all goroutines of the node and closes its stores, in this order. A second call waits for the first.
+// Close closes the watches, waits for this node's proposals until ctx is done, transfers leadership, stops all goroutines of the node and
+// closes its stores, in this order. A second call waits for the first.
 func (n *Node) Close(ctx context.Context) error {
-	return n.life.stop(func() error {
-		n.readiness.stop() // clients go to another node
-		n.proposer.Close() // no new proposals
-		n.drain(ctx)       // those under way need a leader, which may be this node
-		n.handOver(ctx)    // the other nodes need not wait for an election timeout
-		return n.shut()
+	return n.lifecycle.stop(func() error {
+		n.readiness.stop()        // clients go to another node
+		n.proposer.Close()        // no new proposals
+		n.drain(ctx)              // proposals in flight need a leader, which may be this node
+		n.handOverLeadership(ctx) // the other nodes need not wait for an election timeout
+		return n.shutdown()
 	})
 }
 
-// drain waits until no proposal of this node is on its way, or ctx ends. It does not wait for proposals that other
-// nodes send to this leader: under load there is always one. Those nodes send them again to the next leader.
+// drain waits until this node has no proposal in flight, or ctx is done. It does not wait for proposals that other nodes forward to this
+// leader, because under load they never stop. Those nodes resend them to the next leader.
 func (n *Node) drain(ctx context.Context) {
 	for !n.proposer.Idle() {
 		select {
@@ -35,54 +35,54 @@ func (n *Node) drain(ctx context.Context) {
 	}
 }
 
-// shut stops everything, in an order in which no part waits for one that has already stopped.
-func (n *Node) shut() error {
-	var problems []error
-	failed := func(err error) { problems = append(problems, err) }
+// shutdown stops all components, in an order in which none waits for another that has already stopped.
+func (n *Node) shutdown() error {
+	var errs []error
+	collectErr := func(err error) { errs = append(errs, err) }
 
-	n.stop()                                        // cancels n.ctx, which ends most goroutines
-	n.takesPart.Wait()                              // from here on nothing starts Raft or leads
-	n.committer.Drain(2 * n.config.ElectionTimeout) // Raft answers no entry once it has stopped
-	_ = n.config.Listener.Close()                   // no new calls of other nodes
+	n.stop()                                        // cancels n.ctx, which stops most goroutines
+	n.runRaftTask.Wait()                            // after this, nothing starts Raft or acts as leader
+	n.committer.Drain(2 * n.config.ElectionTimeout) // must precede stopRaft: a stopped Raft completes no pending entry
+	_ = n.config.Listener.Close()                   // accept no more RPCs
 	if n.config.JoinListener != nil {
 		_ = n.config.JoinListener.Close()
 	}
 	if n.port != nil {
-		failed(n.port.Close()) // its handshakes read the stores
+		collectErr(n.port.Close()) // before the stores close, because handshakes read them
 	}
-	n.links.Close()             // fails this node's calls, for which goroutines wait
-	n.server.close()            // ends the calls of other nodes, which may wait for Raft
-	failed(n.transport.Close()) // Raft waits for its calls, and for a snapshot that it receives, which may take minutes
+	n.client.Close()                // fails outgoing RPCs, which unblocks their callers
+	n.server.close()                // cancels incoming RPCs, which may be waiting for Raft
+	collectErr(n.transport.Close()) // otherwise Raft's shutdown waits for its RPCs and incoming snapshots, possibly for minutes
 	closeStores := n.stores.Close
 	if err := n.stopRaft(); err != nil {
-		failed(err)
+		collectErr(err)
 		closeStores = n.stores.CloseInUse
 	}
-	n.tasks.Wait()      // those goroutines may have waited for Raft
-	n.committer.Close() // Raft answers no entry any more
-	n.proposer.Stop()   // proposals that are left get no answer any more
-	failed(closeStores())
+	n.tasks.Wait()      // after stopRaft, because tasks may be blocked on Raft
+	n.committer.Close() // Raft will complete no more entries
+	n.proposer.Stop()   // the remaining proposals will never get a result
+	collectErr(closeStores())
 	if n.config.Release != nil {
-		failed(n.config.Release()) // the last step: another process may use the data directory now
+		collectErr(n.config.Release()) // the last step: another process may use the data directory now
 	}
-	return errors.Join(problems...)
+	return errors.Join(errs...)
 }
 
-// stopRaft stops Raft, if it runs, and waits for it and for its last write, up to shutTimeout.
+// stopRaft stops Raft, if it runs, and waits up to raftShutdownTimeout for the shutdown and for the last log write.
 func (n *Node) stopRaft() error {
-	r := n.core()
+	r := n.raft()
 	if r == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), shutTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), raftShutdownTimeout)
 	defer cancel()
 	select {
 	case <-raftnet.Done(r.Shutdown()):
-		_ = n.log.AwaitDurable(r.LastIndex(), ctx.Done()) // Config.Exit has got the error of a failed write
+		_ = n.log.AwaitDurable(r.LastIndex(), ctx.Done()) // a failed write has already been reported to Config.Exit
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {
-		return errors.New("raft has not stopped: a disk operation is not returning")
+		return errors.New("raft has not stopped: a disk operation is hung")
 	}
 	return nil
 }

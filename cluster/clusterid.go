@@ -12,11 +12,11 @@ import (
 // when the ID is first needed. Every version can read it, so it needs no feature level.
 var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
-// ClusterID is a cluster's backup ID, which tells its backups from those of other clusters. It is the same on all nodes and never
-// changes. A cluster that begins with the state of another one has its own. It is not the cluster ID that peers compare, Status.Cluster.
+// ClusterID is the backup ID: it identifies the cluster that wrote a backup. It is the same on all nodes and never changes, and a restored
+// or recovered cluster gets a new one. For the ID by which nodes recognize their cluster, see Status.Cluster.
 type ClusterID struct {
 	Name  string // random; "" if none has been needed yet
-	Since uint64 // the revision at which the cluster began with another one's state; 0 if it began empty, or before clusters had IDs
+	Since uint64 // first revision after a restore or recovery; 0 if the cluster started empty or predates backup IDs
 }
 
 // ClusterID returns the backup ID of this node's cluster. Errors: those of Propose.
@@ -24,13 +24,13 @@ func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	if id := ClusterIDOf(n.State()); id.Name != "" {
 		return id, nil
 	}
-	// Of several nodes that propose one at the same time, the first is accepted.
+	// If several nodes propose an ID concurrently, the first proposal wins.
 	if _, err := n.Propose(ctx, fsm.Command{Op: fsm.OpCreate, Key: backupIDKey, UID: rand.Text()}); err != nil {
-		return ClusterID{}, fmt.Errorf("create the cluster ID: %w", err)
+		return ClusterID{}, fmt.Errorf("create the backup ID: %w", err)
 	}
 	id := ClusterIDOf(n.State())
 	if id.Name == "" {
-		return ClusterID{}, fmt.Errorf("create the cluster ID: this node lags behind: %w", ErrUnavailable)
+		return ClusterID{}, fmt.Errorf("create the backup ID: this node lags behind: %w", ErrUnavailable)
 	}
 	return id, nil
 }
@@ -47,5 +47,5 @@ func ClusterIDOf(state *fsm.State) ClusterID {
 	return ClusterID{Name: object.UID, Since: object.Created}
 }
 
-// Contents returns the state without the backup ID and the record of a move: only the objects that clients stored.
+// Contents returns only the objects that clients stored: the state without the backup ID and the live migration record.
 func Contents(state *fsm.State) *fsm.State { return state.Without(backupIDKey).WithoutMove() }

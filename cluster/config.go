@@ -18,34 +18,32 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Config is all that Open needs. Network, stores and logger are values in it, so that the same node runs over TLS and
-// disks, in one process with its peers, and in a synctest bubble. Tunables that are zero take their defaults.
+// Config configures a node. The network, stores and logger are injected, so that the same code runs over TLS and disks, in one process with
+// its peers, and in a synctest bubble. Tunables that are zero take their defaults.
 type Config struct {
-	// ID names this node for good; a data directory belongs to one ID.
+	// ID is this node's permanent name. A data directory belongs to one ID.
 	ID string
-	// Initial holds the members that form a new cluster, this one included: ID to the address of its peer port. Once a
-	// data directory belongs to a cluster, Initial only supplies addresses.
+	// Initial maps the ID of each member of a new cluster, including this node, to its peer address. Once the data directory belongs to a
+	// cluster, Initial only supplies addresses.
 	Initial map[string]string
-	// Advertise is the host:port at which the other members reach this node's peer port. The node sends it to each of
-	// them, and it may change between runs. If it is empty, the node sends none, and dials the members in Initial only
-	// at the addresses there: an address that works for other nodes may not work for this one.
+	// Advertise is the host:port at which the other members reach this node's peer port. The node sends it to each member, and it may
+	// change across restarts. If it is empty, the node advertises no address, and dials the members in Initial only at the addresses given
+	// there, because an address that works for other nodes may not work for this one.
 	Advertise string
-	// Join holds addresses of members of a cluster. While its data directory is empty, this node asks there to become a
-	// member, and Initial only supplies addresses. With JoinAsNonvoter it stays a non-voter until PromoteMember is
-	// called for it.
+	// Join lists peer addresses of an existing cluster. If its data directory is empty, this node joins through them, and Initial only
+	// supplies addresses. With JoinAsNonvoter, the node stays a non-voter until PromoteMember is called for it.
 	Join           []string
 	JoinAsNonvoter bool
 	// Version is this node's version of Leasehold. It only appears in messages, those of other nodes included.
 	Version string
-	// Leave, where it is set, is called when this node is about to be removed from the cluster: it returns when clients
-	// have left, or ctx has ended.
+	// Leave, unless nil, is called just before this node is removed from the cluster. It must return once clients are drained or ctx is done.
 	Leave func(ctx context.Context)
-	// Answer answers the questions of other members' AskMembers. It may be nil.
+	// Answer, unless nil, handles the questions that other members send with AskMembers.
 	Answer func(ctx context.Context, question string) ([]byte, error)
-	// Seed is the restored state with which a new cluster begins, nil for an empty one. Only the member that forms the
-	// cluster may have it: the one with the lowest ID in Initial. Once the data directory belongs to a cluster, Seed is ignored.
+	// Seed is the restored state with which a new cluster starts, or nil for an empty cluster. Only the member that bootstraps the cluster,
+	// which has the lowest ID in Initial, may set it. Seed is ignored once the data directory belongs to a cluster.
 	Seed *fsm.State
-	// Incarnation is the random name of this node's data directory. A new directory gets a new name.
+	// Incarnation is the random ID of this node's data directory. It distinguishes the node from others that have had the same node ID.
 	Incarnation string
 
 	// Transport carries Raft's own traffic. Its addresses are node IDs: LocalAddr must be ID. Open wraps it.
@@ -55,20 +53,19 @@ type Config struct {
 	Listener net.Listener
 	Dial     func(ctx context.Context, id string) (net.Conn, error)
 
-	// JoinListener accepts, and JoinDial opens by address, the connections on which nodes ask to become members, or
-	// whether they still are. Close closes JoinListener. Both may be nil. If a connection has a method PeerNames()
-	// []string, the ID of the node at the other end must be one of these.
+	// JoinListener accepts, and JoinDial opens by address, the connections for joins, membership checks and probes. Close closes
+	// JoinListener. Both may be nil. If a connection has a method PeerNames() []string, the result must include the remote node's ID.
 	JoinListener net.Listener
 	JoinDial     func(ctx context.Context, address string) (net.Conn, error)
 
 	// Revoked, unless nil, returns an error if one of the certificates that a peer has sent is revoked. The peer port of OpenDirectory
 	// calls it for each new connection, and every few seconds for the open ones.
 	Revoked func(chain []*x509.Certificate) error
-	// AuditJoin, unless nil, is called on the member that a joining node has asked. Repeated rejections are rate limited.
+	// AuditJoin, unless nil, is called on the member that receives a join request. Calls for repeated rejections are rate limited.
 	AuditJoin func(JoinAttempt)
 
-	// Dir is the directory of the stores. If it is empty, Logs, Stable and Snapshots are the stores. Open wraps either
-	// in its guards (see raftstore.Guard).
+	// Dir is the directory of the stores. If it is empty, Logs, Stable and Snapshots are used instead. In both cases, Open wraps the stores
+	// with raftstore.Guard.
 	Dir       string
 	Logs      raft.LogStore
 	Stable    raft.StableStore
@@ -79,24 +76,23 @@ type Config struct {
 
 	// Meters are called with measurements of the node's work.
 	Meters Meters
-	// Simulation is for a simulator alone.
+	// Simulation has hooks for the simulator. It is zero in production.
 	Simulation Simulation
 
-	// Exit ends the process. The node calls it when it must not go on: a store fails, its state differs from
-	// that of the other members, or it cannot join its cluster. In a test Exit may return; the goroutine that called it then ends.
+	// Exit terminates the process. The node calls it when it must not continue: a store fails, its state differs from the other members',
+	// or it cannot join its cluster. In a test, Exit may return, and the calling goroutine then stops.
 	Exit   func(error)
 	Logger hclog.Logger
 
-	// ElectionTimeout is Raft's heartbeat, election and lease timeout alike: with heartbeats on the main loop a
-	// shorter lease costs the leadership whenever two disks stall. Timing derives from it. Default 500 ms.
+	// ElectionTimeout is used for Raft's heartbeat, election and leader lease timeouts. Heartbeats are handled on Raft's main loop, so with
+	// a shorter lease the leader would step down whenever two disks stall. Timing derives from it. Default 500 ms.
 	ElectionTimeout time.Duration
-	// CommitTimeout is how long a follower may go without news of the commit index if nothing else carries it.
-	// Default 250 ms, at most half of ElectionTimeout.
+	// CommitTimeout is how long an idle leader waits before it sends its commit index to a follower. Default 250 ms, at most half of ElectionTimeout.
 	CommitTimeout time.Duration
-	// MaxAppendEntries bounds the entries of one append call; 4 MiB bound their size. Default 64.
+	// MaxAppendEntries bounds the entries of one AppendEntries RPC, which are also limited to 4 MiB in total. Default 64.
 	MaxAppendEntries int
-	// MaxEntry bounds the bytes of commands that a node sends to the leader as one group; a larger command gets a group
-	// of its own. The leader gathers groups of up to four times as many bytes into one log entry. Default 256 KiB.
+	// MaxEntry bounds the size of a batch of commands that a node sends to the leader; a larger command is sent alone. The leader combines
+	// batches into log entries of up to four times that size. Default 256 KiB.
 	MaxEntry int
 	// MaxCommand is the size of the largest command that Propose accepts, in bytes. Default 4 MiB.
 	MaxCommand int
@@ -107,7 +103,7 @@ type Config struct {
 
 	// SnapshotBytes is how many bytes of log are applied between two snapshots. Default 64 MiB.
 	SnapshotBytes int64
-	// TrailingBytes is how much of the log stays after a snapshot, for followers that were away. Default 64 MiB.
+	// TrailingBytes is how much of the log is kept after a snapshot, so that lagging followers can catch up. Default 64 MiB.
 	TrailingBytes int64
 	// HistoryAge and HistoryBytes bound the history from which a watch can start. The leader's values apply to all
 	// nodes. HistoryAge is at least 75 s. Defaults 5 min and 32 MiB.
@@ -118,28 +114,28 @@ type Config struct {
 	TailBytes  int
 }
 
-// pause is the unit of the short waits before a node retries.
-const pause = 10 * time.Millisecond
+// retryPause is the unit of the short waits before a node retries.
+const retryPause = 10 * time.Millisecond
 
-// MinHistoryAge is the shortest history age allowed: a client that lost its watch needs that long to come back.
+// MinHistoryAge is the shortest history age allowed: a client that lost its watch may need that long to reconnect.
 const MinHistoryAge = 75 * time.Second
 
-// Validate returns one error that lists everything that is missing or cannot work.
+// Validate returns one error that lists all missing or invalid fields.
 func (c *Config) Validate() error {
-	var problems []error
+	var errs []error
 	require := func(ok bool, format string, args ...any) {
 		if !ok {
-			problems = append(problems, fmt.Errorf(format, args...))
+			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	require(c.ID != "", "no node ID")
-	require(c.Incarnation != "", "no incarnation")
-	require(c.Transport != nil, "no transport")
-	require(c.Listener != nil && c.Dial != nil, "no listener or no dialer for calls between nodes")
-	given := c.Logs != nil && c.Stable != nil && c.Snapshots != nil
-	require(given != (c.Dir != ""), "either a directory for the stores or all three of them are needed")
+	require(c.ID != "", "the node ID is required")
+	require(c.Incarnation != "", "Incarnation is required")
+	require(c.Transport != nil, "Transport is required")
+	require(c.Listener != nil && c.Dial != nil, "Listener and Dial are required")
+	hasStores := c.Logs != nil && c.Stable != nil && c.Snapshots != nil
+	require(hasStores != (c.Dir != ""), "set either Dir, or all of Logs, Stable and Snapshots")
 	require(c.Exit != nil, "Exit is required")
-	require(c.Logger != nil, "no logger")
+	require(c.Logger != nil, "Logger is required")
 	require(len(c.Join) == 0 || c.JoinDial != nil, "Join requires JoinDial")
 	if len(c.Initial) > 0 && len(c.Join) == 0 {
 		_, present := c.Initial[c.ID]
@@ -148,37 +144,37 @@ func (c *Config) Validate() error {
 	if lowest := lowestID(c.Initial); c.Seed != nil && lowest == "" {
 		require(false, "restored data starts a new cluster, so the initial members are required")
 	} else if c.Seed != nil && lowest != c.ID {
-		require(false, "only %q forms the cluster, so %q cannot start it from restored data", lowest, c.ID)
+		require(false, "only %q forms the cluster, because it has the lowest ID, so %q cannot start from restored data", lowest, c.ID)
 	}
 	if c.Transport != nil {
 		local := string(c.Transport.LocalAddr())
-		require(local == c.ID, "transport calls itself %q, not by the node's ID %q", local, c.ID)
+		require(local == c.ID, "the transport's local address %q must be the node ID %q", local, c.ID)
 	}
 	require(c.HistoryAge == 0 || c.HistoryAge >= MinHistoryAge, "history age %v is shorter than %v", c.HistoryAge, MinHistoryAge)
 	require(c.ElectionTimeout == 0 || c.ElectionTimeout >= 5*time.Millisecond, "election timeout %v is too short", c.ElectionTimeout)
-	return errors.Join(problems...)
+	return errors.Join(errs...)
 }
 
 // withDefaults fills in the tunables that were left at zero.
 func (c Config) withDefaults() Config {
-	fill(&c.ElectionTimeout, DefaultElectionTimeout)
-	fill(&c.CommitTimeout, min(c.ElectionTimeout/2, 250*time.Millisecond))
-	fill(&c.MaxAppendEntries, 64)
-	fill(&c.MaxEntry, 256<<10)
-	fill(&c.MaxCommand, 4<<20)
-	fill(&c.MaxWaiting, 64<<20)
-	fill(&c.MaxWaitingCommands, 16384)
-	fill(&c.SnapshotBytes, 64<<20)
-	fill(&c.TrailingBytes, 64<<20)
-	fill(&c.HistoryAge, 5*time.Minute)
-	fill(&c.HistoryBytes, 32<<20)
-	fill(&c.TailEvents, 200_000)
-	fill(&c.TailBytes, 64<<20)
+	setDefault(&c.ElectionTimeout, DefaultElectionTimeout)
+	setDefault(&c.CommitTimeout, min(c.ElectionTimeout/2, 250*time.Millisecond))
+	setDefault(&c.MaxAppendEntries, 64)
+	setDefault(&c.MaxEntry, 256<<10)
+	setDefault(&c.MaxCommand, 4<<20)
+	setDefault(&c.MaxWaiting, 64<<20)
+	setDefault(&c.MaxWaitingCommands, 16384)
+	setDefault(&c.SnapshotBytes, 64<<20)
+	setDefault(&c.TrailingBytes, 64<<20)
+	setDefault(&c.HistoryAge, 5*time.Minute)
+	setDefault(&c.HistoryBytes, 32<<20)
+	setDefault(&c.TailEvents, 200_000)
+	setDefault(&c.TailBytes, 64<<20)
 	c.Meters = c.Meters.withDefaults()
 	return c
 }
 
-func fill[T comparable](field *T, value T) {
+func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
 		*field = value
@@ -195,7 +191,7 @@ func (c *Config) raftConfig() *raft.Config {
 	config.CommitTimeout = c.CommitTimeout
 	config.MaxAppendEntries = c.MaxAppendEntries
 	config.BatchApplyCh = true
-	// Snapshots are taken by bytes, by package snapshotter; the library's own count must never be reached.
+	// Package snapshotter triggers snapshots by log size, so hashicorp/raft's entry count threshold must never be reached.
 	config.SnapshotThreshold = 1 << 62
 	config.TrailingLogs = vary.Constant[uint64](c.Simulation.Vary, "firstTrailing", 10_000, 1)
 	config.ShutdownOnRemove = false
@@ -210,11 +206,11 @@ func (c *Config) raftConfig() *raft.Config {
 type Meters struct {
 	// Stored is called when entries have been stored in the log; took is how long it took to write and sync them.
 	Stored func(entries int, took time.Duration)
-	// Entry is called on the leader for each entry, with how many commands it gathers.
+	// Entry is called on the leader for each log entry, with the number of commands in it.
 	Entry func(commands int)
-	// Again is called when commands are to be sent again, in the same session, because they got no result.
+	// Again is called when commands are resent in the same session because they got no result.
 	Again func(commands int)
-	// Snapshot is called when a snapshot, own or received, has been stored (err is nil) or could not be written.
+	// Snapshot is called when a local or received snapshot has been stored (err is nil), or could not be written.
 	Snapshot func(err error)
 }
 

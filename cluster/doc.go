@@ -1,29 +1,34 @@
-// Package cluster is one node of a Leasehold cluster. It applies every acknowledged command exactly once, whichever
-// node received it and however often the leader changed meanwhile, and lets every node answer linearizable reads. It
-// never sees an HTTP verb or a Kubernetes rule.
+// Package cluster is one node of a Leasehold cluster. It applies every acknowledged command exactly once, whichever node received it and
+// however often the leader changed meanwhile, and lets every node serve linearizable reads. It knows nothing of HTTP or Kubernetes.
 //
-// write.go leads through a write, read.go through a read.
+// write.go describes the path of a write, and read.go that of a read.
 //
-// A session numbers the commands of one run of a node. An incarnation is the random name of a data directory. A leader
-// is ready once a command of its own term has been applied on it.
+// Terms used in this package (see also "Identity" in docs/internals/architecture.md):
 //
-// Open (open.go) starts every goroutine of a node, Close (close.go) stops them in order. life.go has the phases between.
+//   - The machine is the replicated state machine, fsm.Machine.
+//   - A session numbers the commands of one process, so that a retried command is applied only once.
+//   - An incarnation is the random ID of a data directory.
+//   - A leader is ready once it has applied a command of its own term.
+//   - A generation is a cluster's position in a series of restores and recoveries.
+//   - A drill is a test of a restore or recovery that runs beside the production cluster.
+//
+// Open (open.go) starts all goroutines of a node, and Close (close.go) stops them in order. lifecycle.go has the phases in between.
 //
 // The packages below internal never import this one:
 //
-//	proposer     sends this node's commands to the leader until they are answered
+//	proposer     sends this node's commands to the leader until they have a result
 //	committer    batches commands into log entries on the leader
 //	leaderview   publishes which leader this node knows
 //	snapshotter  decides when to take a snapshot
 //	trust        decides which peers a node works with, and whether it may serve
-//	placement    decides what a start at a new address means
+//	placement    decides whether a node at a new address was moved or copied
 //	lineage      identifies the cluster, and compares committed logs
-//	raftstore    Raft's log, vote and snapshots, on a disk that may lie, hang or fill up
+//	raftstore    Raft's log, vote and snapshots, on a disk that may lose writes, hang or fill up
 //	segmentlog   the log's append-only files
 //	datadir      the other files of a data directory, and whether a node may start from them
-//	raftnet      Raft's transport, with guards against the library's faults
+//	raftnet      Raft's transport, with guards against bugs in hashicorp/raft
 //	rpc          other calls between nodes
 //	peerport     the TLS port of a node: proves which node is at the other end
 //	vary         lets a simulator replace constants
-//	quietlog     loggers that leave out repetitions
+//	quietlog     loggers that suppress repeated messages
 package cluster

@@ -17,21 +17,20 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// askAgain is the pause between two rounds of questions to the other initial members.
-const askAgain = 100 * time.Millisecond
+// surveyRetryInterval is the time between rounds of requests to the other nodes while this node waits to bootstrap.
+const surveyRetryInterval = 100 * time.Millisecond
 
-// loadForming reads what an earlier run of this node stored.
-func (n *Node) loadForming() error {
-	n.forming.mu.Lock()
-	defer n.forming.mu.Unlock()
-	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.forming.incarnations)
+// loadBootstrapRecord reads the incarnations that bootstrap stored before a restart.
+func (n *Node) loadBootstrapRecord() error {
+	n.bootstrapRecord.mu.Lock()
+	defer n.bootstrapRecord.mu.Unlock()
+	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.bootstrapRecord.incarnations)
 }
 
-// admit returns once this node may take part in Raft. Its data directory is empty, so it
-// may do so when it has formed a new cluster or joined one, or when another member already knows its
-// incarnation. If the cluster knows its ID with another incarnation, the node was wiped, and admit returns ErrWiped.
-func (n *Node) admit(ctx context.Context) error {
-	if n.admission.Load() != 0 && n.config.Seed == nil { // an earlier run has joined, and a directory must not belong to two clusters
+// bootstrapOrJoin blocks until a node with an empty data directory may start Raft: it has bootstrapped or joined a cluster, or another
+// member already knows its incarnation. It returns ErrWiped if the cluster knows the node's ID with another incarnation.
+func (n *Node) bootstrapOrJoin(ctx context.Context) error {
+	if n.admissionIndex.Load() != 0 && n.config.Seed == nil { // it joined before a restart, and must not enter a second cluster
 		return nil
 	}
 	if len(n.config.Join) > 0 && n.config.Seed == nil { // a node that joined a cluster would lose its restored state
@@ -40,32 +39,32 @@ func (n *Node) admit(ctx context.Context) error {
 	if len(n.config.Initial) == 0 {
 		return errors.New("the data directory is empty, and neither --initial-cluster nor --join is set")
 	}
-	if err := n.keepAdmission(0); err != nil { // a restored state begins a new cluster
+	if err := n.storeAdmissionIndex(0); err != nil { // a restored state starts a new cluster, so an earlier join no longer applies
 		return err
 	}
-	if n.peers.seed.Alone {
-		if err := n.awaitPrecedence(ctx); err != nil {
+	if n.peers.seedOrigin.Alone {
+		if err := n.checkMayBootstrapAlone(ctx); err != nil {
 			return err
 		}
 	}
-	if begun := n.forming.known(); begun != nil {
-		return n.bootstrap(begun)
+	if incarnations := n.bootstrapRecord.known(); incarnations != nil {
+		return n.bootstrap(incarnations)
 	}
 	if len(n.config.Initial) == 1 && n.config.Seed == nil && n.port != nil {
-		if err := n.listenForCluster(ctx); err != nil {
+		if err := n.awaitUnclaimed(ctx); err != nil {
 			return err
 		}
 	}
 	lowest := n.config.initialIDs()[0]
-	for reported := ""; ; {
-		all, admitted, err := n.survey(ctx)
-		if errors.Is(err, errFormer) {
-			if known := n.askWhetherMember(ctx); errors.Is(known, ErrWiped) {
-				return fmt.Errorf("the cluster from before the restore still has a quorum; to replace it, stop all its nodes and start them with new data directories; to keep it: %w", known)
+	for lastLogged := ""; ; {
+		all, admitted, err := n.surveyInitialMembers(ctx)
+		if errors.Is(err, errFormerClusterData) {
+			if membershipErr := n.askWhetherMember(ctx); errors.Is(membershipErr, ErrWiped) {
+				return fmt.Errorf("the cluster from before the restore still has a quorum. To replace it, stop all its nodes and start them with new data directories. To keep it, resolve this error: %w", membershipErr)
 			}
 		}
-		if errors.Is(err, errDoubted) {
-			err = n.resolveDoubt(ctx, err)
+		if errors.Is(err, errIncarnationRejected) {
+			err = n.confirmWiped(ctx, err)
 		}
 		switch {
 		case errors.Is(err, ErrWiped) || ctx.Err() != nil:
@@ -77,45 +76,46 @@ func (n *Node) admit(ctx context.Context) error {
 		case err == nil:
 			err = fmt.Errorf("waiting for %s to form the cluster", lowest)
 		}
-		if err.Error() != reported {
-			reported = err.Error()
-			// Members abort the TLS handshake with a node that is not a member, which looks like a fault of its certificate.
-			if refused := new(net.OpError); errors.As(err, &refused) && refused.Op == "remote error" && errors.Is(n.askWhetherMember(ctx), ErrNotMember) {
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
+			// Members abort the TLS handshake with a non-member, which looks like a certificate error. Report the real cause instead.
+			if opErr := new(net.OpError); errors.As(err, &opErr) && opErr.Op == "remote error" && errors.Is(n.askWhetherMember(ctx), ErrNotMember) {
 				err = errors.New("the cluster already exists and this node is not a member: start it with --join instead of --initial-cluster")
 			}
 			n.logger.Info("not part of a cluster yet", "reason", err)
-			n.readiness.fail(err)
+			n.readiness.recordFailure(err)
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(n.varied("askAgain", askAgain, askAgain/4)):
+		case <-time.After(n.varied("askAgain", surveyRetryInterval, surveyRetryInterval/4)):
 		}
 	}
 }
 
-// listenForCluster returns nil unless a cluster expects this node as its member. A lone initial member has nobody to ask, but leaders and
-// candidates dial a missing member at least every two election timeouts.
-func (n *Node) listenForCluster(ctx context.Context) error {
-	n.awaitCalls(ctx)
-	return n.yieldToClaimant(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted; "+
-		"if the data is lost, stop this node and run `leasehold repair --data-is-lost`, after a recovery with --config and --join; "+
-		"if that cluster is no longer in use, stop its nodes and restart this one with a new data directory")
+// awaitUnclaimed returns nil if no existing cluster contacts this node as its member, and otherwise blocks until ctx is done. A sole
+// initial member has no peer to ask, but leaders and candidates dial a missing member at least every two election timeouts.
+func (n *Node) awaitUnclaimed(ctx context.Context) error {
+	n.waitForOtherClusters(ctx)
+	return n.blockIfClaimed(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
+		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (add --config and --join if the cluster was recovered). "+
+		"If that cluster is no longer in use, stop its nodes and restart this one with a new data directory")
 }
 
-// awaitCalls waits as long as another cluster may need to reach this node, with its next probe or the dial of an election.
-func (n *Node) awaitCalls(ctx context.Context) {
-	reason := errors.New("checking that no other cluster is running, before it starts one alone: wait a few seconds")
+// waitForOtherClusters waits long enough for any running cluster to reach this node, with a probe or a vote request.
+func (n *Node) waitForOtherClusters(ctx context.Context) {
+	reason := errors.New("checking that no other cluster is running before starting a single-node cluster: wait a few seconds")
 	n.logger.Info("not part of a cluster yet", "reason", reason)
-	n.readiness.fail(reason)
+	n.readiness.recordFailure(reason)
 	select {
 	case <-ctx.Done():
 	case <-time.After(announceEvery + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
 	}
 }
 
-// yieldToClaimant returns nil if there is no claimant. Otherwise it reports why, in which %s is the claimant, and waits until ctx ends.
-func (n *Node) yieldToClaimant(ctx context.Context, why string) error {
+// blockIfClaimed returns nil unless a claimant is on record: a node whose cluster or data takes precedence over a cluster that this node
+// would bootstrap. In that case it logs format, with the claimant for %s, and blocks until ctx is done.
+func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 	claimant := n.peers.Record().Claimant
 	if claimant == "" {
 		return ctx.Err()
@@ -123,69 +123,68 @@ func (n *Node) yieldToClaimant(ctx context.Context, why string) error {
 	if err := n.peers.store(); err != nil {
 		return err
 	}
-	reason := fmt.Errorf(why, claimant)
+	reason := fmt.Errorf(format, claimant)
 	n.logger.Error("not bootstrapping a new cluster", "reason", reason)
-	n.readiness.fail(reason)
+	n.readiness.recordFailure(reason)
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-// resolveDoubt returns ErrWiped if the cluster confirms what one peer has said, and otherwise a reason to wait.
-func (n *Node) resolveDoubt(ctx context.Context, doubt error) error {
-	if n.config.JoinDial == nil { // no member can have been replaced, so the peer does not lag
+// confirmWiped checks one peer's rejection of this node's incarnation. It returns ErrWiped if a quorum confirms it, or else a retryable error.
+func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
+	if n.config.JoinDial == nil { // without joins no member is ever replaced, so the peer's information cannot be stale
 		return ErrWiped
 	}
-	if verdict := n.askWhetherMember(ctx); errors.Is(verdict, ErrWiped) {
-		return verdict
+	if err := n.askWhetherMember(ctx); errors.Is(err, ErrWiped) {
+		return err
 	}
-	return fmt.Errorf("%w, which no majority has confirmed: check that each node has its own data volume mounted", doubt)
+	return fmt.Errorf("%w, which no majority has confirmed: check that each node has its own data volume mounted", rejection)
 }
 
-// survey asks all other initial members for their identity. admitted reports whether one of them already knows this
-// node's incarnation. If err is nil and admitted is false, every member has answered and has an empty directory, and
-// incarnations has an entry for each.
-func (n *Node) survey(ctx context.Context) (incarnations map[string]string, admitted bool, err error) {
-	type answer struct {
+// surveyInitialMembers asks all other initial members for their identity. admitted reports whether one of them already knows this node's
+// incarnation. If err is nil and admitted is false, all members have responded and have empty directories, and incarnations lists them all.
+func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[string]string, admitted bool, err error) {
+	type result struct {
 		id  identity
 		err error
 	}
-	answers := make(map[string]chan answer)
+	responses := make(map[string]chan result)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	for _, id := range n.config.initialIDs() {
 		if id == n.config.ID {
 			continue
 		}
-		answered := make(chan answer, 1)
-		answers[id] = answered
+		done := make(chan result, 1)
+		responses[id] = done
 		go func() {
-			theirs, err := n.links.identity(ctx, id)
-			answered <- answer{theirs, err}
+			peerInfo, err := n.client.identity(ctx, id)
+			done <- result{peerInfo, err}
 		}()
 	}
 	incarnations = map[string]string{n.config.ID: n.config.Incarnation}
-	var awaited []string
-	restored := n.life.now().phase == restoring
-	given := make(map[string]answer)
-	for id, answered := range answers {
-		given[id] = <-answered
-		restored = restored || given[id].id.Restored
+	var unreachable []string
+	restored := n.lifecycle.load().phase == restoring
+	results := make(map[string]result)
+	for id, done := range responses {
+		results[id] = <-done
+		restored = restored || results[id].id.Restored
 	}
-	for _, id := range slices.Sorted(maps.Keys(answers)) { // sorted, so that the same reason always has the same text and is logged once
-		a := given[id]
-		known := errors.Is(a.err, errDoubted) || a.id.Known != "" && a.id.Known != n.config.Incarnation
+	for _, id := range slices.Sorted(maps.Keys(responses)) { // sorted, so that the same reason always has the same text and is logged once
+		a := results[id]
+		knownAsOther := errors.Is(a.err, errIncarnationRejected) || a.id.Known != "" && a.id.Known != n.config.Incarnation
 		switch {
-		case restored && (known || a.err == nil && !a.id.Empty && a.id.Known == ""):
-			return nil, false, refusal{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster; if you are replacing that cluster, keep that data and restart %s with a new, empty data directory", id, id), errFormer}
-		case errors.Is(a.err, errDoubted):
+		case restored && (knownAsOther || a.err == nil && !a.id.Empty && a.id.Known == ""):
+			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster; if you are replacing that cluster, keep that data and restart %s with a new, empty data directory", id, id), errFormerClusterData}
+		case errors.Is(a.err, errIncarnationRejected):
 			return nil, false, a.err
 		case a.err != nil:
-			awaited = append(awaited, id)
-			err = fmt.Errorf("waiting for %s: %w", strings.Join(awaited, ", "), a.err)
+			unreachable = append(unreachable, id)
+			err = fmt.Errorf("waiting for %s: %w", strings.Join(unreachable, ", "), a.err)
 		case a.id.Known == n.config.Incarnation:
 			admitted = true
 		case a.id.Known != "":
-			return nil, false, fmt.Errorf("%s says: %w", id, errDoubted)
+			return nil, false, fmt.Errorf("%s says: %w", id, errIncarnationRejected)
 		case !a.id.Empty:
 			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet; if this persists, start this node with --join to become a member; "+
 				"a new cluster can form only if %s also starts with a new, empty data directory", id, id)
@@ -199,11 +198,10 @@ func (n *Node) survey(ctx context.Context) (incarnations map[string]string, admi
 	return incarnations, admitted, err
 }
 
-// unformed reports whether this node crashed while it formed a cluster, before it wrote a log entry or a snapshot. Its
-// term may be stored already: bootstrap stores the term before it writes the log, and without members the term means
-// nothing.
-func (n *Node) unformed() (bool, error) {
-	if n.forming.known() == nil {
+// bootstrapIncomplete reports whether this node crashed during bootstrap, before it wrote a log entry or a snapshot. A stored term does not
+// count as data: bootstrap stores the term first, and a term means nothing without a configuration.
+func (n *Node) bootstrapIncomplete() (bool, error) {
+	if n.bootstrapRecord.known() == nil {
 		return false, nil
 	}
 	last, err := n.stores.Log.LastIndex()
@@ -214,7 +212,7 @@ func (n *Node) unformed() (bool, error) {
 	return len(snapshots) == 0, err
 }
 
-// bootstrap makes this node the first of a new cluster of all initial members.
+// bootstrap creates a new cluster of all initial members, by writing its first configuration to this node's stores.
 func (n *Node) bootstrap(incarnations map[string]string) error {
 	if err := n.stores.Stable.Set([]byte(raftstore.KeyForming), encodeJSON(incarnations)); err != nil {
 		return err
@@ -223,7 +221,7 @@ func (n *Node) bootstrap(incarnations map[string]string) error {
 	for _, id := range n.config.initialIDs() {
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raftAddress(id, incarnations[id])})
 	}
-	// This does what raft.BootstrapCluster does, which could not finish after a crash halfway.
+	// This is equivalent to raft.BootstrapCluster, which cannot be repeated after a crash halfway through.
 	term, err := n.stores.Stable.GetUint64([]byte(raftstore.KeyCurrentTerm))
 	if err == nil && term == 0 || raftstore.NotFound(err) {
 		err = n.stores.Stable.SetUint64([]byte(raftstore.KeyCurrentTerm), 1)
@@ -231,20 +229,19 @@ func (n *Node) bootstrap(incarnations map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	if err := n.beginLog(members); err != nil {
+	if err := n.initLog(members); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	n.forming.mu.Lock()
-	n.forming.incarnations = incarnations
-	n.forming.mu.Unlock()
+	n.bootstrapRecord.mu.Lock()
+	n.bootstrapRecord.incarnations = incarnations
+	n.bootstrapRecord.mu.Unlock()
 	n.logger.Info("formed a new cluster", "members", n.config.initialIDs())
 	return nil
 }
 
-// beginLog writes the start of the log. Without a restored state that is an entry with the members at index 1. With one
-// it is a snapshot at index 1, which holds the state and the members. The log then lacks entry 1, so the leader sends
-// the snapshot to the other members.
-func (n *Node) beginLog(members raft.Configuration) error {
+// initLog writes the start of the log: normally a configuration entry at index 1. With a restored state it writes a snapshot at index 1 instead,
+// which contains the state and the configuration. The log then lacks entry 1, so the leader sends the snapshot to the other members.
+func (n *Node) initLog(members raft.Configuration) error {
 	const index, term = 1, 1
 	if n.config.Seed == nil {
 		return n.stores.Log.StoreLog(&raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)})
@@ -253,7 +250,7 @@ func (n *Node) beginLog(members raft.Configuration) error {
 	if err != nil {
 		return err
 	}
-	state, revision := firstState(n.config.Seed, n.config.Advertise, time.Now())
+	state, revision := initialState(n.config.Seed, n.config.Advertise, time.Now())
 	if err := fsm.Dump(sink, state, revision, index, term); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
@@ -261,9 +258,9 @@ func (n *Node) beginLog(members raft.Configuration) error {
 	return sink.Close()
 }
 
-// form records the members' incarnations through the log, before this leader takes any proposals. If a version up to v0.3.0
-// bootstrapped the cluster, only that member knows them.
-func (n *Node) form(ctx context.Context) error {
+// commitInitialMembers commits the members' incarnations to the state machine, before this leader accepts proposals. If a version up to
+// v0.3.0 bootstrapped the cluster, only the bootstrapping member knows them, and this leader must ask it.
+func (n *Node) commitInitialMembers(ctx context.Context) error {
 	incarnations := make(map[string]string)
 	for _, server := range n.servers() {
 		incarnations[string(server.ID)] = n.incarnationOf(string(server.ID))
@@ -272,11 +269,11 @@ func (n *Node) form(ctx context.Context) error {
 		if len(n.config.Initial) == 0 {
 			return errors.New("the cluster's members were never recorded, and no initial members are given")
 		}
-		theirs, err := n.links.identity(ctx, n.config.initialIDs()[0])
+		peerInfo, err := n.client.identity(ctx, n.config.initialIDs()[0])
 		if err != nil {
 			return err
 		}
-		if incarnations = theirs.Forming; incarnations == nil {
+		if incarnations = peerInfo.Forming; incarnations == nil {
 			return errors.New("the cluster's members were never recorded, and no member knows them")
 		}
 	}
@@ -284,8 +281,8 @@ func (n *Node) form(ctx context.Context) error {
 	return err
 }
 
-// forgetSeed removes the restored state: the cluster exists now, and continues from its log.
-func (n *Node) forgetSeed() error {
+// removeSeed deletes the restored state, which is no longer needed once the cluster has a log.
+func (n *Node) removeSeed() error {
 	n.config.Seed = nil
 	if n.config.Dir == "" {
 		return nil

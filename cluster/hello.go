@@ -26,10 +26,10 @@ type hello struct {
 	Cluster     string `json:"cluster,omitempty"`
 	Process     string `json:"process,omitempty"`
 	Peer        string `json:"peer"`
-	Directory   string `json:"directory,omitempty"` // the incarnation by which the sender knows Peer
-	Address     string `json:"address,omitempty"`   // of the sender's peer port
-	Refusal     string `json:"refusal,omitempty"`   // only in the answer: why the connection is refused
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the answer: the refusal is trust.ErrNotIncarnation
+	Directory   string `json:"directory,omitempty"` // the incarnation that the sender has on record for Peer
+	Address     string `json:"address,omitempty"`   // the sender's peer address
+	Refusal     string `json:"refusal,omitempty"`   // only in the response: why the connection is rejected
+	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: the reason is trust.ErrNotIncarnation
 }
 
 const helloVersion = 1
@@ -46,21 +46,21 @@ func (n *Node) hello(peer string) hello {
 	}
 }
 
-// identity is a node's answer to kindIdentity: what it says about itself, and about the node that asks.
+// identity is the response to kindIdentity. It describes the responding node, and what that node knows about the caller.
 type identity struct {
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
-	Empty       bool   `json:"empty"`              // its data directory belongs to no cluster
-	Formed      bool   `json:"formed"`             // its machine knows the members' incarnations
-	Restored    bool   `json:"restored,omitempty"` // it is to form a cluster that begins with a restored state
-	Known       string `json:"known"`              // the incarnation under which it knows the asking node, "" if it does not
+	Empty       bool   `json:"empty"`              // the responder's data directory belongs to no cluster
+	Formed      bool   `json:"formed"`             // the responder's state machine has the members' incarnations
+	Restored    bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
+	Known       string `json:"known"`              // the incarnation that the responder has on record for the caller, or ""
 
-	Forming map[string]string `json:"forming,omitempty"` // incarnations that it saw when it bootstrapped
+	Forming map[string]string `json:"forming,omitempty"` // the initial members' incarnations, if the responder bootstrapped the cluster
 
-	Level     uint64            `json:"level,omitempty"` // the highest feature level that it knows; 0 is fsm.LevelFirst
+	Level     uint64            `json:"level,omitempty"` // the highest feature level that the responder supports; 0 means fsm.LevelFirst
 	Version   string            `json:"version,omitempty"`
-	Initial   []string          `json:"initial,omitempty"`   // sorted IDs of the members with which it would form a cluster
-	Addresses map[string]string `json:"addresses,omitempty"` // of the members' peer ports, as far as it knows
+	Initial   []string          `json:"initial,omitempty"`   // sorted IDs of the responder's initial members; nil if it joins instead
+	Addresses map[string]string `json:"addresses,omitempty"` // the members' peer addresses, as far as the responder knows them
 }
 
 // greeter exchanges hellos with this node's peers.
@@ -73,93 +73,93 @@ func (g greeter) Dial(ctx context.Context, peer string) (net.Conn, error) {
 
 func (g greeter) Hello(peer string) []byte { return encodeJSON(g.node.hello(peer)) }
 
-func (g greeter) Greeted(peer string, answer []byte) error {
-	var theirs hello
-	if err := json.Unmarshal(answer, &theirs); err != nil {
+func (g greeter) Greeted(peer string, resp []byte) error {
+	var peerHello hello
+	if err := json.Unmarshal(resp, &peerHello); err != nil {
 		return err
 	}
 	switch {
-	case theirs.Wiped:
-		g.node.doubted.Store(true)
-		g.node.noteRefusal(theirs.ID, theirs.Incarnation)
-		return fmt.Errorf("%s rejected the connection: %w", peer, errDoubted)
-	case theirs.Refusal != "":
-		err := fmt.Errorf("%s rejected the connection: %s", peer, theirs.Refusal)
+	case peerHello.Wiped:
+		g.node.incarnationRejected.Store(true)
+		g.node.recordRejectingMember(peerHello.ID, peerHello.Incarnation)
+		return fmt.Errorf("%s rejected the connection: %w", peer, errIncarnationRejected)
+	case peerHello.Refusal != "":
+		err := fmt.Errorf("%s rejected the connection: %s", peer, peerHello.Refusal)
 		g.node.peers.Obstacle.Set(err)
 		return err
-	case theirs.ID != peer:
-		return fmt.Errorf("%s responded with the ID %s", peer, theirs.ID)
+	case peerHello.ID != peer:
+		return fmt.Errorf("%s responded with the ID %s", peer, peerHello.ID)
 	}
-	if err := cmp.Or(g.node.peers.acceptCalls(peer, theirs.introduction()), g.node.peers.DivergedFrom(peer)); err != nil {
+	if err := cmp.Or(g.node.peers.acceptCalls(peer, peerHello.introduction()), g.node.peers.DivergedFrom(peer)); err != nil {
 		return err
 	}
-	g.node.addresses.show(theirs.ID, theirs.Address)
+	g.node.addresses.setAdvertised(peerHello.ID, peerHello.Address)
 	return nil
 }
 
 // Greet implements rpc.Handler, as does the method below.
-func (g greeter) Greet(conn net.Conn, question []byte) (peer string, answer []byte, err error) {
-	var theirs hello
-	if err := json.Unmarshal(question, &theirs); err != nil {
+func (g greeter) Greet(conn net.Conn, payload []byte) (peer string, resp []byte, err error) {
+	var peerHello hello
+	if err := json.Unmarshal(payload, &peerHello); err != nil {
 		return "", nil, err
 	}
-	own := g.node.hello(theirs.ID)
-	var refusal error
+	own := g.node.hello(peerHello.ID)
+	var rejection error
 	switch {
-	case theirs.Version != helloVersion:
-		refusal = fmt.Errorf("unsupported protocol version %d", theirs.Version)
-	case named(conn) != "" && named(conn) != theirs.ID:
-		refusal = fmt.Errorf("the certificate names %s", named(conn))
-	case theirs.Peer != g.node.config.ID:
-		refusal = fmt.Errorf("this is node %s, not %s", g.node.config.ID, theirs.Peer)
+	case peerHello.Version != helloVersion:
+		rejection = fmt.Errorf("unsupported protocol version %d", peerHello.Version)
+	case provenID(conn) != "" && provenID(conn) != peerHello.ID:
+		rejection = fmt.Errorf("the peer certificate names %s, not the ID that the caller sent", provenID(conn))
+	case peerHello.Peer != g.node.config.ID:
+		rejection = fmt.Errorf("this is node %s, not %s", g.node.config.ID, peerHello.Peer)
 	default:
-		refusal = g.node.peers.acceptCalls(theirs.ID, theirs.introduction())
-		if refusal == nil {
-			refusal = g.node.prober.verifyProcess(theirs.ID, theirs.introduction())
+		rejection = g.node.peers.acceptCalls(peerHello.ID, peerHello.introduction())
+		if rejection == nil {
+			rejection = g.node.prober.verifyProcess(peerHello.ID, peerHello.introduction())
 		}
 	}
-	if refusal != nil {
-		own.Refusal, own.Wiped = refusal.Error(), errors.Is(refusal, trust.ErrNotIncarnation)
+	if rejection != nil {
+		own.Refusal, own.Wiped = rejection.Error(), errors.Is(rejection, trust.ErrNotIncarnation)
 	} else {
-		g.node.addresses.show(theirs.ID, theirs.Address)
+		g.node.addresses.setAdvertised(peerHello.ID, peerHello.Address)
 	}
-	return theirs.ID, encodeJSON(own), refusal
+	return peerHello.ID, encodeJSON(own), rejection
 }
 
 func (g greeter) Admits(peer string) bool {
-	return (!g.node.formed() || g.node.addresses.member(peer)) && g.node.peers.DivergedFrom(peer) == nil
+	return (!g.node.formed() || g.node.addresses.isMember(peer)) && g.node.peers.DivergedFrom(peer) == nil
 }
 
-// named returns the ID that the connection itself proves for its other end, "" if it proves none.
-func named(conn net.Conn) string {
+// provenID returns the remote node's ID as authenticated by the connection, or "" if the connection is not authenticated.
+func provenID(conn net.Conn) string {
 	if proof, ok := conn.(interface{ PeerID() string }); ok {
 		return proof.PeerID()
 	}
 	return ""
 }
 
-func (n *Node) identity(asking string) identity {
+func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.votes(asking) { // otherwise its join was cut off, and only a join tells it the index of its admission
-		known = n.incarnationOf(asking)
+	if n.isVoter(callerID) { // a non-voter's join may have been interrupted: it must repeat the join to get its admission index
+		known = n.incarnationOf(callerID)
 	}
 	return identity{
-		Forming:     n.forming.known(),
+		Forming:     n.bootstrapRecord.known(),
 		ID:          n.config.ID,
 		Incarnation: n.config.Incarnation,
-		Empty:       n.core() == nil,
+		Empty:       n.raft() == nil,
 		Formed:      n.formed(),
-		Restored:    n.life.now().phase == restoring,
+		Restored:    n.lifecycle.load().phase == restoring,
 		Known:       known,
 		Level:       fsm.LevelNewest,
 		Version:     n.config.Version,
-		Initial:     n.forms(),
+		Initial:     n.idsToBootstrap(),
 		Addresses:   n.addresses.known(),
 	}
 }
 
-// forms returns the sorted IDs of the members with which this node would form a cluster, nil if it joins one instead.
-func (n *Node) forms() []string {
+// idsToBootstrap returns the sorted IDs of the members with which this node would bootstrap a cluster, or nil if it joins one instead.
+func (n *Node) idsToBootstrap() []string {
 	if len(n.config.Join) > 0 {
 		return nil
 	}
@@ -174,30 +174,29 @@ func encodeJSON(v any) []byte {
 	return data
 }
 
-// forming is what the bootstrapping member knows before the cluster does: the incarnation of every initial member's
-// data directory. It is stored before the cluster exists. After a crash in between, the member goes on with the stored
-// incarnations and does not ask again: the other members may have joined already, and it would wait for ever for their
-// directories to be empty.
-type forming struct {
+// bootstrapRecord has the incarnations of all initial members, which the bootstrapping member stores before it creates the cluster. After a
+// crash, that member continues with the stored values instead of asking again: the other members may have started Raft by then, and it
+// would wait forever for their directories to be empty.
+type bootstrapRecord struct {
 	mu           sync.Mutex // guards incarnations
 	incarnations map[string]string
 }
 
 // known returns the incarnations, nil on a member that has not bootstrapped a cluster. They never change.
-func (f *forming) known() map[string]string {
+func (f *bootstrapRecord) known() map[string]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.incarnations
 }
 
-// noteRefusal writes a roster with the member that has refused this node because its directory was wiped. Nothing else in the directory
-// tells which cluster knows this node's ID.
-func (n *Node) noteRefusal(by, incarnation string) {
+// recordRejectingMember writes a members file that lists the member which rejected or claimed this node, unless the file exists. In an
+// otherwise empty directory, only this file shows a repair which cluster the node belongs to.
+func (n *Node) recordRejectingMember(memberID, incarnation string) {
 	if n.config.Dir == "" || incarnation == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {
 		return
 	}
-	n.refusal.Do(func() {
-		if err := (datadir.Members{by: incarnation}).Write(n.config.Dir); err != nil {
+	n.recordRejectionOnce.Do(func() {
+		if err := (datadir.Members{memberID: incarnation}).Write(n.config.Dir); err != nil {
 			n.logger.Debug("failed to record which member rejected this directory", "error", err)
 		}
 	})

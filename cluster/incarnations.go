@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 )
 
-// Raft tells members apart by ID, but a replacement may take the ID of a removed member. A vote belongs to one data directory, so a
-// member's address in Raft's configuration is ID/INCARNATION. The machine's records would not do: Raft acts on a configuration as soon
-// as it is in the log. Versions up to v0.3.0 write the ID alone, and ignore the address.
+// Raft identifies members by ID, but a replacement node may reuse the ID of a removed member. A vote must belong to one data directory, so a member's
+// address in Raft's configuration is ID/INCARNATION, where the incarnation is the directory's random ID. The member records in the state machine are
+// not enough, because Raft acts on a configuration before it is applied. Versions up to v0.3.0 write only the ID, and ignore the address.
 
 // raftAddress returns the address of a member in Raft's configuration.
 func raftAddress(id, incarnation string) raft.ServerAddress {
@@ -21,32 +21,31 @@ func raftAddress(id, incarnation string) raft.ServerAddress {
 	return raft.ServerAddress(id + "/" + incarnation)
 }
 
-// configuredAs returns the incarnation that Raft's newest configuration names for a member, "" if it names none. started is false
-// until this node can read that configuration.
-func (n *Node) configuredAs(id string) (incarnation string, started bool) {
-	if n == nil || n.core() == nil {
+// configuredIncarnation returns a member's incarnation in Raft's latest configuration, or "". started is false until Raft has started.
+func (n *Node) configuredIncarnation(id string) (incarnation string, started bool) {
+	if n == nil || n.raft() == nil {
 		return "", false
 	}
 	servers := n.servers()
 	if i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id }); i >= 0 {
-		if incarnation, named := strings.CutPrefix(string(servers[i].Address), id+"/"); named {
+		if incarnation, found := strings.CutPrefix(string(servers[i].Address), id+"/"); found {
 			return incarnation, true
 		}
 	}
 	return "", true
 }
 
-// incarnationOf returns the incarnation of a member in Raft's newest configuration, "" if it is not known. Before its admission a node
-// knows none: it has only early configurations.
+// incarnationOf returns a member's incarnation, or "" if it is unknown. It always returns "" until this node has reached its admission
+// index, because the node's configuration may be outdated until then.
 func (n *Node) incarnationOf(id string) string {
-	if n.admission.Load() != 0 {
+	if n.admissionIndex.Load() != 0 {
 		return ""
 	}
-	if incarnation, _ := n.configuredAs(id); incarnation != "" || !n.configured(id) {
+	if incarnation, _ := n.configuredIncarnation(id); incarnation != "" || !n.inConfiguration(id) {
 		return incarnation
 	}
 	// A version up to v0.3.0 wrote the configuration.
-	for _, known := range []datadir.Members{n.roster(), n.rosterBefore, n.forming.known()} {
+	for _, known := range []datadir.Members{n.memberIncarnations(), n.membersAtStart, n.bootstrapRecord.known()} {
 		if known[n.config.ID] == n.config.Incarnation {
 			return known[id]
 		}
@@ -54,8 +53,8 @@ func (n *Node) incarnationOf(id string) string {
 	return ""
 }
 
-// ledVoters returns the voters as ID/INCARNATION, or nil while this node knows no leader.
-func (n *Node) ledVoters() []string {
+// votersIfLeaderKnown returns the voters as ID/INCARNATION, or nil while this node knows no leader.
+func (n *Node) votersIfLeaderKnown() []string {
 	if n.leaderless() {
 		return nil
 	}

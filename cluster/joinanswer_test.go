@@ -13,23 +13,23 @@ import (
 
 // A join records a node before Raft's configuration lists it, so the record alone does not make it a member.
 func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
-	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), life: newLife(false)}
+	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), lifecycle: newLifecycle(false)}
 	n.peers = &peers{Peers: trust.NewPeers(trust.Record{}, 0), node: n}
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
 	question := query{Version: helloVersion, ID: "joining", Incarnation: "one", Level: fsm.LevelNewest}
-	_, err := n.considerQuery(t.Context(), nil, question, nil)
+	_, err := n.handleQuery(t.Context(), nil, question, nil)
 	require.ErrorContains(t, err, "has not caught up")
 
-	n.forming.incarnations = map[string]string{"joining": "one"}
-	_, err = n.considerQuery(t.Context(), nil, question, nil)
+	n.bootstrapRecord.incarnations = map[string]string{"joining": "one"}
+	_, err = n.handleQuery(t.Context(), nil, question, nil)
 	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
 }
 
 // The asker would take part without the index of its admission.
 func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
-	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), life: newLife(false)}
+	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), lifecycle: newLifecycle(false)}
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
@@ -38,30 +38,30 @@ func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
 
 // An early part of the log may list only its own ID, and it must ask somebody whether it has been removed.
 func TestANodeKeepsTheMembersOfItsJoinUntilItHasItsAdmission(t *testing.T) {
-	n := &Node{config: Config{ID: "a"}, machine: fsm.New(fsm.Options{}), addresses: &addresses{kept: map[string]string{"b": "b:1"}}, life: newLife(false)}
+	n := &Node{config: Config{ID: "a"}, machine: fsm.New(fsm.Options{}), addresses: &addresses{stored: map[string]string{"b": "b:1"}}, lifecycle: newLifecycle(false)}
 	n.addresses.node.Store(n)
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpForm, Incarnations: map[string]string{"a": "former"}})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
 	require.NotContains(t, n.addresses.known(), "b")
-	n.admission.Store(9)
+	n.admissionIndex.Store(9)
 	require.Equal(t, "b:1", n.addresses.known()["b"])
 }
 
 // A member that joined while another was away knows only that one's old address.
 func TestAnOldAddressFromOneMemberHidesNoNewOneFromAnother(t *testing.T) {
 	a := newAddresses(nil)
-	a.hear("a", map[string]string{"c": "new:1"})
-	a.hear("e", map[string]string{"c": "old:1"})
+	a.setReported("a", map[string]string{"c": "new:1"})
+	a.setReported("e", map[string]string{"c": "old:1"})
 	require.ElementsMatch(t, []string{"new:1", "old:1"}, a.of("c"))
 }
 
 func TestEachPurposeKeepsItsWireFormat(t *testing.T) {
 	for to, flags := range map[purpose]string{
-		toJoin:       ``,
-		toBind:       `,"unbound":true`,
-		toGetVerdict: `,"only":true`,
-		toProbe:      `,"only":true,"probe":true`,
-		toGetCalled:  `,"only":true,"probe":true,"callBack":true`,
+		toJoin:            ``,
+		toCheckJoin:       `,"unbound":true`,
+		toCheckMembership: `,"only":true`,
+		toProbe:           `,"only":true,"probe":true`,
+		toRequestProbe:    `,"only":true,"probe":true,"callBack":true`,
 	} {
 		wire := `{"version":0,"id":"","incarnation":"","address":"","level":0` + flags + `}`
 		require.JSONEq(t, wire, string(encodeJSON(query{purposeFlags: to.flags()})))

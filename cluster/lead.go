@@ -13,10 +13,10 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// follow publishes the leader that Raft reports, until ctx ends. When this node is elected, follow starts its work as leader.
-func (n *Node) follow(ctx context.Context, r *raft.Raft) {
-	news := make(chan raft.Observation, 1024)
-	observer := raft.NewObserver(news, false, func(o *raft.Observation) bool {
+// trackLeader publishes each leader that Raft reports, until ctx is done. It also starts and stops this node's own work as leader.
+func (n *Node) trackLeader(ctx context.Context, r *raft.Raft) {
+	observations := make(chan raft.Observation, 1024)
+	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.RaftState, raft.LeaderObservation:
 			return true
@@ -28,7 +28,7 @@ func (n *Node) follow(ctx context.Context, r *raft.Raft) {
 
 	resign := func() {}
 	if r.State() == raft.Leader {
-		resign = n.elected(ctx)
+		resign = n.startLeading(ctx)
 	}
 	for {
 		n.publishLeader(r)
@@ -36,12 +36,12 @@ func (n *Node) follow(ctx context.Context, r *raft.Raft) {
 		case <-ctx.Done():
 			resign()
 			return
-		case o := <-news:
+		case o := <-observations:
 			if state, ok := o.Data.(raft.RaftState); ok {
 				resign()
 				resign = func() {}
 				if state == raft.Leader {
-					resign = n.elected(ctx)
+					resign = n.startLeading(ctx)
 				}
 			}
 		}
@@ -56,44 +56,43 @@ func (n *Node) publishLeader(r *raft.Raft) {
 	case !n.leaders.Set(string(leader)), string(leader) == n.config.ID:
 	case leader != "":
 		n.logger.Info("following", "leader", leader, "term", r.CurrentTerm())
-	case former.Leader == n.config.ID: // a leader resigns about one election timeout after its last contact
-		n.readiness.loseLeader(time.Now().Add(-n.config.ElectionTimeout))
+	case former.Leader == n.config.ID: // a leader steps down about one election timeout after its last contact with a majority
+		n.readiness.leaderLost(time.Now().Add(-n.config.ElectionTimeout))
 	default:
-		n.readiness.loseLeader(r.LastContact())
+		n.readiness.leaderLost(r.LastContact())
 	}
 }
 
-// elected starts this node's work as leader and returns the function that ends it.
-func (n *Node) elected(ctx context.Context) (resign func()) {
+// startLeading starts this node's work as leader, and returns the function that stops it.
+func (n *Node) startLeading(ctx context.Context) (resign func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	n.committer.Hold()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			err := n.lead(ctx)
+			err := n.prepareToLead(ctx)
 			if err == nil {
 				return
 			}
 			n.logger.Warn("elected, but not ready to lead", "error", err)
 			select {
 			case <-ctx.Done():
-			case <-time.After(5 * pause):
+			case <-time.After(5 * retryPause):
 			}
 		}
 	}()
 	return func() {
 		cancel()
 		<-done
-		n.life.resign()
+		n.lifecycle.resign()
 		n.committer.Refuse()
 	}
 }
 
-// lead makes this node ready to lead. First a command of its own must be applied here: until then, acknowledged entries
-// of earlier terms may be missing from the machine. Then the members of a new cluster must be recorded: until then, no
-// other commands may be in the log.
-func (n *Node) lead(ctx context.Context) error {
+// prepareToLead makes a newly elected leader ready for proposals. It first applies a command of its own term, because until then the state
+// machine may lack acknowledged entries of earlier terms. In a new cluster it then commits the members, which must precede all other commands.
+func (n *Node) prepareToLead(ctx context.Context) error {
 	stopReturning := n.returnHeldCommands(ctx)
 	defer stopReturning()
 	index, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady})
@@ -105,34 +104,34 @@ func (n *Node) lead(ctx context.Context) error {
 		return err
 	}
 	if _, formed := n.machine.Incarnation(n.config.ID); !formed {
-		if err := n.form(ctx); err != nil {
+		if err := n.commitInitialMembers(ctx); err != nil {
 			return err
 		}
 	}
 	start := lineage.Point{Index: index, Term: entry.Term, Leader: crc32.ChecksumIEEE([]byte(n.peers.process))}
-	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.roster())), lineage.TermCommand(start)); err != nil {
+	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.memberIncarnations())), lineage.TermCommand(start)); err != nil {
 		return err
 	}
-	// A new or restored cluster has the machine's default, which large writes would fill before compact first runs.
+	// A new or restored cluster has the state machine's default history limit, which large writes could reach before compact first runs.
 	if limit := uint64(n.config.HistoryBytes); n.History().Limit() > limit {
 		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpCompact, HistoryBytes: limit}); err != nil {
 			return err
 		}
 	}
 	stopReturning()
-	n.life.lead(&term{number: entry.Term, ctx: ctx})
+	n.lifecycle.lead(&leaderTerm{number: entry.Term, ctx: ctx})
 	n.committer.Lead(ctx, entry.Term)
 	n.logger.Info("leading", "term", entry.Term)
-	n.tasks.Go(func() { n.keepMembers(ctx, entry.Term) })
+	n.tasks.Go(func() { n.reconcileMembers(ctx, entry.Term) })
 	return nil
 }
 
-// returnHeldCommands regularly returns the commands that wait for this new leader to their proposers, until stop is called. Those resend
-// only what a caller still waits for. On slow disks, abandoned writes would otherwise be committed first, and conflict with their retries.
+// returnHeldCommands periodically rejects the commands that are queued for this new leader, until stop is called. Proposers resend only
+// those whose caller still waits. On slow disks, abandoned writes would otherwise be committed first, and conflict with their retries.
 func (n *Node) returnHeldCommands(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var returning sync.WaitGroup
-	returning.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for {
 			select {
 			case <-ctx.Done():
@@ -145,20 +144,20 @@ func (n *Node) returnHeldCommands(ctx context.Context) (stop func()) {
 	})
 	return func() {
 		cancel()
-		returning.Wait()
+		wg.Wait()
 	}
 }
 
-// AwaitLeading waits until this node leads and is ready, so that its state holds every acknowledged change. The
-// returned context ends when this node learns that it no longer leads. Another node may lead before that, so work under
-// this context must be safe even if two nodes do it. The error is that of ctx, or ErrClosed.
+// AwaitLeading waits until this node is a ready leader, whose state contains every acknowledged change. The returned context is canceled
+// when this node learns that it no longer leads. Another node may lead before that, so work under this context must be safe even if two
+// nodes do it. The error is that of ctx, or ErrClosed.
 func (n *Node) AwaitLeading(ctx context.Context) (context.Context, error) {
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		stage := n.life.now()
-		if t := stage.term; t != nil && t.ctx.Err() == nil {
+		state := n.lifecycle.load()
+		if t := state.term; t != nil && t.ctx.Err() == nil {
 			return t.ctx, nil
 		}
 		select {
@@ -166,7 +165,7 @@ func (n *Node) AwaitLeading(ctx context.Context) (context.Context, error) {
 			return nil, ctx.Err()
 		case <-n.ctx.Done():
 			return nil, ErrClosed
-		case <-stage.over:
+		case <-state.superseded:
 		}
 	}
 }

@@ -13,58 +13,60 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/rpc"
 )
 
-// leaderLink is what a follower has seen of its link to the leader.
+// leaderLink tracks the latency of a follower's connection to the leader.
 type leaderLink struct {
-	doubted chan struct{} // capacity 1: the link is worth measuring
+	suspect chan struct{} // capacity 1: the connection may be slow, so measureLinks should run
 
-	mu     sync.Mutex    // guards what follows
-	last   time.Duration // of the newest call for a read index
-	blamed string        // the leader that this node reaches much worse than a majority, or ""
-	urged  time.Time     // when a member's blame last raised doubt
+	mu             sync.Mutex    // guards what follows
+	lastCall       time.Duration // duration of the latest read index RPC
+	slowLeader     string        // ID of the leader if it responds to this node much slower than a majority does, or ""
+	lastPeerReport time.Time     // when another member's report of a slow leader last triggered a measurement
 }
 
-// called notes how long a call to the leader took. A rise by limit raises doubt, so a leader at a steady distance is measured once.
-func (l *leaderLink) called(took, limit time.Duration) {
+// observeCall records the duration of an RPC to the leader. Only an increase by limit or more triggers a measurement, so a leader with high
+// but constant latency is measured only once.
+func (l *leaderLink) observeCall(took, limit time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if took-l.last >= limit {
-		signal(l.doubted)
+	if took-l.lastCall >= limit {
+		signal(l.suspect)
 	}
-	l.last = took
+	l.lastCall = took
 }
 
-func (l *leaderLink) blame(leader string) {
+func (l *leaderLink) setSlowLeader(leader string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.blamed = leader
+	l.slowLeader = leader
 }
 
-// avoidLossyLeader replaces a leader that a majority reaches much worse than each other, until ctx ends. Raft keeps a leader while some
-// of its heartbeats arrive, though TCP's retransmissions then delay every call to it for seconds. The followers decide, since their links work.
+// avoidLossyLeader replaces the leader if a majority has much slower connections to it than to each other, until ctx is done. Raft keeps a leader as
+// long as some heartbeats arrive, even if packet loss delays every RPC to it for seconds. The followers decide, since their connections work.
 func (n *Node) avoidLossyLeader(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.leaderLink.doubted:
+		case <-n.leaderLink.suspect:
 			n.measureLinks(ctx)
 		}
 	}
 }
 
-// measureLinks calls all members repeatedly, until Timing.WatchFor has passed without new doubt or another node leads. The calls wait for no disk.
+// measureLinks times RPCs to all members, and starts an election if the leader is slow. It returns when the leader changes, or after
+// Timing.WatchFor without a new signal on leaderLink.suspect. The RPCs involve no disk I/O.
 func (n *Node) measureLinks(ctx context.Context) {
-	defer n.leaderLink.blame("")
-	var leader, blamed string
-	delays := make(map[string]time.Duration) // by member: the sum of its slow calls, in which old ones fade
+	defer n.leaderLink.setSlowLeader("")
+	var leader, slowLeader string
+	delays := make(map[string]time.Duration) // by member ID: exponentially decaying sum of the durations of slow RPCs
 	for end := time.Now().Add(n.timing.WatchFor); time.Now().Before(end); {
-		own := n.core().LastIndex() // before the others read theirs, so that two do not both stand while the log grows
-		asking, cancel := context.WithTimeout(ctx, n.timing.Call)
-		answers := n.askMembers(asking, kindBlame, []byte(blamed))
+		ownLastIndex := n.raft().LastIndex() // read before the peers read theirs, so that a growing log cannot make two nodes campaign
+		callCtx, cancel := context.WithTimeout(ctx, n.timing.Call)
+		responses := n.askMembers(callCtx, kindSlowLeader, []byte(slowLeader))
 		cancel()
-		for id, answer := range answers {
-			delays[id] -= delays[id] / meanOf
-			if took := answer.Answered.Sub(answer.Asked); took >= n.timing.SlowCall {
+		for id, resp := range responses {
+			delays[id] -= delays[id] / meanWindow
+			if took := resp.Answered.Sub(resp.Asked); took >= n.timing.SlowCall {
 				delays[id] += took
 			}
 		}
@@ -75,18 +77,18 @@ func (n *Node) measureLinks(ctx context.Context) {
 		if current.Leader != "" {
 			leader = current.Leader
 		}
-		blamed = ""
-		if delays[leader] >= n.timing.Call && n.isMajorityWith(func(id string) bool { return delays[id]*fasterBy <= delays[leader] }) {
-			blamed = leader
+		slowLeader = ""
+		if delays[leader] >= n.timing.Call && n.isMajorityWith(func(id string) bool { return delays[id]*fasterFactor <= delays[leader] }) {
+			slowLeader = leader
 		}
-		n.leaderLink.blame(blamed)
-		if blamed != "" && blamed == current.Leader && n.isFirstToBlame(blamed, own, answers) {
-			n.logger.Warn("a majority has much slower connections to the leader than to each other; standing for election", "leader", blamed)
+		n.leaderLink.setSlowLeader(slowLeader)
+		if slowLeader != "" && slowLeader == current.Leader && n.isBestCandidate(slowLeader, ownLastIndex, responses) {
+			n.logger.Warn("a majority has much slower connections to the leader than to each other; standing for election", "leader", slowLeader)
 			n.transport.Campaign()
 			return
 		}
 		select {
-		case <-n.leaderLink.doubted:
+		case <-n.leaderLink.suspect:
 			end = time.Now().Add(n.timing.WatchFor)
 		default:
 		}
@@ -98,21 +100,21 @@ func (n *Node) measureLinks(ctx context.Context) {
 	}
 }
 
-// isFirstToBlame reports whether a majority blames the leader, and this node has the longest log among them, or the lowest ID among equals.
-func (n *Node) isFirstToBlame(leader string, own uint64, answers map[string]Answer) bool {
+// isBestCandidate reports whether a majority finds the leader slow, and this node has the longest log in that majority (ties: the lowest ID).
+func (n *Node) isBestCandidate(leader string, ownLastIndex uint64, responses map[string]Answer) bool {
 	return n.isMajorityWith(func(id string) bool {
-		body := answers[id].Body
+		body := responses[id].Body
 		if len(body) < 8 || string(body[8:]) != leader {
 			return false
 		}
-		theirs := binary.BigEndian.Uint64(body)
-		return theirs < own || theirs == own && id > n.config.ID
+		peerLastIndex := binary.BigEndian.Uint64(body)
+		return peerLastIndex < ownLastIndex || peerLastIndex == ownLastIndex && id > n.config.ID
 	})
 }
 
-// isMajorityWith reports whether this node is a voter, and a majority together with the other voters that count.
+// isMajorityWith reports whether this node is a voter, and forms a majority with the other voters for which counts returns true.
 func (n *Node) isMajorityWith(counts func(id string) bool) bool {
-	voters, self := raftnet.Voters(n.core()), raft.ServerID(n.config.ID)
+	voters, self := raftnet.Voters(n.raft()), raft.ServerID(n.config.ID)
 	count := 0
 	for _, id := range voters {
 		if id == self || counts(string(id)) {
@@ -122,24 +124,24 @@ func (n *Node) isMajorityWith(counts func(id string) bool) bool {
 	return slices.Contains(voters, self) && count > len(voters)/2
 }
 
-// blame answers a member's measureLinks. If that member blames a leader, this node measures too.
-func (s *server) blame(theirs []byte, reply rpc.Reply) {
-	r, l := s.node.core(), &s.node.leaderLink
+// handleSlowLeader responds to a member's measureLinks. If that member reports a slow leader, this node starts measuring too.
+func (s *server) handleSlowLeader(reportedLeader []byte, reply rpc.Reply) {
+	r, l := s.node.raft(), &s.node.leaderLink
 	if r == nil {
 		reply.Reject("this node has not started Raft yet")
 		return
 	}
 	l.mu.Lock()
-	if len(theirs) > 0 && time.Since(l.urged) >= 2*s.node.timing.WatchFor { // otherwise two members would keep each other measuring
-		l.urged = time.Now()
-		signal(l.doubted)
+	if len(reportedLeader) > 0 && time.Since(l.lastPeerReport) >= 2*s.node.timing.WatchFor { // so that two members do not retrigger each other forever
+		l.lastPeerReport = time.Now()
+		signal(l.suspect)
 	}
-	blamed := l.blamed
+	slowLeader := l.slowLeader
 	l.mu.Unlock()
-	reply.Done(binary.BigEndian.AppendUint64(nil, r.LastIndex()), []byte(blamed))
+	reply.Done(binary.BigEndian.AppendUint64(nil, r.LastIndex()), []byte(slowLeader))
 }
 
-// signal wakes the receiver of a channel of capacity 1. It does nothing if the channel holds a token already.
+// signal wakes the receiver of a channel of capacity 1. It does nothing if a signal is already pending.
 func signal(wake chan struct{}) {
 	select {
 	case wake <- struct{}{}:

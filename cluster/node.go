@@ -24,65 +24,65 @@ import (
 
 // Node is one member of the cluster.
 type Node struct {
-	life      *life
+	lifecycle *lifecycle
 	config    Config
 	timing    Timing
 	logger    hclog.Logger
 	machine   *fsm.Machine
 	transport *raftnet.Transport
 	stores    *raftstore.Stores
-	log       *raftstore.BackgroundLog // below stores.Log
-	disk      *timedLog                // below log
+	log       *raftstore.BackgroundLog // wrapped by stores.Log
+	disk      *timedLog                // wrapped by log
 	watchdog  *raftstore.Watchdog
 
-	leaders    *leaderview.Publisher
-	proposer   *proposer.Proposer
-	committer  *committer.Committer
-	links      *links
-	server     *server
-	barriers   gather // read barriers of this node's callers
-	rounds     gather // read rounds of the leader, for itself and for its followers
-	readiness  *readiness
-	leaderLink leaderLink
-	snapshots  *snapshotter.Snapshotter
-	comparison comparison
-	forming    forming
-	addresses  *addresses
-	peers      *peers // set by resume
-	prober     *prober
-	port       io.Closer     // the peer port; nil if the caller of Open supplies the connections
-	changing   chan struct{} // capacity 1: holds a token while this leader changes the members
+	leaders          *leaderview.Publisher
+	proposer         *proposer.Proposer
+	committer        *committer.Committer
+	client           *peerClient
+	server           *server
+	barriers         coalescer // shares read barriers among this node's callers
+	readRounds       coalescer // shares the leader's read rounds among itself and its followers
+	readiness        *readiness
+	leaderLink       leaderLink
+	snapshots        *snapshotter.Snapshotter
+	stateHashes      stateHashes
+	bootstrapRecord  bootstrapRecord
+	addresses        *addresses
+	peers            *peers // set by resume
+	prober           *prober
+	port             io.Closer     // the peer port; nil if the caller of Open supplies the connections
+	memberChangeLock chan struct{} // capacity 1: full while this leader changes the members
 
-	rejectedJoins   *quietlog.Refusals
-	reconfiguration reconfiguration
-	bound           bool          // see askBound; only resume and then joinCluster use it
-	narrowed        bool          // loadBinding has dropped addresses from Config.Join
-	lastAdmission   uint64        // the highest that this node has given as leader; changing guards it
-	admission       atomic.Uint64 // the index that this node's log has yet to reach, 0 for none
+	rejectedJoins      *quietlog.Refusals
+	reconfiguration    reconfiguration
+	joinStored         bool          // requestJoin has stored Config.Join; used only by resume and then joinCluster
+	joinFiltered       bool          // loadJoinAddresses has dropped addresses from Config.Join
+	lastAdmissionIndex uint64        // the highest admission index that this node has issued as leader; guarded by memberChangeLock
+	admissionIndex     atomic.Uint64 // the log index that this node must reach before it may stand for election, or 0
 
-	transferring atomic.Bool // one transfer of the leadership is under way
+	transferring atomic.Bool // a leadership transfer is in progress
 
-	// What an earlier run left in the data directory. They never change.
-	rosterBefore  datadir.Members
-	appliedBefore lineage.Point
+	// The member list and applied index that were in the data directory at startup. They never change.
+	membersAtStart datadir.Members
+	appliedAtStart lineage.Point
 
-	doubted atomic.Bool // a member refused this node's data directory, and the cluster has not been asked yet
-	refusal sync.Once   // has noteRefusal write only one refusal: several members may refuse at once
+	incarnationRejected atomic.Bool // a member has rejected this node's incarnation, so a membership check is due
+	recordRejectionOnce sync.Once   // several members may reject this node at once; recordRejectingMember records the first
 
-	// ctx ends when the node stops; tasks are all goroutines that end with it.
+	// ctx is canceled when the node stops. tasks tracks the goroutines that exit with it.
 	ctx   context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
-	// takesPart is the one goroutine that starts Raft and makes this node a leader. It ends before Raft is stopped.
-	takesPart sync.WaitGroup
+	// runRaftTask tracks the goroutine of runRaft, which alone starts Raft and the leader's work. It exits before Raft is stopped.
+	runRaftTask sync.WaitGroup
 }
 
-// core returns the Raft instance. It is nil until this node may take part in its cluster.
-func (n *Node) core() *raft.Raft { return n.life.now().raft }
+// raft returns the Raft instance, or nil until the node belongs to a cluster and has started Raft.
+func (n *Node) raft() *raft.Raft { return n.lifecycle.load().raft }
 
-// leadsOthers reports whether Raft has made this node the leader of at least two voters.
+// leadsOthers reports whether this node is the Raft leader of a cluster with at least two voters.
 func (n *Node) leadsOthers() bool {
-	r := n.core()
+	r := n.raft()
 	return r != nil && r.State() == raft.Leader && len(raftnet.Voters(r)) > 1
 }
 
@@ -94,35 +94,35 @@ func (n *Node) WaitRevision(ctx context.Context, revision uint64) error {
 // State returns this node's newest state, which may lag behind the cluster's.
 func (n *Node) State() *fsm.State { return n.machine.State() }
 
-// History returns this node's window of changes.
+// History returns the recent changes that this node keeps for watches.
 func (n *Node) History() *fsm.History { return n.machine.History() }
 
-// formed reports whether this node's machine knows the members of the cluster, itself among them.
+// formed reports whether this node's state machine lists this node, with its current incarnation, as a member.
 func (n *Node) formed() bool {
 	incarnation, recorded := n.machine.Incarnation(n.config.ID)
-	return recorded && incarnation == n.config.Incarnation // an early part of the log may name a former directory
+	return recorded && incarnation == n.config.Incarnation // early log entries may name a former member with the same ID
 }
 
-// servers returns the members in Raft's newest configuration, committed or not, and nil before this node takes part.
+// servers returns the members in Raft's latest configuration, committed or not, or nil before Raft has started.
 func (n *Node) servers() []raft.Server {
-	r := n.core()
+	r := n.raft()
 	if r == nil {
 		return nil
 	}
 	return r.GetConfiguration().Configuration().Servers
 }
 
-// configured reports whether a node is in Raft's newest configuration.
-func (n *Node) configured(id string) bool {
+// inConfiguration reports whether a node is in Raft's latest configuration.
+func (n *Node) inConfiguration(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id })
 }
 
-// votes reports whether a node is a voter in Raft's newest configuration.
-func (n *Node) votes(id string) bool {
+// isVoter reports whether a node is a voter in Raft's latest configuration.
+func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
-func (n *Node) roster() datadir.Members {
+func (n *Node) memberIncarnations() datadir.Members {
 	known := make(datadir.Members)
 	for id, member := range n.machine.Members() {
 		if member.Incarnation != "" {

@@ -12,8 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// Barrier returns once State holds every change acknowledged anywhere before Barrier was called.
-// Errors: ErrUnavailable, ErrClosed.
+// Barrier returns once State contains every change that any node acknowledged before the call. Errors: ErrUnavailable, ErrClosed.
 func (n *Node) Barrier(ctx context.Context) error {
 	for {
 		if err := n.peers.suspended(); err != nil {
@@ -29,7 +28,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 		if attempt.err == nil {
 			return nil
 		}
-		retry := time.NewTimer(2 * pause)
+		retry := time.NewTimer(2 * retryPause)
 		select {
 		case <-changed:
 		case <-retry.C:
@@ -44,33 +43,33 @@ func (n *Node) Barrier(ctx context.Context) error {
 	}
 }
 
-// barrier gets a read index from the leader and waits until this node's machine has applied the log up to it.
-func (n *Node) barrier() (uint64, error) {
+// runBarrier gets a read index from the leader, and waits until this node has applied the log up to that index.
+func (n *Node) runBarrier() (uint64, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.timing.Call)
 	defer cancel()
 	current, changed := n.leaders.View()
-	asking, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	go func() { // a leader that has been replaced may never answer
+	callCtx, cancelCall := context.WithCancel(ctx)
+	defer cancelCall()
+	go func() { // a deposed leader may never respond
 		select {
 		case <-changed:
-			giveUp()
-		case <-asking.Done():
+			cancelCall()
+		case <-callCtx.Done():
 		}
 	}()
 	applied := n.history().End.Index
-	index, err := n.readIndex(asking, current.Leader)
+	index, err := n.readIndex(callCtx, current.Leader)
 	if err != nil {
 		return 0, err
 	}
 	if index < applied && current.Leader != n.config.ID && !seeded.ReadBeforeNoop && !seeded.ReadVerifyLeader {
-		n.peers.diverge(current.Leader, "")
+		n.peers.markDiverged(current.Leader, "")
 	}
 	if err := n.peers.DivergedFrom(current.Leader); err != nil {
 		return 0, err
 	}
 	if seeded.AppliedIndex {
-		return index, n.handedOver(ctx, index)
+		return index, n.awaitRaftApplied(ctx, index)
 	}
 	return index, n.machine.WaitIndex(ctx, index)
 }
@@ -81,7 +80,7 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 	case "":
 		return 0, errNoLeader
 	case n.config.ID:
-		round := n.rounds.join(nil)
+		round := n.readRounds.join(nil)
 		select {
 		case <-round.done:
 			return round.index, round.err
@@ -89,27 +88,27 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 			return 0, ctx.Err()
 		}
 	}
-	began := time.Now()
-	defer func() { n.leaderLink.called(time.Since(began), n.timing.SlowCall) }()
-	return n.links.readIndex(ctx, leader)
+	start := time.Now()
+	defer func() { n.leaderLink.observeCall(time.Since(start), n.timing.SlowCall) }()
+	return n.client.readIndex(ctx, leader)
 }
 
-// round is one read round of the leader. The order of its steps is what makes it a proof:
+// runReadRound confirms this node's leadership and returns a read index. Linearizability depends on the order of the steps:
 //
-//   - This leader's ready command of term T has been applied here, so the machine has applied all that earlier leaders
+//   - This leader has applied its OpReady command of term T, so it has applied everything that earlier leaders
 //     acknowledged. Whatever is acknowledged in T has an index at or below the commit index.
-//   - Then the round reads the clock, the commit index and the members. It takes the commit index and not the
-//     machine's: a follower may have applied, and returned to clients, an entry that the machine here is about to
+//   - Then the round reads the clock, the commit index and the members. It uses the commit index and not the
+//     applied index: a follower may have applied, and returned to clients, an entry that this leader has yet to
 //     apply.
-//   - Then a majority of voters must have answered, in T and with success, requests sent after that time. So no
+//   - Then a majority of voters must have responded successfully, in T, to requests sent after that time. So no
 //     majority had left T at that time, and no other leader had acknowledged a change that this leader does not know.
-//     raft.VerifyLeader also counts answers to earlier requests, which proves nothing.
+//     raft.VerifyLeader also counts responses to earlier requests, which proves nothing.
 //   - This node counts itself, so the round checks last that it still leads T. Otherwise it would overlook its own vote
 //     for another leader.
-func (n *Node) round() (uint64, error) {
-	term := n.life.now().term
+func (n *Node) runReadRound() (uint64, error) {
+	term := n.lifecycle.load().term
 	if seeded.ReadBeforeNoop && term == nil && n.hasBeenElected() {
-		return n.core().CommitIndex(), nil
+		return n.raft().CommitIndex(), nil
 	}
 	if term == nil {
 		return 0, errNotLeader
@@ -117,7 +116,7 @@ func (n *Node) round() (uint64, error) {
 	if err := n.peers.suspended(); err != nil {
 		return 0, err
 	}
-	r := n.core()
+	r := n.raft()
 	start := n.transport.Now()
 	index := r.CommitIndex()
 	voters := raftnet.Voters(r)
@@ -128,22 +127,22 @@ func (n *Node) round() (uint64, error) {
 		return n.verifiedByRaft(ctx, index)
 	}
 	self := raft.ServerID(n.config.ID)
-	var again *time.Timer
+	var probeTimer *time.Timer
 	for {
 		acked := n.transport.AckChanged()
 		if n.transport.QuorumSince(term.number, start, voters, self) {
 			break
 		}
-		if again == nil {
+		if probeTimer == nil {
 			n.committer.Probe()
-			again = time.NewTimer(n.config.ElectionTimeout / 10)
-			defer again.Stop()
+			probeTimer = time.NewTimer(n.config.ElectionTimeout / 10)
+			defer probeTimer.Stop()
 		}
 		select {
 		case <-acked:
-		case <-again.C:
+		case <-probeTimer.C:
 			n.committer.Probe()
-			again.Reset(n.config.ElectionTimeout / 10)
+			probeTimer.Reset(n.config.ElectionTimeout / 10)
 		case <-ctx.Done():
 			return 0, fmt.Errorf("no majority responded to the leader of term %d: %w", term.number, ErrUnavailable)
 		}
@@ -154,59 +153,59 @@ func (n *Node) round() (uint64, error) {
 	return index, nil
 }
 
-// gather shares one piece of work among all callers that ask before it begins. No caller joins work that has begun:
-// what the work has read may be older than the caller's request.
-type gather struct {
+// coalescer shares one run of work among all callers that arrive before the run starts. Unlike with singleflight, a caller never joins a
+// run in progress, which may have read data from before the caller's request.
+type coalescer struct {
 	work  func() (uint64, error)
-	limit int // how many pieces of work may run at once
+	limit int // maximum number of concurrent runs
 
 	mu      sync.Mutex // guards what follows
-	next    *shared
+	next    *sharedRun
 	running int
 }
 
-// shared is one piece of work. index and err are valid once done is closed.
-type shared struct {
-	done  chan struct{}
-	then  []func(index uint64, err error) // called before done is closed, must not block
-	index uint64
-	err   error
+// sharedRun is one run of coalescer.work. index and err are valid once done is closed.
+type sharedRun struct {
+	done      chan struct{}
+	callbacks []func(index uint64, err error) // called before done is closed, must not block
+	index     uint64
+	err       error
 }
 
-// join returns work that begins after the call. then, if given, is called at its end.
-func (g *gather) join(then func(index uint64, err error)) *shared {
+// join returns a run that starts after the call. callback, unless nil, is called with the result of that run.
+func (g *coalescer) join(callback func(index uint64, err error)) *sharedRun {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.next == nil {
-		g.next = &shared{done: make(chan struct{})}
+		g.next = &sharedRun{done: make(chan struct{})}
 	}
 	joined := g.next
-	if then != nil {
-		joined.then = append(joined.then, then)
+	if callback != nil {
+		joined.callbacks = append(joined.callbacks, callback)
 	}
-	g.begin()
+	g.startNext()
 	return joined
 }
 
-// begin starts the next piece of work if the limit allows. The caller holds the lock.
-func (g *gather) begin() {
+// startNext starts the next run if the limit allows. The caller holds the lock.
+func (g *coalescer) startNext() {
 	if g.next == nil || g.running >= g.limit {
 		return
 	}
-	begun := g.next
+	run := g.next
 	g.next = nil
 	g.running++
-	go g.run(begun)
+	go g.run(run)
 }
 
-func (g *gather) run(s *shared) {
+func (g *coalescer) run(s *sharedRun) {
 	s.index, s.err = g.work()
-	for _, then := range s.then {
-		then(s.index, s.err)
+	for _, callback := range s.callbacks {
+		callback(s.index, s.err)
 	}
 	close(s.done)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.running--
-	g.begin()
+	g.startNext()
 }

@@ -17,16 +17,16 @@ var errNoContact = fmt.Errorf("no recent contact with a majority: %w", ErrUnavai
 type readiness struct {
 	timing Timing
 	logger hclog.Logger
-	wake   chan struct{} // capacity 1: a barrier is due
+	wake   chan struct{} // capacity 1: run the next barrier now
 
-	mu      sync.Mutex // guards what follows
-	reached time.Time  // when the last barrier succeeded
-	until   time.Time  // ready until then, if no further barrier succeeds
-	reason  error      // why the last barrier failed, nil if it succeeded
-	slow    error      // see yield
-	serving chan struct{}
-	open    bool // serving has not been closed
-	stopped bool
+	mu          sync.Mutex // guards what follows
+	lastSuccess time.Time  // when the last barrier succeeded
+	readyUntil  time.Time  // ready until then, if no further barrier succeeds
+	reason      error      // why the last barrier failed, nil if it succeeded
+	slowDiskErr error      // set while a slow disk keeps this node unready
+	serving     chan struct{}
+	servingOpen bool // serving has not been closed
+	stopped     bool
 }
 
 func newReadiness(timing Timing, logger hclog.Logger) *readiness {
@@ -35,8 +35,8 @@ func newReadiness(timing Timing, logger hclog.Logger) *readiness {
 	return &readiness{timing: timing, logger: logger, wake: make(chan struct{}, 1), serving: serving, reason: errors.New("starting")}
 }
 
-// Ready returns nil while this node should get clients, and else an error with the reason. A node is not ready once it has had no
-// leader for Timing.ReadyFor, or a read barrier is overdue by as much, or while its disk hangs or is much slower than a majority's.
+// Ready returns nil while this node should get clients, and otherwise the reason. A node is not ready once it has had no leader for
+// Timing.ReadyFor, once a read barrier is overdue by that long, or while its disk hangs or is much slower than those of a majority.
 func (n *Node) Ready() error {
 	if err := cmp.Or(n.watchdog.Ready(), n.peers.suspended()); err != nil {
 		return err
@@ -47,16 +47,16 @@ func (n *Node) Ready() error {
 	switch {
 	case r.stopped:
 		return ErrClosed
-	case r.slow != nil:
-		return fmt.Errorf("not ready: %w", r.slow)
-	case !r.open || !time.Now().Before(r.until):
+	case r.slowDiskErr != nil:
+		return fmt.Errorf("not ready: %w", r.slowDiskErr)
+	case !r.servingOpen || !time.Now().Before(r.readyUntil):
 		return fmt.Errorf("not ready: %w", cmp.Or(r.reason, errNoContact))
 	}
 	return nil
 }
 
-// Serving returns a channel that is closed once no read barrier has succeeded for Timing.WatchFor, or the node stops: watches end
-// with it. That is later than Ready fails, so that watches outlast a long election.
+// Serving returns a channel that is closed when watches must close: once no read barrier has succeeded for Timing.WatchFor, or the node
+// stops. This happens later than Ready starts to fail, so that watches survive a long election.
 func (n *Node) Serving() <-chan struct{} {
 	n.readiness.mu.Lock()
 	defer n.readiness.mu.Unlock()
@@ -64,29 +64,29 @@ func (n *Node) Serving() <-chan struct{} {
 }
 
 const (
-	nowReady = "ready"
-	notReady = "not ready: clients are sent to other nodes until this one reaches a majority; check that the other nodes are running and reachable"
+	readyMessage    = "ready"
+	notReadyMessage = "not ready: clients are sent to other nodes until this one reaches a majority; check that the other nodes are running and reachable"
 )
 
-// run keeps the readiness up to date until ctx ends, and logs when it changes.
+// run keeps the readiness up to date until ctx is done, and logs when it changes.
 func (r *readiness) run(ctx context.Context, barrier func(context.Context) error) {
-	told, started := "", time.Now()
+	lastLogged, started := "", time.Now()
 	for {
 		attempt, cancel := context.WithTimeout(ctx, r.timing.Call)
 		err := barrier(attempt)
 		cancel()
 		next := r.timing.ReadyEvery
 		if err == nil {
-			r.succeed()
-			if told != nowReady {
-				told = nowReady
-				r.logger.Info(told)
+			r.recordSuccess()
+			if lastLogged != readyMessage {
+				lastLogged = readyMessage
+				r.logger.Info(lastLogged)
 			}
 		} else {
-			over, starting := r.fail(err), told == "" && time.Since(started) < r.timing.WatchFor
-			if over && !starting && told != notReady && ctx.Err() == nil {
-				told = notReady
-				r.logger.Warn(told, "error", err)
+			expired, starting := r.recordFailure(err), lastLogged == "" && time.Since(started) < r.timing.WatchFor
+			if expired && !starting && lastLogged != notReadyMessage && ctx.Err() == nil {
+				lastLogged = notReadyMessage
+				r.logger.Warn(lastLogged, "error", err)
 			}
 			next /= 10
 		}
@@ -99,66 +99,67 @@ func (r *readiness) run(ctx context.Context, barrier func(context.Context) error
 	}
 }
 
-func (r *readiness) succeed() {
+func (r *readiness) recordSuccess() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopped {
 		return
 	}
-	r.reached, r.reason = time.Now(), nil
-	r.until = r.reached.Add(r.timing.ReadyEvery + r.timing.ReadyFor)
-	if !r.open {
-		r.open, r.serving = true, make(chan struct{})
+	r.lastSuccess, r.reason = time.Now(), nil
+	r.readyUntil = r.lastSuccess.Add(r.timing.ReadyEvery + r.timing.ReadyFor)
+	if !r.servingOpen {
+		r.servingOpen, r.serving = true, make(chan struct{})
 	}
 }
 
-// fail records why the last barrier failed, and ends the watches if it is time. It reports whether the readiness is over.
-func (r *readiness) fail(reason error) (over bool) {
+// recordFailure records why the last barrier failed, and closes the watches after Timing.WatchFor without a success. It reports whether the
+// node's readiness has expired.
+func (r *readiness) recordFailure(reason error) (expired bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reason = reason
-	if time.Since(r.reached) >= r.timing.WatchFor {
-		r.endWatches()
+	if time.Since(r.lastSuccess) >= r.timing.WatchFor {
+		r.closeWatches()
 	}
-	return !time.Now().Before(r.until)
+	return !time.Now().Before(r.readyUntil)
 }
 
-// loseLeader notes that this node knows no leader, and last had contact with a majority at the given time. A barrier begins at once,
-// so that it succeeds as soon as there is another leader.
-func (r *readiness) loseLeader(contact time.Time) {
+// leaderLost records that this node has no leader, and last had contact with a majority at the given time. It triggers a barrier at once,
+// so that the node becomes ready as soon as there is a new leader.
+func (r *readiness) leaderLost(contact time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if end := contact.Add(r.timing.ReadyFor); end.Before(r.until) {
-		r.until = end
+	if end := contact.Add(r.timing.ReadyFor); end.Before(r.readyUntil) {
+		r.readyUntil = end
 	}
 	signal(r.wake)
 }
 
-// yield makes this node not ready because of its slow disk, until it is called with nil.
-func (r *readiness) yield(reason error) {
+// setSlowDisk marks this node as not ready because of a slow disk. A nil reason clears the mark.
+func (r *readiness) setSlowDisk(reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case reason != nil && r.slow == nil:
+	case reason != nil && r.slowDiskErr == nil:
 		r.logger.Warn("not ready: clients are sent to other nodes until the disk is faster", "reason", reason)
-	case reason == nil && r.slow != nil:
+	case reason == nil && r.slowDiskErr != nil:
 		r.logger.Info("disk latency no longer affects readiness")
 	}
-	r.slow = reason
+	r.slowDiskErr = reason
 }
 
-// stop ends the readiness for good.
+// stop makes this node permanently unready.
 func (r *readiness) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopped = true
-	r.endWatches()
+	r.closeWatches()
 }
 
-// endWatches closes serving. The caller holds the lock.
-func (r *readiness) endWatches() {
-	if r.open {
-		r.open = false
+// closeWatches closes serving. The caller holds the lock.
+func (r *readiness) closeWatches() {
+	if r.servingOpen {
+		r.servingOpen = false
 		close(r.serving)
 	}
 }

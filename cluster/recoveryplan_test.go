@@ -33,12 +33,12 @@ func TestNoSequenceOfRestoresLowersTheRevision(t *testing.T) {
 	var prepared []*fsm.State
 	for range 200 {
 		backup := backups[random.IntN(len(backups))]
-		result, err := Recovery{}.plan(backup, 0, now, now)
+		result, err := Recovery{}.chooseRevision(backup, 0, now, now)
 		require.NoError(t, err)
 		require.Empty(t, result.Notes)
-		prepared = append(prepared, stateAt(t, origin{Clock: true}.stamp(backup, result.Revision), result.Revision))
+		prepared = append(prepared, stateAt(t, origin{Clock: true}.attachTo(backup, result.Revision), result.Revision))
 
-		state, revision := firstState(prepared[random.IntN(len(prepared))], "", now)
+		state, revision := initialState(prepared[random.IntN(len(prepared))], "", now)
 		require.Greater(t, revision, highest)
 		require.Less(t, revision, uint64(1<<53))
 		require.Equal(t, revision, ClusterIDOf(state).Since)
@@ -61,9 +61,9 @@ func TestTheFirstRevisionWithAWrongClockOrAnExplicitBump(t *testing.T) {
 		"the clock is past 2^53":  {0, clock, right.AddDate(300, 0, 0), clock + fallbackBump, "check the clock"},
 		"the backup is too young": {0, 0, right.Add(-time.Hour), clock - 3600e6, "in the future"},
 		"a bump":                  {7, 0, right, 2007, `^\[\]$`},
-		"a bump that is too low":  {7, clock, right, 2007, "tokens will fall"},
+		"a bump that is too low":  {7, clock, right, 2007, "tokens will decrease"},
 	} {
-		result, err := Recovery{RevisionBump: c.bump}.plan(stateAt(t, fsm.New(fsm.Options{}).State(), 2000), c.highest, right, c.now)
+		result, err := Recovery{RevisionBump: c.bump}.chooseRevision(stateAt(t, fsm.New(fsm.Options{}).State(), 2000), c.highest, right, c.now)
 		require.NoError(t, err, name)
 		assert.Equal(t, c.want, result.Revision, name)
 		assert.Regexp(t, c.note, fmt.Sprint(result.Notes), name)
@@ -75,10 +75,10 @@ func TestAStoredDrillRemainsOneUntilItTakesItsOriginalsAddress(t *testing.T) {
 	require.NoError(t, err)
 	var o origin
 	require.NoError(t, json.Unmarshal(stored, &o))
-	assert.True(t, o.drill("clone3:7543", "clone1:7543"))
-	assert.False(t, o.drill("host3:7543"))
+	assert.True(t, o.isDrill("clone3:7543", "clone1:7543"))
+	assert.False(t, o.isDrill("host3:7543"))
 	o.First = "host3:7543"
-	assert.False(t, o.drill("host4:7543"), "it has moved after taking that address")
+	assert.False(t, o.isDrill("host4:7543"), "it has moved after taking that address")
 }
 
 func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
@@ -94,14 +94,14 @@ func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
 		"without volume": {response{Cluster: "new", Voters: led}, ""},
 		"unidentified":   {response{Cluster: "new", Replaces: []string{"?"}, Voters: led}, ""},
 	} {
-		survey := memberSurvey{sameID: []surveyed{{response: c.found, at: "host"}}}
-		assert.Equal(t, c.want, survey.original([]string{"old", "?"}), name)
+		survey := memberSurvey{sameID: []surveyResponse{{response: c.found, address: "host"}}}
+		assert.Equal(t, c.want, survey.findOriginal([]string{"old", "?"}), name)
 	}
 }
 
 func TestABumpThatLeavesNoRoomForWritesIsRejected(t *testing.T) {
 	for _, bump := range []uint64{maxRevision, math.MaxUint64} {
-		_, err := Recovery{RevisionBump: bump}.plan(stateAt(t, fsm.New(fsm.Options{}).State(), 2000), 0, time.Now(), time.Now())
+		_, err := Recovery{RevisionBump: bump}.chooseRevision(stateAt(t, fsm.New(fsm.Options{}).State(), 2000), 0, time.Now(), time.Now())
 		assert.ErrorContains(t, err, "too large")
 	}
 }
@@ -112,13 +112,13 @@ func TestANodeThatReportsALeaderOrASuccessorObjectsToARecovery(t *testing.T) {
 		"replaced by cluster new": {Cluster: "new", Replaces: []string{"old"}},
 		"replaced by cluster far": {Cluster: "old", ReplacedBy: "far"},
 	} {
-		survey := memberSurvey{responses: []surveyed{{response: found}}}
-		assert.ErrorContains(t, errors.Join(survey.serving(), survey.betterThan("c", datadir.Contents{Cluster: "old"})), want)
+		survey := memberSurvey{responses: []surveyResponse{{response: found}}}
+		assert.ErrorContains(t, errors.Join(survey.checkNoClusterServes(), survey.checkNoWritesLost("c", datadir.Contents{Cluster: "old"})), want)
 	}
 }
 
 func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
-	restored := origin{Replaces: []string{"older"}}.stamp(fsm.New(fsm.Options{}).State(), 5)
+	restored := origin{Replaces: []string{"older"}}.attachTo(fsm.New(fsm.Options{}).State(), 5)
 	dir := &datadir.Replacement{Contents: datadir.Contents{Cluster: "own", State: restored}}
 	for name, c := range map[string]struct {
 		clusters        []string
@@ -133,12 +133,12 @@ func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
 	} {
 		survey := func(admits bool) (s memberSurvey) {
 			for _, id := range c.clusters {
-				s.responses = append(s.responses, surveyed{response: response{Cluster: id, Since: c.since}, quorum: true, admits: admits})
+				s.responses = append(s.responses, surveyResponse{response: response{Cluster: id, Since: c.since}, hasQuorum: true, wouldAccept: admits})
 			}
 			return s
 		}
 		assert.Equal(t, c.rejoin, survey(true).joinable(dir.Contents) != nil, name)
-		working, err := survey(false).abandonFor("c", dir)
+		working, err := survey(false).oldClusterNodes("c", dir)
 		require.NoError(t, err, name)
 		assert.Equal(t, c.abandon, working != nil, name)
 	}

@@ -13,26 +13,26 @@ import (
 const (
 	// removalEvery is how often a node checks whether it may have been removed.
 	removalEvery = 500 * time.Millisecond
-	// removalAfter is how long a node knows no leader before it asks the other members, and the pause before it asks again.
+	// removalAfter is how long a node without a leader waits before it asks the other members whether it was removed, and between such checks.
 	removalAfter = 3 * time.Second
 )
 
 // Removed returns a channel that is closed once the cluster has confirmed that this node is no longer a member. From
 // then on the node serves nothing and should be closed. RemovedBy returns the reason.
-func (n *Node) Removed() <-chan struct{} { return n.life.removed }
+func (n *Node) Removed() <-chan struct{} { return n.lifecycle.removed }
 
 // RemovedBy returns why Removed is closed: an error that wraps ErrNotMember, or ErrWiped if the cluster now knows this
 // node's ID with another data directory. Before that it returns nil.
-func (n *Node) RemovedBy() error { return n.life.now().removedBy }
+func (n *Node) RemovedBy() error { return n.lifecycle.load().removedBy }
 
-// watchMembership asks the other members whether this node still is one, whenever it may have been removed: Raft's
-// newest configuration does not contain it, a member knows its ID with another data directory, or it has known no
-// leader for removalAfter. It runs until ctx ends. A node that was cut off when it was removed learns of it in no other way.
+// watchMembership asks the other members whether this node is still a member, whenever it may have been removed: it is missing from Raft's
+// latest configuration, a member has rejected its incarnation, or it has had no leader for removalAfter. It runs until ctx is done. A node
+// that was partitioned during its removal has no other way to find out.
 func (n *Node) watchMembership(ctx context.Context) {
 	ticker := time.NewTicker(n.varied("removalEvery", removalEvery, removalEvery/4))
 	defer ticker.Stop()
-	quiet := time.Now() // when a leader was last known, or the members were last asked
-	patience := n.varied("removalAfter", removalAfter, removalAfter/10)
+	waitingSince := time.Now() // when a leader was last known, or the members were last asked
+	timeout := n.varied("removalAfter", removalAfter, removalAfter/10)
 	warned := false
 	for {
 		select {
@@ -41,97 +41,98 @@ func (n *Node) watchMembership(ctx context.Context) {
 		case <-ticker.C:
 		}
 		if !n.leaderless() {
-			quiet = time.Now()
+			waitingSince = time.Now()
 		}
-		if !n.doubted.Swap(false) && time.Since(quiet) < patience && (n.configured(n.config.ID) || len(n.servers()) == 0) {
+		if !n.incarnationRejected.Swap(false) && time.Since(waitingSince) < timeout && (n.inConfiguration(n.config.ID) || len(n.servers()) == 0) {
 			continue
 		}
-		quiet = time.Now()
+		waitingSince = time.Now()
 		err := n.askWhetherMember(ctx)
 		switch {
 		case err == nil:
-		case errors.Is(err, errFormer): // no reason to end: a majority of this node's cluster may come back
+		case errors.Is(err, errFormerClusterData): // do not exit: a majority of this node's cluster may come back
 			if !warned {
 				n.logger.Warn("another member is starting a new cluster from restored data", "reason", err)
 			}
 			warned = true
 		default:
-			n.readiness.stop() // first, since a node whose Removed is closed is not ready
-			n.life.remove(err)
+			n.readiness.stop() // first, so that the node is already unready when Removed is closed
+			n.lifecycle.remove(err)
 			return
 		}
 	}
 }
 
-// leaderless reports whether this node may have no leader. Before its admission, Raft never gives up on the last one.
+// leaderless reports whether this node may have no leader. It is always true before the admission index is reached, because the election
+// timeout is then infinite, and Raft would not notice a lost leader.
 func (n *Node) leaderless() bool {
 	current, _ := n.leaders.View()
-	return current.Leader == "" || n.admission.Load() != 0
+	return current.Leader == "" || n.admissionIndex.Load() != 0
 }
 
-// askWhetherMember returns ErrNotMember or ErrWiped if that is the verdict of this node's cluster. If no member knows more than that a
-// new cluster is about to form from a restored state, it returns errFormer.
+// askWhetherMember returns ErrNotMember or ErrWiped if a quorum of this node's cluster confirms it. If it gets no trusted response, but a
+// member is about to bootstrap from a restored state, it returns errFormerClusterData. Otherwise it returns nil.
 func (n *Node) askWhetherMember(ctx context.Context) error {
 	if n.config.JoinDial == nil {
 		return nil
 	}
-	var places []string
+	var addresses []string
 	for id := range n.addresses.known() {
 		if id != n.config.ID {
-			places = append(places, n.addresses.of(id)...)
+			addresses = append(addresses, n.addresses.of(id)...)
 		}
 	}
-	question := n.newQuery(toGetVerdict)
-	var former error
-	for _, address := range nonEmpty(places...) {
+	req := n.newQuery(toCheckMembership)
+	var restoreErr error
+	for _, address := range distinct(addresses...) {
 		attempt, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
-		answer, err := n.ask(attempt, address, question)
+		resp, err := n.sendQuery(attempt, address, req)
 		cancel()
 		switch {
-		case errors.Is(err, errFormer):
-			former = err
-		case answer.ID == "" || !n.believes(answer, question.Committed.Index):
+		case errors.Is(err, errFormerClusterData):
+			restoreErr = err
+		case resp.ID == "" || !n.trustsMembershipResponse(resp, req.Committed.Index):
 		case err == nil:
 			return nil
 		case errors.Is(err, ErrNotMember):
-			return fmt.Errorf("node %s was removed from the cluster (confirmed with a quorum by %s): %w", n.config.ID, answer.ID, ErrNotMember)
+			return fmt.Errorf("node %s was removed from the cluster (confirmed with a quorum by %s): %w", n.config.ID, resp.ID, ErrNotMember)
 		case errors.Is(err, ErrWiped):
 			return err
 		}
 	}
-	return former
+	return restoreErr
 }
 
-// believes reports whether a verdict rests on committed state of this node's cluster, no older than what this node had applied when it
-// asked. The sender has passed a read barrier (see stillMember). A node without data believes the cluster that its flags name.
-func (n *Node) believes(answer response, applied uint64) bool {
+// trustsMembershipResponse reports whether resp is based on committed state of this node's cluster that is at least as new as the index
+// applied. The responder has passed a read barrier (see checkMembership). A node without data trusts whichever cluster its flags name.
+func (n *Node) trustsMembershipResponse(resp response, applied uint64) bool {
 	switch {
-	case n.core() == nil:
+	case n.raft() == nil:
 		return true
-	case n.peers.handshake(answer.ID, peerport.Introduction{Cluster: answer.Cluster, Incarnation: answer.Incarnation}).Affiliation() != trust.SameCluster:
-		if answer.Cluster != "" {
-			n.peers.Obstacle.Set(fmt.Errorf("cannot connect to %s: %w", answer.ID, trust.ErrOtherCluster))
+	case n.peers.handshake(resp.ID, peerport.Introduction{Cluster: resp.Cluster, Incarnation: resp.Incarnation}).Affiliation() != trust.SameCluster:
+		if resp.Cluster != "" {
+			n.peers.Obstacle.Set(fmt.Errorf("cannot connect to %s: %w", resp.ID, trust.ErrOtherCluster))
 		}
 		return false
-	case answer.Process == "": // versions up to v0.3.1 do not describe their history
-		return answer.Revision >= n.State().Revision()
+	case resp.Process == "": // versions up to v0.3.1 do not report their committed log
+		return resp.Revision >= n.State().Revision()
 	}
-	return !n.peers.compareHistory(answer) && answer.Committed.Index >= max(applied, n.admission.Load())
+	return !n.peers.compareHistory(resp) && resp.Committed.Index >= max(applied, n.admissionIndex.Load())
 }
 
-// stillMember returns ErrNotMember or ErrWiped if the node that asks is no longer a member. It waits for a read barrier
-// first, because a member that lags may not know the latest changes.
-func (n *Node) stillMember(ctx context.Context, question query) error {
+// checkMembership returns ErrNotMember or ErrWiped if the sender of req is no longer a member. It waits for a read barrier first, because a
+// lagging member may not know the latest changes.
+func (n *Node) checkMembership(ctx context.Context, req query) error {
 	ctx, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
 	defer cancel()
 	if err := n.Barrier(ctx); err != nil {
 		return err
 	}
-	member, recorded := n.machine.Member(question.ID)
+	member, recorded := n.machine.Member(req.ID)
 	switch {
-	case !recorded && !n.configured(question.ID):
+	case !recorded && !n.inConfiguration(req.ID):
 		return ErrNotMember
-	case member.Incarnation != "" && member.Incarnation != question.Incarnation:
+	case member.Incarnation != "" && member.Incarnation != req.Incarnation:
 		return ErrWiped
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// The peer port rejects a revoked certificate for Raft and for calls, but not for queries. A replaced host is revoked, and must still
-// learn that it was removed or superseded. So it gets probes and verdicts, and nothing that it sends changes this node (decision 28).
+// The peer port rejects a revoked certificate for Raft and RPCs, but not for queries: a replaced host is revoked, and must still learn that it
+// was removed or its cluster was replaced. So its probes and membership checks get responses, but have no effect on this node (decision 28).
 
 // JoinAttempt is a join that the cluster has accepted, or that this node has rejected because the certificate is revoked.
 type JoinAttempt struct {
@@ -16,7 +16,7 @@ type JoinAttempt struct {
 	Rejected    error // from Config.Revoked; nil if the join was accepted
 }
 
-// provenChain returns the certificates that the other end of a query has sent, nil if the connection has none.
+// provenChain returns the remote node's certificate chain, or nil if the connection has none.
 func provenChain(conn net.Conn) []*x509.Certificate {
 	if proof, ok := conn.(interface{ PeerCertificates() []*x509.Certificate }); ok {
 		return proof.PeerCertificates()
@@ -24,7 +24,7 @@ func provenChain(conn net.Conn) []*x509.Certificate {
 	return nil
 }
 
-// revoked returns an error if the other end of a query has a revoked certificate.
+// revoked returns an error if the remote node's certificate is revoked.
 func (c *Config) revoked(conn net.Conn) error {
 	if c.Revoked == nil {
 		return nil
@@ -32,7 +32,7 @@ func (c *Config) revoked(conn net.Conn) error {
 	return c.Revoked(provenChain(conn))
 }
 
-// reportJoin limits the rate of rejections, because a rejected node asks again twice a second.
+// reportJoin logs a rejected join, and calls Config.AuditJoin. It rate limits rejections, because a rejected node retries twice a second.
 func (n *Node) reportJoin(conn net.Conn, id string, rejected error) {
 	if rejected != nil && !n.rejectedJoins.Log(conn.RemoteAddr(), rejected) {
 		return

@@ -10,13 +10,13 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 )
 
-// This file holds those parts of the seeded faults (fsm/seeded) that take more than a line. A binary without the faults
+// This file has the longer parts of the deliberate bugs that package fsm/seeded can enable to test the chaos harness. A production binary
 // never calls them.
 
 // verifiedByRaft is a read round that relies on raft.VerifyLeader.
 func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error) {
 	select {
-	case err := <-raftnet.DoneUntil(ctx, n.core().VerifyLeader()):
+	case err := <-raftnet.DoneUntil(ctx, n.raft().VerifyLeader()):
 		return index, err
 	case <-ctx.Done():
 		return 0, fmt.Errorf("leadership was not verified: %w", ErrUnavailable)
@@ -25,13 +25,13 @@ func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error)
 
 // hasBeenElected reports whether raft has made this node the leader, ready or not.
 func (n *Node) hasBeenElected() bool {
-	r := n.core()
+	r := n.raft()
 	return r != nil && r.State() == raft.Leader
 }
 
-// handedOver returns once raft has handed the entries up to index to the machine.
-func (n *Node) handedOver(ctx context.Context, index uint64) error {
-	for n.core().AppliedIndex() < index {
+// awaitRaftApplied returns once Raft has queued the entries up to index for the state machine, which may not have applied them yet.
+func (n *Node) awaitRaftApplied(ctx context.Context, index uint64) error {
+	for n.raft().AppliedIndex() < index {
 		select {
 		case <-time.After(time.Millisecond / 2):
 		case <-ctx.Done():

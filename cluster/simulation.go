@@ -15,18 +15,18 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Simulation opens a node to a simulator. Each field may be nil, and in production all are.
+// Simulation has the hooks through which a simulator controls a node. Each field may be nil, and in production all are.
 type Simulation struct {
-	// Vary replaces an internal constant by a value between least and twice the constant. It must always return the same
-	// for a name. The names may change with each version.
+	// Vary replaces an internal constant by a value between least and twice the constant. It must always return the same value for the same
+	// name. The names may change with each version.
 	Vary func(name string, value, least int64) int64
-	// Wrap may replace the parts by wrappers, just before Raft starts.
+	// Wrap may wrap the state machine and the stores that Raft uses, just before Raft starts.
 	Wrap func(*fsm.Machine, *RaftParts)
-	// StoreCall is called before each call of the log and the stable store, below the caches and guards, and done after it.
+	// StoreCall is called before each operation on the underlying log or stable store, below all wrappers. done is called after the operation.
 	StoreCall func(operation string) (done func())
 	// SyncSegment replaces the system call that makes an append to the log durable.
 	SyncSegment func(*os.File) error
-	// RaftLogger gets the messages of the Raft library in place of Config.Logger, with all repetitions.
+	// RaftLogger replaces Config.Logger for hashicorp/raft's messages. Repeated messages are not suppressed.
 	RaftLogger hclog.Logger
 	// Dial replaces TCP, and Handshaker replaces TLS, on the peer port.
 	Dial       func(ctx context.Context, address string) (net.Conn, error)
@@ -47,14 +47,14 @@ func (Simulation) SaveSession(n *Node) (revert func()) { return n.proposer.Save(
 
 // EndSession makes a leader close the session of the node called id.
 func (Simulation) EndSession(ctx context.Context, leader *Node, id string) error {
-	if leader.life.now().term == nil {
+	if leader.lifecycle.load().term == nil {
 		return errNotLeader
 	}
 	_, err := leader.committer.Commit(ctx, fsm.Command{Op: fsm.OpEndSession, Node: id})
 	return err
 }
 
-// RaftParts are what Raft calls, above all caches and guards.
+// RaftParts are the state machine and the fully wrapped stores that are passed to raft.NewRaft.
 type RaftParts struct {
 	Machine   raft.FSM
 	Log       raft.LogStore
@@ -62,7 +62,7 @@ type RaftParts struct {
 	Snapshots raft.SnapshotStore
 }
 
-// TryStores opens the stores in dir as a start does, and closes them. exit is as Config.Exit.
+// TryStores opens the stores in dir as a starting node would, and closes them. exit has the role of Config.Exit.
 func (s Simulation) TryStores(dir string, exit func(error)) error {
 	stores, err := s.stores().Open(dir, nil, exit, hclog.NewNullLogger())
 	if err != nil {
@@ -75,7 +75,7 @@ func (s Simulation) stores() raftstore.Options {
 	return raftstore.Options{Vary: s.Vary, SyncSegment: s.SyncSegment}
 }
 
-// watching adds StoreCall to the function that watches the calls of the stores.
+// watching wraps the watchdog's hook for store operations, so that StoreCall is called too.
 func (s Simulation) watching(watch func(operation string) (done func())) func(string) func() {
 	if s.StoreCall == nil {
 		return watch

@@ -23,19 +23,19 @@ type Status struct {
 	Revision      uint64        `json:"revision"`
 	CommitIndex   uint64        `json:"commitIndex"`
 	AppliedIndex  uint64        `json:"appliedIndex"`
-	FirstIndex    uint64        `json:"firstIndex"` // of the log; a member that lacks an earlier entry needs a snapshot
+	FirstIndex    uint64        `json:"firstIndex"` // first index in the log; a member that lacks an earlier entry needs a snapshot
 	LastIndex     uint64        `json:"lastIndex"`
 	SnapshotIndex uint64        `json:"snapshotIndex"`
 	Objects       int           `json:"objects"`
-	Oldest        uint64        `json:"oldestRevision"` // the lowest from which a watch can begin and at which a list can read
+	Oldest        uint64        `json:"oldestRevision"` // the oldest revision that a watch or list can use
 	HashIndex     uint64        `json:"hashIndex"`      // applied index for which Hash was computed
 	Hash          string        `json:"hash"`
-	AgreedIndex   uint64        `json:"agreedIndex"` // the last at which a majority held this node's state; 0 if none since its start
-	LastContact   time.Duration `json:"lastContact"` // since the leader was last heard; 0 on the leader
+	AgreedIndex   uint64        `json:"agreedIndex"` // last index at which a majority had this node's state hash; 0 if none since startup
+	LastContact   time.Duration `json:"lastContact"` // time since the last contact with the leader; 0 on the leader
 	Ready         bool          `json:"ready"`
 	NotReady      string        `json:"notReady,omitempty"` // why Ready is false
 	Level         uint64        `json:"level"`              // the cluster's feature level
-	NewestLevel   uint64        `json:"newestLevel"`        // the highest feature level that this node knows
+	NewestLevel   uint64        `json:"newestLevel"`        // the highest feature level that this node supports
 	Members       []Member      `json:"members"`
 
 	// Versions up to v0.4.0 do not report the rest.
@@ -43,10 +43,10 @@ type Status struct {
 	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // zero if this node has no log; with Reverted, the last applied entry
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
-	Reverted   bool     `json:"reverted,omitempty"`   // it has lost entries as the leader, and does not vote until it has caught up
+	Reverted   bool     `json:"reverted,omitempty"`   // this node has lost entries that it wrote as leader, and does not vote until it catches up
 
-	// FormerServing lists the peer addresses, from before a recovery or restore, at which a node of another cluster has recently had a
-	// leader. Versions up to v0.5.0 do not report it.
+	// FormerServing lists the peer addresses from before a recovery or restore at which another cluster was recently found serving.
+	// Versions up to v0.5.0 do not report it.
 	FormerServing []string `json:"formerServing,omitempty"`
 }
 
@@ -66,11 +66,11 @@ type Member struct {
 // maxHashedObjects is the size of the largest state that Status reads for its hash.
 const maxHashedObjects = 50_000
 
-// Status describes this node, for operators. For a large state, Hash is that of the last comparison of replicas, or zero at index 0
-// before the first.
+// Status describes this node, for operators. For a large state, Hash is from the last consistency check of the replicas; before the first
+// check, Hash and HashIndex are zero.
 func (n *Node) Status() Status {
 	s := n.Summary()
-	index, hash := n.comparison.last()
+	index, hash := n.stateHashes.last()
 	if n.machine.State().Len() <= maxHashedObjects {
 		index, hash = n.machine.Hash()
 	}
@@ -94,13 +94,13 @@ func (n *Node) Summary() Status {
 		NewestLevel: fsm.LevelNewest,
 	}
 	s.AppliedIndex, _ = n.machine.Applied()
-	s.AgreedIndex = n.comparison.lastAgreed()
+	s.AgreedIndex = n.stateHashes.lastAgreed()
 	if err := n.Ready(); err != nil {
 		s.NotReady = err.Error()
 	} else {
 		s.Ready = true
 	}
-	r := n.core()
+	r := n.raft()
 	switch {
 	case n.ctx.Err() != nil:
 		return s
@@ -159,14 +159,14 @@ func logEnd(r *raft.Raft) (end lineage.Point) {
 type MemberStatus struct {
 	ID      string `json:"id"`
 	Address string `json:"address"` // host:port of its peer port, as far as known
-	// Role is leader, voter, non-voter, or awaited: a node that may join and has not yet.
+	// Role is leader, voter, non-voter, or awaited (added, but not yet joined).
 	Role       string `json:"role"`
-	Responding bool   `json:"responding"` // it has answered the leader within the last two election timeouts
-	Behind     uint64 `json:"behind"`     // entries of the log that it is not known to hold yet
+	Responding bool   `json:"responding"` // the member has responded to the leader within the last two election timeouts
+	Behind     uint64 `json:"behind"`     // number of log entries that the member has not acknowledged yet
 	// Promotion is "automatic" for a non-voter that the leader promotes once it has caught up, "by command" for one that
 	// waits for PromoteMember, else "".
 	Promotion string `json:"promotion,omitempty"`
-	// Incarnation is the name of its data directory, "" for one that is awaited. It is random: no two clusters share one.
+	// Incarnation is the random ID of the member's data directory, or "" if the member has not joined yet. No two clusters share one.
 	Incarnation string `json:"incarnation,omitempty"`
 }
 
@@ -174,7 +174,7 @@ type MemberStatus struct {
 func (n *Node) listMembers(term uint64) []MemberStatus {
 	members := n.machine.Members()
 	responding := n.responding(term)
-	last := n.core().LastIndex()
+	last := n.raft().LastIndex()
 	var list []MemberStatus
 	for _, server := range n.servers() {
 		id := string(server.ID)
@@ -205,8 +205,7 @@ func (n *Node) listMembers(term uint64) []MemberStatus {
 	return list
 }
 
-// responding returns the members that have answered this leader within the last two election timeouts, and this node
-// itself.
+// responding returns this leader, and the members that have responded to it within the last two election timeouts.
 func (n *Node) responding(term uint64) map[raft.ServerID]bool {
 	responding := n.transport.AnsweredSince(term, time.Now().Add(-2*n.config.ElectionTimeout))
 	responding[raft.ServerID(n.config.ID)] = true

@@ -9,43 +9,42 @@ import (
 // DefaultElectionTimeout is the default of Config.ElectionTimeout.
 const DefaultElectionTimeout = 500 * time.Millisecond
 
-// Timing holds the limits that decide how soon clients leave a faulty node. They depend on each other, so TimingOf derives all of them
-// from the election timeout.
+// Timing has the timeouts that determine how soon clients move away from a faulty node. They depend on each other, so TimingOf derives all
+// of them from the election timeout.
 type Timing struct {
-	// Call bounds one call to the leader, and one read round there.
+	// Call bounds one RPC to the leader, and one read round on the leader.
 	Call time.Duration
-	// SlowCall is the time from which a call between nodes is slow. By default one retransmission of TCP (200 ms) exceeds it.
+	// SlowCall is the duration above which an RPC between nodes counts as slow. By default, one TCP retransmission (200 ms) exceeds it.
 	SlowCall time.Duration
 	// ReadyEvery is the pause between two read barriers with which a node checks that it reaches a majority.
 	ReadyEvery time.Duration
 	// ReadyFor is how long a node stays ready without contact with a majority. It outlasts a usual election.
 	ReadyFor time.Duration
-	// WatchFor is how long a node serves watches after its last barrier.
+	// WatchFor is how long a node serves watches after its last successful read barrier.
 	WatchFor time.Duration
 
-	// SlowSync is the time from which a write of the log is slow.
+	// SlowSync is the duration above which a log write counts as slow.
 	SlowSync time.Duration
-	// Stall is how long one fsync may take, or slow writes may last together, before the node gives up clients and leadership. A single
-	// fsync has a margin of a fifth. Most of the waiting writes then still meet their deadline at the next leader.
+	// Stall is how long one fsync (plus a 20% margin), or a series of slow writes, may take before the node turns away clients and
+	// transfers leadership. It is short enough that most waiting writes still meet their deadline at the next leader.
 	Stall time.Duration
-	// YieldEvery is the least time between two hand-overs by one node because of its disk.
+	// YieldEvery is the minimum time between leadership transfers that one node starts because its disk is slow.
 	YieldEvery time.Duration
 
-	// QueueWait is how long a request waits for its user's share of a node before it is refused.
+	// QueueWait is how long a request may be queued by fair sharing before it is rejected.
 	QueueWait time.Duration
 
-	// CheckEvery is the pause between two checks of a node by a balancer, and CheckTimeout bounds one check.
+	// CheckEvery is the time between a load balancer's health checks of a node, and CheckTimeout bounds one check.
 	CheckEvery   time.Duration
 	CheckTimeout time.Duration
-	// Drain is how long a balancer leaves connections with a node that is not ready while another one is.
+	// Drain is how long a load balancer keeps connections to an unready node open while another node is ready.
 	Drain time.Duration
-	// Patience is how long a balancer lets a new connection wait for a ready node.
+	// Patience is how long a load balancer lets a new connection wait for a ready node.
 	Patience time.Duration
 }
 
-// TimingOf returns the limits for an election timeout. A timeout below the default, zero included, gives the default's limits: a fast
-// network makes neither disks nor processors faster. The limits of a disk do not grow with the timeout, because the deadline of a write
-// does not.
+// TimingOf returns the limits for an election timeout. A timeout below the default, including zero, yields the default limits, because a
+// fast network does not speed up disks or CPUs. The disk limits do not grow with the timeout, because the deadline of a write is fixed.
 func TimingOf(electionTimeout time.Duration) Timing {
 	unit := max(electionTimeout, DefaultElectionTimeout)
 	return Timing{
@@ -77,6 +76,6 @@ func (c *Config) timing() Timing {
 	} {
 		*limit = vary.Constant(c.Simulation.Vary, name, *limit, *limit/4)
 	}
-	t.Stall = max(t.Stall, t.SlowSync) // or avoidSlowDisk would stop looking at a disk that still counts as slow
+	t.Stall = max(t.Stall, t.SlowSync) // otherwise avoidSlowDisk would stop rechecking a disk that still counts as slow
 	return t
 }

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	errNoTarget = errors.New("no eligible voter is reachable and up to date")
-	errNotTaken = errors.New("the voter has not taken over in time")
+	errNoTarget        = errors.New("no eligible voter is reachable and up to date")
+	errTransferTimeout = errors.New("the target voter did not become leader in time")
 )
 
 // TransferLeadership makes another voter the leader: `to`, or any voter that has caught up if `to` is empty. It works
@@ -34,7 +34,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to string) (leader string
 
 func (n *Node) transferLeadership(ctx context.Context, to string) (leader string, err error) {
 	former, _ := n.leaders.View()
-	r := n.core()
+	r := n.raft()
 	switch {
 	case n.ctx.Err() != nil:
 		return "", ErrClosed
@@ -48,7 +48,7 @@ func (n *Node) transferLeadership(ctx context.Context, to string) (leader string
 	if former.Leader == n.config.ID {
 		err = n.transfer(ctx, to)
 	} else {
-		err = n.links.transfer(ctx, former.Leader, to)
+		err = n.client.transfer(ctx, former.Leader, to)
 	}
 	switch {
 	case isNotApplied(err):
@@ -56,16 +56,16 @@ func (n *Node) transferLeadership(ctx context.Context, to string) (leader string
 	case err != nil:
 		return "", fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
-	return n.successor(ctx, former, to)
+	return n.awaitNewLeader(ctx, former, to)
 }
 
-// transfer gives this node's leadership to another voter (Ongaro's dissertation, 3.10) and waits until this node has lost it. The error
-// wraps errNotApplied if no transfer was begun, and errUncertain if this node may still lose the leadership.
+// transfer passes this node's leadership to another voter (Ongaro's dissertation, 3.10) and waits until this node has stepped down. The
+// error wraps errNotApplied if no transfer was started, and errUncertain if this node may still lose leadership.
 //
-// The library's own transfer gives up too early on slow disks. After that, the next one can block for ever, and Raft then accepts no
+// hashicorp/raft's own transfer times out too early on slow disks. The next transfer can then block forever, after which Raft accepts no
 // commands in any later term (raft.go, leadershipTransfer).
 func (n *Node) transfer(ctx context.Context, to string) error {
-	r := n.core()
+	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
 		return fmt.Errorf("%w: %w", errNotApplied, errNotLeader)
 	}
@@ -74,7 +74,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
-	if n.transferring.Swap(true) { // a second request could depose the voter that the first makes the leader
+	if n.transferring.Swap(true) { // a second transfer could depose the winner of the first
 		return n.awaitStepDown(ctx, r, raft.ErrLeadershipTransferInProgress)
 	}
 	defer n.transferring.Store(false)
@@ -83,12 +83,12 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
 	n.transport.AskToLead(target)
-	return n.awaitStepDown(ctx, r, errNotTaken)
+	return n.awaitStepDown(ctx, r, errTransferTimeout)
 }
 
-// awaitWholeLog returns nil once no entry is in flight and target has the whole log of this leader of term.
+// awaitWholeLog returns nil once no entry is in flight and target has this leader's whole log. It fails if this node no longer leads in term.
 func (n *Node) awaitWholeLog(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout+2*n.disk.pace().slow)
+	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout+2*n.disk.latency().slow)
 	defer cancel()
 	for r.State() == raft.Leader && r.CurrentTerm() == term {
 		if n.committer.Idle() && n.transport.Holds(target, term, r.LastIndex()) {
@@ -103,11 +103,11 @@ func (n *Node) awaitWholeLog(ctx context.Context, r *raft.Raft, target raft.Serv
 	return errNotLeader
 }
 
-// awaitStepDown returns nil once this node has lost the leadership. Otherwise it wraps err in errUncertain: a request to take over
-// cannot be recalled, and may still arrive.
+// awaitStepDown returns nil once this node has lost leadership. On a timeout it wraps err in errUncertain, because a TimeoutNow request
+// cannot be canceled and may still arrive.
 func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error {
-	late := time.NewTimer(2 * n.config.ElectionTimeout)
-	defer late.Stop()
+	timer := time.NewTimer(2 * n.config.ElectionTimeout)
+	defer timer.Stop()
 	for {
 		_, changed := n.leaders.View()
 		if r.State() != raft.Leader {
@@ -115,35 +115,35 @@ func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error
 		}
 		select {
 		case <-changed:
-		case <-late.C:
+		case <-timer.C:
 			if !n.transport.Electing() {
 				return fmt.Errorf("%w: %w", errUncertain, err)
 			}
-			late.Reset(n.config.ElectionTimeout)
+			timer.Reset(n.config.ElectionTimeout)
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", errUncertain, err)
 		}
 	}
 }
 
-// transferTarget returns the voter to which the leadership goes: `to`, or any voter if `to` is empty. That voter has answered
-// since the call, and holds every entry that was committed by then. Writes continue during this wait.
+// transferTarget waits for a voter that can take over: `to`, or any voter if `to` is empty. The voter must have responded since the call,
+// and have every entry that was committed by then. Writes continue during this wait.
 func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raft.ServerID, error) {
 	term, start, committed := r.CurrentTerm(), n.transport.Now(), r.CommitIndex()
-	patience := time.NewTimer(n.config.ElectionTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(n.config.ElectionTimeout)
+	defer timeout.Stop()
 	n.committer.Probe()
 	for {
 		acked := n.transport.AckChanged()
-		answered := n.transport.AnsweredSince(term, start)
+		responded := n.transport.AnsweredSince(term, start)
 		for _, id := range raftnet.Voters(r) {
-			if (to == "" || to == string(id)) && answered[id] && n.transport.Holds(id, term, committed) {
+			if (to == "" || to == string(id)) && responded[id] && n.transport.Holds(id, term, committed) {
 				return id, nil
 			}
 		}
 		select {
 		case <-acked:
-		case <-patience.C:
+		case <-timeout.C:
 			return "", errNoTarget
 		case <-ctx.Done():
 			return "", ctx.Err()
@@ -151,8 +151,8 @@ func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raf
 	}
 }
 
-// successor waits until this node knows the leader that follows former, and returns its ID.
-func (n *Node) successor(ctx context.Context, former leaderview.View, to string) (leader string, err error) {
+// awaitNewLeader waits until this node knows the leader that follows former, and returns its ID.
+func (n *Node) awaitNewLeader(ctx context.Context, former leaderview.View, to string) (leader string, err error) {
 	for {
 		current, changed := n.leaders.View()
 		switch {
@@ -174,9 +174,9 @@ func (n *Node) successor(ctx context.Context, former leaderview.View, to string)
 	}
 }
 
-// handOver gives the leadership to another voter, if this node leads and there is another. It returns once this node has lost the
-// leadership or the transfer has failed.
-func (n *Node) handOver(ctx context.Context) {
+// handOverLeadership transfers leadership if this node leads and there is another voter. It returns once this node has stepped down or the
+// transfer has failed.
+func (n *Node) handOverLeadership(ctx context.Context) {
 	if ctx.Err() != nil || !n.leadsOthers() {
 		return
 	}

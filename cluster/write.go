@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Propose gets an object command applied exactly once and returns its result. It fills in Session, Seq and Mark. It
-// works on every node and retries, also through changes of leader, until ctx ends. It returns once this node's own
-// machine has applied the command too. If ctx ends during that last wait, the result is still definite.
+// Propose applies an object command exactly once and returns its result. It fills in Session, Seq and Mark. It works on every node and
+// retries, also across leader changes, until ctx is done. It returns once this node has applied the command too. If ctx is done during that
+// last wait, the result is still definite.
 //
 // Errors: ErrUnknownOutcome, ErrUnavailable, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
@@ -30,23 +30,23 @@ func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, er
 	return result, nil
 }
 
-// connectWrites builds the way of a write:
+// setUpWritePath creates the proposer and the committer. A write takes these steps:
 //
 //  1. The proposer numbers the command, and gathers it with others of this node into a group.
-//  2. sendToLeader passes the group to the leader's committer: directly, or by a call that answerPropose takes there.
+//  2. sendToLeader passes the group to the leader's committer: directly, or by an RPC that handlePropose receives.
 //  3. The committer batches the groups of all nodes into one log entry, and hands it to Raft.
 //  4. Raft stores the entry on a majority. The leader's machine applies it, and the results return the same way.
-//  5. The commit index reaches the followers with those results, the next entry or a probe. Their machines apply the entry too.
+//  5. The commit index reaches the followers with those results, the next entry or an empty AppendEntries. They apply the entry too.
 //  6. The proposer wakes the caller once this node's machine has applied the command.
-func (n *Node) connectWrites() {
+func (n *Node) setUpWritePath() {
 	n.proposer = proposer.New(proposer.Config{
 		ID: n.config.ID, Machine: n.machine, Leaders: n.leaders, Logger: n.logger,
-		Send: n.sendToLeader, Hung: n.links.Hung, HungAfter: n.timing.Call, Again: n.config.Meters.Again, CommitTime: n.slowCommitTime,
+		Send: n.sendToLeader, Hung: n.client.Hung, HungAfter: n.timing.Call, Again: n.config.Meters.Again, CommitTime: n.slowCommitTime,
 		MaxEntry: n.config.MaxEntry, MaxCommand: n.config.MaxCommand,
 		MaxWaiting: n.config.MaxWaiting, MaxWaitingCommands: n.config.MaxWaitingCommands, Vary: n.config.Simulation.Vary,
 	})
 	n.committer = committer.New(committer.Config{
-		ID: n.config.ID, Raft: n.core, Machine: n.machine, Transport: n.transport, Entry: n.config.Meters.Entry,
+		ID: n.config.ID, Raft: n.raft, Machine: n.machine, Transport: n.transport, Entry: n.config.Meters.Entry,
 		MaxEntry: n.config.MaxEntry, MaxWaiting: n.config.MaxWaiting, Vary: n.config.Simulation.Vary,
 	})
 }
@@ -57,7 +57,7 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 		n.committer.Submit(commands, count, func(_ uint64, results []fsm.Result, err error) { done(results, err) })
 		return
 	}
-	n.links.Call(leader, kindPropose, func(payload []byte, err error) {
+	n.client.Call(leader, kindPropose, func(payload []byte, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -68,15 +68,15 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 	}, binary.BigEndian.AppendUint32(nil, uint32(count)), commands)
 }
 
-// answerPropose hands a peer's commands to the committer. It decodes each of them first: a command that this node does not
-// know must not get into a log that this node has to apply.
-func (n *Node) answerPropose(peer string, payload []byte, reply rpc.Reply) {
+// handlePropose submits a peer's commands to the committer. It decodes them first, because a command that this node cannot apply must not
+// get into its log.
+func (n *Node) handlePropose(peer string, payload []byte, reply rpc.Reply) {
 	if err := n.peers.suspended(); err != nil {
 		reply.Reject(err.Error())
 		return
 	}
 	if len(payload) < 4 {
-		reply.Reject("no commands")
+		reply.Reject("the proposal contains no commands")
 		return
 	}
 	count, commands := int(binary.BigEndian.Uint32(payload)), payload[4:]
@@ -104,7 +104,7 @@ func checkCommands(data []byte, count int) error {
 		data = rest
 	}
 	if len(data) > 0 {
-		return fmt.Errorf("%d bytes after %d commands: %w", len(data), count, fsm.ErrEncoding)
+		return fmt.Errorf("%d trailing bytes after %d commands: %w", len(data), count, fsm.ErrEncoding)
 	}
 	return nil
 }
@@ -121,11 +121,11 @@ func decodeResults(data []byte, count int) (results []fsm.Result, rest []byte, e
 	results = make([]fsm.Result, count)
 	for i := range results {
 		if len(data) < 2 {
-			return nil, nil, fmt.Errorf("%w: %w", errUncertain, errResults)
+			return nil, nil, fmt.Errorf("%w: %w", errUncertain, errMissingResults)
 		}
 		revision, n := binary.Uvarint(data[1:])
 		if n <= 0 {
-			return nil, nil, fmt.Errorf("%w: %w", errUncertain, errResults)
+			return nil, nil, fmt.Errorf("%w: %w", errUncertain, errMissingResults)
 		}
 		results[i] = fsm.Result{Outcome: fsm.Outcome(data[0]), Revision: revision}
 		data = data[1+n:]
@@ -133,4 +133,4 @@ func decodeResults(data []byte, count int) (results []fsm.Result, rest []byte, e
 	return results, data, nil
 }
 
-var errResults = errors.New("reply has fewer results than commands were sent")
+var errMissingResults = errors.New("the leader's response has fewer results than the proposal had commands")

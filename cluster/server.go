@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
-// server answers the calls of this node's peers.
+// server handles RPCs from this node's peers.
 type server struct {
 	greeter
 	calls *rpc.Server
-	tasks sync.WaitGroup // answers that take time
+	tasks sync.WaitGroup // handlers that run in their own goroutine
 }
 
 func newServer(n *Node) *server {
@@ -39,9 +39,9 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	case kindIdentity:
 		reply.Done(encodeJSON(s.node.identity(peer)))
 	case kindPropose:
-		s.node.answerPropose(peer, payload, reply)
+		s.node.handlePropose(peer, payload, reply)
 	case kindReadIndex:
-		s.node.rounds.join(func(index uint64, err error) {
+		s.node.readRounds.join(func(index uint64, err error) {
 			if err != nil {
 				reply.Reject(err.Error())
 				return
@@ -50,26 +50,26 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 			reply.Done(binary.BigEndian.AppendUint64(nil, index))
 		})
 	case kindHash:
-		s.hash(payload, reply)
+		s.handleHash(payload, reply)
 	case kindSyncTime:
-		s.syncTime(reply)
-	case kindBlame:
-		s.blame(payload, reply)
+		s.handleSyncTime(reply)
+	case kindSlowLeader:
+		s.handleSlowLeader(payload, reply)
 	case kindTransfer:
-		s.tasks.Go(func() { s.transfer(payload, reply) })
+		s.tasks.Go(func() { s.handleTransfer(payload, reply) })
 	case kindMember:
-		s.tasks.Go(func() { s.member(payload, reply) })
+		s.tasks.Go(func() { s.handleMember(payload, reply) })
 	case kindQuestion:
-		s.tasks.Go(func() { s.question(payload, reply) })
+		s.tasks.Go(func() { s.handleQuestion(payload, reply) })
 	case kindLeave:
-		s.tasks.Go(func() { s.leave(string(payload), reply) })
+		s.tasks.Go(func() { s.handleLeave(string(payload), reply) })
 	default:
 		reply.Reject(unknownKind(kind))
 	}
 }
 
-// transfer makes this node hand over the leadership, which takes five election timeouts at most unless the disk is slow.
-func (s *server) transfer(payload []byte, reply rpc.Reply) {
+// handleTransfer transfers this node's leadership, which takes at most five election timeouts unless the disk is slow.
+func (s *server) handleTransfer(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, 6*s.node.config.ElectionTimeout)
 	defer cancel()
 	if err := s.node.transfer(ctx, string(payload)); err != nil {
@@ -79,10 +79,10 @@ func (s *server) transfer(payload []byte, reply rpc.Reply) {
 	reply.Done()
 }
 
-// hash answers a peer's hashAt.
-func (s *server) hash(payload []byte, reply rpc.Reply) {
+// handleHash responds to a peer's hashAt with this node's state hash at the requested log index.
+func (s *server) handleHash(payload []byte, reply rpc.Reply) {
 	if len(payload) == 8 {
-		if hash, known := s.node.comparison.at(binary.BigEndian.Uint64(payload)); known {
+		if hash, known := s.node.stateHashes.at(binary.BigEndian.Uint64(payload)); known {
 			reply.Done(binary.BigEndian.AppendUint64(nil, hash))
 			return
 		}
@@ -90,8 +90,8 @@ func (s *server) hash(payload []byte, reply rpc.Reply) {
 	reply.Reject("this node has no state hash for that index")
 }
 
-// member answers another node's request about the members.
-func (s *server) member(payload []byte, reply rpc.Reply) {
+// handleMember handles a memberRequest that another node has forwarded.
+func (s *server) handleMember(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, s.node.varied("memberTimeout", memberTimeout, memberTimeout/10))
 	defer cancel()
 	var request memberRequest
@@ -99,10 +99,10 @@ func (s *server) member(payload []byte, reply rpc.Reply) {
 		reply.Reject(err.Error())
 		return
 	}
-	answer, err := s.node.changeMembers(ctx, request)
-	for code, kind := range refusals {
+	resp, err := s.node.changeMembers(ctx, request)
+	for code, kind := range errorsByCode {
 		if errors.Is(err, kind) {
-			answer, err = memberAnswer{Refusal: err.Error(), Code: code}, nil
+			resp, err = memberResponse{Refusal: err.Error(), Code: code}, nil
 			break
 		}
 	}
@@ -110,12 +110,12 @@ func (s *server) member(payload []byte, reply rpc.Reply) {
 		reply.Fail(err)
 		return
 	}
-	reply.Done(encodeJSON(answer))
+	reply.Done(encodeJSON(resp))
 }
 
-// leave lets this node's clients leave before the leader removes it.
-func (s *server) leave(incarnation string, reply rpc.Reply) {
-	if incarnation != "" && incarnation != s.node.config.Incarnation { // the call has waited for a connection
+// handleLeave drains this node's clients before the leader removes the node from the cluster.
+func (s *server) handleLeave(incarnation string, reply rpc.Reply) {
+	if incarnation != "" && incarnation != s.node.config.Incarnation { // a delayed call, meant for a former member with this ID
 		reply.Reject(trust.ErrOtherDirectory.Error())
 		return
 	}
@@ -128,20 +128,20 @@ func (s *server) leave(incarnation string, reply rpc.Reply) {
 	reply.Done()
 }
 
-// questionTimeout bounds the work on one answer.
+// questionTimeout bounds one call of Config.Answer.
 const questionTimeout = 5 * time.Second
 
-// question answers another member's AskMembers.
-func (s *server) question(payload []byte, reply rpc.Reply) {
+// handleQuestion passes another member's AskMembers request to Config.Answer.
+func (s *server) handleQuestion(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, questionTimeout)
 	defer cancel()
-	answer, err := []byte(nil), ErrNotTold
+	resp, err := []byte(nil), ErrNotTold
 	if s.node.config.Answer != nil {
-		answer, err = s.node.config.Answer(ctx, string(payload))
+		resp, err = s.node.config.Answer(ctx, string(payload))
 	}
 	if err != nil {
 		reply.Reject(err.Error())
 		return
 	}
-	reply.Done(answer)
+	reply.Done(resp)
 }
