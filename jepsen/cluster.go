@@ -98,7 +98,7 @@ func remoteCluster(r Remote) (*cluster, error) {
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("--ca-file: %s holds no certificate", r.CAFile)
+			return nil, fmt.Errorf("--ca-file: %s contains no PEM certificate", r.CAFile)
 		}
 	}
 	var transports []*http.Transport

@@ -30,7 +30,7 @@ func EnterInLedger(path, kind string, outcome Outcome) error {
 func EnterUndoneInLedger(path, kind string, spec Spec, began time.Time, why error) error {
 	entry := NewEntry(kind, began, spec.Seed)
 	entry.Workload, entry.Seconds = strings.Join(spec.Workloads, ","), time.Since(began).Seconds()
-	entry.Verdict, entry.Sentence = check.Invalid, "could not be done: "+why.Error()
+	entry.Verdict, entry.Sentence = check.Invalid, "failed with an error: "+why.Error()
 	return enterInLedger(path, entry)
 }
 

@@ -34,7 +34,7 @@ func TestDeprecatedFunctionsAddEntriesAndWriteThePage(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, entries, 4)
 	assert.Equal(t, Figures{ledger.Heals: 2}, entries[0].Figures)
-	assert.Equal(t, "could not be done: no disk", entries[1].Sentence)
+	assert.Equal(t, "failed with an error: no disk", entries[1].Sentence)
 	assert.EqualValues(t, 7, entries[2].Seed)
 	assert.Equal(t, ledger.Sim, entries[3].Kind)
 	assert.FileExists(t, filepath.Join(dir, "LEDGER.md"))

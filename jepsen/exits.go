@@ -24,7 +24,7 @@ func judgeExits(exits []report.Exit, h *history.History) (findings []check.Findi
 		}
 	}
 	if n := len(exits) - len(findings); n > 0 {
-		note = fmt.Sprintf("exits that a disk fault or a removal explains: %d", n)
+		note = fmt.Sprintf("expected node exits after disk faults or member removals: %d", n)
 	}
 	return findings, note
 }

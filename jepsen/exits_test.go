@@ -45,7 +45,7 @@ func TestAProcessThatEndsByItselfBreaksLivenessUnlessItsDiskGaveItAReason(t *tes
 			assert.Equal(t, c.explained, exits[0].Expected)
 			if c.explained {
 				assert.Empty(t, findings)
-				assert.Equal(t, "exits that a disk fault or a removal explains: 1", note)
+				assert.Equal(t, "expected node exits after disk faults or member removals: 1", note)
 				return
 			}
 			require.Len(t, findings, 1)

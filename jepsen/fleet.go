@@ -52,7 +52,7 @@ func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	r.progress.say("%d hosts through %d proxies; %s", h.Hosts, len(options.URLs), bed.Pinning())
+	r.progress.say("%d hosts connect through %d proxies; %s", h.Hosts, len(options.URLs), bed.Pinning())
 
 	hooks.LookEvery = time.Second // a status request hashes all Leases
 	var failed error              // of Strike; the hooks are called one at a time

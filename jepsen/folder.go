@@ -28,14 +28,14 @@ func makeFolder(store, title string, now time.Time) (string, error) {
 			dir += fmt.Sprintf("-%d", n)
 		}
 		if err := os.MkdirAll(store, 0o755); err != nil {
-			return "", fmt.Errorf("make the store: %w", err)
+			return "", fmt.Errorf("failed to create the results directory: %w", err)
 		}
 		err := os.Mkdir(dir, 0o755)
 		if os.IsExist(err) {
 			continue
 		}
 		if err != nil {
-			return "", fmt.Errorf("make the run's folder: %w", err)
+			return "", fmt.Errorf("failed to create the run's directory: %w", err)
 		}
 		return filepath.Abs(dir)
 	}

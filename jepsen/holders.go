@@ -63,21 +63,21 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 		require(h.DirectElectors == "", "--direct-electors needs --workload holders")
 		return
 	}
-	require(len(s.Workloads) == 1, "--workload: holders runs alone")
+	require(len(s.Workloads) == 1, "--workload holders cannot be combined with other workloads")
 	require(s.Remote == nil && s.Former == "" && len(s.Pairs) == 0 && s.Protocol != protocolEtcd,
-		"--workload: holders takes neither --url, --former-bin, --pair nor --protocol etcd")
-	require(s.Interval >= shortestTurn, "--interval: a fault of %v is too short to depose an elector; holders needs %v", s.Interval, shortestTurn)
-	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store: %q is neither leasehold nor etcd", h.Store)
-	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd need each other")
-	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store: etcd needs --kube-apiserver")
+		"--workload holders cannot be used with --url, --former-bin, --pair or --protocol etcd")
+	require(s.Interval >= shortestTurn, "--interval: a fault of %v is too short to make an elector lose its Lease; --workload holders needs at least %v", s.Interval, shortestTurn)
+	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store must be leasehold or etcd, not %q", h.Store)
+	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd must be used together")
+	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store etcd needs --kube-apiserver")
 	require(h.HAProxy == "" || h.Store == storeEtcd, "--haproxy needs --lease-store etcd")
-	require(h.Hosts >= 0 && h.Hosts <= 100_000, "--hosts: %d is not from 0 to 100,000", h.Hosts)
+	require(h.Hosts >= 0 && h.Hosts <= 100_000, "--hosts must be between 0 and 100,000, not %d", h.Hosts)
 	require(h.Hosts == 0 || h.APIServer == "" || h.HAProxy != "", "--hosts with --kube-apiserver needs --lease-store etcd and --haproxy")
-	require(h.DirectElectors == "" || h.APIServer == "" && h.Hosts == 0, "--direct-electors takes neither --kube-apiserver nor --hosts")
+	require(h.DirectElectors == "" || h.APIServer == "" && h.Hosts == 0, "--direct-electors cannot be used with --kube-apiserver or --hosts")
 	require(h.Hosts == 0 || len(s.Nemesis) > 0, "--hosts needs --nemesis")
-	require(h.EagerPercent >= 0 && h.EagerPercent <= 100, "--ignore-retry-after: %d is not from 0 to 100", h.EagerPercent)
-	require(h.PacketLoss >= 0 && h.PacketLoss <= 100, "--packet-loss: %d is not from 0 to 100", h.PacketLoss)
-	require(h.FloodBytes >= 0 && h.FloodBytes <= 1e11, "--flood-bytes: %d is not from 0 to 100 GB", h.FloodBytes)
+	require(h.EagerPercent >= 0 && h.EagerPercent <= 100, "--ignore-retry-after must be between 0 and 100, not %d", h.EagerPercent)
+	require(h.PacketLoss >= 0 && h.PacketLoss <= 100, "--packet-loss must be between 0 and 100, not %d", h.PacketLoss)
+	require(h.FloodBytes >= 0 && h.FloodBytes <= 1e11, "--flood-bytes must be between 0 and 100 GB, not %d", h.FloodBytes)
 }
 
 // front returns what stands between the run's clients and its nodes, or nil.
@@ -122,7 +122,7 @@ func (r *run) withDirect(holders *workload.Holders) (func(context.Context) error
 	if err != nil {
 		return nil, err
 	}
-	r.progress.say("%d electors with leaselock.LoadConfig and no proxy, and contenders with leaselock.Lead", len(kubeconfigs))
+	r.progress.say("%d electors connect without a proxy (leaselock.LoadConfig), and others compete for Leases with leaselock.Lead", len(kubeconfigs))
 	return func(ctx context.Context) error {
 		group, ctx := errgroup.WithContext(ctx)
 		output, err := bed.StreamClient(ctx, "electors", append([]string{r.spec.Holders.DirectElectors}, kubeconfigs...)...)
@@ -160,7 +160,7 @@ func (r *run) flood(ctx context.Context, kind string, length time.Duration) (str
 func Flood(ctx context.Context) (string, error) {
 	var options flood.Options
 	if err := json.Unmarshal([]byte(os.Getenv(floodVariable)), &options); err != nil {
-		return "", fmt.Errorf("only jepsen run starts this command: %s: %w", floodVariable, err)
+		return "", fmt.Errorf("this command is for internal use by jepsen run: invalid %s: %w", floodVariable, err)
 	}
 	return flood.Run(ctx, options)
 }

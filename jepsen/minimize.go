@@ -40,7 +40,7 @@ func newMinimizer(dir string, tries int, options Options) (*minimizer, []int, er
 	}
 	broken := brokenGuarantees(first.Report)
 	if len(broken) == 0 {
-		return nil, nil, errors.New("no guarantee was broken in this run, so there is nothing to make smaller")
+		return nil, nil, errors.New("no guarantee was broken in this run, so there is nothing to minimize")
 	}
 	m := &minimizer{run: Run, tries: tries, options: options, broken: broken, best: Minimal{Spec: spec, Outcome: first}}
 	if spec.Remote != nil { // its nodes had no faults
@@ -90,7 +90,7 @@ func (m *minimizer) breaks(ctx context.Context, spec Spec) (bool, error) {
 		}
 		if slices.ContainsFunc(brokenGuarantees(outcome.Report), func(g string) bool { return slices.Contains(m.broken, g) }) {
 			m.best.Spec, m.best.Outcome = spec, outcome
-			fmt.Fprintf(m.options.Out, "still broken: %s\n", outcome.Report.Sentence)
+			fmt.Fprintf(m.options.Out, "the smaller run still fails: %s\n", outcome.Report.Sentence)
 			return true, nil
 		}
 	}

@@ -78,9 +78,9 @@ func (h *overloadLog) watchDisk(ctx context.Context, path string) {
 	for wait.For(ctx, syncEvery) {
 		started := time.Now()
 		if err := syncOnce(path); err != nil {
-			h.note("the disk of the run failed: %s", err)
+			h.note("failed to sync a test file in the run's directory: %s", err)
 		} else if took := time.Since(started); took > tooSlow {
-			h.note("the disk of the run took %s to sync 4 KiB", took.Round(time.Millisecond))
+			h.note("syncing 4 KiB in the run's directory took %s", took.Round(time.Millisecond))
 		}
 	}
 }
@@ -98,7 +98,7 @@ func syncOnce(path string) error {
 func (h *overloadLog) watchTimers(ctx context.Context) {
 	for last := time.Now(); wait.For(ctx, timerEvery); last = time.Now() {
 		if late := time.Since(last) - timerEvery; late > tooLate {
-			h.add(overload{What: fmt.Sprintf("the harness stood still for %s", late.Round(time.Millisecond)), Stall: late.Nanoseconds()})
+			h.add(overload{What: fmt.Sprintf("the harness process stalled for %s", late.Round(time.Millisecond)), Stall: late.Nanoseconds()})
 		}
 	}
 }
@@ -120,7 +120,7 @@ func (h *overloadLog) watchThreads(ctx context.Context, target nemesis.Target) {
 		}
 		for node, earlier := range before {
 			if waited := sums[node] - earlier; waited.Seconds() > tooLong.Seconds()*span.Seconds() {
-				h.note("threads of %s waited %s for a processor within %s", node, waited.Round(time.Millisecond), span.Round(time.Millisecond))
+				h.note("threads of %s waited %s for a CPU within %s", node, waited.Round(time.Millisecond), span.Round(time.Millisecond))
 			}
 		}
 		before, last = sums, now
@@ -142,7 +142,7 @@ func discountOverload(results []check.Result, all []overload) {
 			}
 			if s, n := overloadBefore(all, f.Time); n > 0 {
 				f.Verdict, explained = check.Invalid, true
-				f.Sentence += fmt.Sprintf(": not judged, because the machine was too busy (%d times in the minute before, such as: %s)", n, s.What)
+				f.Sentence += fmt.Sprintf("; not counted as a violation because the machine was overloaded (%d times in the previous minute, for example: %s)", n, s.What)
 			}
 		}
 		if explained {

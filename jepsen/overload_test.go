@@ -39,7 +39,7 @@ func TestOverloadVoidsOnlyFindingsAboutTimeLimits(t *testing.T) {
 			assert.Equal(t, c.want, results[0].Verdict)
 			assert.Equal(t, c.want, results[0].Findings[0].Verdict)
 			if c.want == check.Invalid {
-				assert.Contains(t, results[0].Findings[0].Sentence, "too busy (1 times in the minute before, such as: it slept)")
+				assert.Contains(t, results[0].Findings[0].Sentence, "overloaded (1 times in the previous minute, for example: it slept)")
 			}
 		})
 	}
@@ -51,5 +51,5 @@ func TestADiskThatFailsIsNoted(t *testing.T) {
 	h.watchDisk(ctx, filepath.Join(t.TempDir(), "missing", "sync.tmp"))
 	require.Len(t, h.all, 1)
 	assert.Equal(t, int64(7), h.all[0].At)
-	assert.Contains(t, h.all[0].What, "the disk of the run failed: ")
+	assert.Contains(t, h.all[0].What, "failed to sync a test file in the run's directory: ")
 }

@@ -32,7 +32,7 @@ type progress struct {
 }
 
 func newProgress(out io.Writer, live bool, limit time.Duration) *progress {
-	return &progress{out: out, live: live, step: "the last faults end", limit: limit, ended: make(map[history.Type]int), streams: make(map[string]bool)}
+	return &progress{out: out, live: live, step: "healing the remaining faults", limit: limit, ended: make(map[history.Type]int), streams: make(map[string]bool)}
 }
 
 // follow counts the next line of the history.
@@ -106,7 +106,7 @@ func (p *progress) clock(now time.Time) string {
 func (p *progress) tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.write(fmt.Sprintf("%s  %d ok, %d refused, %d unknown, %d open, %d watches  leader %s (term %d)  faults so far %d, now: %s",
+	p.write(fmt.Sprintf("%s  %d ok, %d rejected, %d unknown, %d in flight, %d watches  leader %s (term %d)  faults so far %d, active: %s",
 		p.clock(time.Now()), p.ended[history.OK], p.ended[history.Fail], p.ended[history.Info], p.open,
 		len(p.streams), cmp.Or(p.leader, "?"), p.term, p.faults, cmp.Or(strings.Join(p.active, " "), "none")))
 }

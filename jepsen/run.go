@@ -87,7 +87,7 @@ func Run(ctx context.Context, spec Spec, options Options) (Outcome, error) {
 	if err := report.WriteFile(dir, historyFile, func(out io.Writer) error { return r.do(ctx, out) }); err != nil {
 		return outcome, fmt.Errorf("run %s: %w", filepath.Base(dir), err)
 	}
-	r.progress.say("judging %d lines of history", r.lines)
+	r.progress.say("checking %d lines of history", r.lines)
 	r.Mode, r.Why, r.Nodes, r.Version, r.Exits = r.cluster.mode, r.cluster.why, r.cluster.nodes, r.cluster.version, r.cluster.exits
 	r.Publishes, r.Harness = r.identities != nil, environment(spec.Binary, r.Version)
 	if err := report.WriteJSON(dir, factsFile, r.facts); err != nil {
@@ -176,7 +176,7 @@ func (r *run) plan() error {
 	}
 	r.progress.limit = max(r.progress.limit, r.schedule.PassTime())
 	for _, o := range r.schedule.Omitted {
-		r.progress.say("without %s: %s", o.Kind, o.Reason)
+		r.progress.say("skipping fault %s: %s", o.Kind, o.Reason)
 	}
 	for _, e := range r.schedule.Entries {
 		if !slices.Contains(r.Kinds, e.Kind) {
@@ -212,12 +212,12 @@ func (r *run) work(ctx context.Context) error {
 	tasks.Go(func() {
 		defer finish()
 		r.injectFaults(working, faults)
-		r.progress.enter("the clients finish")
-		r.progress.say("the clients finish")
+		r.progress.enter("waiting for the clients to finish")
+		r.progress.say("waiting for the clients to finish")
 	})
 	failed := work(working)
 	if failed == nil && working.Err() == nil {
-		failed = errors.New("the clients ended early")
+		failed = errors.New("the clients stopped before the end of the run")
 	}
 	finish()
 	stop()
@@ -266,7 +266,7 @@ func (r *run) injectFaults(ctx context.Context, faults *nemesis.Nemesis) {
 		}
 		recovery = cmp.Or(r.spec.Recovery, afterHealing)
 	}
-	r.progress.enter("the cluster recovers")
+	r.progress.enter("waiting for the cluster to recover")
 	if r.identities != nil {
 		r.identities.begin(ctx)
 	}

@@ -30,7 +30,7 @@ type Trial struct {
 // String returns the trial in one line.
 func (t Trial) String() string {
 	if !t.Caught {
-		return fmt.Sprintf("MISSED  %-26s seed %d: not in %d runs and %.0f s; the last said: %s", t.Bug, t.Seed, t.Runs, t.Took.Seconds(), t.Sentence)
+		return fmt.Sprintf("MISSED  %-26s seed %d: not detected in %d runs and %.0f s; last result: %s", t.Bug, t.Seed, t.Runs, t.Took.Seconds(), t.Sentence)
 	}
 	return fmt.Sprintf("caught  %-26s seed %d: %.0f s, %d runs: %s", t.Bug, t.Seed, t.Took.Seconds(), t.Runs, t.Sentence)
 }
@@ -92,12 +92,12 @@ func Control(ctx context.Context, bug Bug, seed uint64, base Spec, options Optio
 	spec := bug.spec(base)
 	spec.Seed, spec.Env = seed, base.Env
 	spec.Ending = 0 // the cluster is not ruined, so it gets the usual time to recover
-	if err := requireUnbroken(ctx, spec, options, "without "+bug.Name+" the same run"); err != nil || len(bug.Hides) == 0 {
+	if err := requireUnbroken(ctx, spec, options, "the control run without the bug "+bug.Name); err != nil || len(bug.Hides) == 0 {
 		return err
 	}
 	spec = bug.spec(base)
 	spec.Seed, spec.Nemesis, spec.Ending = seed, bug.Hides, 0
-	return requireUnbroken(ctx, spec, options, "a run with "+bug.Name+" under "+strings.Join(bug.Hides, ", ")+" alone")
+	return requireUnbroken(ctx, spec, options, "the control run with the bug "+bug.Name+" and only the faults "+strings.Join(bug.Hides, ", "))
 }
 
 // requireUnbroken returns an error if a run breaks a guarantee.
@@ -107,7 +107,7 @@ func requireUnbroken(ctx context.Context, spec Spec, options Options, which stri
 		return err
 	}
 	if outcome.Report.Verdict == check.Broken {
-		return fmt.Errorf("%s is found broken too, so the self-test shows nothing: %s; see %s", which, outcome.Report.Sentence, outcome.Dir)
+		return fmt.Errorf("the self-test is invalid because %s also broke a guarantee: %s; see %s", which, outcome.Report.Sentence, outcome.Dir)
 	}
 	return nil
 }

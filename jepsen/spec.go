@@ -75,9 +75,9 @@ func (s *Spec) Validate() error {
 			problems = append(problems, fmt.Errorf(format, args...))
 		}
 	}
-	require(len(s.Workloads) > 0, "--workload: none given; there are %s", strings.Join(Workloads(), ", "))
+	require(len(s.Workloads) > 0, "--workload is required; valid workloads: %s", strings.Join(Workloads(), ", "))
 	for _, name := range s.Workloads {
-		require(name == HoldersWorkload || slices.Contains(Workloads(), name), "--workload: there is no %q; there are %s, %s", name,
+		require(name == HoldersWorkload || slices.Contains(Workloads(), name), "--workload: unknown workload %q; valid workloads: %s, %s", name,
 			strings.Join(Workloads(), ", "), HoldersWorkload)
 	}
 	for _, name := range s.Nemesis {
@@ -85,28 +85,28 @@ func (s *Spec) Validate() error {
 		_, errInTurns := nemesis.SelectTurns(name)
 		switch {
 		case err != nil && errInTurns != nil:
-			require(false, "--nemesis: there is no %q; jepsen kinds lists all", name)
+			require(false, "--nemesis: unknown fault %q; run jepsen kinds to list the faults", name)
 		case s.holds():
-			require(errInTurns == nil, "--nemesis: %q is not for the workload holders; jepsen kinds lists those that are", name)
+			require(errInTurns == nil, "--nemesis: %q cannot be used with --workload holders; run jepsen kinds to list the faults that can", name)
 		default:
 			require(err == nil, "--nemesis: %q needs --workload holders", name)
 		}
 	}
 	for _, pair := range s.Pairs {
-		require(isPair(pair), "--pair: %q is not two kinds of faults as kind+kind; jepsen kinds lists all", pair)
+		require(isPair(pair), "--pair must be two fault kinds as kind+kind, not %q; run jepsen kinds to list them", pair)
 	}
-	require(s.Duration >= time.Second, "--time-limit: %v is shorter than a second", s.Duration)
-	require(s.Nodes >= 1 && s.Nodes <= 9, "--nodes: %d is not from 1 to 9", s.Nodes)
-	require(s.Rate > 0, "--rate: %v is not above zero", s.Rate)
-	require(s.Clients > 0 && s.Clients <= 1000, "--clients: %d is not from 1 to 1000", s.Clients)
-	require(slices.Contains([]string{"auto", "root", "userns", "proxy"}, s.Mode), "--mode: %q is none of auto, root, userns, proxy", s.Mode)
-	require((s.Remote == nil) != (s.Binary == ""), "either --bin or --url is needed, and not both")
-	require(s.Remote == nil || len(s.Faults()) == 0, "--nemesis: faults are not done to a cluster that is given by --url")
-	require(slices.Contains([]string{"", "http", protocolEtcd}, s.Protocol), "--protocol: %q is neither http nor etcd", s.Protocol)
-	require(s.Remote == nil || s.Protocol != protocolEtcd, "--protocol: etcd is for clusters that are started here, not for --url")
-	require(s.RoundTrip >= 0 && s.RoundTrip <= 2*time.Second, "--round-trip: %v is not from 0 to 2s", s.RoundTrip)
-	require(s.Remote == nil || s.RoundTrip == 0, "--round-trip is for clusters that are started here, not for --url")
-	require(s.Remote == nil || !s.locks(), "--workload: lock is for clusters that are started here, not for --url")
+	require(s.Duration >= time.Second, "--time-limit must be at least 1s, not %v", s.Duration)
+	require(s.Nodes >= 1 && s.Nodes <= 9, "--nodes must be between 1 and 9, not %d", s.Nodes)
+	require(s.Rate > 0, "--rate must be positive, not %v", s.Rate)
+	require(s.Clients > 0 && s.Clients <= 1000, "--clients must be between 1 and 1000, not %d", s.Clients)
+	require(slices.Contains([]string{"auto", "root", "userns", "proxy"}, s.Mode), "--mode must be auto, root, userns or proxy, not %q", s.Mode)
+	require((s.Remote == nil) != (s.Binary == ""), "exactly one of --bin and --url is required")
+	require(s.Remote == nil || len(s.Faults()) == 0, "--nemesis and --pair cannot be used with --url: the harness injects faults only into clusters that it starts")
+	require(slices.Contains([]string{"", "http", protocolEtcd}, s.Protocol), "--protocol must be http or etcd, not %q", s.Protocol)
+	require(s.Remote == nil || s.Protocol != protocolEtcd, "--protocol etcd cannot be used with --url")
+	require(s.RoundTrip >= 0 && s.RoundTrip <= 2*time.Second, "--round-trip must be between 0 and 2s, not %v", s.RoundTrip)
+	require(s.Remote == nil || s.RoundTrip == 0, "--round-trip cannot be used with --url")
+	require(s.Remote == nil || !s.locks(), "--workload lock cannot be used with --url")
 	s.validateHolders(require)
 	return errors.Join(problems...)
 }

@@ -15,5 +15,5 @@ func TestLocksRunBesideRecordedClientsOnAClusterOfTheHarness(t *testing.T) {
 	s.Workloads = []string{"lock"}
 	assert.Equal(t, []string{"register"}, s.recorded())
 	s.Binary, s.Nemesis, s.Remote = "", nil, &Remote{URLs: []string{"https://127.0.0.1:1"}}
-	assert.ErrorContains(t, s.Validate(), "--workload: lock is for clusters that are started here")
+	assert.ErrorContains(t, s.Validate(), "--workload lock cannot be used with --url")
 }

@@ -24,7 +24,7 @@ func TestASpecThatCannotBeRunSaysAllThatIsWrong(t *testing.T) {
 	s.Workloads, s.Mode, s.Rate, s.Binary, s.Nemesis, s.Pairs = []string{"dance"}, "moon", 0, "", []string{"kil"}, []string{"kill+delay"}
 	s.Protocol = "smoke"
 	err := s.Validate()
-	for _, flag := range []string{"--workload", "--protocol", "--mode", "--rate", "--bin", `--nemesis: there is no "kil"`, `--pair: "kill+delay"`} {
+	for _, flag := range []string{"--workload", "--protocol", "--mode", "--rate", "--bin", `--nemesis: unknown fault "kil"`, `kind+kind, not "kill+delay"`} {
 		assert.ErrorContains(t, err, flag)
 	}
 }
@@ -101,13 +101,13 @@ func TestARunMustShowWhatItsWorkloadsAreFor(t *testing.T) {
 
 func TestHoldersRejectWhatWouldShowNothing(t *testing.T) {
 	for message, change := range map[string]func(*Spec){
-		"holders runs alone":                    func(s *Spec) { s.Workloads = append(s.Workloads, "register") },
-		`"kill-all" is not for the workload`:    func(s *Spec) { s.Nemesis = []string{"kill-all"} },
-		`"one-node" needs --workload holders`:   func(s *Spec) { s.Workloads = []string{"mixed"} },
-		"too short to depose an elector":        func(s *Spec) { s.Interval = 5 * time.Second },
-		"etcd needs --kube-apiserver":           func(s *Spec) { s.Holders.Store = "etcd" },
-		"--kube-apiserver and --etcd need":      func(s *Spec) { s.Holders.APIServer = "kube-apiserver" },
-		`"redis" is neither leasehold nor etcd`: func(s *Spec) { s.Holders.Store = "redis" },
+		"holders cannot be combined":          func(s *Spec) { s.Workloads = append(s.Workloads, "register") },
+		`"kill-all" cannot be used with`:      func(s *Spec) { s.Nemesis = []string{"kill-all"} },
+		`"one-node" needs --workload holders`: func(s *Spec) { s.Workloads = []string{"mixed"} },
+		"too short to make an elector lose":   func(s *Spec) { s.Interval = 5 * time.Second },
+		"etcd needs --kube-apiserver":         func(s *Spec) { s.Holders.Store = "etcd" },
+		"--kube-apiserver and --etcd must":    func(s *Spec) { s.Holders.APIServer = "kube-apiserver" },
+		`leasehold or etcd, not "redis"`:      func(s *Spec) { s.Holders.Store = "redis" },
 	} {
 		s := fine()
 		s.Workloads, s.Nemesis, s.Interval = []string{"holders"}, []string{"one-node", "flood-lists"}, 20*time.Second

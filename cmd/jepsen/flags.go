@@ -36,7 +36,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.IntVar(&s.Nodes, "nodes", 3, "size of the cluster")
 	flags.Float64Var(&s.Rate, "rate", 500, "operations per second across all clients")
 	flags.IntVar(&s.Clients, "clients", 30, "number of concurrent clients")
-	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "electors use client-go's default timing (15 s, 10 s, 2 s) instead of a faster one (9 s, 5 s, 1 s)")
+	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "electors use client-go's default lease duration, renew deadline and retry period (15 s, 10 s, 2 s) instead of 9 s, 5 s, 1 s")
 	flags.Uint64Var(&s.Seed, "seed", 1, "seed of all random choices")
 	flags.StringVar(&s.Mode, "mode", "auto", "where nodes run: root (a network namespace and a disk image for each node), userns (network namespaces without root), proxy (loopback proxies; needs no privileges), auto (the first of them that this machine allows)")
 	flags.StringVar(&s.Former, "former-bin", "", "server binary of an earlier version that all nodes start with, for the upgrade fault")
@@ -46,7 +46,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.DurationVar(&s.RoundTrip, "round-trip", 0, "round-trip latency between any two nodes, to simulate distant sites")
 	flags.StringVar(&f.store, "out", "store", "results directory, with a subdirectory for each run")
 	flags.StringVar(&f.ledger, "ledger", "", "ledger.jsonl to which the run is added; LEDGER.md is generated in the same directory")
-	flags.BoolVar(&f.keep, "keep-data", false, "keep the nodes' data of a run that passed")
+	flags.BoolVar(&f.keep, "keep-data", false, "keep the nodes' data directories even if the run passes")
 	flags.BoolVar(&f.debug, "debug", false, "log what the harness does")
 }
 
@@ -55,7 +55,7 @@ func (f *runFlags) addRemote(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringSliceVar(&f.remote.URLs, "url", nil, "test the cluster at these URLs, one for each node, instead of starting one; no faults are injected into its nodes")
 	flags.StringVar(&f.token, "token-file", "", "file with the bearer token for --url (or JEPSEN_TOKEN)")
-	flags.StringVar(&f.remote.CAFile, "ca-file", "", "PEM file with the CAs of the certificates of --url (default the system's CAs)")
+	flags.StringVar(&f.remote.CAFile, "ca-file", "", "PEM file with the CA certificates for verifying --url (default the system's CAs)")
 	flags.BoolVar(&f.remote.Insecure, "insecure-skip-tls-verify", false, "accept any certificate from --url")
 }
 

@@ -16,16 +16,16 @@ import (
 // addHolders adds the flags of the workload holders.
 func (f *runFlags) addHolders(c *cobra.Command) {
 	h, flags := &f.spec.Holders, c.Flags()
-	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for holders: the electors use this kube-apiserver binary, which keeps its Leases in the nodes; needs --etcd")
-	flags.StringVar(&h.Etcd, "etcd", "", "for holders: the binary of kube-apiserver's main etcd, and of the members of --lease-store etcd")
-	flags.StringVar(&h.Store, "lease-store", "", "for holders: the Lease store behind --kube-apiserver, leasehold or etcd (default leasehold)")
-	flags.StringVar(&h.HAProxy, "haproxy", "", "for holders with --lease-store etcd: kube-apiserver reaches the members through this HAProxy binary, with health checks; with --hosts, clients reach a kube-apiserver on each node through it")
-	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for holders: also run electors that use leaselock and no proxy, with this binary (make electors builds bin/electors)")
-	flags.IntVar(&h.Hosts, "hosts", 0, "for holders: also run this many hosts, each with its own certificate, connection and 40 s Lease, on other CPUs than the servers")
+	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for --workload holders: path of a kube-apiserver binary to run between the electors and the nodes, which store its Leases; needs --etcd")
+	flags.StringVar(&h.Etcd, "etcd", "", "for --workload holders: path of the etcd binary, for kube-apiserver's main etcd and for --lease-store etcd")
+	flags.StringVar(&h.Store, "lease-store", "", "for --workload holders: the Lease store behind --kube-apiserver, leasehold or etcd (default leasehold)")
+	flags.StringVar(&h.HAProxy, "haproxy", "", "for --workload holders with --lease-store etcd: path of an HAProxy binary to run between kube-apiserver and the etcd members or, with --hosts, between the clients and one kube-apiserver per node")
+	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for --workload holders: also run electors that use leaselock and no proxy, with this binary (make electors builds bin/electors)")
+	flags.IntVar(&h.Hosts, "hosts", 0, "for --workload holders: also simulate this many hosts, each with its own certificate, connection and 40 s Lease; hosts and servers use separate CPUs")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
-	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for holders: the percentage of packets that a lossy node loses (default 10 to 30, chosen at random for each fault)")
-	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for holders: the maximum number of bytes that the flood-creates fault stores; each node needs several times as much memory")
+	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for --workload holders: the percentage of packets that the leader-lossy and follower-lossy faults drop (default 10 to 30, chosen at random for each fault)")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for --workload holders: the maximum number of bytes that the flood-creates fault stores; each node needs several times as much memory")
 }
 
 // completeHolders sets the defaults of the workload holders, and finds its programs.

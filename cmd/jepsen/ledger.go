@@ -30,11 +30,11 @@ func ledgerCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "the page matches all %d lines; %d histories are unchanged, %d are gone\n", v.Lines, v.Histories, v.Gone)
+			fmt.Fprintf(cmd.OutOrStdout(), "LEDGER.md matches all %d ledger entries; %d run histories are unchanged, and %d are no longer in --store\n", v.Lines, v.Histories, v.Gone)
 			return nil
 		},
 	}
-	command.Flags().BoolVar(&verify, "verify", false, "check that the lines are valid, LEDGER.md is current and the histories in --store are unchanged")
+	command.Flags().BoolVar(&verify, "verify", false, "check that the entries are valid, LEDGER.md is current and the histories in --store are unchanged")
 	command.Flags().BoolVar(&force, "force", false, "replace LEDGER.md even if jepsen did not generate it")
 	command.Flags().StringVar(&dir, "dir", "jepsen", "directory that contains ledger.jsonl and LEDGER.md")
 	command.Flags().StringVar(&store, "store", "store", "results directory, with a subdirectory for each run")
@@ -53,7 +53,7 @@ func checkLedger(path string) error {
 		return fmt.Errorf("--ledger: %w", err)
 	}
 	if jepsen.NewEntry("", time.Time{}, 0).Dirty {
-		fmt.Fprintf(os.Stderr, "%s will not count this run: commit all changes, those of the ledger too, and build again\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "%s will not count this run: commit all changes, including the ledger files, and rebuild\n", ledger.Page)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func record(path string, entry ledger.Entry) error {
 		return nil
 	}
 	if entry.Release == "" {
-		fmt.Fprintf(os.Stderr, "%s does not count this run: it needs this repository's Leasehold, built by make from a checkout without changes\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "%s does not count this run: only runs of Leasehold built by make from a clean checkout of this repository count\n", ledger.Page)
 	}
 	return ledger.Append(path, entry)
 }

@@ -33,5 +33,5 @@ func TestAPageThatWasNotGeneratedIsReplacedOnlyByForce(t *testing.T) {
 func TestAFileThatIsNoLedgerIsRefusedBeforeTheWork(t *testing.T) {
 	path := filepath.Join(t.TempDir(), ledger.File)
 	require.NoError(t, os.WriteFile(path, []byte("notes\n"), 0o644))
-	assert.ErrorContains(t, checkLedger(path), "damaged or no ledger")
+	assert.ErrorContains(t, checkLedger(path), "corrupt or not a ledger")
 }

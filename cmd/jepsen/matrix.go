@@ -70,7 +70,7 @@ func runMatrix(cmd *cobra.Command, f *runFlags, m jepsen.Matrix, keepGoing bool)
 			strings.Join(spec.Faults(), ","), spec.Nodes, spec.Seed)
 		err := f.runOne(cmd, ledger.Matrix, spec)
 		if errors.Is(err, nemesis.ErrUnsupported) {
-			fmt.Fprintf(cmd.OutOrStdout(), "left out: %v\n", err)
+			fmt.Fprintf(cmd.OutOrStdout(), "skipped: %v\n", err)
 			m.LeaveOut(spec)
 			impossible = err
 			runs--
@@ -86,7 +86,7 @@ func runMatrix(cmd *cobra.Command, f *runFlags, m jepsen.Matrix, keepGoing bool)
 		case failedInARow == maxFailedInARow || cmd.Context().Err() != nil:
 			return err
 		default:
-			fmt.Fprintf(cmd.ErrOrStderr(), "jepsen: run %d could not be done: %v\n", runs, err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "jepsen: run %d failed with an error: %v\n", runs, err)
 			undone++
 		}
 		if (worst == check.Broken || worst == check.Unknown) && !keepGoing {
@@ -94,9 +94,9 @@ func runMatrix(cmd *cobra.Command, f *runFlags, m jepsen.Matrix, keepGoing bool)
 		}
 	}
 	if runs == 0 && impossible != nil {
-		return fmt.Errorf("no fault of this matrix is possible: %w", impossible)
+		return fmt.Errorf("none of the matrix's faults can be injected: %w", impossible)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "\nmatrix of %v: %d passed, %d broken, %d unknown, %d showed nothing, %d could not be done\n", time.Since(began).Round(time.Second),
+	fmt.Fprintf(cmd.OutOrStdout(), "\nmatrix finished in %v: %d passed, %d broke a guarantee, %d unknown, %d invalid, %d failed with an error\n", time.Since(began).Round(time.Second),
 		tally[check.Pass], tally[check.Broken], tally[check.Unknown], tally[check.Invalid], undone)
 	if undone > 0 {
 		worst = check.Worse(worst, check.Invalid)

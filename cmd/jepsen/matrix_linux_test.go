@@ -25,6 +25,6 @@ func TestRunsThatCannotBeDoneAreEnteredAndEndAMatrixWhenThereAreSeveralInARow(t 
 	require.Len(t, entries, maxFailedInARow)
 	for _, e := range entries {
 		assert.Equal(t, check.Invalid, e.Verdict)
-		assert.Contains(t, e.Sentence, "could not be done")
+		assert.Contains(t, e.Sentence, "failed with an error")
 	}
 }

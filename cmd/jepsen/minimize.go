@@ -33,7 +33,7 @@ func minimizeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "the smallest of %d runs that breaks it: %s under %s, %d clients, faults %v\n", m.Runs, strings.Join(m.Spec.Workloads, ","),
+			fmt.Fprintf(cmd.OutOrStdout(), "smallest failing configuration after %d runs: workload %s under %s, %d clients, schedule entries %v\n", m.Runs, strings.Join(m.Spec.Workloads, ","),
 				strings.Join(m.Spec.Faults(), ","), m.Spec.Clients, m.Spec.Only)
 			return printOutcome(cmd, m.Outcome)
 		},

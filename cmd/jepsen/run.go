@@ -66,7 +66,7 @@ func (f *runFlags) runOne(cmd *cobra.Command, kind string, spec jepsen.Spec) err
 		}
 		entry := jepsen.NewEntry(kind, began, spec.Seed)
 		entry.Workload, entry.Seconds = spec.Work(), time.Since(began).Seconds()
-		entry.Verdict, entry.Sentence = check.Invalid, "could not be done: "+err.Error()
+		entry.Verdict, entry.Sentence = check.Invalid, "failed with an error: "+err.Error()
 		return errors.Join(err, record(f.ledger, entry))
 	}
 	entry, err := outcome.Entry(kind)

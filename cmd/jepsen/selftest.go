@@ -27,7 +27,7 @@ func selftestCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if seeds < 1 {
-				return fmt.Errorf("--seeds: %d is less than 1", seeds)
+				return fmt.Errorf("--seeds must be at least 1, not %d", seeds)
 			}
 			if err := f.complete("leasehold-instrumented"); err != nil {
 				return err
@@ -49,8 +49,8 @@ func selftestCommand() *cobra.Command {
 		},
 	}
 	f.add(command)
-	command.Flags().StringSliceVar(&names, "bug", nil, "bugs to try (default all that are fast)")
-	command.Flags().IntVar(&seeds, "seeds", 1, "how many seeds each bug must be caught in, counted up from --seed")
+	command.Flags().StringSliceVar(&names, "bug", nil, "seeded bugs to test (default all except those that need --slow)")
+	command.Flags().IntVar(&seeds, "seeds", 1, "number of random seeds, counted up from --seed; each bug must be caught with every seed")
 	command.Flags().BoolVar(&slow, "slow", false, "also try the bugs that take minutes to catch")
 	command.Flags().Float64Var(&patience, "patience", 1, "multiplier for each bug's time limit, for a busy machine")
 	return command
@@ -76,7 +76,7 @@ func chooseBugs(names []string, slow bool) ([]jepsen.Bug, error) {
 		}
 	}
 	if len(names) > 0 && len(chosen) != len(names) {
-		return nil, fmt.Errorf("--bug: not all of %s are seeded", strings.Join(names, ", "))
+		return nil, fmt.Errorf("--bug: unknown or repeated bug name in %s", strings.Join(names, ", "))
 	}
 	return chosen, nil
 }
@@ -110,7 +110,7 @@ func selftest(cmd *cobra.Command, f *runFlags, bugs []jepsen.Bug, seeds int) err
 		}
 		row := jepsen.Sum(trials)
 		caught += row.Caught
-		fmt.Fprintf(&table, "%-26s %3d of %-3d  median %3.0f s  worst %3.0f s  within %.0f s\n", bug.Name, row.Caught, seeds, row.Median.Seconds(), row.Worst.Seconds(), bug.Within.Seconds())
+		fmt.Fprintf(&table, "%-26s %3d of %-3d  median %3.0f s  worst %3.0f s  limit %.0f s\n", bug.Name, row.Caught, seeds, row.Median.Seconds(), row.Worst.Seconds(), bug.Within.Seconds())
 	}
 	fmt.Fprintf(out, "\n%s%d of %d seeded bugs caught; without them the same %d runs broke no guarantee\n", table.String(), caught, len(bugs)*seeds, len(bugs))
 	if caught < len(bugs)*seeds {

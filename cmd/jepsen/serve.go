@@ -20,7 +20,7 @@ func serveCommand() *cobra.Command {
 				store = args[0]
 			}
 			return report.Serve(cmd.Context(), store, listen, func(url string) {
-				fmt.Fprintf(cmd.OutOrStdout(), "serving the runs of %s at %s\n", store, url)
+				fmt.Fprintf(cmd.OutOrStdout(), "serving the reports in %s at %s\n", store, url)
 			})
 		},
 	}

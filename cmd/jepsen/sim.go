@@ -47,7 +47,7 @@ func simCommand() *cobra.Command {
 				return err
 			}
 			if cmd.Flags().Changed("seeds") && o.Seeds < 1 || jobs < 1 {
-				return errors.New("--seeds and --jobs must be above 0")
+				return errors.New("--seeds and --jobs must be at least 1")
 			}
 			// One core is faster for a bubble than several: moving its goroutines between cores costs more than it gains.
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -81,8 +81,8 @@ func simCommand() *cobra.Command {
 	flags.BoolVar(&histories, "histories", false, "keep the history and logs of every run, not only of failed ones")
 	flags.IntVar(&o.Seeds, "seeds", 0, "run this many short trials, with seeds counted up from --seed, instead of --hours")
 	flags.BoolVar(&o.Move, "move", false, "with --seeds: run trials of the live migration between a model of etcd and the cluster")
-	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "processes that run trials at the same time")
-	flags.StringVar(&scratch, "worker", "", "run as one of those processes, in this directory")
+	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "number of worker processes that run trials in parallel")
+	flags.StringVar(&scratch, "worker", "", "run as a worker process, with this scratch directory")
 	flags.Lookup("worker").Hidden = true
 	for _, name := range []string{"hours", "bubble", "rate"} {
 		command.MarkFlagsMutuallyExclusive("seeds", name)
@@ -103,7 +103,7 @@ func runSim(ctx context.Context, stdout io.Writer, run func(context.Context, sim
 		}
 	}
 	for _, state := range slices.Sorted(maps.Keys(r.Reached)) {
-		fmt.Fprintf(stdout, "%7d seeds: %s\n", r.Reached[state], state)
+		fmt.Fprintf(stdout, "%7d seeds reached: %s\n", r.Reached[state], state)
 	}
 	fmt.Fprintln(stdout, r.Sentence)
 	return errorUnlessPass(r.Verdict)

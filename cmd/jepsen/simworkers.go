@@ -65,7 +65,7 @@ func (p *workerPool) run(ctx context.Context, o sim.Options) (sim.Result, error)
 		return p.result, err
 	}
 	if p.result.Bubbles < o.Seeds && len(p.result.Failures) == 0 {
-		return p.result, fmt.Errorf("interrupted after %d of %d seeds, which passed", p.result.Bubbles, o.Seeds)
+		return p.result, fmt.Errorf("interrupted after %d of %d seeds; none had failed", p.result.Bubbles, o.Seeds)
 	}
 	p.result.Took = time.Since(began)
 	p.result.Conclude()

@@ -23,16 +23,16 @@ func judgeContenders(r *reporter, tenures []history.Event) Result {
 			r.result.Checked++
 			proof := between(former.Time, line.Time, former.Index, line.Index).about(t.Key)
 			if running[former.Tenure.Holder] {
-				r.broke("E2", proof, "the callback of %s began at %s, before that of %s had returned", t.Holder, seconds(line.Time), former.Tenure.Holder)
+				r.broke("E2", proof, "two leaders overlapped: the leaselock.Lead callback of %s started at %s, before the callback of %s returned", t.Holder, seconds(line.Time), former.Tenure.Holder)
 			}
 			if t.Token <= former.Tenure.Token {
-				r.broke("E2", proof, "%s got the fencing token %d after %d", t.Holder, t.Token, former.Tenure.Token)
+				r.broke("E2", proof, "%s got fencing token %d, which is not higher than the previous token %d", t.Holder, t.Token, former.Tenure.Token)
 			}
 		}
 		last[t.Key] = line
 	}
 	if r.result.Checked == 0 {
-		r.invalid("no Lease passed from one contender to another")
+		r.invalid("no Lease was handed over between callers of leaselock.Lead, so handovers were not checked")
 	}
 	r.result.Note = fmt.Sprintf("%d handovers between callbacks of leaselock.Lead", r.result.Checked)
 	return r.done()

@@ -48,9 +48,9 @@ func judgeCoordination(l *log) Result {
 		}
 	}
 	if len(perKey) > 0 && calm == 0 {
-		r.note(Invalid, "validity", between(0, l.h.End), "no coordinated lease had a calm time of more than %s, so it was not judged whom the server chooses", length(int64(l.options.Coordination)))
+		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: no Lease had more than %s without faults or candidate changes", length(int64(l.options.Coordination)))
 	}
-	r.result.Note = english.Number(calm) + " calm times of leases"
+	r.result.Note = english.Number(calm) + " periods without faults or candidate changes were checked"
 	return r.done()
 }
 
@@ -73,7 +73,7 @@ func (c *coordinated) judgeVersions(events []*history.Event) {
 		if e.deleted {
 			for _, name := range slices.Sorted(maps.Keys(stood)) {
 				if s := c.settled(events, name, e.seen); s != nil && s.Type == history.Stand {
-					c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "%s was deleted with revision %d although %q stands for it", c.key, e.Revision, name)
+					c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "Lease %s was deleted in revision %d although %q was a candidate for it", c.key, e.Revision, name)
 					break
 				}
 			}
@@ -84,13 +84,13 @@ func (c *coordinated) judgeVersions(events []*history.Event) {
 		c.result.Checked++
 		if !e.prev.exists() || e.prev.Holder != e.Holder {
 			if s := c.settled(events, e.Holder, e.seen); s != nil && s.Type == history.Leave {
-				c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "%q came to hold %s with revision %d, %s after it was gone", e.Holder, c.key, e.Revision, length(e.seen-s.Standing.At))
+				c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "candidate %q was elected holder of Lease %s in revision %d, %s after the candidate stopped", e.Holder, c.key, e.Revision, length(e.seen-s.Standing.At))
 				continue
 			}
 		}
 		// A candidate reports that it stands soon after it created its LeaseCandidate.
 		if at, ok := stood[e.Holder]; !ok || at > e.seen+int64(c.options.Coordination) {
-			c.broke("C1", e.proof(), "%q holds %s at revision %d and was no candidate", e.Holder, c.key, e.Revision)
+			c.broke("C1", e.proof(), "%q holds Lease %s at revision %d but was not a candidate for it", e.Holder, c.key, e.Revision)
 		}
 	}
 }
@@ -168,13 +168,13 @@ func (c *coordinated) judgeHolders(s stablePeriod) {
 		proof := between(s.from, until, line, s.line).about(c.key)
 		switch {
 		case holder == "":
-			c.broke("C3", proof, "nobody holds %s although %s stands and all has been quiet for %s", c.key, right, length(until-s.from))
+			c.broke("C3", proof, "Lease %s has no holder although %s is a candidate, after %s without faults or candidate changes", c.key, right, length(until-s.from))
 			return
 		case until-since > renewedWithin:
-			c.broke("C3", proof, "%s holds %s and does not renew it for %s, %s stands and all has been quiet for %s", holder, c.key, length(until-since), right, length(until-s.from))
+			c.broke("C3", proof, "%s has not renewed Lease %s for %s, although %s is a candidate, after %s without faults or candidate changes", holder, c.key, length(until-since), right, length(until-s.from))
 			return
 		case holder != right:
-			c.broke("C2", proof, "%s holds %s although %s is the right one and all has been quiet for %s", holder, c.key, right, length(until-s.from))
+			c.broke("C2", proof, "%s holds Lease %s instead of %s, the candidate with the lowest versions, after %s without faults or candidate changes", holder, c.key, right, length(until-s.from))
 			return
 		}
 		at = until

@@ -27,7 +27,7 @@ func (c *linearizability) reportDeposed(op *operation) {
 		return // it leads again, and the time of its election is unknown
 	}
 	c.deposed[led] = true
-	c.broke("D3", op.proof(last.Index, next.Index), "%s led in term %d and knew of no later one at its last sample, and gave an old answer to %s although %s led in term %d by %s",
+	c.broke("D3", op.proof(last.Index, next.Index), "deposed leader %s (term %d) sent a stale response to %s, although %s was the leader of term %d by %s",
 		op.Node, last.Sample.Term, op, next.Node, next.Sample.Term, seconds(next.Time))
 }
 

@@ -25,13 +25,13 @@ func judgeElections(l *log) Result {
 		}
 		switch before, proof := e.prev, e.proof().and(e.prev); {
 		case e.writer != nil && e.Holder != before.Holder && e.writer.Request.RevisionNumber() != before.Revision:
-			r.broke("E1", proof, "the holder of %s changed from %q to %q by %s, which did not demand revision %d, the one before", e.Key, before.Holder, e.Holder, e, before.Revision)
+			r.broke("E1", proof, "the holder of Lease %s changed from %q to %q in %s, but that write was not conditional on the previous resourceVersion %d", e.Key, before.Holder, e.Holder, e, before.Revision)
 		case e.Transitions < before.Transitions:
-			r.broke("E1", proof, "leaseTransitions of %s fell from %d to %d with %s: %q wrote over a takeover by %q", e.Key, before.Transitions, e.Transitions, e, e.Holder, before.Holder)
+			r.broke("E1", proof, "leaseTransitions of %s decreased from %d to %d in %s: %q overwrote a takeover by %q", e.Key, before.Transitions, e.Transitions, e, e.Holder, before.Holder)
 		case takeover && e.Transitions != before.Transitions+1:
-			r.broke("E1", proof, "%q took %s from %q with %s and leaseTransitions went from %d to %d, not up by one", e.Holder, e.Key, before.Holder, e, before.Transitions, e.Transitions)
+			r.broke("E1", proof, "%q took over Lease %s from %q in %s, but leaseTransitions went from %d to %d instead of increasing by one", e.Holder, e.Key, before.Holder, e, before.Transitions, e.Transitions)
 		case !takeover && e.Transitions != before.Transitions:
-			r.broke("E1", proof, "leaseTransitions of %s went from %d to %d with %s without a takeover", e.Key, before.Transitions, e.Transitions, e)
+			r.broke("E1", proof, "leaseTransitions of %s changed from %d to %d in %s without a new holder", e.Key, before.Transitions, e.Transitions, e)
 		}
 	}
 	r.testedIf(takeovers > 0, "E1")
@@ -104,11 +104,11 @@ func judgeTenures(l *log) Result {
 				}
 				if overlap > worst {
 					worst = overlap
-					r.result.Note = "worst overlap " + length(worst) + ", of " + a.holder + " and " + b.holder + " on " + key + " at " + seconds(b.from)
+					r.result.Note = "longest overlap of two holders: " + length(worst) + ", between " + a.holder + " and " + b.holder + " on " + key + " at " + seconds(b.from)
 				}
 				if !a.disturbed && !b.disturbed {
 					r.broke("E2", evidence{b.from, b.from + overlap, append(slices.Clone(b.lines), a.lines...), []string{key}},
-						"%s and %s both believed to hold %s for %s from %s on, and neither had been disturbed", a.holder, b.holder, key, length(overlap), seconds(b.from))
+						"%s and %s both acted as the holder of Lease %s for %s starting at %s, although neither was paused or had a skewed clock", a.holder, b.holder, key, length(overlap), seconds(b.from))
 				}
 			}
 		}

@@ -54,29 +54,29 @@ func (e *entry) proof() evidence { return instant(e.seen, e.line).about(e.Key) }
 
 // String describes an operation by its kind, key, process and node.
 func (op *operation) String() string {
-	return strings.TrimSpace(op.F+" "+op.Request.Key) + " by process " + op.Process + op.atNode()
+	return strings.TrimSpace(op.F+" "+op.Request.Key) + " by client " + op.Process + op.atNode()
 }
 
 func (op *operation) atNode() string {
 	if op.Node == "" {
 		return ""
 	}
-	return " at " + op.Node
+	return " on " + op.Node
 }
 
 // outcome describes the answer to an operation.
 func (op *operation) outcome() string {
 	switch {
 	case op.Outcome == history.OK && history.Writes(op.F):
-		return "acked at " + seconds(op.Returned)
+		return "was acknowledged at " + seconds(op.Returned)
 	case op.Outcome == history.OK:
-		return "answered at " + seconds(op.Returned)
+		return "succeeded at " + seconds(op.Returned)
 	case op.Refusal() > 0:
-		return fmt.Sprintf("refused with %d %s at %s", op.Answer.Code, op.Answer.Reason, seconds(op.Returned))
+		return fmt.Sprintf("was rejected with %d %s at %s", op.Answer.Code, op.Answer.Reason, seconds(op.Returned))
 	case op.Outcome == history.Fail:
 		return "failed at " + seconds(op.Returned)
 	}
-	return "without an answer"
+	return "had an unknown outcome"
 }
 
 // String describes an entry and how it became known.
@@ -88,9 +88,9 @@ func (e *entry) String() string {
 	case op == nil:
 		return fmt.Sprintf("revision %d (change of %s, first seen at %s)", e.Revision, e.Key, seconds(e.seen))
 	case op.Outcome == history.OK && op.Returned <= e.seen:
-		return fmt.Sprintf("revision %d (%s %s, acked%s at %s)", e.Revision, op.F, e.Key, op.atNode(), seconds(op.Returned))
+		return fmt.Sprintf("revision %d (%s %s, acknowledged%s at %s)", e.Revision, op.F, e.Key, op.atNode(), seconds(op.Returned))
 	}
-	return fmt.Sprintf("revision %d (%s %s%s, called at %s, first seen at %s)", e.Revision, op.F, e.Key, op.atNode(), seconds(op.Invoked), seconds(e.seen))
+	return fmt.Sprintf("revision %d (%s %s%s, sent at %s, first seen at %s)", e.Revision, op.F, e.Key, op.atNode(), seconds(op.Invoked), seconds(e.seen))
 }
 
 func (e *entry) name() string { return fmt.Sprintf("revision %d of %s", e.Revision, e.Key) }
@@ -101,13 +101,13 @@ func describeState(e *entry) string {
 	case e == nil:
 		return "the object did not exist yet"
 	case e.deleted:
-		return "the object was absent since " + e.String()
+		return "the object had been deleted in " + e.String()
 	}
 	return "the object was at " + e.String()
 }
 
 func describeWatch(s *history.Stream) string {
-	return "the watch of process " + s.Process + " at " + s.Node
+	return "the watch of client " + s.Process + " on " + s.Node
 }
 
 // seconds formats a time of the history.

@@ -369,8 +369,8 @@ func TestAFindingNamesTheFaultsInForce(t *testing.T) {
 	report := check.Judge(s.history(), check.Options{})
 	_, first := report.First()
 	assert.Equal(t, []string{"partition-leader-3"}, first.Faults)
-	assert.Contains(t, report.Sentence, "register.O5: get a/x by process 3 at node-1 returned revision 1001")
-	assert.Contains(t, report.Sentence, "during partition-leader-3")
+	assert.Contains(t, report.Sentence, "register.O5: stale read: get a/x by client 3 on node-1 returned revision 1001")
+	assert.Contains(t, report.Sentence, "(injected faults: partition-leader-3)")
 	assert.Equal(t, int64(6), first.Lines[0], "the read's call is the decisive line")
 }
 
@@ -400,7 +400,7 @@ func TestANodeThatIsReadyOwesItsWatchesEverything(t *testing.T) {
 	assert.Equal(t, check.Invalid, tell(false).Verdict)
 	report := tell(true)
 	assert.Equal(t, check.Broken, report.Verdict)
-	assert.Contains(t, report.Sentence, "D5: node-1 says that it is ready, at revision 1002, and yet its watches of everything came to revision 1001 and not to 1002")
+	assert.Contains(t, report.Sentence, "D5: node-1 reports that it is ready at revision 1002, but its watches on all objects reached only revision 1001 instead of 1002")
 }
 
 func TestARunThatShowsNothingIsInvalid(t *testing.T) {
@@ -431,7 +431,7 @@ func TestARunThatShowsNothingIsInvalid(t *testing.T) {
 	s.line(history.Event{Process: "nemesis", Type: history.Stop, F: "kill", Fault: &history.Fault{Name: "kill-1"}})
 	report := check.Judge(s.history(), check.Options{})
 	assert.Equal(t, check.Invalid, report.Verdict, "a fault that nobody felt")
-	assert.Contains(t, report.Sentence, "no fault of kind kill was felt (1 injected)")
+	assert.Contains(t, report.Sentence, "no kill fault had a visible effect (1 injected)")
 }
 
 func TestANodeThatEndedByItselfMayGoBackInWhatItAnswersFromCache(t *testing.T) {
@@ -465,7 +465,7 @@ func TestWhatWasNotLookedAtIsNoPass(t *testing.T) {
 		"watches that all ended at their beginning": {check.Options{Need: []string{"watch.W6"}}, check.Invalid, "watch.W6", func(s *story) {
 			s.line(history.Event{Process: s.watching("node-1", 1001), Type: history.Seen, Change: &history.Change{Type: "ERROR", Code: 410, Reason: "Expired"}})
 		}},
-		"operations that the server refused to do": {check.Options{Floors: map[string]int{"": 5}}, check.Invalid, "answered 1 operations", func(s *story) {
+		"operations that the server refused to do": {check.Options{Floors: map[string]int{"": 5}}, check.Invalid, "served 1 operations", func(s *story) {
 			for range 9 {
 				s.fail(s.call(history.Get, "node-1", history.Request{Key: "a/x"}), 503, "ServiceUnavailable")
 			}
@@ -544,7 +544,7 @@ func TestCoordinatedLeasesOfTheRightCandidatesPass(t *testing.T) {
 	assert.Equal(t, check.Pass, report.Verdict, report.Sentence)
 	for _, r := range report.Results {
 		if r.Checker == "coordination" {
-			assert.Equal(t, "3 calm times of leases", r.Note)
+			assert.Equal(t, "3 periods without faults or candidate changes were checked", r.Note)
 		}
 	}
 }

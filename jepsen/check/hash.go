@@ -43,7 +43,7 @@ func judgeHashes(l *log) Result {
 		if other.Sample.Hash != s.Hash && !reported[at] {
 			reported[at] = true
 			r.broke("D4", between(other.Time, e.Time, e.Index, other.Index),
-				"replicas differ: at log index %d %s has hash %s and %s has %s", s.HashIndex, e.Node, s.Hash, other.Node, other.Sample.Hash)
+				"replicas differ: at log index %d, %s has state hash %s but %s has %s", s.HashIndex, e.Node, s.Hash, other.Node, other.Sample.Hash)
 		}
 	}
 	for i, e := range final {
@@ -51,16 +51,16 @@ func judgeHashes(l *log) Result {
 		a, s := final[0].Sample, e.Sample
 		switch {
 		case s.Error != "":
-			r.broke("D4", proof, "%s did not come back after everything was healed: %s", e.Node, s.Error)
+			r.broke("D4", proof, "%s did not respond after all faults were healed: %s", e.Node, s.Error)
 		case a.Error != "" || i == 0:
 		case s.Epoch != a.Epoch:
-			r.broke("D4", proof, "nodes are of two clusters after everything was healed: %s and %s", e.Node, final[0].Node)
+			r.broke("D4", proof, "%s and %s belong to different clusters after all faults were healed", e.Node, final[0].Node)
 		case s.Revision != a.Revision:
-			r.broke("D4", proof, "nodes are not level after everything was healed: %s is at revision %d and %s at %d", e.Node, s.Revision, final[0].Node, a.Revision)
+			r.broke("D4", proof, "replicas did not converge after all faults were healed: %s is at revision %d but %s is at %d", e.Node, s.Revision, final[0].Node, a.Revision)
 		case s.Hash != a.Hash && s.HashIndex == a.HashIndex && s.Hash != "" && a.Hash != "" && !reported[logPosition{s.Epoch, s.HashIndex}]:
-			r.broke("D4", proof, "nodes differ after everything was healed: at revision %d %s has hash %s and %s has %s", s.Revision, e.Node, s.Hash, final[0].Node, a.Hash)
+			r.broke("D4", proof, "replicas differ after all faults were healed: at revision %d, %s has state hash %s but %s has %s", s.Revision, e.Node, s.Hash, final[0].Node, a.Hash)
 		}
 	}
-	r.result.Note = strconv.Itoa(r.result.Checked) + " times a node's hash was compared with another's"
+	r.result.Note = strconv.Itoa(r.result.Checked) + " comparisons of state hashes between nodes"
 	return r.done()
 }

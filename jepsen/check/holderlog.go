@@ -35,7 +35,7 @@ func judgeHolderLog(l *log) Result {
 	r := l.reporter("holderlog", "E3")
 	lines, drops, err := readHolderLogs(l.options.NodeLogs)
 	if err != nil {
-		r.note(Unknown, "E3", evidence{}, "cannot read the nodes' logs: %v", err)
+		r.note(Unknown, "E3", evidence{}, "failed to read the nodes' logs: %v", err)
 	}
 	if len(lines) == 0 {
 		return r.done()
@@ -43,11 +43,11 @@ func judgeHolderLog(l *log) Result {
 	loggedBy := make(map[uint64][]string)
 	for _, line := range lines {
 		if slices.Contains(loggedBy[line.token], line.node) && !line.late {
-			r.broke("E3", evidence{}, "%s logged the change of %s with token %d as new for a second time", line.node, line.key, line.token)
+			r.broke("E3", evidence{}, "%s logged the holder change of Lease %s (fencing token %d) again without late=true", line.node, line.key, line.token)
 		}
 		loggedBy[line.token] = append(loggedBy[line.token], line.node)
 		if l.options.own(line.key) && l.contradicts(line) {
-			r.broke("E3", evidence{}.about(line.key), "%s logged that %s went from %q to %q (%s) with token %d, but clients saw no such change",
+			r.broke("E3", evidence{}.about(line.key), "%s logged that the holder of Lease %s changed from %q to %q (%s) with fencing token %d, but clients saw no such change",
 				line.node, line.key, line.previous, line.holder, line.reason, line.token)
 		}
 	}
@@ -62,7 +62,7 @@ func judgeHolderLog(l *log) Result {
 		}
 		missing++
 		if !takeDropped(drops, e.Revision) && !l.nearEndOfCluster(e.seen) {
-			r.broke("E3", e.proof(), "no node logged that %s went from %q to %q with %s", e.Key, e.prev.holder(), e.holder(), e)
+			r.broke("E3", e.proof(), "no node logged that the holder of Lease %s changed from %q to %q in %s", e.Key, e.prev.holder(), e.holder(), e)
 		}
 	}
 	r.result.Note = fmt.Sprintf("%d of %d changes of holder were logged", r.result.Checked-missing, r.result.Checked)

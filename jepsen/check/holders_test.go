@@ -64,8 +64,8 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 		"a tight elector loses": {func(r *holding) { r.depose("tight", 9) }, check.Pass, ""},
 		"a needless loss": {func(r *holding) { r.depose("default", 9) },
 			check.Broken, "holders.H1: default lost its Lease at 21"},
-		"a loss names its fault": {func(r *holding) { r.depose("default", 9) }, check.Broken, "during leader-frozen-1"},
-		"a loss after healing":   {func(r *holding) { r.depose("default", 35) }, check.Broken, "after leader-frozen-1"},
+		"a loss names its fault": {func(r *holding) { r.depose("default", 9) }, check.Broken, "(injected faults: leader-frozen-1)"},
+		"a loss after healing":   {func(r *holding) { r.depose("default", 35) }, check.Broken, "following the fault leader-frozen-1"},
 		"a loss beside a flood":  {func(r *holding) { r.depose("default", 9); r.Windows[0].Nodes = nil }, check.Broken, ""},
 		"a loss while two nodes are faulty": {func(r *holding) { r.depose("default", 9); r.Windows[0].Nodes = []string{"n1", "n2"} },
 			check.Pass, ""},
@@ -78,7 +78,7 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 			r.depose("default", 9)
 			r.options.Stalls = []check.Stall{{End: sec(15), Length: sec(3)}}
 		},
-			check.Invalid, "own process stood still for 3"},
+			check.Invalid, "process stalled for 3"},
 		"a loss long after the harness was starved": {func(r *holding) {
 			r.depose("default", 9)
 			r.options.Stalls = []check.Stall{{End: sec(8), Length: sec(3)}}
@@ -88,8 +88,8 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 		"no elector holds":        {func(r *holding) { r.Tenures = nil }, check.Invalid, "0 of 2 electors"},
 		"one elector never holds": {func(r *holding) { r.options.Electors = 3 }, check.Invalid, "2 of 3 electors"},
 		"an elector does not hold when the fault begins": {func(r *holding) { r.depose("tight", -3) },
-			check.Invalid, "began while 1 of 2 electors held"},
-		"the fault never begins":  {func(r *holding) { r.Windows = nil }, check.Invalid, "none began"},
+			check.Invalid, "started while only 1 of 2 electors held"},
+		"the fault never begins":  {func(r *holding) { r.Windows = nil }, check.Invalid, "none was injected"},
 		"the fault fails":         {func(r *holding) { r.Windows[0].Error = "no strace" }, check.Invalid, "no strace"},
 		"the fault has no effect": {func(r *holding) { r.Windows[0].Effect = "" }, check.Invalid, "no visible effect"},
 		"the fault meets nobody":  {func(r *holding) { r.Windows[0].Nodes = []string{"n2"} }, check.Invalid, "a node that no elector"},
@@ -123,10 +123,10 @@ func TestCallbacksMustNotOverlapAndTokensMustRise(t *testing.T) {
 		lines   []history.Event
 		verdict check.Verdict
 	}{
-		"none of 1 elector":             {[]history.Event{began, returned, line("b", history.Lead, 6)}, check.Pass},
-		"before that of a had returned": {[]history.Event{began, line("b", history.Lead, 6), returned}, check.Broken},
-		"token 5 after 5":               {[]history.Event{began, returned, line("b", history.Lead, 5)}, check.Broken},
-		"no Lease passed":               {[]history.Event{began, returned}, check.Invalid},
+		"none of 1 elector":                    {[]history.Event{began, returned, line("b", history.Lead, 6)}, check.Pass},
+		"before the callback of a returned":    {[]history.Event{began, line("b", history.Lead, 6), returned}, check.Broken},
+		"not higher than the previous token 5": {[]history.Event{began, returned, line("b", history.Lead, 5)}, check.Broken},
+		"no Lease was handed over":             {[]history.Event{began, returned}, check.Invalid},
 	} {
 		r := newHolding()
 		r.Tenures, r.options.Contenders = append(r.Tenures, c.lines...), true

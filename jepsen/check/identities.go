@@ -32,12 +32,12 @@ func judgeIdentities(l *log) Result {
 			others++
 		}
 		if other, twice := holders[lease.Holder]; twice {
-			r.broke("I1", proof, "one process publishes itself twice, as %s and as %s", other, lease.Name)
+			r.broke("I1", proof, "one node process holds two identity Leases, %s and %s", other, lease.Name)
 		}
 		holders[lease.Holder] = lease.Name
 	}
 	if living := len(l.faults.nodes); renewed != living || others > l.options.Down {
-		r.broke("I1", proof, "%d nodes live%s, and of %d identity Leases %d were renewed in %.0f s",
+		r.broke("I1", proof, "expected one renewed identity Lease for each of %d running nodes%s, but found %d Leases, of which %d were renewed in %.0f s",
 			living, down(l.options.Down), len(last.Census.Leases), renewed, float64(last.Time-healed.Time)/1e9)
 	}
 	r.result.Note = fmt.Sprintf("%d identity Leases", len(last.Census.Leases))
@@ -48,5 +48,5 @@ func down(n int) string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" and %d stay down", n)
+	return fmt.Sprintf(" (%d more are down)", n)
 }

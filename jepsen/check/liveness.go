@@ -23,7 +23,7 @@ func judgeLiveness(l *log) Result {
 	var writes []*history.Operation
 	for _, op := range l.ops {
 		if op.Settled == history.Never && l.h.End-op.Invoked > int64(l.options.Patience) {
-			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "%s, called at %s, was never answered nor given up in %s", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
+			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "%s, sent at %s, hung for %s without a response or a timeout", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
 		}
 		if !history.Writes(op.F) {
 			continue
@@ -66,7 +66,7 @@ func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 			}
 		}
 		if failed > 0 {
-			r.broke("D5", between(from, to), "no write was acknowledged for %s from %s on although a majority of nodes was untouched; after %s of it %d writes still failed at untouched nodes",
+			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault; after the %s allowed for recovery, %d writes still failed on nodes without a fault",
 				length(to-from), seconds(from), r.options.Recovery, failed)
 		}
 	}
@@ -98,7 +98,7 @@ func (r *reporter) judgeUnanswered(answered int64, calls []*operation) {
 	from = r.faults.untouchedSince(last.Node, r.faults.stableSince(from, to), to)
 	calls = slices.DeleteFunc(calls, func(op *operation) bool { return op.Invoked < from })
 	if to-from > r.options.Recovery.Nanoseconds() && len(calls) > fewCalls {
-		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s answered none of %d calls in %s from %s on, although nothing was done to it and a majority of nodes was untouched; the last was %s",
+		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s served none of %d requests for %s starting at %s, although it and a majority of nodes had no fault; the last request %s",
 			last.Node, len(calls), length(to-from), seconds(from), last.outcome())
 	}
 }
@@ -129,10 +129,10 @@ func judgeHeartbeats(l *log) Result {
 			worst = max(worst, to-times[i])
 			from := l.faults.stableSince(times[i], to)
 			if n := (to - from - period/2) / period; n > int64(l.options.HeartbeatMissed) {
-				r.broke("D5", between(from, to).about(o.key), "%s was not renewed for %s, %d renewals in a row, although a majority of nodes was untouched", o.key, length(to-from), n)
+				r.broke("D5", between(from, to).about(o.key), "Lease %s was not renewed for %s (%d consecutive renewals missed), although a majority of nodes had no fault", o.key, length(to-from), n)
 			}
 		}
 	}
-	r.result.Note = fmt.Sprintf("%d renewals missed, longest time between two %s", missed, length(worst))
+	r.result.Note = fmt.Sprintf("%d renewals missed, longest gap between renewals: %s", missed, length(worst))
 	return r.done()
 }

@@ -48,11 +48,11 @@ func (l Losses) String() string {
 	inSeconds := func(d int64) string { return fmt.Sprintf("%.1f s", time.Duration(d).Seconds()) }
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "fault\ttimes\tlost at 15/10/2 s\tlongest gap\tlost at 5/3/1 s\tlongest gap\tharness stood still")
+	fmt.Fprintln(w, "fault\ttimes\tLeases lost (15/10/2 s)\tlongest gap\tLeases lost (5/3/1 s)\tlongest gap\tharness stalled")
 	for _, row := range l {
 		times := fmt.Sprint(row.Times)
 		if row.Idle > 0 {
-			times += fmt.Sprintf(" (+%d idle)", row.Idle)
+			times += fmt.Sprintf(" (+%d ineffective)", row.Idle)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", row.Fault, times, row.Default, inSeconds(row.Default.Gap), row.Tight, inSeconds(row.Tight.Gap), inSeconds(row.Stalled))
 	}

@@ -10,7 +10,7 @@ import (
 // is about durability (D1, D2, W11) instead of the read's own guarantee.
 func (r *reporter) missed(op *operation, e *entry, guarantee string, proof evidence, format string, values ...any) {
 	if e != nil && r.final(op) && r.lost(e) {
-		format = "lost: " + format
+		format = "data loss: " + format
 		switch {
 		case e.by&byAck != 0:
 			guarantee = "D1"

@@ -22,11 +22,11 @@ func Logs(node string, in io.Reader) ([]Finding, error) {
 			continue
 		}
 		if len(findings) < kept {
-			findings = append(findings, Finding{Guarantee: "log", Verdict: Broken, Sentence: fmt.Sprintf("%s wrote in line %d of its log: %.300s", node, number, strings.TrimSpace(line))})
+			findings = append(findings, Finding{Guarantee: "log", Verdict: Broken, Sentence: fmt.Sprintf("%s logged a panic, data race or fatal error on line %d of its log: %.300s", node, number, strings.TrimSpace(line))})
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return findings, fmt.Errorf("read the log of %s: %w", node, err)
+		return findings, fmt.Errorf("failed to read the log of %s: %w", node, err)
 	}
 	return findings, nil
 }

@@ -52,13 +52,13 @@ func TestTheSecondOpinionAgreesInSilence(t *testing.T) {
 	assert.Equal(t, "linear", last.Checker)
 	assert.Equal(t, Broken, last.Verdict)
 	assert.Empty(t, last.Findings)
-	assert.Contains(t, last.Note, "agrees")
+	assert.Contains(t, last.Note, "confirms")
 }
 
 func TestASecondOpinionThatHasNoTimeIsNoPass(t *testing.T) {
 	report := Judge(reads(t, false), Options{LinearTimeout: time.Nanosecond})
 	assert.Equal(t, Unknown, report.Verdict)
-	assert.Contains(t, report.Sentence, "no time")
+	assert.Contains(t, report.Sentence, "timed out")
 }
 
 func TestCrowdsAreLeftOut(t *testing.T) {
@@ -89,7 +89,7 @@ func TestLogsMayNotTellOfPanics(t *testing.T) {
 	findings, err := Logs("node-1", strings.NewReader(text))
 	require.NoError(t, err)
 	assert.Len(t, findings, 3)
-	assert.Contains(t, findings[0].Sentence, "node-1 wrote in line 2 of its log: panic: runtime error")
+	assert.Contains(t, findings[0].Sentence, "node-1 logged a panic, data race or fatal error on line 2 of its log: panic: runtime error")
 }
 
 func TestHeartbeatsThatAreMissedAreTold(t *testing.T) {
@@ -103,6 +103,6 @@ func TestHeartbeatsThatAreMissedAreTold(t *testing.T) {
 	h := b.History()
 	report := Judge(h, Options{Heartbeat: 10 * time.Second, HeartbeatMissed: 2})
 	assert.Equal(t, Broken, report.Verdict)
-	assert.Contains(t, report.Sentence, "heartbeat.D5: a/x was not renewed for 35.0 s, 3 renewals in a row, although a majority of nodes was untouched")
+	assert.Contains(t, report.Sentence, "heartbeat.D5: Lease a/x was not renewed for 35.0 s (3 consecutive renewals missed), although a majority of nodes had no fault")
 	assert.Equal(t, Pass, Judge(h, Options{Heartbeat: 10 * time.Second, HeartbeatMissed: 3}).Verdict)
 }

@@ -55,7 +55,7 @@ func (r *reporter) note(verdict Verdict, guarantee string, e evidence, format st
 	faults := r.faults.names(e.from, e.to)
 	sentence := fmt.Sprintf(format, values...)
 	if len(faults) > 0 {
-		sentence += " during " + joinFaults(faults)
+		sentence += " (injected faults: " + joinFaults(faults) + ")"
 	}
 	r.result.Findings = append(r.result.Findings, Finding{Guarantee: guarantee, Verdict: verdict, Sentence: sentence, Time: e.to, Lines: e.lines, Keys: e.keys, Faults: faults})
 }

@@ -46,7 +46,7 @@ func WriteTimeline(h *history.History, report Report, w io.Writer) error {
 	}
 	info.AddAnnotations(faults)
 	if err := porcupine.Visualize(model, info, w); err != nil {
-		return fmt.Errorf("write timeline: %w", err)
+		return fmt.Errorf("failed to write the timeline: %w", err)
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func stateLabel(s any) string {
 	case 0:
 		return "absent"
 	case unknownRevision:
-		return "a version of unknown revision"
+		return "exists, revision unknown"
 	}
 	return fmt.Sprintf("revision %d", s.(state).revision)
 }

@@ -25,29 +25,29 @@ func judgeValidity(l *log, report Report) Result {
 	}
 	r.result.Checked = len(l.h.Operations)
 	if n := len(l.h.Operations); n < l.options.MinOperations {
-		r.invalid("the run had %d operations and needs %d to show anything", n, l.options.MinOperations)
+		r.invalid("too little traffic: the run had %d operations, but at least %d are required", n, l.options.MinOperations)
 	}
 	if acked < l.options.MinAcked {
-		r.invalid("the run had %d acknowledged writes and needs %d to show anything", acked, l.options.MinAcked)
+		r.invalid("too little traffic: the run had %d acknowledged writes, but at least %d are required", acked, l.options.MinAcked)
 	}
 	for _, workload := range slices.Sorted(maps.Keys(l.options.Floors)) {
 		if n, least := done[workload], l.options.Floors[workload]; n < least {
-			r.invalid("the store answered %d operations of the processes %s* and %d are needed to show anything of that workload", n, workload, least)
+			r.invalid("too little traffic: the cluster served %d operations of the clients %s*, but at least %d are required", n, workload, least)
 		}
 	}
 	if n := l.held(); n < l.options.MinHolders {
-		r.invalid("electors came to hold %d leases and %d are needed to show anything of the election", n, l.options.MinHolders)
+		r.invalid("electors acquired %d Leases, but at least %d are required to check leader election", n, l.options.MinHolders)
 	}
 	r.judgeEffects()
 	for _, result := range report.Results {
 		for _, guarantee := range result.Unseen {
 			if name := result.Checker + "." + guarantee; slices.Contains(l.options.Need, name) {
-				r.invalid("nothing in this run could be judged by %s, which it was to show", name)
+				r.invalid("the required check %s had nothing to check in this run", name)
 			}
 		}
 	}
 	if most := l.options.MaxOpen * float64(written); most > 0 && float64(l.undecided) > max(most, fewOpen) {
-		r.note(Unknown, "validity", instant(l.h.End), "nobody knows what became of %d of %d writes, and what depends on them was not judged", l.undecided, written)
+		r.note(Unknown, "validity", instant(l.h.End), "the outcome of %d of %d writes is unknown, so the checks that depend on them were skipped", l.undecided, written)
 	}
 	if l.options.NeedStreams {
 		r.judgeCaughtUp()
@@ -81,7 +81,7 @@ const fairChance = 4
 // judgeEffects judges that each kind of fault had an effect at least once, and that clients were at work during the faults.
 func (r *reporter) judgeEffects() {
 	if r.options.NeedFaults && len(r.h.Windows) == 0 {
-		r.invalid("the run had no fault")
+		r.invalid("no fault was injected in this run")
 	}
 	kinds := slices.Clone(r.options.Kinds)
 	count, felt, failure := make(map[string]int), make(map[string]bool), make(map[string]string) // by kind
@@ -99,11 +99,11 @@ func (r *reporter) judgeEffects() {
 	}
 	underFault := func(op *operation) bool { return len(r.faults.during(op.Invoked, op.Settled)) > 0 }
 	if len(r.h.Windows) > 0 && !slices.ContainsFunc(r.ops, underFault) {
-		r.invalid("no operation was under way during any fault")
+		r.invalid("no request was in flight during any fault")
 	}
 	for _, kind := range kinds {
 		if len(felt) == 0 || !felt[kind] && count[kind] >= fairChance && !r.options.MayMiss {
-			r.invalid("no fault of kind %s was felt (%d injected)%s", kind, count[kind], failure[kind])
+			r.invalid("no %s fault had a visible effect (%d injected)%s", kind, count[kind], failure[kind])
 		}
 	}
 }
@@ -132,9 +132,9 @@ func (r *reporter) judgeCaughtUp() {
 			continue
 		}
 		if e := ready[node]; e != nil && e.Sample.Ready && e.Sample.Revision >= last {
-			r.broke("D5", instant(e.Time, e.Index), "%s says that it is ready, at revision %d, and yet its watches of everything came to revision %d and not to %d", node, e.Sample.Revision, reached[node], last)
+			r.broke("D5", instant(e.Time, e.Index), "%s reports that it is ready at revision %d, but its watches on all objects reached only revision %d instead of %d", node, e.Sample.Revision, reached[node], last)
 		} else {
-			r.invalid("the watches of everything at %s came to revision %d and not to %d, the last, so they do not show all", node, reached[node], last)
+			r.invalid("the history is incomplete: on %s, the watches on all objects reached only revision %d, not the final revision %d", node, reached[node], last)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func (b *logBuilder) addOperation(op *operation) {
 		op.object.written = op.object.written || history.Writes(op.F)
 	}
 	if op.Answer != nil && op.Answer.Malformed != "" {
-		b.broke("V1", op.proof(), "%s got an answer that is not of the promised form: %s", op, op.Answer.Malformed)
+		b.broke("V1", op.proof(), "%s got a malformed response: %s", op, op.Answer.Malformed)
 	}
 	if !history.Writes(op.F) {
 		return
@@ -89,7 +89,7 @@ func (b *logBuilder) addOperation(op *operation) {
 		b.writers[id] = op
 	}
 	if op.Outcome == history.Info && op.Answer != nil && op.Answer.RetryAfter && op.Answer.Code >= 500 {
-		b.broke("A3", op.proof(), "%s was answered %d %s with Retry-After although it may have taken effect: clients will do it twice", op, op.Answer.Code, op.Answer.Reason)
+		b.broke("A3", op.proof(), "%s got %d %s with Retry-After although the write may have taken effect, so a client's retry could apply it twice", op, op.Answer.Code, op.Answer.Reason)
 	}
 }
 
@@ -106,7 +106,7 @@ func (b *logBuilder) addAcks() {
 			e.setWriter(op)
 		case e.writer != op && !e.disputed:
 			e.disputed = true
-			b.broke("V2", op.proof(e.line).about(v.Key), "%s was acked with %s, which is not its own", op, e.name())
+			b.broke("V2", op.proof(e.line).about(v.Key), "%s was acknowledged with %s, which it did not write", op, e.name())
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (b *logBuilder) addEvents(selecting bool) {
 		}
 		for _, c := range s.Changes {
 			if c.Malformed != "" {
-				b.broke("V1", instant(c.Time, c.Index), "%s got an event that is not of the promised form: %s", describeWatch(&s), c.Malformed)
+				b.broke("V1", instant(c.Time, c.Index), "%s got a malformed event: %s", describeWatch(&s), c.Malformed)
 			}
 			if c.Version == nil || c.Version.Revision == 0 {
 				continue
@@ -193,17 +193,17 @@ func (b *logBuilder) compare(e *entry, o observation) {
 	case e.deleted && !o.deleted:
 		saw = "that " + e.Key + " existed"
 	case e.ID != o.ID && !(e.deleted && e.writer != nil):
-		saw = "the write " + o.ID + " and not " + e.ID
+		saw = "write " + o.ID + " instead of " + e.ID
 	case differ(e.UID, o.UID):
-		guarantee, saw = ofContent, "uid "+o.UID+" and not "+e.UID
+		guarantee, saw = ofContent, "uid "+o.UID+" instead of "+e.UID
 	case differ(e.Digest, o.Digest) && !e.deleted:
-		guarantee, saw = ofContent, "other content"
+		guarantee, saw = ofContent, "different content"
 	default:
 		return
 	}
 	e.disputed = true
 	proof := between(min(e.seen, o.time), max(e.seen, o.time), o.line, e.line).about(slices.Compact([]string{e.Key, o.Key})...)
-	b.broke(guarantee, proof, "one revision is two things: %s saw %s in what others saw as %s", o.client(), saw, e)
+	b.broke(guarantee, proof, "clients disagree about a revision: %s saw %s where other clients saw %s", o.client(), saw, e)
 }
 
 // differ reports whether two values are both known and not equal. The zero value means unknown.

@@ -17,19 +17,19 @@ func (b *logBuilder) findWriter(e *entry, o observation) {
 	}
 	if op == nil {
 		if e.needsWriter() {
-			b.broke(o.by.guarantee(), e.proof(), "%s saw %s, which no operation of this history wrote (its write is named %q)", o.client(), e.name(), e.ID)
+			b.broke(o.by.guarantee(), e.proof(), "%s saw %s, which no recorded request wrote (write ID %q)", o.client(), e.name(), e.ID)
 		}
 		return
 	}
 	var guarantee, sentence string
 	switch earlier := op.entry; {
 	case earlier != nil && b.resent[e.ID]:
-		guarantee, sentence = "V5", fmt.Sprintf("a write that changes nothing made a change: %s shows the work of %s, as revision %d did before", e.name(), op, earlier.Revision)
+		guarantee, sentence = "V5", fmt.Sprintf("a no-op write created a new revision: %s repeats what %s had written in revision %d", e.name(), op, earlier.Revision)
 	case earlier != nil && e.object.foreign && earlier.object == e.object: // electors change the object and leave the ID on it
 	case earlier != nil:
 		guarantee, sentence = "A1", fmt.Sprintf("%s took effect twice, as %s and as %s", op, earlier.name(), e.name())
 	case op.object != nil && op.object != e.object:
-		guarantee, sentence = "A1", fmt.Sprintf("%s took effect on another object: %s", op, e.name())
+		guarantee, sentence = "A1", fmt.Sprintf("%s changed the wrong object: %s", op, e.name())
 	default:
 		e.setWriter(op)
 		if op.Outcome == history.Fail && !b.reported[op] {
@@ -66,7 +66,7 @@ func (b *logBuilder) findDeleters() {
 				byUID[v.UID].setDeleter(op)
 				continue
 			}
-			b.broke("A1", between(other.Invoked, op.Returned, op.Index, other.Index).about(op.Request.Key), "two deletes of the object with uid %s were acked: %s and %s", v.UID, op, other)
+			b.broke("A1", between(other.Invoked, op.Returned, op.Index, other.Index).about(op.Request.Key), "two deletes of the object with uid %s were both acknowledged: %s and %s", v.UID, op, other)
 		}
 		deletes[op.object] = append(deletes[op.object], op)
 	}
@@ -98,7 +98,7 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 	case failed != nil:
 		b.failedWithEffect(failed, e)
 	default:
-		b.broke("W4", e.proof(), "revision %d deleted %s, which no operation of this history asked for", e.Revision, e.Key)
+		b.broke("W4", e.proof(), "revision %d deleted %s, but no recorded request asked for that deletion", e.Revision, e.Key)
 	}
 }
 
@@ -107,12 +107,12 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 func (b *logBuilder) failedWithEffect(op *operation, e *entry) {
 	proof := between(op.Invoked, e.seen, e.line, op.Index).about(e.Key)
 	if op.Answer != nil && op.Answer.RetryAfter && !e.deleted {
-		b.broke("A3", proof, "%s was %s with Retry-After, which says that it never took effect, and made %s", op, op.outcome(), e)
+		b.broke("A3", proof, "%s %s with Retry-After, which means that it had no effect, but it created %s", op, op.outcome(), e)
 		return
 	}
-	b.broke("A2", proof, "%s was %s, which says that it never took effect, and made %s", op, op.outcome(), e)
+	b.broke("A2", proof, "%s %s, which means that it had no effect, but it created %s", op, op.outcome(), e)
 	if code := op.Refusal(); code == 404 || code == 409 || code == 422 {
-		b.broke("A4", proof, "%s was executed twice, as if a node had forwarded it again: one copy was %s, another made %s", op, op.outcome(), e.name())
+		b.broke("A4", proof, "%s was executed twice, probably because a node forwarded it twice: one copy %s, and the other created %s", op, op.outcome(), e.name())
 	}
 }
 

@@ -29,7 +29,7 @@ func judgeWrites(l *log) Result {
 	// A write that changes nothing returns the version that it was based on. buildLog judges that it makes no new revision.
 	for _, op := range l.ops {
 		if v := op.Version(); v != nil && op.Request.Same && op.Request.RevisionNumber() > 0 && v.Revision != op.Request.RevisionNumber() {
-			r.broke("V5", op.proof(), "%s sent what revision %s holds and was answered with revision %d", op, op.Request.Revision, v.Revision)
+			r.broke("V5", op.proof(), "%s was a no-op write at revision %s but returned revision %d", op, op.Request.Revision, v.Revision)
 		}
 	}
 	return r.done()
@@ -44,10 +44,10 @@ func (r *reporter) judgePreconditions(e *entry) {
 	outdated := !op.onlyCreates() && before.uid != "" && before.uid == e.UID && (0 < demanded && demanded < before.revision || differ(op.Request.UID, e.UID))
 	switch {
 	case op.F == history.Delete && op.object != e.object:
-		r.broke("O4", op.proof().and(e.prev), "%s removed %s", op, e.Key)
+		r.broke("O4", op.proof().and(e.prev), "%s deleted the wrong object, %s", op, e.Key)
 	case !before.accepts(op) && (e.certain() || outdated):
-		r.broke(writeGuarantees[op.F], op.proof().and(e.prev), "%s demanded revision %s and uid %s, and made revision %d although %s",
-			op, cmp.Or(op.Request.Revision, "(none)"), cmp.Or(op.Request.UID, "(none)"), e.Revision, describeState(e.prev))
+		r.broke(writeGuarantees[op.F], op.proof().and(e.prev), "%s should have been rejected, but created revision %d although %s; required resourceVersion: %s, required uid: %s",
+			op, e.Revision, describeState(e.prev), cmp.Or(op.Request.Revision, "none"), cmp.Or(op.Request.UID, "none"))
 	}
 }
 
@@ -67,7 +67,7 @@ func (r *reporter) judgeContent(e *entry) {
 		}
 	}
 	if e.Group != want.Group || e.Holder != want.Holder || e.Transitions != want.Transitions {
-		r.broke(writeGuarantees[op.F], op.proof(), "%s was to leave group %q, holder %q and %d transitions, and revision %d has group %q, holder %q and %d transitions",
+		r.broke(writeGuarantees[op.F], op.proof(), "%s should have stored group label %q, holder %q and leaseTransitions %d, but revision %d has %q, %q and %d",
 			op, want.Group, want.Holder, want.Transitions, e.Revision, e.Group, e.Holder, e.Transitions)
 	}
 }
@@ -80,14 +80,14 @@ func (r *reporter) judgeUID(e *entry, creations map[string]*entry) {
 			return
 		}
 		if first := creations[e.UID]; first != nil {
-			r.broke("O6", e.proof().and(before).and(first), "%s was made with the uid %s in revision %d, which %s had had since revision %d", e.Key, e.UID, e.Revision, first.Key, first.Revision)
+			r.broke("O6", e.proof().and(before).and(first), "a uid was reused: %s was created with uid %s in revision %d, but %s got the same uid in revision %d", e.Key, e.UID, e.Revision, first.Key, first.Revision)
 			return
 		}
 		creations[e.UID] = e
 	case e.writer != nil && e.writer.F == history.Create || !e.certain() || before.disputed:
 	case differ(e.UID, before.UID):
-		r.broke("O6", e.proof().and(before), "%s changed its uid from %s to %s with %s, without having been deleted", e.Key, before.UID, e.UID, e)
+		r.broke("O6", e.proof().and(before), "%s changed its uid from %s to %s in %s, without having been deleted", e.Key, before.UID, e.UID, e)
 	case differ(e.Created, before.Created):
-		r.broke("O6", e.proof().and(before), "%s changed its creationTimestamp from %d to %d with %s", e.Key, before.Created, e.Created, e)
+		r.broke("O6", e.proof().and(before), "%s changed its creationTimestamp from %d to %d in %s", e.Key, before.Created, e.Created, e)
 	}
 }

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -82,7 +83,7 @@ type Figures map[string]float64
 func (f Figures) String() string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(f)) {
-		parts = append(parts, fmt.Sprintf("%s: %s", name, number(f[name])))
+		parts = append(parts, fmt.Sprintf("%s: %s", cmp.Or(labels[name], name), number(f[name])))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -91,23 +92,23 @@ func (f Figures) String() string {
 func (e *Entry) validate() error {
 	switch {
 	case e.Time.IsZero():
-		return errors.New("no time")
+		return errors.New("the entry has no time")
 	case e.Kind == "":
-		return errors.New("no kind")
+		return errors.New("the entry has no kind")
 	case !slices.Contains([]check.Verdict{check.Pass, check.Invalid, check.Unknown, check.Broken}, e.Verdict):
-		return fmt.Errorf("%q is no verdict", e.Verdict)
+		return fmt.Errorf("invalid verdict %q", e.Verdict)
 	case e.Sentence == "":
-		return errors.New("no sentence")
+		return errors.New("the entry's sentence field is empty")
 	case e.Operations < 0 || e.Seconds < 0 || e.Simulated < 0:
-		return errors.New("a negative count")
+		return errors.New("operations, seconds and simulated must not be negative")
 	case e.History != "" && len(e.History) != hex.EncodedLen(sha256.Size):
-		return errors.New("the hash of the history is no SHA-256")
+		return errors.New("the history field is not a SHA-256 hash")
 	case e.History != "" && e.Run == "":
-		return errors.New("a history without a run")
+		return errors.New("the entry has a history field but no run field")
 	}
 	for kind, n := range e.Faults {
 		if n < 0 {
-			return fmt.Errorf("a negative count of %s", kind)
+			return fmt.Errorf("negative count for fault %s", kind)
 		}
 	}
 	return nil
@@ -117,7 +118,7 @@ func (e *Entry) validate() error {
 func parse(line []byte) (Entry, error) {
 	var e Entry
 	if !bytes.HasSuffix(line, []byte("\n")) {
-		return e, errors.New("the line is cut short")
+		return e, errors.New("the line is truncated")
 	}
 	if err := json.Unmarshal(line, &e); err != nil {
 		return e, err

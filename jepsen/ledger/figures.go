@@ -35,6 +35,15 @@ const (
 	MoveSeeds      = "seeds of the simulator, trials of the live move"
 )
 
+// labels holds the text that is displayed for a figure, where it differs from the name. Names are keys in ledger.jsonl and must not change.
+var labels = map[string]string{
+	HoldersLost: "Leases lost during minority faults or floods", HoldersCut: "Leases lost during majority faults",
+	Heals: "healed partitions", HealWorst: "catch-up time after a partition, worst", RestartGap: "longest wait at other nodes during a restart",
+	Overlaps: "times a Lease had two holders", HolderHours: "hours of uncontested electors under faults and floods",
+	FleetExpired: "fleet Leases that expired while a majority was up", LockOverlaps: "overlapping commands under one lock",
+	CoreSeeds: "simulator seeds, Raft and state machine", MoveSeeds: "simulator seeds, live migration",
+}
+
 // sum adds up a value over entries.
 func sum(entries []Entry, value func(Entry) float64) (total float64) {
 	for _, e := range entries {

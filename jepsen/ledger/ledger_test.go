@@ -81,7 +81,7 @@ func TestDamagedLinesAndAStalePageAreNoticed(t *testing.T) {
 		_, err := ledger.Verify(path, "")
 		assert.ErrorContains(t, err, c.says, name)
 		err = ledger.Append(path, entry(ledger.Run, check.Pass, 1))
-		assert.ErrorContains(t, err, "damaged", name)
+		assert.ErrorContains(t, err, "corrupt", name)
 		after, err := os.ReadFile(path)
 		require.NoError(t, err)
 		assert.Equal(t, c.text, string(after), name)
@@ -117,7 +117,7 @@ func TestHistoriesAreComparedWhileTheyExist(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(store, "three", "history.jsonl"), []byte("four"), 0o644))
 	_, err = ledger.Verify(path, store)
-	assert.ErrorContains(t, err, "line 3: the history of three is not the one that was judged")
+	assert.ErrorContains(t, err, "line 3: the history of run three has changed since it was checked")
 }
 
 func TestEntriesWithoutFormAreRefused(t *testing.T) {
@@ -158,8 +158,8 @@ func TestThePageCountsThePassedRunsOfTheLatestRelease(t *testing.T) {
 		"## Commit 01234567 (v1.2.3)",
 		"| runs that passed | 5 |",
 		"| runs that failed or could not be decided | 1 |",
-		"| runs that could not be done or showed too little | 1 |",
-		"| operations checked with real processes, refused ones included | 1,235 |",
+		"| runs that were invalid or hit an error | 1 |",
+		"| operations checked with real processes, including rejected ones | 1,235 |",
 		"| of them acknowledged writes | 1,020 |",
 		"| of them through the etcd port | 234 |",
 		"| faults with a visible effect | 12 |",
@@ -180,7 +180,8 @@ func TestThePageShowsHoldersFleetsAndLocks(t *testing.T) {
 		with(ledger.Run, 1, ledger.Figures{ledger.LockHandOvers: 70, ledger.LockOverlaps: 0}),
 	}))
 	for figure, value := range map[string]string{
-		ledger.HolderHours: "1.5", ledger.FleetHosts: "450", ledger.FleetExpired: "0", ledger.LockHandOvers: "70", ledger.LockOverlaps: "0",
+		"hours of uncontested electors under faults and floods": "1.5", ledger.FleetHosts: "450", ledger.LockHandOvers: "70",
+		"fleet Leases that expired while a majority was up": "0", "overlapping commands under one lock": "0",
 	} {
 		assert.Contains(t, page, "| "+figure+" | "+value+" |")
 	}
@@ -194,8 +195,8 @@ func TestASeedCountsOnce(t *testing.T) {
 	}
 	page := string(ledger.Render([]ledger.Entry{seeds(51, 100), seeds(1, 100), seeds(10, 5), seeds(1000, 10),
 		with(ledger.Sim, 900, ledger.Figures{ledger.MoveSeeds: 500}), with(ledger.Sim, 1005, nil)}))
-	assert.Contains(t, page, "| "+ledger.CoreSeeds+" | 160 |")
-	assert.Contains(t, page, "| "+ledger.MoveSeeds+" | 500 |")
+	assert.Contains(t, page, "| simulator seeds, Raft and state machine | 160 |")
+	assert.Contains(t, page, "| simulator seeds, live migration | 500 |")
 	assert.NotContains(t, page, "simulated days", "they would count a repeated seed twice")
 }
 
@@ -221,14 +222,14 @@ func TestARunCountsOnlyForItsOwnCleanCommit(t *testing.T) {
 		run("v1.2.3", "bbb", 8), run("v1.2.2", "aaa", 100), dirty, run("v1.2.3", "", 100), run("", "bbb", 100)}))
 	sections := strings.Split(page, "## Commit ")[1:]
 	require.Len(t, sections, 3)
-	assert.Regexp(t, `(?s)^ddd \(after v1.2.3\).*included \| 4 `, sections[0])
-	assert.Regexp(t, `(?s)^ccc \(v1.2.3\).*included \| 2 `, sections[1])
-	assert.Regexp(t, `(?s)^bbb \(v1.2.3\).*included \| 9 `, sections[2])
+	assert.Regexp(t, `(?s)^ddd \(after v1.2.3\).*rejected ones \| 4 `, sections[0])
+	assert.Regexp(t, `(?s)^ccc \(v1.2.3\).*rejected ones \| 2 `, sections[1])
+	assert.Regexp(t, `(?s)^bbb \(v1.2.3\).*rejected ones \| 9 `, sections[2])
 	assert.Equal(t, 3, strings.Count(page, "## "))
 }
 
 func TestLossesOfFailedRunsCount(t *testing.T) {
 	passed, failed := entry(ledger.Run, check.Pass, 1), entry(ledger.Run, check.Broken, 1)
 	passed.Figures[ledger.HoldersLost], failed.Figures[ledger.HoldersLost] = 0, 2
-	assert.Contains(t, string(ledger.Render([]ledger.Entry{passed, failed})), "| "+ledger.HoldersLost+" | 2 |")
+	assert.Contains(t, string(ledger.Render([]ledger.Entry{passed, failed})), "| Leases lost during minority faults or floods | 2 |")
 }

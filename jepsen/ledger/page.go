@@ -87,7 +87,7 @@ func (p *page) results(tried []Entry) {
 	p.WriteString("\n| | |\n|---|---:|\n")
 	p.count("runs that passed", float64(len(passed)))
 	p.count("runs that failed or could not be decided", float64(len(failed)))
-	p.countAny("runs that could not be done or showed too little", float64(len(tried)-len(passed)-len(failed)))
+	p.countAny("runs that were invalid or hit an error", float64(len(tried)-len(passed)-len(failed)))
 	p.processes(where(passed, func(e Entry) bool { return e.Kind != Sim && e.Kind != SelfTest }), failed)
 	p.count(CoreSeeds, distinctSeeds(passed, CoreSeeds))
 	p.countAny(MoveSeeds, distinctSeeds(passed, MoveSeeds))
@@ -102,7 +102,7 @@ func (p *page) results(tried []Entry) {
 // processes writes the rows about runs of real processes that passed. The rows of violations include the runs that failed.
 func (p *page) processes(runs, failed []Entry) {
 	operations := func(e Entry) float64 { return float64(e.Operations) }
-	p.count("operations checked with real processes, refused ones included", sum(runs, operations))
+	p.count("operations checked with real processes, including rejected ones", sum(runs, operations))
 	p.count("of them through the etcd port", sum(where(runs, func(e Entry) bool { return e.Protocol == "etcd" }), operations))
 	p.count("of them acknowledged writes", sum(runs, acknowledged))
 	p.count("faults with a visible effect", sum(runs, func(e Entry) (faults float64) {
@@ -160,7 +160,7 @@ func (p *page) countAny(title string, n float64) {
 // row writes one row of a table.
 func (p *page) row(cells ...string) {
 	for _, text := range cells {
-		p.WriteString("| " + cell(strings.TrimSpace(text)) + " ")
+		p.WriteString("| " + cell(strings.TrimSpace(cmp.Or(labels[text], text))) + " ")
 	}
 	p.WriteString("|\n")
 }

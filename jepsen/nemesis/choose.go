@@ -72,7 +72,7 @@ func claimOne(a *attack) error {
 			return nil
 		}
 	}
-	return errors.New("every node that may be harmed is being harmed already")
+	return errors.New("no node is available: other faults are already using the minority whose data may be destroyed")
 }
 
 // claimAll chooses all nodes, unless another fault is damaging the files of one.

@@ -14,7 +14,7 @@ const standstill = 700 * time.Millisecond
 type evidence func(*attack) string
 
 var (
-	anySilent = changed(observation.answered, observation.failed, "no answer for a time from")
+	anySilent = changed(observation.answered, observation.failed, "temporarily no response from")
 	unready   = changed(observation.ready, observation.unready, "no longer ready:")
 
 	// The effects of trouble between nodes, with packets and with disks, the clearest first.
@@ -58,7 +58,7 @@ func textIf(found bool, format string, args ...any) string {
 func silent(a *attack) string {
 	seen := a.observer.since(a.struck, a.nodes...)
 	return textIf(anySilent(a) != "" && !slices.ContainsFunc(seen, observation.answered),
-		"%s did not answer (asked %d times)", strings.Join(a.nodes, ", "), len(seen))
+		"%s did not respond to %d status requests", strings.Join(a.nodes, ", "), len(seen))
 }
 
 // slowSample is the evidence that a struck node took at least a share of the fault's delay to answer a sample.
@@ -66,7 +66,7 @@ func slowSample(share float64) evidence {
 	return func(a *attack) string {
 		for _, o := range a.observer.answers(a.struck, a.nodes...) {
 			if took := o.ended.Sub(o.begun); a.Delay > 0 && float64(took) >= share*float64(a.Delay) {
-				return fmt.Sprintf("%s took %s to answer", o.node, took.Round(time.Millisecond))
+				return fmt.Sprintf("%s took %s to respond", o.node, took.Round(time.Millisecond))
 			}
 		}
 		return ""
@@ -77,7 +77,7 @@ func slowSample(share float64) evidence {
 func newLeader(a *attack) string {
 	now := leadershipOf(a.observer.since(a.struck, a.cluster.nodes...))
 	return textIf(a.before.leader != "" && now.term > a.before.term,
-		"%s came to lead in term %d, after %s in term %d", now.leader, now.term, a.before.leader, a.before.term)
+		"%s became leader in term %d, after %s in term %d", now.leader, now.term, a.before.leader, a.before.term)
 }
 
 // noLeader reports that the leader no longer leads, or that a node no longer knows a leader.
@@ -86,9 +86,9 @@ func noLeader(a *attack) string {
 		switch {
 		case a.before.leader == "" || o.sample.Role == leading:
 		case o.node == a.before.leader:
-			return fmt.Sprintf("%s led no longer, was %s in term %d", o.node, o.sample.Role, o.sample.Term)
+			return fmt.Sprintf("%s lost leadership and was %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		case o.sample.Leader == "" && a.observer.lastBefore(o.node, a.struck).sample.Leader != "":
-			return fmt.Sprintf("%s knew of no leader, was %s in term %d", o.node, o.sample.Role, o.sample.Term)
+			return fmt.Sprintf("%s had no leader and was %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		}
 	}
 	return ""
@@ -105,7 +105,7 @@ func stoodStill(a *attack) string {
 		from, to, at := still[0].begun, still[len(still)-1].begun, still[0].sample.Applied
 		for _, o := range slices.Backward(a.observer.answers(from, a.cluster.nodes...)) {
 			if to.Sub(from) >= standstill && o.begun.Before(to) && o.sample.Applied > at {
-				return fmt.Sprintf("%s stood still at %d while others went on to %d", node, at, o.sample.Applied)
+				return fmt.Sprintf("%s stalled at applied index %d while other nodes reached %d", node, at, o.sample.Applied)
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func slowCalls(a *attack) string {
 	if n == 0 || now.Calm == 0 || a.Delay == 0 || mean < now.Calm+time.Duration(a.Delay)/2 {
 		return ""
 	}
-	return fmt.Sprintf("calls took %s, when calm %s", mean.Round(time.Millisecond), now.Calm.Round(time.Millisecond/10))
+	return fmt.Sprintf("requests took %s on average, compared with %s without faults", mean.Round(time.Millisecond), now.Calm.Round(time.Millisecond/10))
 }
 
 // lostCalls reports how many calls to the struck nodes had no answer.
@@ -140,5 +140,5 @@ func lostCalls(a *attack) string {
 	if lost == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d calls to %s had no answer", lost, strings.Join(a.nodes, ", "))
+	return fmt.Sprintf("%d requests to %s got no response", lost, strings.Join(a.nodes, ", "))
 }

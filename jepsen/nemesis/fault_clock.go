@@ -56,7 +56,7 @@ func strobe(a *attack) error {
 func misdated(a *attack) string {
 	for _, node := range a.nodes {
 		if off, ok := a.hooks.Meter.dated(node, a.struck); ok && off.Abs() >= time.Duration(a.Offset).Abs()/2 {
-			return fmt.Sprintf("%s dated an object %s off", node, off.Round(time.Second))
+			return fmt.Sprintf("%s set a creationTimestamp that was off by %s", node, off.Round(time.Second))
 		}
 	}
 	return ""

@@ -52,7 +52,7 @@ func connectIfStarted(a *attack) error {
 		a.note("outcome", "another fault kept it from being tried")
 	default:
 		a.note("outcome", "it refused the damaged files")
-		a.effect = node + " did not come up with its damaged files"
+		a.effect = node + " did not start with its corrupted files"
 	}
 	return nil
 }
@@ -67,12 +67,12 @@ func (a *attack) accept(outcome string) {
 // failedLater reports that a node accepted its damaged files and afterwards did not answer.
 func failedLater(a *attack) string {
 	failed := len(slices.DeleteFunc(a.observer.since(a.struck, a.nodes...), observation.answered))
-	return textIf(a.accepted && failed > 0, "%s took its damaged files, and did not answer %d times later", a.nodes[0], failed)
+	return textIf(a.accepted && failed > 0, "%s started with its corrupted files, then did not respond to %d status requests", a.nodes[0], failed)
 }
 
 // stayedOut reports that the cluster did not accept a node without its files.
 func stayedOut(a *attack) string {
-	return textIf(!a.accepted, "%s was empty and did not become ready", a.nodes[0])
+	return textIf(!a.accepted, "%s did not become ready with an empty data directory", a.nodes[0])
 }
 
 // checkStaysOut checks that a node without its files stays out of the cluster.
@@ -90,7 +90,7 @@ func checkStaysOut(a *attack) error {
 }
 
 // ErrLetIn means that the cluster accepted a node that had lost all its files as the member that it was before.
-var ErrLetIn = errors.New("was let into the cluster again under its old name")
+var ErrLetIn = errors.New("was wrongly readmitted to the cluster under its old node ID")
 
 // undoDamage restores the old files of the node, unless it took part in the cluster with the damaged ones.
 func undoDamage(a *attack) error {
@@ -98,7 +98,7 @@ func undoDamage(a *attack) error {
 		return nil
 	}
 	if err := errors.Join(kill(a), a.cluster.restore(a.nodes[0], a.Name)); err != nil {
-		return a.leaveOut(fmt.Errorf("its files were damaged by %s and could not be given back: %w", a.Name, err))
+		return a.leaveOut(fmt.Errorf("failed to restore the node's files after %s corrupted them: %w", a.Name, err))
 	}
 	return nil
 }

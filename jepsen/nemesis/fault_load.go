@@ -40,7 +40,7 @@ func needsSnapshot(a *attack) string {
 		first = max(first, o.sample.First)
 	}
 	return textIf(behind.answered() && first > behind.sample.Applied+1,
-		"%s was at %d when the logs of others began at %d, so it needed a snapshot", behind.node, behind.sample.Applied, first)
+		"%s was at index %d when the other nodes' logs started at index %d, so it needed a snapshot", behind.node, behind.sample.Applied, first)
 }
 
 func drawFactor(_ *rand.Rand, c *Choice) { c.Factor = 20 }
@@ -48,7 +48,7 @@ func drawFactor(_ *rand.Rand, c *Choice) { c.Factor = 20 }
 // overload makes the workload send more until the fault should end.
 func overload(a *attack) error {
 	if a.hooks.Burst == nil {
-		return fmt.Errorf("no workload takes bursts: %w", ErrUnsupported)
+		return fmt.Errorf("the workload does not support request bursts: %w", ErrUnsupported)
 	}
 	return a.hooks.Burst(a.ctx, a.Factor)
 }
@@ -64,5 +64,5 @@ func loaded(a *attack) string {
 	if during < 2*before {
 		return ""
 	}
-	return fmt.Sprintf("%.0f calls a second, %.0f before", during, before)
+	return fmt.Sprintf("%.0f requests per second, up from %.0f", during, before)
 }

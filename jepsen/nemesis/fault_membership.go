@@ -26,10 +26,10 @@ func removeMember(a *attack) error {
 		return err
 	}
 	if err := a.operator.Remove(a.ctx, node); err != nil {
-		return fmt.Errorf("take %s out: %w", node, err)
+		return fmt.Errorf("failed to remove member %s: %w", node, err)
 	}
 	a.note("removed", "%s", node)
-	a.effect = node + " was taken out of the cluster"
+	a.effect = node + " was removed from the cluster"
 	a.cluster.want(a.Name, node, func(d *nodeState) { d.down = true })
 	wait.Poll(a.ctx, lookEvery, endTime, func() bool { return !a.target.Alive(node) })
 	return a.cluster.end(a.target.Kill, node) // also if it has ended, so that the target knows that it should be down
@@ -42,7 +42,7 @@ func rejoin(a *attack) error {
 	}
 	node := a.nodes[0]
 	if err := a.emptyIfRemoved(node); err != nil {
-		return a.leaveOut(fmt.Errorf("it was taken out by %s and could not be let in again: %w", a.Name, err))
+		return a.leaveOut(fmt.Errorf("the node failed to rejoin after %s removed it: %w", a.Name, err))
 	}
 	a.cluster.markRepaired(a.Name)
 	if err := a.want(func(d *nodeState) { d.down = false }); err != nil {

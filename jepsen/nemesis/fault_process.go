@@ -50,7 +50,7 @@ func (a *attack) inTurn(restart func(i int, node string) (done bool, err error))
 
 // restarted reports the nodes that inTurn has restarted.
 func restarted(a *attack) string {
-	return textIf(a.detail["restarted"] != "", "%s ended and became ready again", a.detail["restarted"])
+	return textIf(a.detail["restarted"] != "", "%s restarted and became ready", a.detail["restarted"])
 }
 
 // restartAsUsual undoes restartWith: it restarts the nodes with their usual flags, one after the other.

@@ -33,7 +33,7 @@ func restore(a *attack) error {
 	saving, cancel := context.WithTimeout(a.ctx, saveTime)
 	defer cancel()
 	if err := a.operator.Save(saving); err != nil {
-		return fmt.Errorf("save a backup: %w", err)
+		return fmt.Errorf("failed to save a backup: %w", err)
 	}
 	if err := kill(a); err != nil {
 		return err
@@ -57,6 +57,6 @@ func awaitRestored(a *attack) error {
 		return !a.cluster.mayRun(node) || !a.observer.awaitReady(a.lasting, node, readyTry)
 	})
 	a.note("ready", "%s", strings.Join(ready, ", "))
-	a.effect = textIf(a.detail["rebuilt"] != "" && len(ready) > 0, "%s; ready of it: %s", a.detail["rebuilt"], a.detail["ready"])
+	a.effect = textIf(a.detail["rebuilt"] != "" && len(ready) > 0, "%s; ready nodes: %s", a.detail["rebuilt"], a.detail["ready"])
 	return nil
 }

@@ -29,7 +29,7 @@ func (a *attack) chooseBusy(leads bool) (err error) {
 		}
 	}
 	if a.before = a.observer.awaitLeader(a.ctx, leaderPatience); a.before.leader == "" {
-		return errors.New("no node leads")
+		return errors.New("the cluster has no leader")
 	}
 	switch {
 	case node == "" && leads:
@@ -54,7 +54,7 @@ func (a *attack) makeLeader(node string) error {
 	}
 	a.sleep(afterTransfer)
 	if a.before = a.observer.awaitLeader(a.ctx, leaderPatience); a.before.leader != node {
-		return fmt.Errorf("%s does not lead after a transfer to it", node)
+		return fmt.Errorf("%s did not become leader after a leadership transfer", node)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func cutFromLeader(a *attack) error {
 // restartOne restarts the node. The next turn waits until it is ready.
 func restartOne(a *attack) error {
 	done, err := a.cluster.restart(a.lasting, a.nodes[0], nil)
-	a.effect = textIf(done, "%s ended and was started again", a.nodes[0])
+	a.effect = textIf(done, "%s was restarted", a.nodes[0])
 	return err
 }
 
@@ -111,7 +111,7 @@ func queriesDropped(a *attack) string {
 // flood runs a flood. It takes longer than the fault's time, because the user first creates its Leases and at the end deletes them.
 func flood(a *attack) (err error) {
 	if a.hooks.Flood == nil {
-		return fmt.Errorf("the workload has no other user: %w", ErrUnsupported)
+		return fmt.Errorf("the workload has no flooding client: %w", ErrUnsupported)
 	}
 	a.effect, err = a.hooks.Flood(a.running, a.Kind, time.Duration(a.For))
 	return err

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrWentBack means that the former version did not refuse a data directory whose log it cannot read.
-var ErrWentBack = errors.New("the former version did not refuse the migrated data directory")
+var ErrWentBack = errors.New("the earlier version (--former-bin) did not reject the migrated data directory")
 
 // installCurrent makes every node run the current version from its next start on.
 func installCurrent(a *attack) error {
@@ -86,7 +86,7 @@ func (a *attack) catchUpBySnapshot(node, leader string) error {
 		return nil
 	})
 	if err == nil && (!outrun || !a.observer.awaitReady(a.lasting, node, readyTime) || stopped.Leader != leader || look().Term != stopped.Term) {
-		err = fmt.Errorf("%s did not catch up by a snapshot of %s", node, leader)
+		err = fmt.Errorf("%s did not catch up with a snapshot from %s", node, leader)
 	}
 	return err
 }

@@ -37,9 +37,9 @@ func (n *Nemesis) revive(ctx context.Context, node string, force bool) {
 	switch {
 	case claimed:
 	case err != nil:
-		n.hooks.Notice(fmt.Sprintf("%s has ended by itself and does not start: %s", node, err))
+		n.hooks.Notice(fmt.Sprintf("%s exited on its own and failed to restart: %s", node, err))
 	case done:
-		n.hooks.Notice(node + " had ended by itself and was started again")
+		n.hooks.Notice(node + " exited on its own and was restarted")
 	}
 }
 
@@ -56,7 +56,7 @@ func (n *Nemesis) heal(ctx context.Context) error {
 	}
 	all.Wait()
 	if err := errors.Join(append(errs, links)...); err != nil {
-		return fmt.Errorf("the cluster could not be healed: %w", err)
+		return fmt.Errorf("the cluster did not recover after the faults: %w", err)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (n *Nemesis) recover(ctx context.Context, node string) error {
 		n.revive(ctx, node, false)
 		if n.observer.awaitReady(ctx, node, patience) {
 			if hung != "" {
-				return fmt.Errorf("%s was not ready for %s after healing (%s) and became so only after it was started again", node, readyTry, hung)
+				return fmt.Errorf("%s was still not ready %s after the faults were healed (%s), and became ready only after a restart", node, readyTry, hung)
 			}
 			return nil
 		}

@@ -54,14 +54,14 @@ func kindNamed(name string) (Kind, error) {
 			return k, nil
 		}
 	}
-	return Kind{}, fmt.Errorf("no fault is called %q", name)
+	return Kind{}, fmt.Errorf("unknown fault %q", name)
 }
 
 // Select returns the named kinds in the order of Kinds. A name is that of a kind or a family, or "all".
 func Select(names ...string) ([]Kind, error) {
 	for _, name := range names {
 		if !slices.ContainsFunc(table, func(k Kind) bool { return k.matches(name) }) {
-			return nil, fmt.Errorf("no fault and no family of faults is called %q", name)
+			return nil, fmt.Errorf("unknown fault or fault family %q", name)
 		}
 	}
 	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return !slices.ContainsFunc(names, k.matches) }), nil
@@ -73,9 +73,9 @@ func (k Kind) matches(name string) bool { return name == k.Name || name == k.Fam
 func (k Kind) unfit(o Options) error {
 	switch {
 	case o.Nodes < k.Nodes:
-		return fmt.Errorf("it needs %d nodes", k.Nodes)
+		return fmt.Errorf("the fault needs at least %d nodes", k.Nodes)
 	case k.Bursts && !o.Bursts:
-		return errors.New("no workload takes bursts")
+		return errors.New("the workload does not support request bursts")
 	case o.Target == nil:
 		return nil
 	}

@@ -106,7 +106,7 @@ func (o *observer) lastBefore(node string, t time.Time) observation {
 			return s
 		}
 	}
-	return observation{node: node, err: errors.New("it was never asked")}
+	return observation{node: node, err: errors.New("no status request has completed yet")}
 }
 
 // leadership names the node that claims to lead in the highest term. It is zero if no node does.
@@ -160,9 +160,9 @@ func (o *observer) awaitReady(ctx context.Context, node string, patience time.Du
 func (o *observer) describe(node string) string {
 	last := o.lastBefore(node, time.Now())
 	if last.err != nil {
-		return "does not answer: " + last.err.Error()
+		return "no response: " + last.err.Error()
 	}
-	return fmt.Sprintf("is %s in term %d", last.sample.Role, last.sample.Term)
+	return fmt.Sprintf("role %s in term %d", last.sample.Role, last.sample.Term)
 }
 
 // Observe samples all nodes until ctx ends, for a history that shows them before and after the faults too. Run does so by itself if no

@@ -155,12 +155,12 @@ func TestPlanSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	assert.Len(t, reasons, 3)
 	assert.Contains(t, reasons["power-loss-one"], "not possible here")
 	assert.Contains(t, reasons["partition-ring"], "5 nodes")
-	assert.Contains(t, reasons["overload"], "no workload")
+	assert.Contains(t, reasons["overload"], "does not support request bursts")
 	for _, e := range s.Entries {
 		assert.Equal(t, "kill-one", e.Kind)
 	}
 	s = planned(t, 1, Options{Nodes: 3, Duration: time.Minute, Target: plainFake{place}}, "rotation", "kill-one")
-	assert.Contains(t, s.String(), "without rotation: rotate: it needs real processes")
+	assert.Contains(t, s.String(), "skipped rotation: rotate: it needs real processes")
 }
 
 func TestAPlanOfImpossibleFaultsFailsWithTheReasons(t *testing.T) {
@@ -169,7 +169,7 @@ func TestAPlanOfImpossibleFaultsFailsWithTheReasons(t *testing.T) {
 	o := Options{Nodes: 3, Duration: time.Minute, Target: place, Pairs: [][2]string{{"power-loss-one", "delay"}}}
 	s, err := Plan(1, []string{"clock-jump", "partition-ring"}, o)
 	require.ErrorIs(t, err, ErrUnsupported)
-	assert.EqualError(t, err, "not possible here: partition-ring: it needs 5 nodes; clock-jump: clock; power-loss-one: power-loss")
+	assert.EqualError(t, err, "not possible here: partition-ring: the fault needs at least 5 nodes; clock-jump: clock; power-loss-one: power-loss")
 	assert.Len(t, s.Omitted, 3)
 
 	_, err = Plan(1, []string{"clock-jump", "kill-one"}, o)
@@ -206,10 +206,10 @@ func TestAScheduleThatCannotBeRunIsRefused(t *testing.T) {
 	good := planned(t, 9, Options{Nodes: 3, Duration: time.Minute}, "kill-one")
 	require.GreaterOrEqual(t, len(good.Entries), 2)
 	for name, spoil := range map[string]func(*Schedule){
-		"no fault is called": func(s *Schedule) { s.Entries[1].Kind = "kill-two" },
-		"that of another":    func(s *Schedule) { s.Entries[1].Name = s.Entries[0].Name },
-		"lasts 0s":           func(s *Schedule) { s.Entries[1].For = 0 },
-		"not one of 3 nodes": func(s *Schedule) { s.Entries[1].Order = []int{0, 1, 1} },
+		"unknown fault":            func(s *Schedule) { s.Entries[1].Kind = "kill-two" },
+		"duplicate name":           func(s *Schedule) { s.Entries[1].Name = s.Entries[0].Name },
+		"duration 0s":              func(s *Schedule) { s.Entries[1].For = 0 },
+		"each of the 3 nodes once": func(s *Schedule) { s.Entries[1].Order = []int{0, 1, 1} },
 	} {
 		bad := good.Keep(0, 1)
 		spoil(&bad)

@@ -81,7 +81,7 @@ func (s Schedule) Keep(indexes ...int) Schedule {
 func (s Schedule) Write(out io.Writer) error {
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
-		return fmt.Errorf("write schedule: %w", err)
+		return fmt.Errorf("failed to write the fault schedule: %w", err)
 	}
 	_, err = out.Write(append(text, '\n'))
 	return err
@@ -93,7 +93,7 @@ func ReadSchedule(in io.Reader) (Schedule, error) {
 	decoder := json.NewDecoder(in)
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&s); err != nil {
-		return Schedule{}, fmt.Errorf("read schedule: %w", err)
+		return Schedule{}, fmt.Errorf("failed to read the fault schedule: %w", err)
 	}
 	return s, s.Validate()
 }
@@ -106,19 +106,19 @@ func (s Schedule) Validate() error {
 			return fmt.Errorf("schedule entry %d: %w", e.Index, err)
 		}
 		if e.Name == "" || names[e.Name] {
-			return fmt.Errorf("schedule entry %d: its name %q is empty or that of another", e.Index, e.Name)
+			return fmt.Errorf("schedule entry %d: empty or duplicate name %q", e.Index, e.Name)
 		}
 		names[e.Name] = true
 		if e.At < 0 || e.For <= 0 {
-			return fmt.Errorf("schedule entry %d: begins at %s and lasts %s", e.Index, time.Duration(e.At), time.Duration(e.For))
+			return fmt.Errorf("schedule entry %d: invalid start time %s or duration %s", e.Index, time.Duration(e.At), time.Duration(e.For))
 		}
 		for i, n := range slices.Sorted(slices.Values(e.Order)) {
 			if i != n || len(e.Order) != s.Nodes {
-				return fmt.Errorf("schedule entry %d: its order is not one of %d nodes", e.Index, s.Nodes)
+				return fmt.Errorf("schedule entry %d: the node order must list each of the %d nodes once", e.Index, s.Nodes)
 			}
 		}
 		if len(e.Order) == 0 {
-			return fmt.Errorf("schedule entry %d: no order of nodes", e.Index)
+			return fmt.Errorf("schedule entry %d: the node order is missing", e.Index)
 		}
 	}
 	return nil
@@ -132,16 +132,16 @@ func (s Schedule) String() string {
 		fmt.Fprintf(&text, "%8s for %7s  %s%s\n", time.Duration(e.At).Round(time.Millisecond), time.Duration(e.For).Round(time.Millisecond), e.Name, e.words())
 	}
 	for _, l := range s.Omitted {
-		fmt.Fprintf(&text, "without %s: %s\n", l.Kind, l.Reason)
+		fmt.Fprintf(&text, "skipped %s: %s\n", l.Kind, l.Reason)
 	}
 	return text.String()
 }
 
 // words describes the choices of an entry.
 func (e Entry) words() string {
-	first := fmt.Sprintf("nodes by number %v", e.Order)
+	first := fmt.Sprintf("node order %v", e.Order)
 	if e.Leader {
-		first = "whoever leads"
+		first = "the current leader"
 	}
 	words := []string{first}
 	say := func(is bool, format string, args ...any) {
@@ -149,15 +149,15 @@ func (e Entry) words() string {
 			words = append(words, fmt.Sprintf(format, args...))
 		}
 	}
-	say(e.Inward, "inward")
-	say(e.Wide, "everywhere")
-	say(e.Delay != 0, "by %s", time.Duration(e.Delay))
-	say(e.Jitter != 0, "give or take %s", time.Duration(e.Jitter))
-	say(e.Loss != 0, "%.0f %% lost", 100*e.Loss)
-	say(e.Offset != 0, "off by %s", time.Duration(e.Offset))
-	say(len(e.Rates) > 0, "rates %.2v", e.Rates)
+	say(e.Inward, "incoming traffic")
+	say(e.Wide, "all nodes")
+	say(e.Delay != 0, "delay %s", time.Duration(e.Delay))
+	say(e.Jitter != 0, "jitter %s", time.Duration(e.Jitter))
+	say(e.Loss != 0, "%.0f%% packet loss", 100*e.Loss)
+	say(e.Offset != 0, "clock offset %s", time.Duration(e.Offset))
+	say(len(e.Rates) > 0, "clock rates %.2v", e.Rates)
 	say(e.Damage != "", "%s", e.Damage)
-	say(e.Factor != 0, "times %d", e.Factor)
+	say(e.Factor != 0, "%d times the load", e.Factor)
 	say(e.Writing, "writes")
 	say(e.Pair != "", "pair %s", e.Pair)
 	return " (" + strings.Join(words, ", ") + ")"

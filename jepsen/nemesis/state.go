@@ -155,7 +155,7 @@ func (w *wantedState) pause(fault string, nodes []string) error {
 }
 
 // errKilled means that a node had to be killed.
-var errKilled = errors.New("did not end in good order and was killed")
+var errKilled = errors.New("did not shut down gracefully and was killed")
 
 // stop ends a running node gracefully, and kills it if it does not end. The caller holds its lock.
 func (w *wantedState) stop(ctx context.Context, node string) error {
@@ -254,7 +254,7 @@ func (w *wantedState) applyLocked(ctx context.Context, node string) error {
 		s.now.paused = ok(w.target.Pause(node))
 	}
 	if s.doubt = failed != nil; s.doubt {
-		return fmt.Errorf("set the state of %s: %w", node, failed)
+		return fmt.Errorf("failed to inject or heal faults on %s: %w", node, failed)
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func (w *wantedState) revive(ctx context.Context, node string, force bool) (bool
 		return false, nil
 	}
 	if err := w.target.Kill(node); err != nil {
-		return false, fmt.Errorf("revive %s: %w", node, err)
+		return false, fmt.Errorf("failed to restart %s: %w", node, err)
 	}
 	s.up = false
 	return true, w.applyLocked(ctx, node)

@@ -13,7 +13,7 @@ import (
 func (w *wantedState) harm(node, fault string, d Damage, seed uint64) (string, error) {
 	defer w.lock(node)()
 	if w.states[node].up {
-		return "", fmt.Errorf("damage %s: it runs", node)
+		return "", fmt.Errorf("cannot corrupt the files of %s while it is running", node)
 	}
 	if err := w.target.Keep(node); err != nil {
 		return "", err
@@ -32,7 +32,7 @@ func (w *wantedState) markDamaged(node, fault string) error {
 	nodes := append(slices.Collect(maps.Values(w.damaged)), node)
 	slices.Sort(nodes)
 	if nodes = slices.Compact(nodes); len(nodes) > minority(len(w.nodes)) {
-		return fmt.Errorf("damage of %s would be the loss of more than %d nodes", strings.Join(nodes, ", "), minority(len(w.nodes)))
+		return fmt.Errorf("cannot destroy the data of %s: the cluster tolerates the loss of at most %d nodes", strings.Join(nodes, ", "), minority(len(w.nodes)))
 	}
 	w.damaged[fault] = node
 	return nil
@@ -49,7 +49,7 @@ func (w *wantedState) markRepaired(fault string) {
 func (w *wantedState) restore(node, fault string) error {
 	defer w.lock(node)()
 	if w.states[node].up {
-		return fmt.Errorf("give %s its files back: it runs", node)
+		return fmt.Errorf("cannot restore the files of %s while it is running", node)
 	}
 	if err := w.target.Restore(node); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (w *wantedState) claim(c claim, nodes ...string) error {
 	defer w.mu.Unlock()
 	for _, node := range nodes {
 		if _, taken := w.claims[node]; taken || w.leftOut[node] != "" {
-			return fmt.Errorf("the files of %s are being harmed already, or it is out", node)
+			return fmt.Errorf("another fault is already changing the files of %s, or has stopped that node permanently", node)
 		}
 	}
 	for _, node := range nodes {
@@ -120,7 +120,7 @@ func (w *wantedState) rebuild(ctx context.Context, fault string) (told string, e
 	defer w.lock(w.nodes...)()
 	for _, node := range w.nodes {
 		if w.states[node].up {
-			return "", fmt.Errorf("rebuild for %s: %s runs", fault, node)
+			return "", fmt.Errorf("%s cannot restore the cluster from a backup while %s is running", fault, node)
 		}
 	}
 	if told, err = w.target.(Operator).Rebuild(ctx); err != nil {

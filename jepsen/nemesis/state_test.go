@@ -178,8 +178,8 @@ func TestNoMoreThanAMinorityIsDamaged(t *testing.T) {
 func TestFilesOfARunningNodeAreLeftAlone(t *testing.T) {
 	withState(t, func(t *testing.T, w *wantedState, _ *fake) {
 		_, err := w.harm("node-1", "a", Wipe, 1)
-		require.ErrorContains(t, err, "it runs")
-		require.ErrorContains(t, w.restore("node-1", "a"), "it runs")
+		require.ErrorContains(t, err, "while it is running")
+		require.ErrorContains(t, w.restore("node-1", "a"), "while it is running")
 	})
 }
 

@@ -41,13 +41,13 @@ var turns = slices.Concat(
 		Does:  "is partitioned from the other nodes; clients still reach it.",
 		start: cutOff, effect: firstOf(disturbance, dropped)}),
 	inBothRoles(Kind{Name: "deaf", Family: Partitioning, Needs: []Capability{CanLoseTrafficOneWay},
-		Does:  "gets no packets from the other nodes; they get its packets.",
+		Does:  "can send packets to the other nodes, but receives none from them.",
 		start: oneWay, draw: func(_ *rand.Rand, c *Choice) { c.Inward = true }, effect: firstOf(disturbance, dropped)}),
 	inBothRoles(Kind{Name: "unheard", Family: Partitioning, Needs: []Capability{CanLoseTrafficOneWay},
-		Does:  "gets the packets of the other nodes; they get none from it.",
+		Does:  "receives packets from the other nodes, but cannot send any to them.",
 		start: oneWay, effect: firstOf(disturbance, dropped)}),
 	[]Kind{{Name: "follower-cut-from-leader", Family: Partitioning, Nodes: 3,
-		Does:    "A follower and the leader do not reach each other; all other links work.",
+		Does:    "A follower and the leader cannot reach each other; all other links work.",
 		targets: aFollower, start: cutFromLeader, effect: firstOf(disturbance, dropped)}},
 	inBothRoles(Kind{Name: "lossy", Family: Packets, Needs: []Capability{CanLosePackets},
 		Does:  "loses 10 to 30 % (--packet-loss) of the packets from and to nodes and clients.",
@@ -66,7 +66,7 @@ var turns = slices.Concat(
 			Does:    "The nodes are restarted gracefully, each as soon as the previous one is ready.",
 			targets: allNodes, run: restartEach, effect: restarted},
 		{Name: "all-killed", Family: Killing, set: allNodesSet, Longest: 5 * time.Second,
-			Does:    "All nodes are killed at once, and restarted. The clients only have to recover.",
+			Does:    "All nodes are killed at once, and restarted. Electors may lose their Leases, but must recover.",
 			targets: allNodes, start: kill, effect: silent},
 		{Name: "flood-lists", Family: Load, run: flood,
 			Does: "Another user lists 5,000 Leases of 1 kB from 200 goroutines."},
@@ -105,7 +105,7 @@ func SelectTurns(names ...string) ([]Kind, error) {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(turns, func(k Kind) bool { return matches(k, name) }) {
-			return nil, fmt.Errorf("no fault that comes in turns, and no set of them, is called %q", name)
+			return nil, fmt.Errorf("unknown fault or fault set %q for --workload holders", name)
 		}
 	}
 	return slices.DeleteFunc(Turns(), func(k Kind) bool {
@@ -121,7 +121,7 @@ func PlanTurns(seed uint64, names []string, o Options) (Schedule, error) {
 		return Schedule{}, err
 	}
 	if o.Nodes < 1 || o.Interval <= 0 {
-		return Schedule{}, fmt.Errorf("plan for %d nodes with faults of %s", o.Nodes, o.Interval)
+		return Schedule{}, fmt.Errorf("cannot plan faults for %d nodes with a fault duration of %s", o.Nodes, o.Interval)
 	}
 	s := Schedule{Seed: seed, Nodes: o.Nodes, Duration: Span(o.Duration)}
 	kinds := slices.DeleteFunc(selected, func(k Kind) bool {

@@ -24,7 +24,7 @@ type chart struct {
 // swatch explains the colour of a class.
 type swatch struct{ class, text string }
 
-var outcomeLegend = []swatch{{"a-ok", "done"}, {"a-fail", "refused"}, {"a-info", "unknown outcome"}}
+var outcomeLegend = []swatch{{"a-ok", "succeeded"}, {"a-fail", "rejected"}, {"a-info", "unknown outcome"}}
 
 // plot is one panel of a chart. Its y coordinates count from its own top.
 type plot struct {
@@ -61,7 +61,7 @@ func (ch chart) svg(h *history.History) []byte {
 		c.line("grid", c.x(t), top, c.x(t), y)
 		c.text("small soft mid", c.x(t), y+15, time.Duration(t).String())
 	}
-	c.text("small soft mid", pictureWidth/2, y+31, "time since the run began")
+	c.text("small soft mid", pictureWidth/2, y+31, "time since the run started")
 	return c.bytes("chart", ch.title, y+40)
 }
 

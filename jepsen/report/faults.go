@@ -32,16 +32,16 @@ func faultEnd(w *history.Window, end int64) int64 {
 func describeFault(w *history.Window) string {
 	s := w.Name
 	if len(w.Nodes) > 0 {
-		s += " at " + strings.Join(w.Nodes, ", ")
+		s += " on " + strings.Join(w.Nodes, ", ")
 	}
 	if w.Stop == history.Never {
-		s += fmt.Sprintf(", from %s on", at(w.Start))
+		s += fmt.Sprintf(", from %s until the end of the run", at(w.Start))
 	} else {
 		s += fmt.Sprintf(", from %s to %s (%s)", at(w.Start), at(w.Stop), span(w.Stop-w.Start))
 	}
 	switch {
 	case w.Error != "":
-		s += "; could not be done: " + w.Error
+		s += "; failed to inject: " + w.Error
 	case w.Effect != "":
 		s += "; effect: " + w.Effect
 	default:

@@ -52,10 +52,10 @@ const lagBins = chartRight - chartLeft // one for each pixel
 
 // lag draws how many revisions each node was behind the most advanced one, and which node led.
 func lag(h *history.History) []byte {
-	ch := chart{title: "How far nodes were behind", note: "revisions behind the most advanced node, as the nodes reported, on a log axis",
-		legend: []swatch{{"leads", "leads"}, {"mute", "does not answer"}}}
+	ch := chart{title: "Replication lag", note: "revisions behind the most advanced node, as reported by each node (log scale)",
+		legend: []swatch{{"leads", "leader"}, {"mute", "not responding"}}}
 	if len(h.Samples) == 0 {
-		ch.note = "this run has no samples of nodes"
+		ch.note = "this run has no node status samples"
 	}
 	byNode := statuses(h)
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {

@@ -51,7 +51,7 @@ func latency(h *history.History) []byte {
 		took := int64(math.Pow10(d))
 		ticks = append(ticks, tick{y(took), time.Duration(took).String()})
 	}
-	ch := chart{title: "How long operations took", note: "one dot for each operation, at the time of its call, on a log axis", legend: outcomeLegend}
+	ch := chart{title: "Latency", note: "one dot for each operation, at the time its request was sent (log scale)", legend: outcomeLegend}
 	for _, name := range names {
 		ch.plots = append(ch.plots, plot{name, plotHeight, ticks, quantiles(points[name]), func(c *canvas) { c.dots(points[name], y) }})
 	}
@@ -80,11 +80,11 @@ func quantiles(points []point) []figure {
 		}
 	}
 	slices.Sort(took)
-	calls := figure{"calls", english.Number(len(points))}
+	calls := figure{"requests", english.Number(len(points))}
 	if n := len(took); n > 0 {
-		return []figure{calls, {"median", span(took[n/2])}, {"99 %", span(took[n*99/100])}, {"worst", span(took[n-1])}}
+		return []figure{calls, {"median", span(took[n/2])}, {"p99", span(took[n*99/100])}, {"worst", span(took[n-1])}}
 	}
-	return []figure{calls, {"none done", ""}}
+	return []figure{calls, {"none succeeded", ""}}
 }
 
 // mostDots bounds the dots of each outcome in a plot.

@@ -60,7 +60,7 @@ func TestEachBandIsLabelled(t *testing.T) {
 	h, _ := s.finish(t, t.TempDir())
 	picture := string(rate(h))
 	for _, w := range h.Windows {
-		assert.Contains(t, picture, w.Name+" at ", "what the mouse finds")
+		assert.Contains(t, picture, w.Name+" on ", "what the mouse finds")
 		assert.Contains(t, picture, ">"+w.Kind, "its lane's name")
 	}
 	for _, name := range families {

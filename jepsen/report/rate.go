@@ -19,7 +19,7 @@ func rate(h *history.History) []byte {
 	if n := int64(len(h.Operations) + 1); n < 4*rateBins*int64(len(names)) { // a step should hold some operations of each kind
 		width = max(width, min(h.End*int64(len(names))*4/n, h.End/40))
 	}
-	ch := chart{title: "Operations a second", note: "by the time of their end, outcomes stacked, in steps of " + span(width), legend: outcomeLegend}
+	ch := chart{title: "Operations per second", note: "by completion time, stacked by outcome, in intervals of " + span(width), legend: outcomeLegend}
 	for _, name := range names {
 		ch.plots = append(ch.plots, ratePlot(name, points[name], width, h.End))
 	}
@@ -44,7 +44,7 @@ func ratePlot(name string, points []point, width, end int64) plot {
 			c.area("a-"+string(outcome), layers[i][:end/width+1], width, y)
 		}
 	}}
-	for i, word := range []string{"done", "refused", "unknown"} {
+	for i, word := range []string{"succeeded", "rejected", "unknown"} {
 		p.figures = append(p.figures, figure{word, english.Number(totals[i])})
 	}
 	for _, rate := range []float64{0, highest / 2, highest} {

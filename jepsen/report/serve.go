@@ -34,17 +34,17 @@ const (
 func Serve(ctx context.Context, store, addr string, ready func(url string)) error {
 	host, port, err := net.SplitHostPort(cmp.Or(addr, defaultAddress))
 	if err != nil {
-		return fmt.Errorf("serve the runs: %w", err)
+		return fmt.Errorf("failed to serve the reports: %w", err)
 	}
 	host = cmp.Or(host, "127.0.0.1")
 	root, err := os.OpenRoot(store)
 	if err != nil {
-		return fmt.Errorf("serve the runs: %w", err)
+		return fmt.Errorf("failed to serve the reports: %w", err)
 	}
 	defer root.Close()
 	listener, err := net.Listen("tcp", net.JoinHostPort(host, port))
 	if err != nil {
-		return fmt.Errorf("serve the runs: %w", err)
+		return fmt.Errorf("failed to serve the reports: %w", err)
 	}
 	handler := Handler(root)
 	if isLoopback(host) {
@@ -56,7 +56,7 @@ func Serve(ctx context.Context, store, addr string, ready func(url string)) erro
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })() // a browser can repeat a request that this breaks off
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve the runs: %w", err)
+		return fmt.Errorf("failed to serve the reports: %w", err)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func loopbackOnly(next http.Handler) http.Handler {
 			host = name
 		}
 		if !isLoopback(host) {
-			http.Error(w, "the host must be localhost", http.StatusForbidden)
+			http.Error(w, "the Host header must be localhost or a loopback address", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -124,7 +124,7 @@ func (b *browser) list(w http.ResponseWriter, r *http.Request) {
 	}
 	from, err := strconv.Atoi(cmp.Or(r.FormValue("from"), "0"))
 	if err != nil || from < 0 {
-		http.Error(w, "from is not a number", http.StatusBadRequest)
+		http.Error(w, "the from parameter must be a non-negative integer", http.StatusBadRequest)
 		return
 	}
 	from = min(from, len(rows))
@@ -164,7 +164,7 @@ func (b *browser) runs() ([]row, error) {
 				continue // not a run
 			}
 			one.Run.Began = info.ModTime()
-			one.Sentence = "not judged yet"
+			one.Sentence = "not checked yet"
 		default:
 			one.Sentence = err.Error()
 		}

@@ -67,7 +67,7 @@ func TestTheNewestRunIsListedFirst(t *testing.T) {
 	h := handler(t)
 	page := ask(t, h, "/").Body.String()
 	inOrder(t, page, "2026-12-01 03:03:04", "FAIL", "register,watch", "sentence of 20261201T020000Z-a &lt;b&gt;", "2026-12-01 02:03:04", "PASS")
-	assert.Contains(t, page, "not judged yet")
+	assert.Contains(t, page, "not checked yet")
 	page = ask(t, h, "/?verdict=pass").Body.String()
 	assert.Contains(t, page, "20261201T010000Z-b")
 	assert.NotContains(t, page, "20261201T020000Z-a")

@@ -84,14 +84,14 @@ func find(h *history.History, wanted func(int64) bool) map[int64]step {
 		}
 		for j := range s.Changes {
 			if c := &s.Changes[j]; wanted(c.Index) {
-				found[c.Index] = step{Line: c.Index, From: c.Time, To: c.Time, Client: s.Process, Node: s.Node, What: "its watch is sent " + describeEvent(c.Change),
+				found[c.Index] = step{Line: c.Index, From: c.Time, To: c.Time, Client: s.Process, Node: s.Node, What: "receives the watch event " + describeEvent(c.Change),
 					Short: eventLabel(c.Change), Class: "event", Outcome: history.Seen}
 			}
 		}
 	}
 	for i := range h.Samples {
 		if e := &h.Samples[i]; wanted(e.Index) && e.Sample != nil {
-			found[e.Index] = step{Line: e.Index, From: e.Time, To: e.Time, Client: e.Process, Node: e.Node, What: "reports: " + describeSample(e.Sample), Short: "status",
+			found[e.Index] = step{Line: e.Index, From: e.Time, To: e.Time, Client: e.Process, Node: e.Node, What: "node status: " + describeSample(e.Sample), Short: "status",
 				Class: "sample", Outcome: history.Probe}
 		}
 	}
@@ -107,7 +107,7 @@ func find(h *history.History, wanted func(int64) bool) map[int64]step {
 	}
 	for i := range h.Censuses {
 		if e := &h.Censuses[i]; wanted(e.Index) && e.Census != nil {
-			found[e.Index] = step{Line: e.Index, From: e.Time, To: e.Time, Client: e.Process, What: "counts identity Leases: " + counted(e.Census), Short: "counts",
+			found[e.Index] = step{Line: e.Index, From: e.Time, To: e.Time, Client: e.Process, What: "lists identity Leases: " + counted(e.Census), Short: "identity Leases",
 				Class: "sample", Outcome: history.Count}
 		}
 	}
@@ -125,22 +125,22 @@ func tenureStep(h *history.History, i int) step {
 	when := cmp.Or(e.Tenure.At, e.Time)
 	s := step{Line: e.Index, From: when, To: when, Client: e.Process, What: "believes that it holds " + e.Tenure.Key, Short: "holds " + e.Tenure.Key, Class: "tenure", Outcome: e.Type}
 	if e.Type == history.Yield {
-		s.What, s.Short = "no longer believes that it holds "+e.Tenure.Key, "yields"
+		s.What, s.Short = "no longer believes that it holds "+e.Tenure.Key, "stops leading"
 	} else {
 		s.To, s.Answer = history.Never, "until the end of the run"
 		for j := i + 1; j < len(h.Tenures); j++ {
 			if next := &h.Tenures[j]; next.Process == e.Process && next.Tenure != nil && next.Tenure.Key == e.Tenure.Key && next.Type == history.Yield {
 				s.To = max(cmp.Or(next.Tenure.At, next.Time), when)
-				s.Answer = "until it yields"
+				s.Answer = "until it stops leading"
 				break
 			}
 		}
 	}
 	switch {
 	case e.Tenure.Disturb:
-		s.What += " (its process was disturbed)"
+		s.What += " (the harness paused this elector at times, or skewed its clock)"
 	case e.Tenure.Cut:
-		s.What += " (its process was cut off now and then)"
+		s.What += " (the harness partitioned this elector at times)"
 	}
 	return s
 }
@@ -152,7 +152,7 @@ func standingStep(e *history.Event) step {
 	if e.Type == history.Leave {
 		s.What, s.Short = "is no longer a candidate for "+e.Standing.Key, "leaves"
 	}
-	s.What += ", of emulation version " + e.Standing.Emulation + " and binary version " + e.Standing.Binary
+	s.What += ", with emulation version " + e.Standing.Emulation + " and binary version " + e.Standing.Binary
 	return s
 }
 
@@ -160,7 +160,7 @@ func standingStep(e *history.Event) step {
 func counted(c *history.Census) string {
 	var leases []string
 	for _, lease := range c.Leases {
-		leases = append(leases, fmt.Sprintf("%s renewed at %d", lease.Name, lease.Revision))
+		leases = append(leases, fmt.Sprintf("%s renewed at revision %d", lease.Name, lease.Revision))
 	}
 	return fmt.Sprintf("%d as of revision %d: %s", len(leases), c.Revision, strings.Join(leases, ", "))
 }

@@ -56,7 +56,7 @@ func swimlanes(h *history.History, all, context []step, active []string, nodes [
 		s.drawStep(one)
 	}
 	s.drawTimes(top, y)
-	return s.bytes("swim", "the operations concerned over time, clients above, nodes below", y+34)
+	return s.bytes("swim", "timeline of the operations involved, with clients above and nodes below", y+34)
 }
 
 // timeRange returns the time that a picture of steps shows. Watches and faults may last long, so their start and end do not count, unless
@@ -187,7 +187,7 @@ func (s *swim) drawNode(top float64, node string, windows []history.Window, samp
 	for first, end := range phases(samples) {
 		if from, to := s.x(first.at), s.x(end); first.Role == "leader" && from < to {
 			s.rect("leads", from, to, y-13, 3)
-			s.text("small soft end", to-4, y+12, fit(fmt.Sprintf("leads, term %d", first.Term), 10, to-from))
+			s.text("small soft end", to-4, y+12, fit(fmt.Sprintf("leader, term %d", first.Term), 10, to-from))
 		}
 	}
 	return s.drawLane(top, y, node)
@@ -251,5 +251,5 @@ func (s *swim) drawTimes(top, bottom float64) {
 			free = x + textWidth(label, 10) + 6
 		}
 	}
-	s.text("small soft", swimLeft, bottom+28, "Time since the run began; long pauses are shortened. Faint: other operations on the same objects. Dashed: unknown outcome.")
+	s.text("small soft", swimLeft, bottom+28, "Time since the run started; long pauses are shortened. Faint: other operations on the same objects. Dashed: unknown outcome.")
 }

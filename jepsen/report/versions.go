@@ -68,7 +68,7 @@ func historyOf(h *history.History, key string, concerned map[int64]bool) keyHist
 	slices.SortStableFunc(rows, func(a, b keyRow) int { return cmp.Compare(a.Revision, b.Revision) })
 	for _, row := range unplaced { // each goes before the first write that was called later
 		if row.id != "" && slices.ContainsFunc(rows, func(r keyRow) bool { return r.Line == 0 && r.id == row.id }) {
-			row.What += " (unanswered, but a client saw it)"
+			row.What += " (not acknowledged, but a client saw its result)"
 		}
 		i := slices.IndexFunc(rows, func(r keyRow) bool { return r.Line != 0 && r.Called > row.Called })
 		if i < 0 {

@@ -53,16 +53,16 @@ func verb(f string) string { return strings.Replace(f, history.Get, "read", 1) }
 func describeRequest(f string, r *history.Request) string {
 	p := phrase{verb(f) + " " + cmp.Or(strings.TrimPrefix(r.Key, "/"), "all namespaces")}
 	p.addIf(r.Generate, "with a generated name")
-	p.addIf(f == history.Put, "without a revision")
+	p.addIf(f == history.Put, "without a resourceVersion")
 	switch {
 	case history.Writes(f):
 		p.addIf(r.Revision != "", "if still at revision ", r.Revision)
 	case r.Revision == "0":
 		p = append(p, "at any revision")
 	case f == history.Watch:
-		p.addIf(r.Revision != "", "everything after revision ", r.Revision)
+		p.addIf(r.Revision != "", "changes after revision ", r.Revision)
 	default:
-		p.addIf(r.Revision != "", cmp.Or(r.Match, "at least as of revision"), " ", r.Revision)
+		p.addIf(r.Revision != "", cmp.Or(r.Match, "not older than revision"), " ", r.Revision)
 	}
 	p.addIf(r.Page > 0, "page ", r.Page+1)
 	p.addIf(r.Group != "", "group ", r.Group)
@@ -74,11 +74,11 @@ func describeRequest(f string, r *history.Request) string {
 // describeAnswer describes an answer.
 func describeAnswer(outcome history.Type, a *history.Answer) string {
 	if a == nil {
-		return "no answer, unknown outcome"
+		return "no response, unknown outcome"
 	}
 	var p phrase
 	p.addIf(outcome == history.Info, "unknown outcome")
-	p.addIf(outcome == history.Fail, "refused")
+	p.addIf(outcome == history.Fail, "rejected")
 	p.addIf(a.Code != 0, a.Code)
 	p.addIf(a.Reason != "", a.Reason)
 	if a.Version != nil {
@@ -99,7 +99,7 @@ func describeVersion(v *history.Version) string {
 
 // content describes the fields of a version that workloads write.
 func content(v *history.Version) (p phrase) {
-	p.addIf(v.Holder != "", "holder ", v.Holder, " (", v.Transitions, ")")
+	p.addIf(v.Holder != "", "holder ", v.Holder, " (leaseTransitions ", v.Transitions, ")")
 	p.addIf(v.Group != "", "group ", v.Group)
 	p.addIf(len(v.Elements) > 0, "elements ", lastWords(v.Elements, 12))
 	return p
@@ -112,7 +112,7 @@ func operationLabel(f string, outcome history.Type, a *history.Answer) string {
 	case a == nil, outcome == history.Info:
 		return verb + " ?"
 	case outcome == history.Fail && a.Code != 0:
-		return fmt.Sprintf("%s refused %d", verb, a.Code)
+		return fmt.Sprintf("%s rejected %d", verb, a.Code)
 	case outcome == history.Fail:
 		return verb + " failed"
 	case a.Version != nil && history.Writes(f):
@@ -160,18 +160,18 @@ func describeStream(s *history.Stream) string {
 	}
 	text := "open, " + english.Count(len(s.Changes), "event")
 	if s.Ended != history.Never {
-		text += ", ended at " + at(s.Ended) + " by " + s.Reason
+		text += ", closed at " + at(s.Ended) + " (reason: " + s.Reason + ")"
 	}
 	return text
 }
 
 func describeSample(s *history.Sample) string {
 	if s.Error != "" {
-		return "no answer, " + s.Error
+		return "no response: " + s.Error
 	}
 	text := fmt.Sprintf("%s in term %d, revision %d", cmp.Or(s.Role, "role unknown"), s.Term, s.Revision)
 	if s.Hash != "" {
-		text += fmt.Sprintf(", state %s at index %d", clip(s.Hash, 16), s.HashIndex)
+		text += fmt.Sprintf(", state hash %s at log index %d", clip(s.Hash, 16), s.HashIndex)
 	}
 	return text
 }

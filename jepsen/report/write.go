@@ -43,7 +43,7 @@ func WriteFile(dir, name string, write func(io.Writer) error) error {
 func WriteJSON(dir, name string, value any) error {
 	data, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
+		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
 	return os.WriteFile(filepath.Join(dir, name), append(data, '\n'), 0o644)
 }
@@ -55,7 +55,7 @@ func ReadJSON[T any](folder fs.FS, name string) (value T, err error) {
 		err = json.Unmarshal(data, &value)
 	}
 	if err != nil {
-		return value, fmt.Errorf("read %s of the run: %w", name, err)
+		return value, fmt.Errorf("failed to read the run's %s: %w", name, err)
 	}
 	return value, nil
 }
