@@ -97,6 +97,9 @@ func printOutcome(cmd *cobra.Command, outcome jepsen.Outcome) error {
 	fmt.Fprintln(cmd.OutOrStdout(), outcome.Coverage)
 	for _, g := range results.Guarantees {
 		fmt.Fprintf(cmd.OutOrStdout(), "%-12s %s\n%-12s %s\n", g.Status+":", g.Text, "", g.Evidence)
+		if g.Command != "" {
+			fmt.Fprintf(cmd.OutOrStdout(), "%-12s To check it: %s\n", "", g.Command)
+		}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s %s; see %s\n", strings.ToUpper(string(outcome.Report.Verdict)), outcome.Report.Sentence,
 		filepath.Join(outcome.Dir, "index.html"))

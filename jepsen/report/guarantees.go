@@ -13,8 +13,9 @@ import (
 // Guarantee is what a run shows about one guarantee.
 type Guarantee struct {
 	Text     string `json:"text"`
-	Status   string `json:"status"`   // "held", "broken" or "not checked"
-	Evidence string `json:"evidence"` // what was checked, the first violation, or what the run lacked and how to get it
+	Status   string `json:"status"`            // "held", "broken" or "not checked"
+	Evidence string `json:"evidence"`          // what was checked, the first violation, or what the run lacked
+	Command  string `json:"command,omitempty"` // a run that has what this one lacked
 }
 
 const held, broken, notChecked = "held", "broken", "not checked"
@@ -31,7 +32,7 @@ type claim struct {
 
 var claims = []claim{
 	{"An acknowledged write is never lost, even if all nodes lose power.", "D1 D2 W11", "",
-		"power loss of all nodes", faultIs("power-loss-all"), "acknowledged write", "make jepsen as root, or sudo bin/jepsen run --mode root --nemesis power-loss-all"},
+		"power loss of all nodes", faultIs("power-loss-all"), "acknowledged write", "sudo bin/jepsen run --mode root --nemesis power-loss-all"},
 	{"Reads are linearizable on every node.", "O5 O7 L1 D3", "O1 O2 O3 O4 O6 L2 L3 L4 L5",
 		"pause or partition between nodes", func(w history.Window) bool { return faultIs("partition", "pause")(w) && w.Kind != "partition-client" }, "read", "make jepsen"},
 	{"resourceVersions only rise.", "V3 V2 V4", "V1 V5",
@@ -79,19 +80,19 @@ func (r *Results) assess(h *history.History) {
 		violation := slices.IndexFunc(findings, func(f check.Finding) bool { // two claims share H1, whose findings name their fault
 			return slices.Contains(all, f.Guarantee) && (f.Guarantee != "H1" || strings.Contains(f.Sentence, "flood-") == (c.fault == "flood"))
 		})
-		g, advice := Guarantee{Text: c.text, Status: notChecked}, " To check it, run "+c.command
+		g := Guarantee{Text: c.text, Status: notChecked, Command: c.command}
 		switch {
 		case violation >= 0:
-			r.Guarantees = append(r.Guarantees, Guarantee{c.text, broken, findings[violation].Sentence})
+			r.Guarantees = append(r.Guarantees, Guarantee{Text: c.text, Status: broken, Evidence: findings[violation].Sentence})
 			continue
 		case !r.ran(codes[0]):
-			g.Evidence = "This workload does not test it." + advice
+			g.Evidence = "This workload does not test it."
 		case len(faults) == 0:
-			g.Evidence = "The run had no " + c.fault + " with a visible effect." + advice
+			g.Evidence = "No " + c.fault + " was injected, or none had a visible effect."
 		case counts[c.unit] == 0:
-			g.Evidence = "The run had no " + c.unit + "." + advice
-		case !r.conclusive():
-			g.Evidence = "The run is invalid or undecided, so it proves nothing."
+			g.Evidence = "The run had no " + c.unit + "."
+		case r.doubt() != "":
+			g.Evidence, g.Command = "No violation was found, but that proves nothing, because "+r.doubt(), ""
 		default:
 			var kinds []string
 			for kind, windows := range groups(faults, kindOf) {
@@ -100,7 +101,7 @@ func (r *Results) assess(h *history.History) {
 			if len(kinds) > 4 {
 				kinds = []string{english.Count(len(kinds), "kind")}
 			}
-			g.Status, g.Evidence = held, fmt.Sprintf("No violation in %s, under %s that could break it (%s).",
+			g.Status, g.Command, g.Evidence = held, "", fmt.Sprintf("No violation in %s, under %s that could break it (%s).",
 				english.Count(counts[c.unit], c.unit), english.Count(len(faults), "fault"), strings.Join(kinds, ", "))
 		}
 		others = append(others, g)
@@ -108,7 +109,7 @@ func (r *Results) assess(h *history.History) {
 	for _, f := range findings {
 		if !listed[f.Guarantee] {
 			listed[f.Guarantee], hadFault[f.Guarantee] = true, true
-			r.Guarantees = append(r.Guarantees, Guarantee{promise(f.Guarantee).Text, broken, f.Sentence})
+			r.Guarantees = append(r.Guarantees, Guarantee{Text: promise(f.Guarantee).Text, Status: broken, Evidence: f.Sentence})
 		}
 	}
 	r.Guarantees, r.Results = append(r.Guarantees, others...), slices.Clone(r.Results)
@@ -126,16 +127,21 @@ func (r *Results) ran(code string) bool {
 	})
 }
 
-// conclusive reports whether the absence of a violation proves anything.
-func (r *Results) conclusive() bool {
-	return !slices.ContainsFunc(r.Findings(), func(f check.Finding) bool { return f.Verdict != check.Broken })
+// doubt returns why the absence of a violation proves nothing, or "" if it does.
+func (r *Results) doubt() string {
+	for _, f := range r.Findings() {
+		if f.Verdict != check.Broken {
+			return f.Sentence
+		}
+	}
+	return ""
 }
 
 // status returns the status of one check. It is valid after assess.
 func (r *Results) status(code string) string {
 	if slices.ContainsFunc(r.Findings(), func(f check.Finding) bool { return f.Guarantee == code && f.Verdict == check.Broken }) {
 		return broken
-	} else if r.ran(code) && r.conclusive() {
+	} else if r.ran(code) && r.doubt() == "" {
 		return held
 	}
 	return notChecked

@@ -98,7 +98,7 @@ func TestARunWithoutPowerLossSaysHowToGetOne(t *testing.T) {
 	verdict := judged(h)
 	require.NoError(t, Write(dir, h, verdict, Run{}))
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "PASS", "An acknowledged write is never lost", "NOT CHECKED", "no power loss of all nodes", "--mode root --nemesis power-loss-all",
+	inOrder(t, page, "PASS", "An acknowledged write is never lost", "NOT CHECKED", "No power loss of all nodes", "--mode root --nemesis power-loss-all",
 		"Reads are linearizable", "HELD", "1 partition-leader", "keeps its Lease", "NOT CHECKED", "make holders", "The longest outage", "All checks", "Checkers")
 	for _, code := range []string{"A1", "D5", "D1"} {
 		assert.Equal(t, 1, strings.Count(page, ">"+code+"<"), "%s has one result", code)
@@ -139,7 +139,7 @@ func TestEveryViolationIsAtTheTop(t *testing.T) {
 		verdict := judged(h)
 		verdict.Results[0].Findings = []check.Finding{{Guarantee: p.Code, Verdict: check.Broken, Sentence: "what happened"}}
 		r := summarize(h, verdict, Run{})
-		assert.Equal(t, Guarantee{r.Guarantees[0].Text, broken, "what happened"}, r.Guarantees[0], p.Code)
+		assert.Equal(t, Guarantee{Text: r.Guarantees[0].Text, Status: broken, Evidence: "what happened"}, r.Guarantees[0], p.Code)
 		assert.NotEmpty(t, r.Guarantees[0].Text, p.Code)
 		assert.NotEqual(t, broken, r.Guarantees[1].Status, p.Code)
 		assert.Equal(t, broken, r.status(p.Code))
