@@ -92,7 +92,7 @@ func contextOf(name, namespace string, config *rest.Config) (context Context, er
 		context.Token = config.BearerToken
 	}
 	if !strings.Contains(context.URL, "://") { // kubectl would speak HTTP without TLS, and send no credentials
-		return Context{}, fmt.Errorf("server %q must begin with https://", context.URL)
+		return Context{}, fmt.Errorf("server %q must start with https://", context.URL)
 	}
 	context.dialer = &dial.Dialer{Timeout: connectTimeout, Unverified: config.Insecure || !strings.HasPrefix(context.URL, "https://")}
 	if config.ExecProvider != nil { // the plugin wraps it, to close the connections when its certificate changes
@@ -103,7 +103,7 @@ func contextOf(name, namespace string, config *rest.Config) (context Context, er
 	}
 	if context.transport.HasCertCallback() {
 		if _, err := context.transport.TLS.GetCertHolder.GetCert(); err != nil {
-			return Context{}, fmt.Errorf("get credentials: %w", err)
+			return Context{}, fmt.Errorf("failed to get credentials: %w", err)
 		}
 	}
 	context.tls, err = transport.TLSConfigFor(context.transport)

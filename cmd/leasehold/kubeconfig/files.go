@@ -40,7 +40,7 @@ func Parse(path string, data []byte) (*api.Config, error) {
 		marks += bytes.Count(data, []byte(mark))
 	}
 	if marks > mostMarks {
-		return nil, errors.New("too many values for a kubeconfig")
+		return nil, errors.New("the file has too many YAML values to be a kubeconfig")
 	}
 	if err := textfile.CheckAliases(data); err != nil {
 		return nil, err

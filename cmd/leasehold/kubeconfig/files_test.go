@@ -41,7 +41,7 @@ func TestFilesWithoutEndAreRefused(t *testing.T) {
 	_, err = Load(write(t, filepath.Join(dir, "aliases"), "x: &s %s\nz: [%s]", strings.Repeat("x", 100_000), strings.Repeat("*s,", 100)))
 	assert.ErrorContains(t, err, "expanding its YAML aliases")
 	_, err = Load(write(t, filepath.Join(dir, "numbers"), "x: [%s]", strings.Repeat("1,", 1<<20)))
-	assert.ErrorContains(t, err, "too many values")
+	assert.ErrorContains(t, err, "too many YAML values")
 	for _, named := range [][2]string{
 		{"certificate-authority: huge", ""}, {"", "tokenFile: /dev/zero"},
 		{"", "client-certificate: /dev/zero, client-key: config"}, {"", "client-certificate: config, client-key: huge"},

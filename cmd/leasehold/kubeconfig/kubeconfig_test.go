@@ -127,7 +127,7 @@ func TestWithoutVariableTheClusterOfTheDirectoryGoesFirst(t *testing.T) {
 	for _, user := range []string{`tokenFile: ../secret`, `exec: {command: touch, args: [ran], apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never}`} {
 		write(t, DevFile, file, url, user)
 		_, err = one(t, "")
-		assert.ErrorContains(t, err, "select this file with --kubeconfig or KUBECONFIG")
+		assert.ErrorContains(t, err, "select this kubeconfig explicitly with --kubeconfig or KUBECONFIG")
 		assert.NoFileExists(t, "ran")
 	}
 	t.Setenv("KUBECONFIG", DevFile)
@@ -275,7 +275,7 @@ func TestNodesOfTwoClustersAreNotMixed(t *testing.T) {
 func TestAServerWithoutSchemeIsRefusedByName(t *testing.T) {
 	_, err := one(t, write(t, filepath.Join(t.TempDir(), "config"), `{current-context: a, contexts: [{name: a, context: {cluster: c, user: u}}],
 		clusters: [{name: c, cluster: {server: "host1:7443"}}], users: [{name: u, user: {token: x}}]}`))
-	assert.ErrorContains(t, err, `server "host1:7443" must begin with https://`)
+	assert.ErrorContains(t, err, `server "host1:7443" must start with https://`)
 }
 
 func TestAFileOfPowerShellIsRead(t *testing.T) {

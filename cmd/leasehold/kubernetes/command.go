@@ -13,11 +13,11 @@ func Command() *cobra.Command {
 		Short: "Print manifests and patches for a Kubernetes cluster",
 		Long: `Print the manifests and patches that connect Leasehold to a Kubernetes cluster. These commands do not contact or change a cluster.
 
-The usual setup stores kube-apiserver's Leases in Leasehold through --etcd-servers-overrides. "manifest" prints the static Pod that runs
-Leasehold on a kubeadm control plane host, and "patch" prints the changes to kube-apiserver. To migrate the Leases of a running cluster,
-follow "leasehold move --help".
+The usual setup stores kube-apiserver's Leases in Leasehold through --etcd-servers-overrides. "manifest" (singular) prints the static Pod
+that runs Leasehold on a kubeadm control plane host, and "patch" prints the changes to kube-apiserver. To migrate the Leases of a running
+cluster, follow "leasehold move --help".
 
-Alternatively, "manifests" prints the objects that register Leasehold as an aggregated API.`,
+The alternative setup is an aggregated API. "manifests" (plural) prints its Service and APIServices, for a Leasehold that already runs.`,
 		Example: `  # Print the static Pod for the first control plane host
   leasehold kubernetes manifest --address 10.0.0.1 --init \
     --hosts 10.0.0.1,10.0.0.2,10.0.0.3
@@ -33,9 +33,9 @@ func manifestsCommand() *cobra.Command {
 	api, undo := DefaultAPI(), false
 	command := &cobra.Command{
 		Use:   "manifests {--address HOST:PORT... --ca-file FILE | --undo}",
-		Short: "Print the objects that register Leasehold as an aggregated API",
-		Long: `Print the objects that register Leasehold as the aggregated API for coordination.k8s.io, so that kube-apiserver forwards Lease
-requests to it. For the static Pod of a kubeadm cluster, use "leasehold kubernetes manifest" instead.
+		Short: "Aggregated API: print the APIServices that point to Leasehold",
+		Long: `Print the Service and APIServices that register Leasehold as the aggregated API for coordination.k8s.io, so that kube-apiserver
+forwards Lease requests to it. They do not run Leasehold. For the static Pod that does, use "leasehold kubernetes manifest" (singular).
 
 The nodes need the --requestheader-* flags, and serving certificates with the name SERVICE.NAMESPACE.svc. Give kube-apiserver
 --runtime-config=coordination.k8s.io/v1=false, or it briefly serves Leases from etcd each time it starts.
@@ -69,7 +69,7 @@ docs/reference/aggregated-api.md for the steps.`,
 	flags.StringVarP(&api.Namespace, "namespace", "n", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
 	flags.StringVar(&api.AuthorizationUser, "authorization-user", "",
-		"user in the nodes' --authorization-kubeconfig; gets permission and priority to create SubjectAccessReviews")
+		"user in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema for its SubjectAccessReviews")
 	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve Leases itself again")
 	return command
 }

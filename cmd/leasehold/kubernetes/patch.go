@@ -63,7 +63,7 @@ func patchCommand() *cobra.Command {
   flags    print the flags, one per line, for a kube-apiserver that
            kubeadm does not manage
 
-"config" keeps other overrides, after Leasehold's. It replaces what an earlier run added, so repeat all flags each time. An override that
+"config" keeps other overrides, after Leasehold's. It replaces the flags that an earlier run added, so specify all options each time. An override that
 stores Leases in another etcd is replaced only with --replace-override, and --undo restores it.
 
 The changes do not migrate existing Leases. On a running cluster, apply them only as a step of "leasehold move".`,
@@ -94,11 +94,11 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches the etcd ports (default the static Pod or the local load balancer, "+balancer+")")
+	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default the static Pod or the local load balancer, "+balancer+")")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
 	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback")
-	flags.BoolVar(&o.undo, "undo", false, "with config, remove the flags and restore a replaced override")
-	flags.BoolVar(&o.replace, "replace-override", false, "with config, replace an override that stores Leases in a separate etcd; run move start first")
+	flags.BoolVar(&o.undo, "undo", false, "with \"patch config\", remove the flags and restore a replaced override")
+	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an override that stores Leases in a separate etcd; run leasehold move start first")
 	return command
 }
 
@@ -111,9 +111,9 @@ func (o override) render(what string, input io.Reader) (string, error) {
 	case what == "config":
 		return editKubeadmConfig(input, flags, notes)
 	case o.undo:
-		return "", errors.New("--undo works only with config; without kubeadm, remove the flags manually (the probes patch can stay)")
+		return "", errors.New("--undo works only with `patch config`; without kubeadm, remove the flags manually (the probes patch can stay)")
 	case o.replace:
-		return "", errors.New("--replace-override works only with config")
+		return "", errors.New("--replace-override works only with `patch config`")
 	case what == "probes":
 		return probesPatch, nil
 	}

@@ -96,7 +96,7 @@ func TestPatchRefusesBadInputAndPrintsNothing(t *testing.T) {
 	for _, c := range []struct{ input, args, want string }{
 		{"", "", "config, probes or flags"},
 		{"", "probe", "config, probes or flags"},
-		{"", "flags --undo", "only with config"},
+		{"", "flags --undo", "only with `patch config`"},
 		{"", "flags --address host1:7643", "must be https://HOST:PORT"},
 		{"", "flags --address https://host1", "must be https://HOST:PORT"},
 		{"", "flags --address https://a:1#b", "must be https://HOST:PORT"},

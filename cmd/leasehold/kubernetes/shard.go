@@ -49,14 +49,14 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 	delete(notes, replacedNote)
 	switch {
 	case shard != "" && o.undo:
-		return nil, fmt.Errorf("the override %.300q does not have Leasehold's address, so it was not removed. "+
-			"If it names an etcd, nothing is left to undo. If it names Leasehold, specify that address with --address", shard)
+		return nil, fmt.Errorf("the --etcd-servers-overrides entry %.300q does not have Leasehold's usual address, so it was not removed. "+
+			"If it points to an etcd, there is nothing to undo. If it points to Leasehold, specify that address with --address", shard)
 	case shard != "" && !o.replace:
-		return nil, fmt.Errorf("kube-apiserver already has the override %.300q. If it names a separate etcd for Leases, run `leasehold move start` with that "+
+		return nil, fmt.Errorf("kube-apiserver already has the override %.300q. If it points to a separate etcd for Leases, run `leasehold move start` with that "+
 			"etcd as the nodes' --move-etcd-endpoints, then repeat this command with --replace-override. "+
-			"If it names Leasehold, specify that address with --address", shard)
+			"If it points to Leasehold, specify that address with --address", shard)
 	case o.replace && !o.undo && len(replaced) == 0:
-		return nil, errors.New("--replace-override: there is no override for Leases. If it is only in kube-apiserver's manifests, add it here first, so that --undo can restore it")
+		return nil, errors.New("--replace-override: kubeadm-config has no override for Leases. If the override is only in kube-apiserver's manifests, add it to kubeadm-config first, so that --undo can restore it")
 	case o.undo:
 		return slices.Concat(replaced, kept), nil
 	}

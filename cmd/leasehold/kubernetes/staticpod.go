@@ -11,15 +11,15 @@ func staticPodCommand() *cobra.Command {
 	pod := staticpod.Default()
 	command := &cobra.Command{
 		Use:   "manifest --address HOST [--hosts HOST,...] [--init]",
-		Short: "Print the static Pod for a kubeadm control plane host",
+		Short: "Static Pod: print the Pod that runs Leasehold on a kubeadm host",
 		Long: `Print the static Pod that runs Leasehold on one kubeadm control plane host, next to its stacked etcd. The Pod uses kubeadm's etcd
 peer certificate, so "leasehold init" is not needed.
 
 Save the output as ` + staticpod.ManifestFile + `. Use --init on the first host only; the others join through --hosts. The
 command reads and changes nothing, so it can run anywhere, including in the container image.
 
-For a running cluster, continue with "leasehold move --help". See docs/migrate/kubeadm.md for all steps. For an aggregated API, use
-"leasehold kubernetes manifests" instead.`,
+For a running cluster, continue with "leasehold move --help". See docs/migrate/kubeadm.md for all steps. To register Leasehold as an
+aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
 		Example: `  # Print the Pod for the first host
   leasehold kubernetes manifest --address 10.0.0.1 --init \
     --hosts 10.0.0.1,10.0.0.2,10.0.0.3
@@ -40,7 +40,7 @@ For a running cluster, continue with "leasehold move --help". See docs/migrate/k
 	flags := command.Flags()
 	flags.StringVar(&pod.Address, "address", "", "name or IP address at which the other control plane hosts reach this one")
 	setting.List(flags, &pod.Hosts, "hosts", "names or IP addresses of the control plane hosts, through which the node joins")
-	flags.BoolVar(&pod.Init, "init", false, "bootstrap the Leasehold cluster on this host, once")
+	flags.BoolVar(&pod.Init, "init", false, "bootstrap a new Leasehold cluster; use on the first host only")
 	flags.StringVar(&pod.Image, "image", pod.Image, "container image")
 	flags.StringVar(&pod.CertDir, "cert-dir", pod.CertDir, "kubeadm's certificatesDir")
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")

@@ -49,7 +49,7 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	run(t, "init a b c")
 	run(t, "kubeconfig --user job --lock job -n prod --out elsewhere")
 	require.NoError(t, os.Remove("elsewhere"))
-	assert.Contains(t, messages(t, "kubeconfig --user job --lock job --force"), `the record of elsewhere has the namespace "prod"`)
+	assert.Contains(t, messages(t, "kubeconfig --user job --lock job --force"), `the previously issued elsewhere had the namespace "prod"`)
 	_, namespace, _ := viewOf(t, "job")
 	assert.Equal(t, "prod", namespace)
 
@@ -58,7 +58,7 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	assert.Equal(t, []string{"system:leasehold:lock:prod:job"}, certificateAt(t, "prod").Subject.Organization)
 	for _, flags := range []string{"--lock job", "-n prod"} {
 		_, err := program.Run(t, strings.Fields("kubeconfig --user two --force "+flags)...)
-		assert.ErrorContains(t, err, "name the one to renew with --out")
+		assert.ErrorContains(t, err, "select the file to renew with --out")
 	}
 
 	run(t, "kubeconfig --user aliases --server https://x,https://y")
@@ -68,10 +68,10 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	assert.Equal(t, map[string]string{"cluster": "x", "node-1": "x", "node-2": "y"}, servers)
 
 	run(t, "pki revoke --user two")
-	assert.Regexp(t, `(?s)prod has the namespace "prod".*gives that user access again`, messages(t, "kubeconfig --user two --lock job"))
+	assert.Regexp(t, `(?s)prod, has the namespace "prod".*gives that user access again`, messages(t, "kubeconfig --user two --lock job"))
 
-	assert.Contains(t, messages(t, "kubeconfig --user new --lock job --force"), `no previous file or record, so the namespace is "default"`)
-	assert.NotContains(t, messages(t, "kubeconfig --user told --lock job -n prod --force"), "no previous file")
+	assert.Contains(t, messages(t, "kubeconfig --user new --lock job --force"), `no previous kubeconfig for this user, so the new one uses the namespace "default"`)
+	assert.NotContains(t, messages(t, "kubeconfig --user told --lock job -n prod --force"), "no previous kubeconfig")
 
 	run(t, "pki user --user pem --group sre")
 	require.NoError(t, os.RemoveAll("pki/users"))
@@ -112,7 +112,7 @@ func TestRotationIssuesNoCertificateUnlessANodeConfirmsTheRevocations(t *testing
 	require.NoError(t, os.Remove(adminFile))
 	before := filesHere(t)
 	_, err := program.Run(t, "pki", "rotate", "start")
-	assert.ErrorContains(t, err, "no node could confirm that pki/revoked.txt is current")
+	assert.ErrorContains(t, err, "no node could confirm that pki/revoked.txt is up to date")
 	assert.Equal(t, before, filesHere(t))
 	assert.Contains(t, messages(t, "init --join d"), "warning: no node could confirm")
 }
@@ -129,10 +129,10 @@ func TestChangeOfTheMembersNamesTheClientsThatDependOnTheirNewFiles(t *testing.T
 		}
 		return found
 	}
-	const listed, exposed = `copy (\w+)\S* `, `whose (\w+).kubeconfig is from before n4 was added cannot survive the loss of a node, because it knows 1 of the 3`
+	const listed, exposed = `copy (\w+)\S* `, `copies of (\w+).kubeconfig from before n4 was added list only 1 of the 3 members, so their clients cannot fail over`
 	assert.Equal(t, []string{"admin", "early"}, names(listed, messages(t, "init --join d e")))
 	run(t, "kubeconfig --user late --lock job")
-	assert.NotContains(t, messages(t, "init --remove n1"), "cannot survive")
+	assert.NotContains(t, messages(t, "init --remove n1"), "cannot fail over")
 	out := messages(t, "init --remove n2")
 	assert.Equal(t, []string{"admin", "early", "late"}, names(listed, out))
 	assert.Equal(t, []string{"admin", "early"}, names(exposed, out))
@@ -161,18 +161,18 @@ func TestChangeOfTheMembersKeepsTheUsersEditsOfAKubeconfig(t *testing.T) {
 	assert.NotContains(t, file.Contexts, "node-3")
 	assert.Equal(t, cert, certificateAt(t, adminFile))
 	_, err = program.Run(t, "init", "--join", "d", "--replace", "c")
-	assert.ErrorContains(t, err, `"n3" is already retired`)
+	assert.ErrorContains(t, err, `"n3" is already marked as retired`)
 }
 
 func TestRotationRejectsCAsThatAreInUse(t *testing.T) {
 	t.Chdir(t.TempDir())
 	run(t, "init a")
 	const start = "pki rotate start --force"
-	refuses(t, start+" --ca-cert pki/ca.crt --ca-key pki/ca.key", "must have another key and another subject")
-	refuses(t, start+" --ca-cert pki/peer-ca.crt --ca-key pki/peer-ca.key", "a user could impersonate a node")
+	refuses(t, start+" --ca-cert pki/ca.crt --ca-key pki/ca.key", "must differ from the current CA in both key and subject")
+	refuses(t, start+" --ca-cert pki/peer-ca.crt --ca-key pki/peer-ca.key", "could impersonate each other")
 	run(t, start)
 	ownAuthority(t, ".")
-	refuses(t, start+" --ca-cert own.crt --ca-key own.key", "has already chosen its CAs")
+	refuses(t, start+" --ca-cert own.crt --ca-key own.key", "its new CAs cannot be changed")
 }
 
 func TestOnlyAValidCertificateOfThisClusterWithItsKeyGetsASuccessor(t *testing.T) {

@@ -28,7 +28,7 @@ yourself, see "leasehold pki init --help".
 Certificates expire after one year by default. To renew them, run these in the directory where you ran "leasehold init":
 
   leasehold pki renew                        all nodes
-  leasehold pki renew --clients              all clients that are due
+  leasehold pki renew --clients              all clients that are due for renewal
   leasehold kubeconfig --user NAME --force   one client`,
 		Example: `  # Renew the certificates of all nodes
   leasehold pki renew
@@ -62,8 +62,8 @@ func pkiInitCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init",
 		Short: "Create only the two CAs of a cluster",
-		Long: `Create the two CAs of a cluster in --dir: ca signs server and client certificates, and peer-ca signs those that the nodes use
-with each other. Continue with "leasehold pki node" for each node.
+		Long: `Create the two CAs of a cluster in --dir: "ca" signs server and client certificates, and "peer-ca" signs the certificates for
+connections between nodes. Continue with "leasehold pki node" for each node.
 
 To set up a new cluster, use "leasehold init" instead: it also creates the certificates and configuration of the nodes.
 

@@ -38,14 +38,14 @@ func KubeconfigCommand() *cobra.Command {
 copy the file to the client. To get a certificate and key as separate files, use "leasehold pki user" instead.
 
 --lock names a Lease that the client may hold: the name that you pass to "leasehold lock". Use one Lease for each job. The client is
-denied access to all other Leases. The certificate carries this permission, so the nodes need no change.
+denied access to all other Leases. The permission is stored in the certificate, so the nodes need no change.
 
 leasehold commands, and Go programs that use leaselock.LoadConfig, fail over between the nodes by themselves. For any other client, add
 --local-proxy, and start the proxy on its machine with the printed command.
 
 To renew the certificate, which expires after one year by default, run the command again with --user and --force. This keeps the locks,
-groups, namespace and proxy, also if you have moved the file, and updates the list of nodes. For a revoked user, specify --lock or --group
-again. A running "leasehold lock" reloads the file automatically. On another host, copy the file next to the old one and rename it.
+groups, namespace and proxy, even if you have moved the file, and updates the node list. For a revoked user, specify --lock or --group again.
+A running "leasehold lock" reloads the file. To replace the file atomically on another host, copy it next to the old file and rename it.
 
 The servers are those that init recorded in --dir, unless you specify --server. The current context, "cluster", points to the load
 balancer or the first server. Each node also has its own context, such as node-2 for n2, which leasehold commands use to fail over.`,
@@ -107,7 +107,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.Groups, func(group string) bool {
 				return strings.HasPrefix(group, rbac.LockGroupPrefix) && !strings.HasPrefix(group, rbac.LockGroup(namespace, ""))
 			}) {
-				return fmt.Errorf("--namespace: %s has locks in another namespace, so nothing was changed; specify --lock too", file)
+				return fmt.Errorf("--namespace: %s grants access to Leases in another namespace, so nothing was changed; also specify --lock", file)
 			}
 			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.PEM, who.User, cert, key)
 			if err != nil {
@@ -131,11 +131,11 @@ balancer or the first server. Each node also has its own context, such as node-2
 			}
 			site.TellStillValid(&place, former.Cert, cmd.ErrOrStderr())
 			if place.Force && former.Servers == nil && former.Cert == nil && !cmd.Flags().Changed("namespace") {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: there is no previous file or record, so the namespace is %q; "+
-					"if this user's clients have another one, repeat this with -n, or they will not share a Lease\n", cmp.Or(namespace, "default"))
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: found no previous kubeconfig for this user, so the new one uses the namespace %q; "+
+					"if the user's other clients use a different namespace, rerun with -n, or they will not compete for the same Lease\n", cmp.Or(namespace, "default"))
 			}
 			if len(who.Groups)+len(who.Locks) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "note: this user gets 403 unless an RBAC binding names it; "+
+				fmt.Fprintln(cmd.ErrOrStderr(), "note: this user gets 403 Forbidden unless an RBAC binding grants it permissions; "+
 					"to let it hold a Lease, run this command again with --lock LEASE --force")
 			}
 			switch {
@@ -150,11 +150,11 @@ balancer or the first server. Each node also has its own context, such as node-2
 	}
 	registerPerson(&who, command.Flags())
 	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; the first is used for the current context "+
-		"(default the previous ones, else those that init recorded)")
+		"(default the previous servers, else those that leasehold init recorded)")
 	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
-		"(default none; --force keeps the previous ones unless --group is set)")
-	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous one, else \"default\")")
-	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a leasehold proxy on the client's machine; for the package, also write its configuration to NAME-proxy.tar")
+		"(default none; --force keeps the previous locks unless --group is set)")
+	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous namespace, else \"default\")")
+	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a leasehold proxy on the client's machine; if the cluster uses the .deb or .rpm package, also write the proxy's configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
 	registerPlace(&place, command.Flags(), ca.CertificateDays)
 	return command

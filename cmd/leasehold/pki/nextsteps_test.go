@@ -73,7 +73,7 @@ func TestOnlyNodeCannotJoinOrBeReplacedWithKubeadm(t *testing.T) {
 	before := filesHere(t)
 	for _, line := range []string{"init --replace n1 b", "pki bundle n1 --join"} {
 		_, err := program.Run(t, strings.Fields(line)...)
-		assert.ErrorContains(t, err, "n1 is the only node")
+		assert.ErrorContains(t, err, "the only node")
 	}
 	assert.Equal(t, before, filesHere(t))
 }

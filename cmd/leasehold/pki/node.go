@@ -81,7 +81,7 @@ If "leasehold init" created the cluster, use "leasehold pki renew" to renew all 
 			trusted.Users.Tell(cmd.ErrOrStderr(), filepath.Join(dir, "ca.crt"))
 			trusted.Peers.Tell(cmd.ErrOrStderr(), filepath.Join(dir, "peer-ca.crt"))
 			if len(trusted.Users.LeftOut()) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "clients verify the node with %s, which has the whole chain\n", filepath.Join(dir, "server-ca.crt"))
+				fmt.Fprintf(cmd.ErrOrStderr(), "clients must verify the node with %s, which contains the full CA chain\n", filepath.Join(dir, "server-ca.crt"))
 			}
 			ca.TellNames(cmd.ErrOrStderr(), ca.KeyPairAt(filepath.Join(dir, "server")).Cert, &server, kept)
 			clients.TellLeftOut(cmd.ErrOrStderr(), leftOut)
@@ -92,7 +92,7 @@ If "leasehold init" created the cluster, use "leasehold pki renew" to renew all 
 	flags.StringVar(&id, "id", "", "ID of the node, as in serve --id")
 	setting.List(flags, &names, "name", "DNS name or IP address of the node or its load balancer; localhost is added if the CA permits it")
 	flags.BoolVar(&keep, "keep-names", true, "with --force, keep the names of the previous certificate in addition to --name")
-	flags.StringVar(&dir, "out", "", "directory to write to (default ID in --dir)")
+	flags.StringVar(&dir, "out", "", "directory to write to (default the subdirectory ID of --dir)")
 	registerPlace(&place, flags, ca.CertificateDays)
 	return command
 }

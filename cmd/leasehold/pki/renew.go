@@ -19,14 +19,15 @@ func pkiRenewCommand() *cobra.Command {
 		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. It also renews
 admin.kubeconfig. Run this command where you ran init, and then run "leasehold config deliver".
 
-The certificates have the same names and validity period as before, and the nodes reload them without a restart. For hosts without ssh, they
-are in HOST-renewed.tar.
+The certificates have the same names and validity period as before, and the nodes reload them without a restart. For hosts without ssh, the
+new files are in HOST-renewed.tar.
 
-A certificate is due in the last third of its validity. --clients renews the kubeconfigs and the files of "leasehold pki user" that are due
-or have expired, updates the nodes in all kubeconfigs, and names the files to copy. It skips certificates that are revoked or were replaced, and re-creates missing files.
+A certificate is due for renewal in the last third of its validity period. --clients renews the due or expired certificates in kubeconfigs
+and in files from "leasehold pki user", updates the node list in all kubeconfigs, and prints which files to copy to the clients. It skips
+revoked or replaced certificates, and re-creates missing files.
 
---if-due changes nothing until the nodes or admin.kubeconfig are due. Its script, renew.sh, delivers only certificates, and stays until it
-has succeeded.
+--if-due changes nothing until the certificate of a node or of admin.kubeconfig is due. For the nodes, it writes the script renew.sh, which
+installs only certificates on the hosts, and deletes itself when it succeeds.
 
 To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes
@@ -40,7 +41,7 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
   leasehold pki renew --if-due
   test ! -e pki/renew.sh || sh pki/renew.sh
 
-  # List the clients that are due, and renew them
+  # List the client certificates that are due, and renew them
   leasehold pki renew --clients --dry-run
   leasehold pki renew --clients`,
 		Args: cobra.NoArgs,
@@ -58,10 +59,10 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 	}
 	registerAuthorities(&i.Place, command.Flags())
 	command.Flags().IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
-	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the one that init used)")
-	command.Flags().BoolVar(&clients, "clients", false, "renew the clients' certificates that are due, instead of the nodes'")
-	command.Flags().BoolVar(&dryRun, "dry-run", false, "with --clients, only list the certificates that are due")
-	command.Flags().BoolVar(&ifDue, "if-due", false, "for a daily job: renew the nodes and admin.kubeconfig only if they are due, and write the steps to renew.sh in --dir")
+	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that leasehold init used)")
+	command.Flags().BoolVar(&clients, "clients", false, "renew the client certificates that are due, instead of the node certificates")
+	command.Flags().BoolVar(&dryRun, "dry-run", false, "with --clients, only list the certificates that are due for renewal")
+	command.Flags().BoolVar(&ifDue, "if-due", false, "for a daily job: renew the node and admin certificates only if they are due, and write the script renew.sh in --dir to install them")
 	command.MarkFlagsMutuallyExclusive("clients", "if-due")
 	return command
 }

@@ -87,7 +87,7 @@ func TestRenewClientsRenewsOnlyCurrentCertificatesThatAreDue(t *testing.T) {
 	for _, user := range []string{"admin", "early", "revoked", "replaced", "foreign"} {
 		assert.Equal(t, before[user+".kubeconfig"], string(fileData(t, user+".kubeconfig")), user)
 	}
-	assert.Contains(t, run(t, "pki renew --clients"), "no certificate is due before")
+	assert.Contains(t, run(t, "pki renew --clients"), "no certificate is due for renewal before")
 	assert.NotRegexp(t, `expired +expired`, run(t, "pki list"))
 }
 
@@ -132,7 +132,7 @@ func TestRenewIfDueIssuesOnceAndKeepsAPendingScript(t *testing.T) {
 	siteWithNode(t, func() { redate(t, "n1/peer", "peer-ca", -59, 31) })
 	require.NoError(t, os.WriteFile("pki/deliver.sh", []byte("pending"), 0o700))
 	before := filesHere(t)
-	assert.Contains(t, run(t, "pki renew --if-due"), "no certificate is due before "+time.Now().UTC().Add(ca.Day).Format("2006-01"))
+	assert.Contains(t, run(t, "pki renew --if-due"), "no certificate is due for renewal before "+time.Now().UTC().Add(ca.Day).Format("2006-01"))
 	assert.Equal(t, before, filesHere(t))
 
 	age(t, "pki", adminFile, 29)

@@ -12,11 +12,11 @@ func pkiRevokeCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "revoke [--user NAME] [FINGERPRINT | FILE]...",
 		Short: "Revoke certificates",
-		Long: `Revoke all certificates that a user has now, or single certificates. Specify a single one by its SHA-256 fingerprint, as in the audit log
-or "leasehold pki list", or by a kubeconfig or PEM file that contains it. Certificates that you issue afterwards are valid.
+		Long: `Revoke all existing certificates of a user, or individual certificates. Specify a certificate by its SHA-256 fingerprint, from the audit
+log or "leasehold pki list", or by a kubeconfig or PEM file that contains it. Certificates that you issue afterwards are valid.
 
-The command adds them to revoked.txt in --dir, and "leasehold config deliver" takes the list to the nodes. No restart is needed. To revoke the
-certificates of a node, use "leasehold init --remove" or "leasehold init --replace".`,
+The command updates the revocation list, revoked.txt in --dir. "leasehold config deliver" installs the list on the nodes, without a restart.
+To revoke the certificates of a node, use "leasehold init --remove" or "leasehold init --replace".`,
 		Example: `  # Revoke the certificates of alice
   leasehold pki revoke --user alice
   leasehold config deliver
@@ -28,7 +28,7 @@ certificates of a node, use "leasehold init --remove" or "leasehold init --repla
 	flags := command.Flags()
 	flags.StringArrayVar(&r.Users, "user", nil, "name of a user whose certificates to revoke")
 	flags.BoolVar(&r.KeepNewest, "keep-newest", false, "with --user, keep the certificate that was issued last")
-	flags.BoolVar(&r.Force, "force", false, "accept a --user who has no recorded certificate")
+	flags.BoolVar(&r.Force, "force", false, "revoke --user even if --dir has no record of a certificate for that user")
 	registerAuthorities(&r.Place, flags)
 	return command
 }
@@ -38,8 +38,8 @@ func pkiListCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list",
 		Short: "List the issued certificates",
-		Long: `List the client and peer certificates that were issued with --dir, oldest first. An expired one is listed until it is replaced or revoked.
-For v0.4.0 and earlier, which kept no record, it lists those in --dir and in the kubeconfigs of the working directory.`,
+		Long: `List the client and peer certificates that were issued with --dir, oldest first. An expired certificate is listed until it is replaced or
+revoked. v0.4.0 and earlier kept no records, so their certificates are listed only if found in --dir or in a kubeconfig in the working directory.`,
 		Example: `  # List the certificates
   leasehold pki list`,
 		Args: cobra.NoArgs,

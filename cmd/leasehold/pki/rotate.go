@@ -19,14 +19,14 @@ func pkiRotateCommand() *cobra.Command {
   switch   nodes and clients get certificates from the new CAs
   finish   nodes and clients stop trusting the old CAs
 
-Each phase rewrites and lists the clients' files. Copy them, and run "leasehold config deliver", before the next phase, which checks
-the nodes. finish also asks them which users still use the old CA. A client keeps its name, groups and expiry date.
-Revoked certificates are not replaced.
+Each phase rewrites the clients' files and lists them. Copy them to the clients and run "leasehold config deliver" before you continue: the
+next phase checks that the nodes are up to date. "finish" also checks that no client still uses the old CA. A client certificate keeps its
+name, groups and expiry date. Revoked certificates are not replaced.
 
-To move to your own CAs, give start their files with --ca-cert and --peer-ca-cert. It copies them to --dir.
+To rotate to your own CAs, pass --ca-cert and --peer-ca-cert to "start", which copies the CAs to --dir.
 
-If the keys of the current CAs are lost, add --lost-keys to start. The new CA then signs client certificates at once, and you must give each
-client a new kubeconfig before switch. If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
+If the keys of the current CAs are lost, add --lost-keys to "start". The new CA then signs client certificates immediately, and you must give
+each client a new kubeconfig before "switch". If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
 		Example: `  # Run the first phase
   leasehold pki rotate start
   leasehold config deliver`,
@@ -35,7 +35,7 @@ client a new kubeconfig before switch. If all of --dir is lost, first rebuild it
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if nodes are down or lack the previous phase, or a client still uses the old CA")
-	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start without the keys of the current CAs; every client needs a new kubeconfig")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the files of the previous phase, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation without the keys of the current CAs; every client needs a new kubeconfig")
 	return command
 }

@@ -97,7 +97,7 @@ func TestIntermediatesOfOneRootStayApart(t *testing.T) {
 	} {
 		c := newCompany(t)
 		c.use(one.users, one.peers)
-		assert.Contains(t, program.Messages(t, c.node("n1")...), `omits CA "CN=root"`)
+		assert.Contains(t, program.Messages(t, c.node("n1")...), `omits the parent CA "CN=root"`)
 		assert.Equal(t, one.ca, c.holds("n1/ca.crt"))
 		assert.Equal(t, one.peerCA, c.holds("n1/peer-ca.crt"))
 		assert.Equal(t, one.users, c.holds("n1/server-ca.crt"))

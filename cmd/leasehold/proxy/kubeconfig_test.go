@@ -108,7 +108,7 @@ func TestAnUnusableKubeconfigStopsTheStart(t *testing.T) {
 		"error loading config file":   {"{"},
 		"has no node-* contexts":      {listing()},
 		`"0" is not a port`:           {listing("a:0")},
-		"must begin with https://":    {strings.Replace(valid, "https://a", "a", 1)},
+		"must start with https://":    {strings.Replace(valid, "https://a", "a", 1)},
 		"missing.crt":                 {strings.ReplaceAll(valid, "ca.crt", "missing.crt")},
 		"authority-data is required":  {strings.ReplaceAll(valid, "certificate-authority: ca.crt", "insecure-skip-tls-verify: true")},
 		"combined with --backends":    {valid, "--backends=a:1"},

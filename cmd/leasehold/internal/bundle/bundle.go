@@ -120,13 +120,13 @@ func ParseManifest(data []byte) (*Manifest, error) {
 	case err != nil:
 		return nil, err
 	case m.Format != format && m.Format != FormatWithoutKeys:
-		return nil, fmt.Errorf("unknown format %d; upgrade leasehold on this host", m.Format)
+		return nil, fmt.Errorf("unsupported bundle format %d; upgrade leasehold on this host", m.Format)
 	case m.Home != HomeOf(m.Node, true) && m.Home != HomeOf(m.Node, false):
-		return nil, fmt.Errorf("%q is not the directory of node %q", m.Home, m.Node)
+		return nil, fmt.Errorf("invalid directory %q for node %q", m.Home, m.Node)
 	}
 	for name := range m.Files {
 		if !m.Home.Owns(name) {
-			return nil, fmt.Errorf("%q is not a file of a node", name)
+			return nil, fmt.Errorf("the file %q is outside the node's configuration directories", name)
 		}
 	}
 	return m, nil
@@ -246,15 +246,15 @@ func Decode(data []byte) (*Bundle, error) {
 			break
 		}
 		if err != nil {
-			return nil, fmt.Errorf("not a complete bundle: %w", err)
+			return nil, fmt.Errorf("the bundle is truncated or corrupt: %w", err)
 		}
 		if header.Size > Limit-size { // a sparse file is larger than its archive
-			return nil, fmt.Errorf("the files are larger than %d MiB", Limit>>20)
+			return nil, fmt.Errorf("the files in the bundle are larger than %d MiB", Limit>>20)
 		}
 		size += header.Size
 		file, err := io.ReadAll(r)
 		if err != nil {
-			return nil, fmt.Errorf("not a complete bundle: %w", err)
+			return nil, fmt.Errorf("the bundle is truncated or corrupt: %w", err)
 		}
 		name := header.Name
 		if _, inner, ok := strings.Cut(name, "/"+staged+"/"); ok {
@@ -267,7 +267,7 @@ func Decode(data []byte) (*Bundle, error) {
 		}
 	}
 	if manifest == nil {
-		return nil, fmt.Errorf("not the bundle of a node: it has no %s; create one with leasehold config bundle", ManifestFile)
+		return nil, fmt.Errorf("not a node bundle: the archive has no %s; create one with leasehold config bundle", ManifestFile)
 	}
 	m, err := ParseManifest(manifest)
 	if err != nil {

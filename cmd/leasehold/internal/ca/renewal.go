@@ -36,7 +36,7 @@ func (p *Place) Replaced(path string, out io.Writer) *x509.Certificate {
 			return former // the first is the holder's own
 		}
 	}
-	fmt.Fprintf(out, "warning: %s contains no certificate, so its previous settings cannot be kept\n", path)
+	fmt.Fprintf(out, "warning: %s contains no certificate, so the previous names, groups and validity cannot be kept\n", path)
 	return nil
 }
 

@@ -52,9 +52,9 @@ func checkCommand(node NodeCheck) *cobra.Command {
 	var inUseDir, config string
 	command := &cobra.Command{
 		Use:   "check",
-		Short: "Check that a change of the release keeps the quorum",
-		Long: `Fail if a change would keep the nodes from starting, cost the quorum, or start them without a requested restore. Otherwise remove the
-members whose Pods the change deletes.`,
+		Short: "Check that a Helm upgrade or rollback keeps the quorum",
+		Long: `Fail if a Helm upgrade or rollback would prevent the nodes from starting, cause a loss of quorum, or start the nodes without a
+requested restore. Otherwise, remove the members whose Pods the change deletes from the cluster.`,
 		Example: `  # Prepare a change to three replicas
   leasehold chart check -n locks --name leasehold --selector app=leasehold \
     --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \
@@ -72,7 +72,7 @@ members whose Pods the change deletes.`,
 			}
 			if config != "" {
 				if err := node(config, os.LookupEnv, cmd.ErrOrStderr()); err != nil {
-					return fmt.Errorf("the nodes could not start with these values; correct rights, config or extraEnv:\n%w", err)
+					return fmt.Errorf("the nodes could not start with these values; correct the Helm value \"rights\", \"config\" or \"extraEnv\":\n%w", err)
 				}
 				err = checkMounts(config, filepath.Join(c.runningDir, c.pod(0)+".yaml"), mounts, writable)
 			}
@@ -88,8 +88,8 @@ members whose Pods the change deletes.`,
 	flags := command.Flags()
 	flags.StringVarP(&c.namespace, "namespace", "n", "", "namespace of the release")
 	flags.StringVar(&c.name, "name", "", "name of the StatefulSet")
-	flags.StringVarP(&c.selector, "selector", "l", "", "label selector of its Pods")
-	flags.StringVar(&c.domain, "domain", "", "DNS domain of its Pods")
+	flags.StringVarP(&c.selector, "selector", "l", "", "label selector of the StatefulSet's Pods")
+	flags.StringVar(&c.domain, "domain", "", "DNS domain of the StatefulSet's Pods")
 	flags.StringVar(&c.caDir, "ca-dir", "", "directory with the Secret of the client CA")
 	flags.IntVar(&c.replicas, "replicas", 0, "number of replicas after the change")
 	flags.StringVar(&c.template, "template", "", "checksum of the Pod template after the change")
@@ -101,7 +101,7 @@ members whose Pods the change deletes.`,
 	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods, but not in this one")
 	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory with the nodes' ConfigMap before the change")
-	flags.StringVar(&c.ownPod, "pod", "", "name of this Pod, whose image the nodes have after the change")
+	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this command; the nodes use its image after the change")
 	flags.StringArrayVar(&c.rerun, "rerun", nil, "Job to delete if the change may proceed, so that it runs again")
 	return command
 }
@@ -148,7 +148,7 @@ func (c *check) prepareMembers(ctx context.Context, out io.Writer, limit time.Ti
 		if err == nil && len(remove) == 0 {
 			// Helm 4 prints the log as one quoted line. Selecting by revision makes the command safe to repeat.
 			if stuck := c.stuck(now); len(stuck) > 0 {
-				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes may replace only %s. If the others are still not ready after this change, "+
+				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes may replace only %s. If the other Pods are still not ready after this change, "+
 					"run `kubectl -n %s delete pod -l 'controller-revision-hash in (%s)'` to replace them\n", c.pod(c.replicas-1), c.namespace, strings.Join(stuck, ","))
 			}
 			return nil

@@ -42,7 +42,7 @@ func backupCommand() *cobra.Command {
 	var config backups.Config
 	command := &cobra.Command{
 		Use:     "backup",
-		Short:   "Save a backup and delete the cluster's oldest ones",
+		Short:   "Save a backup and delete the oldest backups",
 		Long:    "Save a backup, delete the oldest backups of the same cluster, and list all backups in the directory.",
 		Example: backupExample,
 		Args:    cobra.NoArgs,
@@ -89,7 +89,7 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore FILE DATA-DIR ID INITIAL-CLUSTER",
 		Short: "Restore a backup into the first Pod's volume",
-		Long:  "Restore a backup like snapshot restore, and replace an earlier restore from which no node has started. If FILE is missing, list the files beside it.",
+		Long:  "Restore a backup like snapshot restore, overwriting an earlier restore if no node has started from it. If FILE is missing, list the files in its directory.",
 		Example: `  # Prepare the volume of a single node
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,
 		Args: cobra.ExactArgs(4),
@@ -104,7 +104,7 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 			snapshot.SetArgs([]string{"restore", args[0], "--data-dir=" + args[1], "--id=" + args[2], "--initial-cluster=" + args[3]})
 			return volume.Restore(args[1], func() error {
 				if info, err := os.Stat(args[0]); err != nil || info.IsDir() {
-					return fmt.Errorf("restore.file: %w; the volume has:%s", cmp.Or(err, fmt.Errorf("%s is a directory", args[0])), filesNear(args[0]))
+					return fmt.Errorf("restore.file: %w; files on the volume:%s", cmp.Or(err, fmt.Errorf("%s is a directory", args[0])), filesNear(args[0]))
 				}
 				return snapshot.ExecuteContext(cmd.Context())
 			})
@@ -123,5 +123,5 @@ func filesNear(path string) (list string) {
 			list += "\n  " + printable.Line(filepath.Join(path, name))
 		}
 	}
-	return cmp.Or(list, " nothing in "+printable.Line(path))
+	return cmp.Or(list, " none in "+printable.Line(path))
 }

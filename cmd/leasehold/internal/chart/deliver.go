@@ -63,7 +63,7 @@ func deliverCommand() *cobra.Command {
 		},
 	}
 	command.Flags().StringVar(&service, "service", "", "Service in SOURCE-NAMESPACE whose ClusterIP replaces its DNS name in --kubeconfig-text")
-	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "value for the key kubeconfig of each Secret, which is removed if this is empty")
+	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "value for the key \"kubeconfig\" in each Secret; if empty, the key is removed")
 	command.MarkFlagsRequiredTogether("service", "kubeconfig-text")
 	return command
 }

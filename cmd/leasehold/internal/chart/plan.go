@@ -19,7 +19,7 @@ const (
 	stuckAfter = 30 * time.Second // a rollout that changes no Pod for this long is waiting for one
 )
 
-var errUnsettled = errors.New("the Pods have not settled")
+var errUnsettled = errors.New("the Pods are not stable yet")
 
 // change is the StatefulSet that is about to be applied.
 type change struct {
@@ -135,7 +135,7 @@ func (c change) unsettled(now release) error {
 		// A waiting drain would evict a Pod after this check, and before the rollout begins. Also, with the feature gate
 		// MaxUnavailableStatefulSet, all outdated Pods that are not ready are deleted together.
 		case p.serving && !p.available && p.template != c.template:
-			return fmt.Errorf("%w: Kubernetes has not seen %s ready for %s", errUnsettled, c.pod(i), minReady)
+			return fmt.Errorf("%w: %s has been ready for less than %s", errUnsettled, c.pod(i), minReady)
 		}
 	}
 	return nil

@@ -59,7 +59,7 @@ func TestAChangeProceedsOnlyIfTheQuorumSurvivesIt(t *testing.T) {
 		"fix of an installation":               {pods: "ppp", replicas: 3, template: "next"},
 		"shrinking an installation":            {pods: "ppppp", replicas: 3, template: "now", err: "never been ready, uninstall it"},
 		"shrinking while all Pods are down":    {pods: "ddd", replicas: 1, template: "now", err: "no leader"},
-		"upgrade right after the installation": {pods: "sss", replicas: 3, template: "next", err: "has not seen l-0 ready"},
+		"upgrade right after the installation": {pods: "sss", replicas: 3, template: "next", err: "l-0 has been ready for less than"},
 		"rollback after a Pod was rejected":    {pods: "oom", quiet: time.Minute, replicas: 3, template: "old"},
 		"rollback, stuck at the first Pod":     {pods: "doooo", quiet: time.Minute, replicas: 5, template: "old"},
 		"upgrade":                              {pods: "uuu", replicas: 3, template: "next"},

@@ -22,7 +22,7 @@ func revokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NAMESPACE SECRET [LINE...]",
 		Short: "Add lines to the revocation list in a Secret",
-		Long:  "Add lines to the revocation list in a Secret, which is created if necessary. No line is ever removed, so a rollback keeps them.",
+		Long:  "Add lines to the revocation list in a Secret, which is created if necessary. Lines are never removed, so helm rollback does not undo a revocation.",
 		Example: `  # Revoke all certificates of a user
   leasehold chart revoke leasehold leasehold-revoked "user app"`,
 		Args: cobra.MinimumNArgs(2),
@@ -43,7 +43,7 @@ func revokeCommand() *cobra.Command {
 func parseLines(lines []string) (*revocation.List, error) {
 	list, err := revocation.Parse([]byte(strings.Join(lines, "\n") + "\n" + revocation.Header))
 	if err != nil {
-		return nil, fmt.Errorf("revoked: %w", err)
+		return nil, fmt.Errorf("invalid Helm value \"revoked\": %w", err)
 	}
 	return list, nil
 }
@@ -97,7 +97,7 @@ func checkInUse(lines []string, dir string) error {
 		}
 		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 			if cert, err := x509.ParseCertificate(block.Bytes); err == nil && list.Covers(revocation.Entry{Name: revocation.Fingerprint(cert)}) {
-				return fmt.Errorf("revoked: the nodes use the certificate %s in the Secret %s; replace it first, and wait until all Pods have the new one",
+				return fmt.Errorf("cannot revoke the certificate %s: the nodes use it in the Secret %s; replace it first, and wait until all Pods have the new one",
 					revocation.Fingerprint(cert), strings.TrimSuffix(filepath.Base(file), ".pem"))
 			}
 		}

@@ -62,7 +62,7 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 		if ofClients.by.TryName(p.service.String(), p.now) == nil {
 			server.IPAddresses = append(server.IPAddresses, p.service)
 		} else {
-			fmt.Fprintf(out, "warning: secret %s may not sign for the ClusterIP %s, so its clients must support tls-server-name\n", clients.authority, p.service)
+			fmt.Fprintf(out, "warning: the CA in secret %s is not permitted to sign the ClusterIP %s, so clients of that address must support tls-server-name\n", clients.authority, p.service)
 		}
 	}
 	trusted.Users.Tell(out, "ca.crt of secret "+clients.leaves[0].secret)

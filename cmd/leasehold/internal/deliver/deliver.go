@@ -83,7 +83,7 @@ func (d *Delivery) Run(ctx context.Context) error {
 	case d.DryRun && len(missed) > 0:
 		return fmt.Errorf("dry run: could not check %s", strings.Join(missed, ", "))
 	case d.DryRun && slices.ContainsFunc(d.Hosts, (*Host).unchecked):
-		return errors.New("dry run: could not check the hosts that need an upgrade")
+		return errors.New("dry run: could not check some hosts, because their version of leasehold is too old")
 	case d.DryRun:
 		return preview.Verdict(d.reports()...)
 	}
@@ -123,13 +123,13 @@ func (d *Delivery) rejection() error {
 	missing := d.ids(func(h *Host) bool { return h.New && h.err != nil })
 	switch {
 	case !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) && slices.ContainsFunc(d.Hosts, func(h *Host) bool { return !h.New }):
-		return errors.New("no host of the cluster could check its bundle")
+		return errors.New("failed to check the change on any existing host of the cluster")
 	case len(rejecting) > 0 && d.Only == "":
 		return fmt.Errorf("the bundle was rejected by %s", strings.Join(rejecting, ", "))
 	case len(rejecting) > 0 && d.DryRun:
 		return fmt.Errorf("the %s were rejected by %s", d.Only, strings.Join(rejecting, ", "))
 	case len(missing) > 0:
-		return fmt.Errorf("the new host of %s could not check its bundle", strings.Join(missing, ", "))
+		return fmt.Errorf("failed to check the change on the host of the new node %s", strings.Join(missing, ", "))
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 	case h.New && (h.unchecked() || !h.report.Revokes):
 	case h.unchecked():
 		if d.removed || slices.ContainsFunc(reports, func(r *preview.Report) bool { return r.Revokes }) {
-			fmt.Fprintf(d.Out, "%s: warning: it may still accept the revoked certificates, because its version installs only whole bundles\n", h.ID)
+			fmt.Fprintf(d.Out, "%s: warning: this node may still accept the revoked certificates, because its version of leasehold cannot install revocations separately\n", h.ID)
 		}
 	case d.removed:
 		h.answer(ctx, d, answerRevokeRemoved)
@@ -174,7 +174,7 @@ func (d *Delivery) result(ctx context.Context) error {
 		switch {
 		case h.installed:
 		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
-			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless it is lost, run leasehold config deliver when it is back.\n", h.ID)
+			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless the host is permanently lost, run leasehold config deliver when it is back.\n", h.ID)
 		default:
 			if missed = append(missed, h.ID); h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
 				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
@@ -190,7 +190,7 @@ func (d *Delivery) result(ctx context.Context) error {
 	}
 	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
 	if d.Remove != "" && !d.removed {
-		causes = append(causes, "\nNOT UPDATED: "+d.Remove+": it gets no revocations, and may serve until you finish or undo its removal")
+		causes = append(causes, "\nNOT UPDATED: "+d.Remove+": this node was not removed; it may keep serving without the new revocations until you finish or undo its removal")
 	}
 	if d.blocked != nil {
 		return fmt.Errorf("%w; %s%s", d.blocked, d.progress(), strings.Join(causes, ""))
@@ -280,13 +280,13 @@ func (d *Delivery) confirm(ctx context.Context) bool {
 	question := ""
 	for _, r := range d.reports() {
 		if losses = append(losses, r.Losses...); r.Revokes {
-			question = " The revocations are installed in any case."
+			question = " Certificate revocations are installed even if you decline."
 		}
 	}
 	if d.terminal == nil || d.Yes || len(losses) == 0 {
 		return true
 	}
-	question = "This change takes permissions away, and a holder that needs them loses its Lease." + question + "\nContinue? [y/N] "
+	question = "This change removes permissions. A client that needs them will lose its Lease." + question + "\nContinue? [y/N] "
 	if !isTerminal(d.Out) {
 		question = printable.Lines(strings.Join(slices.Compact(slices.Sorted(slices.Values(losses))), "\n")) + "\n" + question
 	}

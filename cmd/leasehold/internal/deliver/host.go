@@ -155,11 +155,11 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	}
 	switch h.report = parseReport(text); {
 	case h.report == nil && strings.Contains(text, unknownFlag):
-		h.err = errors.New("this version of leasehold has no --only; upgrade it")
+		h.err = errors.New("the host's version of leasehold does not support --only; upgrade it")
 	case h.report == nil:
-		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "the host sent no report"))
+		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "leasehold config install --dry-run printed nothing on the host"))
 	case !h.report.Created.IsZero() && !h.report.Created.Equal(h.Created):
-		h.report = &preview.Report{Problems: []string{"another delivery has replaced the bundle; repeat this one"}}
+		h.report = &preview.Report{Problems: []string{"a concurrent leasehold config deliver replaced the bundle on the host; rerun this command"}}
 	default:
 		h.keeps = h.rejects() && !d.DryRun
 	}
@@ -185,7 +185,7 @@ func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
 	h.send(answer)
 	text, err := h.session.frame(ctx, installLimit*d.Timeout)
 	if err == nil && !h.confirms(text, whole, d.Only) {
-		err = errors.New("the host has not confirmed that it has the files")
+		err = errors.New("the host did not confirm that the files are installed")
 	}
 	if h.err, h.busy = err, false; err != nil && !h.failed() && !h.interrupted() && ctx.Err() == nil {
 		fmt.Fprintf(d.Out, "%s: %v\n", h.ID, err)

@@ -59,7 +59,7 @@ func start(ctx context.Context, d *Delivery, words ...string) *session {
 	return s
 }
 
-var errExited = errors.New("exited without the host's report")
+var errExited = errors.New("exited before the host reported a result")
 
 // frame shows the output up to the next frame, and returns that. It passes the user's answers to prompts, and otherwise waits for a limit.
 func (s *session) frame(ctx context.Context, limit time.Duration) (string, error) {
@@ -101,7 +101,7 @@ func (s *session) frame(ctx context.Context, limit time.Duration) (string, error
 		case <-timeout.C:
 			s.stop()
 			s.close()
-			return "", fmt.Errorf("%s: no response for %s; --timeout raises the limit", s.name, limit)
+			return "", fmt.Errorf("%s: no response for %s; to wait longer, increase --timeout", s.name, limit)
 		}
 	}
 }

@@ -30,7 +30,7 @@ const (
 	Kubeconfig   Kind = "a kubeconfig"
 
 	Text  Kind = "a text file"
-	Zeros Kind = "a file that begins with zeros" // a power loss can leave one
+	Zeros Kind = "a file that starts with zeros" // a power loss can leave one
 	Data  Kind = "a file of unknown format"
 )
 

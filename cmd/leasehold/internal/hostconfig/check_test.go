@@ -71,7 +71,7 @@ func TestNewPortMustBeFree(t *testing.T) {
 	}
 	s.sh(`echo "$0" >pki/config/n1/serve.yaml`, "listen: "+busy.Addr().String())
 	s.run("config bundle")
-	assert.Contains(t, s.run("config install --force 127.0.0.1.bundle"), "--force overrides")
+	assert.Contains(t, s.run("config install --force 127.0.0.1.bundle"), "continuing because of --force")
 	assert.Contains(t, s.run("config install 127.0.0.1.bundle"), "up to date", "the node itself may have the port")
 	s.add("pki/config/n1/serve.yaml", "debug-listen: "+busy.Addr().String())
 	s.run("config bundle")
@@ -95,13 +95,13 @@ func TestPreviewShowsWhoGainsAndLosesWhat(t *testing.T) {
 	for _, c := range [][4]string{
 		{"rights/team.yaml", role("r", "get") + bind("r") + role("w", "update") + bind("w"), "with the same settings and permissions", "are valid"},
 		{"rights/team.yaml", role("job", `"*"`) + bind("job"), `group "jobs" gains in namespace prod: * on leases.coordination.k8s.io`, "are valid"},
-		{"rights/team.yaml", role("job", "get") + bind("job"), `group "jobs" loses in namespace prod: update on leases.coordination.k8s.io`, "away"},
-		{"rights/lock.yaml", role("leasehold:lock:x", "get"), `group "system:leasehold:lock:prod:x" loses in namespace prod: `, "away"},
-		{"rights/all.yaml", object("ClusterRole", "system:discovery", "rules: []"), `group "system:authenticated" loses in all namespaces: get on /api`, "away"},
-		{"tokens.csv", token, `user "app" loses the group "sre" of a static token`, "away"},
-		{"tokens.csv", "x" + token + ",sre", `user "app" loses a static token`, "away"},
-		{"serve.yaml", "tls-min-version: VersionTLS13", "tls-min-version: (not set) -> VersionTLS13 (needs a restart)", "away"},
-		{"serve.yaml", "token-auth-file:", `user "app" loses a static token`, "away"},
+		{"rights/team.yaml", role("job", "get") + bind("job"), `group "jobs" loses in namespace prod: update on leases.coordination.k8s.io`, "remove permissions"},
+		{"rights/lock.yaml", role("leasehold:lock:x", "get"), `group "system:leasehold:lock:prod:x" loses in namespace prod: `, "remove permissions"},
+		{"rights/all.yaml", object("ClusterRole", "system:discovery", "rules: []"), `group "system:authenticated" loses in all namespaces: get on /api`, "remove permissions"},
+		{"tokens.csv", token, `user "app" loses the group "sre" in the static token file`, "remove permissions"},
+		{"tokens.csv", "x" + token + ",sre", `user "app" loses a static token`, "remove permissions"},
+		{"serve.yaml", "tls-min-version: VersionTLS13", "tls-min-version: (not set) -> VersionTLS13 (needs a restart)", "remove permissions"},
+		{"serve.yaml", "token-auth-file:", `user "app" loses a static token`, "remove permissions"},
 		{"proxy.env", "PROXY_FLAGS=--log-level debug", "flags of leasehold-proxy: ", "are valid"},
 	} {
 		s.sh("cp -a pki saved")

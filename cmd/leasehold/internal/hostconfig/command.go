@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 )
 
-const rootUsage = "directory to use in place of / or, without the package, of the working directory"
+const rootUsage = "root directory for the node's files (default / with the leasehold package, else the working directory)"
 
 // InstallCommand returns the command config install.
 func InstallCommand(checks Checks) *cobra.Command {
@@ -24,15 +24,15 @@ func InstallCommand(checks Checks) *cobra.Command {
 	var format string
 	command := &cobra.Command{
 		Use:   "install BUNDLE",
-		Short: "Install a bundle on its host",
+		Short: "Install a configuration archive (bundle) on this host",
 		Long: `Validate a bundle and install its files on this host, in /etc or, without the package, in the working directory.
 "leasehold config deliver" runs this command on each host. The output says if a service needs a restart.
 
 Without --force, the command changes nothing if:
 
   - the node or a proxy could not start with the bundle, as the service's user;
-  - a file was edited on this host, and "leasehold config adopt" has not adopted the edit;
-  - the bundle is older than the installed one, is from an outdated copy of the directory, or lacks a revocation;
+  - a file was edited on this host, and "leasehold config adopt" has not imported the edit;
+  - the bundle is older than the installed one, is from an outdated copy of the pki directory, or lacks a revocation that the host has;
   - the bundle is for another node or cluster;
   - the bundle changes data-dir to a directory without the data;
   - the bundle revokes a node that is still a member.
@@ -59,10 +59,10 @@ The host keeps its revocations even with --force, except those that --unrevoke n
 	flags := command.Flags()
 	flags.BoolVar(&dryRun, "dry-run", false, "check the bundle and print the changes; exit with 0 if there are none, 3 if there are, and 4 if anyone loses a permission")
 	flags.StringVarP(&format, "output", "o", "", "with --dry-run, json prints the result as one line of JSON")
-	flags.BoolVar(&i.force, "force", false, "install the bundle despite those checks, and keep copies of the edited files")
+	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
 	flags.StringVar(&i.only, "only", "", `install only the new "revocations" or the node's "certificates", even if the host has local edits`)
-	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "user, node ID or fingerprint whose revocation the bundle may undo")
-	flags.StringVar(&i.removed, "removed", "", "with --dry-run or --only, ID of a node that counts as removed from the cluster")
+	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
+	flags.StringVar(&i.removed, "removed", "", "with --dry-run or --only, ID of a node to treat as already removed from the cluster")
 	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }
@@ -73,8 +73,8 @@ func ExportCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "export [DIRECTORY]",
 		Short: "Print the configuration of this host, for config adopt",
-		Long: `Print the configuration of this host's node as JSON, including its keys and tokens. "leasehold config adopt" prints this step for each
-host. Without the package, specify the node's directory, such as leasehold-n1.`,
+		Long: `Print the configuration of this host's node as JSON, including its keys and tokens. "leasehold config adopt" takes this output as its
+input. If the node runs without the leasehold package, specify the node's directory, such as leasehold-n1.`,
 		Example: `  # Export the files in /etc/leasehold and /etc/leasehold-proxy
   sudo leasehold config export >host1.leasehold-export`,
 		Args: cobra.MaximumNArgs(1),

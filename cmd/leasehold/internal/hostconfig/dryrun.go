@@ -62,7 +62,7 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 		return nil
 	}
 	if i.host.Node != i.next.Node {
-		r.Changes = []string{"gets a new configuration"}
+		r.Changes = []string{"installs a new node configuration"}
 	} else {
 		i.describeChanges(ctx, r)
 	}

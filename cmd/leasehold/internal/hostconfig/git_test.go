@@ -122,7 +122,7 @@ func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
 	s.commit("pki", "grant")
 	assert.Contains(t, s.sh(job), "n3: updated rights/team.yaml\n")
 	assert.Empty(t, s.sh("grep -rl 'PRIVATE KEY' job/pki || :"))
-	s.refuses("pki bundle n1 --dir job/pki", "lacks the keys of n1")
+	s.refuses("pki bundle n1 --dir job/pki", "lacks the private keys of node n1")
 	assert.Equal(t, keys, s.read("a", "peer.key"))
 
 	s.sh("rm pki/config/rights/team.yaml")
@@ -157,7 +157,7 @@ func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
 	s.refuses("config install --root a a.bundle", "config adopt --prefer config")
 	s.deliver(s.adopt("abc") + " --prefer config --dir colleague")
 	assert.Equal(t, "one.yaml\n", s.sh("ls a/etc/leasehold/rights; grep -rl 'PRIVATE KEY' colleague || :"))
-	s.refuses("config install --root new a.bundle", "neither the bundle nor this host has the keys")
+	s.refuses("config install --root new a.bundle", "neither the bundle nor this host has the private keys")
 }
 
 func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
@@ -181,16 +181,16 @@ func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
 	}
 	s.sh("git -C pki revert --no-edit HEAD")
 	s.run("config bundle")
-	s.refuses("config install --force --root a a.bundle", "predates a CA rotation")
+	s.refuses("config install --force --root a a.bundle", "which was rotated out")
 	s.sh("git -C pki checkout HEAD~ -- issued")
-	s.refuses("config bundle", "has a CA that a rotation has removed")
+	s.refuses("config bundle", "contains a CA that was rotated out")
 }
 
 func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
 	s := newSite(t).inGit()
 	s.add("pki/config/tokens.csv", token)
 	s.sh("git -C pki add --force ca.key")
-	assert.Regexp(t, "(?s)git tracks a CA key.*would remove all tokens", program.Messages(t, "config", "bundle"))
+	assert.Regexp(t, "(?s)git tracks a CA key.*would remove all static tokens", program.Messages(t, "config", "bundle"))
 	s.add("pki/config/serve.yaml", "token-auth-file: tokens.csv")
 	s.sh("rm pki/config/tokens.csv")
 	s.refuses("config bundle", "tokens.csv\" does not exist")

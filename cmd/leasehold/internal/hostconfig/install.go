@@ -67,7 +67,7 @@ func (i *installer) open(path string) error {
 		return err
 	}
 	if len(own) < len(missing) || len(missing) > 0 && i.host.Node != i.next.Node {
-		return fmt.Errorf("neither the bundle nor this host has the keys of %s; create the bundle in the directory that has them", i.next.Node)
+		return fmt.Errorf("neither the bundle nor this host has the private keys of node %s; create the bundle from the copy of the pki directory that has them", i.next.Node)
 	}
 	if err := errors.Join(i.next.Edit(own), i.compare()); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (i *installer) run(ctx context.Context, path string) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	for _, problem := range problems {
-		i.say("warning: --force overrides: %v", problem)
+		i.say("warning: continuing because of --force: %v", problem)
 	}
 	for _, entry := range i.revoked.lacking {
 		i.say("kept the revocation of %s, which the bundle lacks", entry)
@@ -126,7 +126,7 @@ func (i *installer) awaitReload(ctx context.Context) (*admin.Node, error) {
 		if status == nil || status.Reloaded.IsZero() || i.host.Node != i.next.Node {
 			return status, ctx.Err()
 		}
-		problem := "it has not read them"
+		problem := "timed out waiting for a reload"
 		if status.Reloaded.After(written) {
 			k := slices.IndexFunc(status.Unusable, func(file admin.UnusableFile) bool {
 				return file.Flag == "revocation-file" || len(status.PendingKeys) == 0 && (i.only == "" || i.only == bundle.OnlyCertificates && !settings.Of(file.Flag).Access())
@@ -305,10 +305,10 @@ func (i *installer) tell(status *admin.Node) {
 		i.say("RESTART NEEDED for %s: restart the nodes one at a time, while all others are ready", strings.Join(keys, ", "))
 	}
 	if slices.ContainsFunc(keys, func(key string) bool { return settings.Of(key).Access() && key != "revocation-file" }) {
-		i.say("warning: until then, this node uses its previous access settings, and the files that they name")
+		i.say("warning: until it restarts, this node keeps its previous authentication and authorization settings, including their files")
 	}
 	if slices.Contains(keys, "revocation-file") {
-		i.say("warning: until then, this node accepts revoked certificates")
+		i.say("warning: until it restarts, this node accepts revoked certificates")
 	}
 }
 

@@ -37,7 +37,7 @@ func (i *installer) installPart(ctx context.Context) error {
 // part returns the files that --only changes.
 func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 	if i.host.Node != i.next.Node {
-		return nil, fmt.Errorf("this host does not have the node %q", i.next.Node)
+		return nil, fmt.Errorf("this host is not configured as node %q", i.next.Node)
 	}
 	if err := i.guardIdentity(); err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 			return nil, fmt.Errorf("%s: %w", pair, err)
 		}
 		if !bundle.Renews(i.next.Content[pair], i.current[pair]) {
-			return nil, fmt.Errorf("%s does not renew the installed certificate: it is older, has another CA, or lacks a name; "+
+			return nil, fmt.Errorf("%s is not a renewal of the installed certificate: it is older, has a different CA, or lacks a DNS name or IP address; "+
 				"deliver the whole bundle with leasehold config deliver", pair)
 		}
 		content[name] = i.next.Content[name]

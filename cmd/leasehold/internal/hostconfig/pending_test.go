@@ -111,7 +111,7 @@ func TestDeliveryAdoptsEditsAndRebuildsALostDirectory(t *testing.T) {
 	s.edit("b", "rights/team.yaml", binding("bob"))
 	s.run("config adopt")
 	s.delivery(1, "--dry-run")
-	assert.Contains(t, s.delivery(1), "to deliver without it, delete pki/deliver.sh")
+	assert.Contains(t, s.delivery(1), "to skip the import, delete pki/deliver.sh")
 	s.run("config adopt --prefer b")
 	s.add("c.ssh", poweredOff)
 	s.delivery(1)

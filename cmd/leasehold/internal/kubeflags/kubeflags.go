@@ -60,7 +60,7 @@ func (f *Flags) Instead(err error) error {
 		_, none := f.Load()
 		return errors.Join(err, none)
 	}
-	return fmt.Errorf("%w\ncorrect this, or select a cluster with --kubeconfig", err)
+	return fmt.Errorf("%w\nfix this error, or select a cluster with --kubeconfig", err)
 }
 
 func hidesHomeFile() bool {
@@ -79,7 +79,7 @@ func advice() string {
 	case 0:
 		return "select one with --kubeconfig or KUBECONFIG (leasehold init writes admin.kubeconfig, and leasehold dev writes " + kubeconfig.DevFile + ")"
 	case 1:
-		return "to use the one in this directory, add --kubeconfig " + found[0]
+		return "to use the kubeconfig in this directory, add --kubeconfig " + found[0]
 	}
-	return "to use one in this directory, add --kubeconfig with one of " + strings.Join(found[:min(len(found), 5)], ", ")
+	return "to use a kubeconfig in this directory, add --kubeconfig with one of " + strings.Join(found[:min(len(found), 5)], ", ")
 }

@@ -112,22 +112,22 @@ func (p *Pod) prepareOnce(ctx context.Context, config *cluster.Config, first boo
 			return true, nil
 		case other.Error != "":
 			silent = append(silent, other.URL)
-			p.Logger.Debug("no status", "url", other.URL, "error", other.Error)
+			p.Logger.Debug("failed to get the status of another Pod", "url", other.URL, "error", other.Error)
 		case other.Pod == nil || !other.Pod.Empty:
 			withData = append(withData, other.ID)
 		}
 	}
 	if len(withData) > 0 {
-		return true, fmt.Errorf("the volume is empty, and the cluster of %s has no quorum", strings.Join(withData, ", "))
+		return true, fmt.Errorf("the volume is empty, and the existing cluster (data on %s) has no quorum, so this node cannot join it", strings.Join(withData, ", "))
 	}
 	if durable.Exists(p.path(restoringFile)) {
 		return true, errors.New("the volume is empty, because its restore has failed: uninstall the release, " +
 			"delete its PersistentVolumeClaims, and install it again, with or without a restore")
 	}
 	if len(silent) > 0 {
-		return true, fmt.Errorf("the volume is empty, and a new cluster needs all Pods: waiting for %s", strings.Join(silent, ", "))
+		return true, fmt.Errorf("the volume is empty, and bootstrapping a new cluster requires all Pods: waiting for %s", strings.Join(silent, ", "))
 	}
-	p.Logger.Warn("the volumes of all Pods are empty, so a new cluster begins without Leases")
+	p.Logger.Warn("the volumes of all Pods are empty, so a new cluster starts without Leases")
 	return false, p.seed(ctx, held, config.Initial)
 }
 
@@ -159,13 +159,13 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 		client := admin.Client{Kubeconfig: kubeflags.Flags{Path: p.Kubeconfig}}
 		var list admin.MemberList
 		if err := client.Request(ctx, http.MethodGet, admin.MembersPath, nil, &list); err != nil {
-			return fmt.Errorf("list the members: %w", err)
+			return fmt.Errorf("failed to list the members: %w", err)
 		}
 		i := slices.IndexFunc(list.Members, func(m cluster.MemberStatus) bool { return m.ID == p.ID && m.Incarnation != own })
 		if i < 0 {
 			return nil
 		}
-		err := errors.New("it still responds to the leader, so its former Pod is running")
+		err := errors.New("the old member still responds to the leader, so its Pod is still running")
 		if !list.Members[i].Responding {
 			err = client.Request(ctx, http.MethodDelete, admin.MembersPath+"/"+url.PathEscape(p.ID), nil, &list)
 		}
@@ -174,7 +174,7 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 		}
 		if err.Error() != reported {
 			reported = err.Error()
-			p.Logger.Warn("cannot replace this node's former member yet", "reason", err)
+			p.Logger.Warn("cannot replace the old member with this node's ID yet", "reason", err)
 		}
 	}
 	return ctx.Err()
@@ -192,10 +192,10 @@ func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 		}
 		if time.Since(surveyed) > surveyEvery {
 			if p.superseded(ctx, node) {
-				return errors.Join(errors.New("joining the cluster that has replaced this node's"), p.retire(replacedFile))
+				return errors.Join(errors.New("this node's cluster was replaced; joining the new cluster"), p.retire(replacedFile))
 			}
 			if p.joinsInstead && node.Summary().Role == "waiting" && !p.anyReady(ctx) {
-				return errors.New("the cluster has lost its quorum before this node could join")
+				return errors.New("the cluster lost its quorum before this node could join")
 			}
 			surveyed = time.Now()
 		}
@@ -233,7 +233,7 @@ func (p *Pod) superseded(ctx context.Context, node *cluster.Node) bool {
 // that grows again. It fails if the node was a member in this Pod, which is then about to be deleted.
 func (p *Pod) Rejoin() error {
 	if p.servedIn() == p.UID {
-		return errors.New("it was removed while this Pod was running: to add it again, delete the Pod")
+		return errors.New("this node was removed while its Pod was running: to add it again, delete the Pod")
 	}
 	return p.retire(removedFile)
 }

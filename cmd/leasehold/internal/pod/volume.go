@@ -70,7 +70,7 @@ func (p *Pod) clearRetired() error {
 		}
 		if !durable.Exists(p.path(incarnationFile)) { // otherwise another version has put new data here
 			if err := p.clear(name); err != nil {
-				return fmt.Errorf("move the former data aside: %w", err)
+				return fmt.Errorf("failed to clear the previous data from the data directory: %w", err)
 			}
 		}
 		return errors.Join(os.RemoveAll(p.path(name)), durable.Dir(p.Dir))
@@ -92,7 +92,7 @@ func (p *Pod) clear(retired string) error {
 		return os.RemoveAll(kept)
 	}
 	to := p.path(strings.Replace(filepath.Base(kept), "damaged-", "replaced-", 1))
-	p.Logger.Info("keeping the replaced cluster's data", "directory", to)
+	p.Logger.Info("keeping the old cluster's data in a subdirectory", "directory", to)
 	return errors.Join(os.Rename(p.path(retired), filepath.Join(kept, incarnationFile)), os.Rename(kept, to))
 }
 
@@ -136,7 +136,7 @@ func Restore(dir string, restore func() error) error {
 	return os.Remove(p.path(restoringFile))
 }
 
-var errPaused = errors.New("a command is working on the data directory")
+var errPaused = errors.New("another leasehold command has locked the data directory")
 
 // pauseTimeout leaves the node time for one survey of the other Pods.
 const pauseTimeout = 30 * time.Second
@@ -155,7 +155,7 @@ func Pause(ctx context.Context, dir, id string) error {
 		err = errors.Join(durable.Share(path), syscall.Flock(fd, syscall.LOCK_EX))
 	}
 	if err != nil {
-		return fmt.Errorf("lock %s: %w", path, err)
+		return fmt.Errorf("failed to lock %s: %w", path, err)
 	}
 	for ; ctx.Err() == nil; controllers.Pause(ctx, checkEvery) {
 		if inUse, err := cluster.InUse(dir); !inUse {

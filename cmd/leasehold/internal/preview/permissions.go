@@ -137,7 +137,7 @@ func tokensOnlyIn(one, other auth.Tokens, verb string) (found []string) {
 		}
 		for _, group := range user.Groups {
 			if group != authenticated && !slices.Contains(same.Groups, group) {
-				found = append(found, fmt.Sprintf("user %q %s the group %q of a static token", user.Name, verb, group))
+				found = append(found, fmt.Sprintf("user %q %s the group %q in the static token file", user.Name, verb, group))
 			}
 		}
 	}

@@ -47,7 +47,7 @@ const (
 func Verdict(reports ...*Report) error {
 	switch {
 	case slices.ContainsFunc(reports, func(r *Report) bool { return len(r.Losses) > 0 }):
-		return &process.ExitError{Code: exitLosses, Message: "dry run: the changes are valid, but take permissions away"}
+		return &process.ExitError{Code: exitLosses, Message: "dry run: the changes are valid, but remove permissions"}
 	case slices.ContainsFunc(reports, func(r *Report) bool { return len(r.Changes) > 0 }):
 		return &process.ExitError{Code: exitChanges, Message: "dry run: the changes are valid"}
 	}

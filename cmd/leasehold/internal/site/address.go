@@ -65,7 +65,7 @@ func parseAddress(text string, usualPort int) (Address, error) {
 	}
 	if ip, err := netip.ParseAddr(a.host); err == nil {
 		if ip = ip.Unmap(); ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
-			return a, fmt.Errorf("invalid host %q: must be a unicast address without a zone that other hosts can connect to", text)
+			return a, fmt.Errorf("invalid host %q: must be a unicast address that other hosts can connect to, without an IPv6 zone", text)
 		}
 		a.host = ip.String()
 		return a, nil

@@ -68,7 +68,7 @@ func (a *Adoption) adopt(paths []string) error {
 		case e == nil:
 			continue
 		case slices.ContainsFunc(a.exports, func(other *export) bool { return other.node == e.node }):
-			return fmt.Errorf("%s: a second export of node %s", path, e.Node)
+			return fmt.Errorf("%s: duplicate export for node %s", path, e.Node)
 		case e.node.Adopted == e.State():
 			continue
 		}
@@ -78,7 +78,7 @@ func (a *Adoption) adopt(paths []string) error {
 		a.exports = append(a.exports, e)
 	}
 	if a.first && len(a.exports) == 0 {
-		return errors.New("none of the exports is from a current node")
+		return errors.New("none of the exported files is from a current node of this cluster")
 	}
 	for _, e := range a.exports {
 		if err := a.compare(e); err != nil {
@@ -89,13 +89,13 @@ func (a *Adoption) adopt(paths []string) error {
 		return err
 	}
 	if len(a.conflicts) > 0 {
-		return fmt.Errorf("nothing was changed, because of conflicts:\n  %s\nto choose the versions of one node, or with --prefer %s those in %s, "+
-			"run this and then repeat the steps:\n  leasehold config adopt%s --prefer ID ./*%s",
+		return fmt.Errorf("nothing was changed, because of conflicts:\n  %s\nchoose the version to keep: --prefer ID for that of a node, or --prefer %s for that in %s; "+
+			"run this command, and then leasehold config deliver:\n  leasehold config adopt%s --prefer ID ./*%s",
 			printable.Lines(strings.Join(a.conflicts, "\n  ")), configDir, a.source(), a.dirFlag(), hostExport)
 	}
 	for _, e := range a.exports {
 		for _, path := range e.DropIns {
-			a.note("warning: %s stays on %s, but bundles do not carry it; copy it to each new host", path, e.Node)
+			a.note("warning: the systemd drop-in %s on %s was not imported, and remains in effect; copy it to each new host yourself", path, e.Node)
 		}
 	}
 	a.noteFormerNodes()
@@ -111,7 +111,7 @@ func decodeExport(path string) (*export, error) {
 	}
 	e := &export{}
 	if err := json.Unmarshal(data, &e.Host); err != nil || e.Node == "" {
-		return nil, errors.New("not the complete output of leasehold config export")
+		return nil, errors.New("invalid export: expected the complete output of leasehold config export")
 	}
 	if e.items, err = e.Home.Items(e.Content); err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func (a *Adoption) readExport(path string) (*export, error) {
 	}
 	for name := range e.Content {
 		if e.Home != a.cluster.home(*e.node) || !e.Home.Owns(name) {
-			return nil, fmt.Errorf("%q is not a file of node %s", name, e.Node)
+			return nil, fmt.Errorf("invalid export: the file %q does not belong to node %s", name, e.Node)
 		}
 	}
 	peerCA, err := a.Out.Read(a.kept(*e.node, "peer-ca.crt"))
@@ -145,7 +145,7 @@ func (a *Adoption) readExport(path string) (*export, error) {
 		return nil, err
 	}
 	if peer, ok := e.Content[e.Home.Name("peer.crt")]; ok && !bundle.Trusts(peerCA, peer) {
-		return nil, fmt.Errorf("%s did not sign this node's peer certificate, so it may belong to another cluster", a.kept(*e.node, "peer-ca.crt"))
+		return nil, fmt.Errorf("%s did not sign this node's peer certificate, so the node may belong to another cluster", a.kept(*e.node, "peer-ca.crt"))
 	}
 	return e, nil
 }
@@ -184,8 +184,8 @@ func (a *Adoption) compare(e *export) error {
 func (a *Adoption) compareWithoutBase(e *export) error {
 	for id, at := range e.settings.Pairs("initial-cluster") {
 		if !a.cluster.knows(id) {
-			return fmt.Errorf("%s knows the node %q at %q, which %s lacks; add it there with \"joined: true\", mark any removed node with \"retired: true\", "+
-				"run leasehold pki node for the new one, and then run leasehold config adopt again", e.Node, id, at, siteFile)
+			return fmt.Errorf("the settings of %s list the node %q at %q, which is missing from %s; add it to that file with \"joined: true\", mark any removed node with \"retired: true\", "+
+				"run leasehold pki node for the added node, and then run leasehold config adopt again", e.Node, id, at, siteFile)
 		}
 	}
 	e.base = maps.Clone(e.host)
@@ -214,7 +214,7 @@ func (a *Adoption) noteFormerNodes() {
 		path := filepath.Join(a.Place.Dir, entry.Name(), "peer.crt")
 		data, _ := a.Out.Read(path)
 		if chain := ca.CertificatesIn(data); len(chain) > 0 && !a.cluster.knows(entry.Name()) && revoked.CheckPeer(chain) == nil {
-			a.note("warning: %s is not in %s, but can still join; if it is no longer a member, run: leasehold pki revoke%s %s",
+			a.note("warning: node %s is not in %s, but its peer certificate is not revoked, so it can still join; if it is no longer a member, run: leasehold pki revoke%s %s",
 				entry.Name(), siteFile, a.dirFlag(), printable.ShellWord(path))
 		}
 	}

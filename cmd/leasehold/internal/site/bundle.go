@@ -65,7 +65,7 @@ func (d builder) addBundles(kind string, nodes ...Node) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		if kind == firstBundle && b.Format == bundle.FormatWithoutKeys {
-			return fmt.Errorf("nothing was changed, because %s lacks the keys of %s; use the directory that has them", d.Place.Dir, node.ID)
+			return fmt.Errorf("nothing was changed, because %s lacks the private keys of node %s; use the copy of that directory that has them", d.Place.Dir, node.ID)
 		}
 		if d.Check != nil {
 			warnings, err := b.Check(d.Check)
@@ -190,7 +190,7 @@ func (d builder) defaults(node Node) (bundle.Files, error) {
 		if files[home.Name(name)] = data; isCAFile(name) {
 			wanted, _ := d.Out.Read(d.source(name)) // it is usually missing
 			if removed := ca.WithoutCAs(d.removedCAs(), wanted); len(ca.WithoutCAs(data, removed)) < len(ca.WithoutCAs(data, nil)) {
-				return nil, fmt.Errorf("%s has a CA that a rotation has removed; restore its current version or, to trust that CA again, add it to %s",
+				return nil, fmt.Errorf("%s contains a CA that was rotated out; restore the latest version of the file or, to trust that CA again, add it to %s",
 					d.kept(node, name), d.source(name))
 			}
 		}

@@ -218,7 +218,7 @@ func (c *clientUpdate) mayIssue(record ca.Record) bool {
 	}
 	revoked := record.Revoked(c.onNodes())
 	if revoked {
-		c.note("warning: skipped %s, which the nodes have revoked; %s is outdated", record.File, c.revokedPath())
+		c.note("warning: skipped %s, whose certificate is revoked on the nodes; the local %s is outdated", record.File, c.revokedPath())
 	}
 	return !revoked
 }
@@ -248,7 +248,7 @@ func (c *clientUpdate) recreate(record ca.Record) error {
 	if !filepath.IsLocal(path) || c.Out.Has(path) {
 		path = substitute(record)
 	}
-	c.note("re-created the missing %s of user %q as %s; if that user is gone, revoke it", record.File, record.Name(), path)
+	c.note("re-created the missing %s of user %q as %s; if that user no longer needs access, revoke it", record.File, record.Name(), path)
 	if record.Server == "" {
 		c.putPair(path, cert, key)
 		return nil

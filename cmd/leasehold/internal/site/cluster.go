@@ -159,12 +159,12 @@ func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
 	}
 	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
 	if i < 0 && s.knows(id) && fileset.Exists(previous) {
-		return node, nil, fmt.Errorf("node %q is already retired, and the last leasehold init has not finished; run leasehold config deliver, "+
-			"or undo it and start again: mv %s %s, and delete members.sh there", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
+		return node, nil, fmt.Errorf("node %q is already marked as retired, but the last membership change has not finished; to finish it, run leasehold config deliver; "+
+			"to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
 	}
 	if i < 0 && s.knows(id) {
-		return node, nil, fmt.Errorf("node %q is already retired in %s; run leasehold cluster remove %[1]s --ignore-not-found "+
-			"or, to keep it, delete its line \"retired: true\" and the entry of any replacement; only then run leasehold config deliver", id, filepath.Join(dir, siteFile))
+		return node, nil, fmt.Errorf("node %q is already marked as retired in %s; to remove it, run leasehold cluster remove %[1]s --ignore-not-found; "+
+			"to keep it, delete its line \"retired: true\" and the entry of any replacement node; in both cases, then run leasehold config deliver", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
@@ -180,7 +180,7 @@ func (s *Cluster) validate() error {
 	for i, node := range s.Nodes {
 		switch {
 		case len(validation.IsDNS1123Subdomain(node.ID)) > 0 || node.API.host == "":
-			return fmt.Errorf("node %d needs a valid id and api", i+1)
+			return fmt.Errorf("node entry %d must have valid \"id\" and \"api\" fields", i+1)
 		case node.SSHUser != "" && !sshUser.MatchString(node.SSHUser):
 			return errSSHUser(node.SSHUser)
 		case node.API.port+etcdOffset > 65535:
@@ -231,7 +231,7 @@ func (s *Cluster) contextName(index int) string {
 // WithoutBalancer returns a note for a site of several nodes.
 func (s *Cluster) WithoutBalancer() string {
 	return "note: with this kubeconfig, leasehold commands and leaselock.LoadConfig fail over, but other clients use only the first node; " +
-		"add --local-proxy for those, or use kubectl --context " + s.contextName(1) + " while that node is down"
+		"for such clients, add --local-proxy, or use kubectl --context " + s.contextName(1) + " while that node is down"
 }
 
 // contexts returns the context cluster for a URL, and one for each node.

@@ -24,13 +24,13 @@ func (p *plan) addUpdates(kind string, nodes []Node) error {
 	if p.adopted() {
 		return p.bundles().addBundles(kind, nodes...)
 	}
-	p.note("the settings are still only on the hosts, so the steps adopt them first; each host needs this version of leasehold for that")
+	p.note("the settings are still only on the hosts, so leasehold config deliver imports them first; this requires this version of leasehold on each host")
 	p.addAdoptionSteps(nodes, "")
 	return nil
 }
 
 func (p *plan) addAdoptionSteps(nodes []Node, preferred string) {
-	p.comment("Copy the settings of each host to this machine, and adopt them.")
+	p.comment("Copy the settings of each host to this machine, and import them.")
 	p.run("find . -maxdepth 1 -name '*%s' -delete", hostExport)
 	for _, node := range nodes {
 		p.add(fetchExport{node})
@@ -104,7 +104,7 @@ func (p *plan) keepUnfinished() {
 		if script, _ := p.Out.Read(path); memberFlag.Match(script) {
 			finish = p.deliverCommand()
 		}
-		p.note("warning: an earlier leasehold init has not finished; if you have undone that change, delete %s, or else finish it with: %s", printable.ShellWord(path), finish)
+		p.note("warning: an earlier membership change by leasehold init has not finished; if you have undone that change, delete %s, or else finish it with: %s", printable.ShellWord(path), finish)
 	}
 }
 

@@ -28,7 +28,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	isShallow := func() bool { return git("rev-parse", "--is-shallow-repository") == "true\n" }
 	if isShallow() {
 		if git("fetch", "--unshallow"); isShallow() {
-			d.note("warning: git fetch --unshallow failed in %s, so the hosts may reject this checkout; clone it without --depth", d.Place.Dir)
+			d.note("warning: git fetch --unshallow failed in %s, so the hosts may reject changes from this shallow clone; clone the repository without --depth", d.Place.Dir)
 		}
 	}
 	for line := range strings.Lines(git("log", "--no-show-signature", "--format=%ct %at %ae %s")) {
@@ -42,11 +42,11 @@ func (d *Dir) readCheckout() *bundle.Git {
 	}
 	d.addVersions(history)
 	if slices.ContainsFunc(tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
-		d.note("warning: git tracks a CA key in %s; see Deliver from git in docs/reference/manual-setup.md", d.Place.Dir)
+		d.note("warning: git tracks a CA key in %s; see \"Deliver from git\" in docs/reference/manual-setup.md", d.Place.Dir)
 	}
 	const tokens = "tokens.csv"
 	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {
-		d.note(`warning: git does not track %s, so a delivery from another checkout would remove all tokens; `+
+		d.note(`warning: git does not track %s, so leasehold config deliver from another checkout would remove all static tokens; `+
 			`to make that an error, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
 	}
 	return history

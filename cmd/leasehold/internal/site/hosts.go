@@ -74,7 +74,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 			return err
 		}
 		if d.onlyCertificates = d.Only != ""; d.git() != nil && d.git().Dirty && d.Only == "" && !d.DryRun {
-			d.note("warning: %s has uncommitted changes; commit and push them, or the hosts reject other checkouts", d.Place.Dir)
+			d.note("warning: %s has uncommitted changes; commit and push them, or the hosts will reject later changes from other checkouts", d.Place.Dir)
 		}
 		if len(files) == 0 {
 			for _, node := range d.cluster.Nodes {
@@ -94,7 +94,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 				return err
 			}
 			if slices.ContainsFunc(run.Hosts, func(other *deliver.Host) bool { return other.ID == host.ID }) {
-				return fmt.Errorf("%s is a second bundle of node %s", file, host.ID)
+				return fmt.Errorf("%s is a duplicate bundle for node %s", file, host.ID)
 			}
 			run.Hosts = append(run.Hosts, host)
 		}
@@ -110,7 +110,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	members, _ := running.members(ctx) // a delivery needs no quorum
 	for _, member := range members {
 		if !d.cluster.knows(member.ID) && member.Role != "awaited" {
-			return fmt.Errorf("the member %s is not in %s, so it was NOT UPDATED; use the current copy of the directory, or add the node there", member.ID, siteFile)
+			return fmt.Errorf("the member %s is not in %s, so it was NOT UPDATED; use an up-to-date copy of --dir, or add the node to that file", member.ID, siteFile)
 		}
 	}
 	if former := d.former(); former != nil {
@@ -149,11 +149,11 @@ func (d *Delivery) checkOptions() error {
 	case d.Only != "" && (d.Only != bundle.OnlyCertificates || d.Remove != "" || len(d.Add) > 0):
 		return fmt.Errorf("--only must be %s, and cannot be used to add or remove a node", bundle.OnlyCertificates)
 	case d.Remove != "" && d.former() == nil:
-		return fmt.Errorf("--remove: node %q is not retired in %s; if you have undone that change, delete its script", d.Remove, siteFile)
+		return fmt.Errorf("--remove: node %q is not marked as retired in %s; if you have undone its removal, delete the leftover members*.sh in --dir", d.Remove, siteFile)
 	}
 	for _, id := range d.Add {
 		if d.cluster.node(id) == nil {
-			return fmt.Errorf("--add: node %q is retired or not in %s; if you have undone that change or replaced that node, delete its script", id, siteFile)
+			return fmt.Errorf("--add: node %q is retired or not in %s; if you have undone its addition or replaced it, delete the leftover members*.sh in --dir", id, siteFile)
 		}
 	}
 	return nil
@@ -238,8 +238,8 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	members, err := c.members(ctx)
 	for _, member := range members {
 		if member.ID != c.Delivery.Remove && c.cluster.knows(member.ID) && c.cluster.node(member.ID) == nil {
-			return fmt.Errorf("the member %s is retired in %s, so it gets neither bundles nor revocations; "+
-				"each run of leasehold config deliver finishes one removal; otherwise, run leasehold cluster remove for it, or undo leasehold init", member.ID, siteFile)
+			return fmt.Errorf("node %s is marked as retired in %s but is still a member, so it gets no updates or revocations; "+
+				"rerun leasehold config deliver, which removes one node per run, or remove the node with leasehold cluster remove, or undo the leasehold init that retired it", member.ID, siteFile)
 		}
 	}
 	unfinished := c.memberScripts()
@@ -247,10 +247,10 @@ func (c *runningCluster) Check(ctx context.Context) error {
 		unfinished = append(unfinished, c.previousSite())
 	}
 	if err != nil && c.DryRun && c.Delivery.Remove != "" {
-		return fmt.Errorf("the removal needs a quorum: %w", err)
+		return fmt.Errorf("removing a node requires a quorum: %w", err)
 	}
 	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" { // otherwise a delivery needs no quorum
-		return fmt.Errorf("a retired node may still be a member: %w\nif the last leasehold init has taken effect, delete %s; if not, undo it",
+		return fmt.Errorf("failed to check whether a retired node is still a member: %w\nif the last membership change is complete, delete %s; if not, undo that change",
 			err, strings.Join(unfinished, " and "))
 	}
 	return nil

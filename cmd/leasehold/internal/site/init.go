@@ -38,7 +38,7 @@ type Membership struct {
 
 // Run adds the files and the steps for the hosts, or for the removal.
 func (m *Membership) Run(ctx context.Context, hosts []string) error {
-	m.Out.Remedy = "init does not overwrite files: use another directory, or delete them if no cluster uses them"
+	m.Out.Remedy = "init does not overwrite files: use another directory, or delete these files if no cluster uses them"
 	if err := m.Place.Validate(); err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (m *Membership) authority(own ca.KeyPair, name string) (*ca.Authority, erro
 	return m.newAuthority(files, "leasehold-"+name)
 }
 
-// addCertificates adds those of a new node, where pki node renews them.
+// addCertificates issues a new node's certificates and adds them to the output under pki/ID/, where "leasehold pki node" renews them.
 func (m *Membership) addCertificates(node Node) error {
 	clients, names := m.trusted.Users.By, m.cluster.names(node)
 	server, peer, err := ca.NodeTemplates(node.ID, names, nil)
@@ -168,10 +168,10 @@ func (m *Membership) tell(added []Node) {
 		}
 	}
 	if m.former != nil {
-		m.note("retired %s on %s in %s; the delivery revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
+		m.note("retired %s on %s in %s; config deliver revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
 	}
 	if !m.Join && m.former == nil {
-		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys; keep it secret, and keep it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
+		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys; keep it secret; you need it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
 	}
 	switch count := len(m.cluster.Nodes); {
 	case count < 3:

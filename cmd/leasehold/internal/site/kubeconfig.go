@@ -83,12 +83,12 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 		switch {
 		case isPair:
 		case own || place.Force:
-			d.note("the record of %s has the namespace %q and the server %s; they apply unless a flag changes them", record.File, namespace, record.Server)
+			d.note("the previously issued %s had the namespace %q and the server %s; reusing both unless a flag overrides them", record.File, namespace, record.Server)
 			if former.Namespace = record.Namespace; d.cluster != nil || record.Nodes != nil { // otherwise, v0.6.0 may have omitted further servers
 				former.Servers = d.cluster.recordedServers(*record)
 			}
 		case namespace != "default" && !place.Given("namespace"):
-			d.note("warning: this user's %s has the namespace %q; for the same Leases, repeat this with -n and --force", record.File, namespace)
+			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; to use the same Leases, rerun with -n and --force", record.File, namespace)
 		}
 	}
 	by, _ := place.Clients() // issuing reports an error
@@ -96,7 +96,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 	if chain := []*x509.Certificate{former.Cert}; revoked.CheckClient(chain) != nil || d.revokedOnNodes(ctx, by).CheckClient(chain) != nil {
 		if place.Force && len(who.Groups)+len(who.Locks) == 0 {
 			return former, fmt.Errorf("the certificate of user %q is revoked, so nothing was changed; to give that user access again, "+
-				"specify its --group or --lock or, if it has none, delete %s and omit --force", who.User, path)
+				"specify --group or --lock; for a user without groups or locks, delete %s and omit --force", who.User, path)
 		}
 		d.note("warning: the previous certificate of user %q is revoked; the new one gives that user access again", who.User)
 		keeps = false
@@ -120,7 +120,7 @@ func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
 		case other == nil:
 			other = &r
 		case r.File != other.File && (len(who.Groups)+len(who.Locks) == 0 || r.Namespace != other.Namespace && !d.Place.Given("namespace")):
-			ambiguous = fmt.Errorf("user %q has the files %q and %q, so nothing was changed; name the one to renew with --out, or omit --force for a new one", who.User, other.File, r.File)
+			ambiguous = fmt.Errorf("user %q has certificates in both %q and %q, so nothing was changed; select the file to renew with --out, or omit --force to create a new file", who.User, other.File, r.File)
 		}
 	}
 	if ambiguous != nil && d.Place.Force {

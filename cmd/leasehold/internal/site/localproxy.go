@@ -29,7 +29,7 @@ func (p LocalProxy) Servers(given []string) ([]string, error) {
 	case p.Cluster == nil:
 		return nil, errors.New("run this command where you ran leasehold init, or specify its --dir")
 	case slices.ContainsFunc(p.Cluster.Nodes, func(node Node) bool { return node.uses(p.Cluster.proxy().port) }):
-		return nil, fmt.Errorf("a node uses port %d; run leasehold proxy with --backends and --ca-file on another port, and specify its URL with --server", p.Cluster.proxy().port)
+		return nil, fmt.Errorf("a node already uses the proxy's port %d; run leasehold proxy with --backends and --ca-file on another port, and specify its URL with --server", p.Cluster.proxy().port)
 	}
 	return []string{p.Cluster.LoopbackProxy().URL()}, nil
 }
@@ -60,11 +60,11 @@ func (p LocalProxy) AddBundle(out *fileset.Set, trusted []byte) error {
 func (p LocalProxy) Tell(out io.Writer) {
 	name := func(path string) string { return printable.ShellWord(filepath.Base(path)) }
 	if p.Cluster.NoPackage {
-		fmt.Fprintf(out, "copy the file to the client's machine, and keep this running there:\n  leasehold proxy --listen %s --kubeconfig %s\n",
+		fmt.Fprintf(out, "copy the kubeconfig to the client's machine, and keep this command running there:\n  leasehold proxy --listen %s --kubeconfig %s\n",
 			p.Cluster.LoopbackProxy(), name(p.Kubeconfig))
 		return
 	}
-	fmt.Fprintf(out, "on the host of a node, copy only the kubeconfig: the archive would replace the settings of that host's proxy\n"+
+	fmt.Fprintf(out, "if the client runs on a node's host, copy only the kubeconfig: the .tar file would overwrite that host's proxy settings\n"+
 		"on any other machine, copy both files, install the leasehold package, and run:\n"+
 		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n", name(p.bundlePath()))
 }

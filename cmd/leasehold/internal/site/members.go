@@ -63,14 +63,14 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 	if replacing {
 		former, others, err := m.cluster.split(m.Replace, m.Place.Dir)
 		if err != nil && m.cluster.knows(m.Replace) && len(m.members) == 1 && len(m.memberScripts()) == 0 {
-			return fmt.Errorf("--replace: %s is already retired, and the only node is %s at %s; continue with the other commands of "+
+			return fmt.Errorf("--replace: %s was already replaced, and the only node is now %s at %s; continue with the remaining commands of "+
 				"\"Restore on a new host\" in docs/operations/disaster-recovery.md or, if that host is lost too, use --replace %[2]s", m.Replace, m.members[0].ID, m.members[0].API)
 		}
 		if err != nil {
 			return fmt.Errorf("--replace: %w", err)
 		}
 		if len(others) == 0 && m.Kubeadm != "" {
-			return fmt.Errorf("--replace: %s is the only node, which cannot be replaced with --kubeadm; give the new host the same name and address, "+
+			return fmt.Errorf("--replace: cannot replace %s, the only node of a cluster that uses --kubeadm; instead, give the new host the same name and address, "+
 				"install the bundle from leasehold pki bundle %[1]s, and run leasehold snapshot restore before you start the node", former.ID)
 		}
 		m.former, m.members = &former, others
@@ -95,7 +95,7 @@ func (m *Membership) addHost(text string) error {
 	for _, member := range m.members {
 		if member.API.sameHost(at) && (member.API.port == at.port || !m.cluster.NoPackage) {
 			if fileset.Exists(m.previousSite()) && fileset.Exists(m.script()) && member.Joined {
-				return fmt.Errorf("%s is already node %s, and the last change has not finished: run %s, or undo it: %s",
+				return fmt.Errorf("%s is already node %s, and the last membership change has not finished: run %s, or undo it: %s",
 					member.API, member.ID, m.deliverCommand(), m.undoCommand(m.previousSite(), m.memberScripts()...))
 			}
 			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+
@@ -130,7 +130,7 @@ func (m *Membership) removeNode(ctx context.Context, hosts []string) error {
 		return fmt.Errorf("--remove: %w", err)
 	}
 	if len(others) == 0 {
-		return fmt.Errorf("--remove: %s is the only node", former.ID)
+		return fmt.Errorf("--remove: %s is the only node, so it cannot be removed", former.ID)
 	}
 	m.former, m.members = &former, others
 	m.retireFormer()
@@ -169,7 +169,7 @@ func (m *Membership) updateClients(ctx context.Context) error {
 			}
 		}
 		if warned[record.File] = len(known) < 2 && len(unknown) > 0; warned[record.File] {
-			m.note("warning: a client whose %s is from before %s was added cannot survive the loss of a node, because it knows %d of the %d members",
+			m.note("warning: copies of %s from before %s was added list only %d of the %d members, so their clients cannot fail over; replace those copies",
 				record.File, unknown[0], len(known), len(m.cluster.Nodes))
 		}
 	}
@@ -188,7 +188,7 @@ func (m *Membership) inheritSettings(node Node) error {
 	}
 	names, err := m.Out.List(m.source(m.former.ID))
 	if node.API != m.former.API && len(names) > 0 {
-		m.note("warning: %s does not get the settings in %s", node.ID, m.source(m.former.ID))
+		m.note("warning: the new node %s has a different address, so it does not inherit the settings in %s", node.ID, m.source(m.former.ID))
 		return err
 	}
 	for _, name := range names {

@@ -89,7 +89,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 	switch pair := e.Home.PairOf(e.Home.Name(item)); {
 	case isKey && bundle.IsMembership(key), item == path.Base(bundle.EtcdProxyEnv) && e.source[item] == "":
 	case isKey && key == "revocation-file" && exists:
-		return true, fmt.Errorf("move that file to %s, and change the setting to match", e.Home.Resolve(bundle.RevokedFile))
+		return true, fmt.Errorf("move the revocation list to %s, and set revocation-file to that path", e.Home.Resolve(bundle.RevokedFile))
 	case item == bundle.RevokedFile && exists:
 		list, err := revocation.Parse(data)
 		if err != nil {
@@ -111,7 +111,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		a.Out.Put(a.kept(*e.node, name), data, 0o644)
 		a.note("adopted %s of %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
-		a.note("warning: bundles generate %s, so they will replace the edit on %s", strings.TrimPrefix(item, "../"), e.Node)
+		a.note("warning: %s is generated, so leasehold config deliver will overwrite the edit on %s", strings.TrimPrefix(item, "../"), e.Node)
 	default:
 		return false, nil
 	}
@@ -129,7 +129,7 @@ func (a *Adoption) adoptItem(item string) error {
 	preferred := slices.IndexFunc(a.exports, func(e *export) bool { return e.Node == a.Prefer })
 	switch {
 	case conflict && a.Prefer == configDir:
-		a.note("kept %s as it is in %s", item, a.source())
+		a.note("conflict in %s: kept the version in %s", item, a.source())
 		return nil
 	case conflict && preferred < 0:
 		a.conflicts = append(a.conflicts, a.describe(item))
@@ -231,7 +231,7 @@ func (a *Adoption) store(id, item string, e *export) error {
 	data, exists := e.items[item]
 	what, whom := item, "all nodes"
 	if !exists {
-		what = "the absence of " + item
+		what = "the removal of " + item
 	}
 	if id != "" {
 		whom = id + " only"
@@ -256,7 +256,7 @@ func (a *Adoption) store(id, item string, e *export) error {
 			return err
 		}
 		if ca.WithoutCAs(own, data) != nil {
-			return fmt.Errorf("%s lacks a CA that %s has; if that is intended, remove it from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.Place.Dir)
+			return fmt.Errorf("node %s does not trust a CA that is in %s; if that is intended, remove the CA from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.Place.Dir)
 		}
 		data = ca.WithoutCAs(ca.WithoutCAs(data, own), a.removedCAs())
 		exists = data != nil

@@ -19,7 +19,7 @@ const (
 
 // addFirstSteps starts a new cluster.
 func (m *Membership) addFirstSteps() {
-	m.Out.Put(m.installScript(), []byte("# While this file exists and the cluster has not formed, this command starts the nodes:\n"+m.deliverCommand()+"\n"), 0o700)
+	m.Out.Put(m.installScript(), []byte("# The cluster is not installed yet. While this file exists, the following command also starts the nodes:\n"+m.deliverCommand()+"\n"), 0o700)
 	if m.cluster.NoPackage { // the user needs the commands that start and stop a node
 		m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
 		m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
@@ -31,7 +31,7 @@ func (m *Membership) addFirstSteps() {
 	}
 	dir := m.placeFlags()
 	if m.Kubeadm != "" {
-		m.plan.comment("Leasehold is not started yet. Continue with Prepare in docs/migrate/live-migration.md.")
+		m.plan.comment("Leasehold is not started yet. Continue with the section Prepare in docs/migrate/live-migration.md.")
 		return
 	}
 	m.plan.comment("Wait until the cluster is healthy:")
@@ -61,7 +61,7 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	if !m.adopted() {
 		kind = updateBundle // the adoption creates it
 		for _, node := range added {
-			m.note("warning: %s has only the default settings and permissions; the steps use %s instead", node.fileName(firstBundle), node.fileName(kind))
+			m.note("warning: %s has only the default settings and permissions; leasehold config deliver installs %s instead", node.fileName(firstBundle), node.fileName(kind))
 			m.plan.spent = append(m.plan.spent, node.fileName(firstBundle))
 		}
 	}
@@ -69,7 +69,7 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		return err
 	}
 	var delivery deliverToHosts
-	m.plan.comment("Check each bundle on its host, change the members, and update the hosts. A new host needs leasehold.")
+	m.plan.comment("Check each bundle on its host, change the membership, and update the hosts. Install leasehold on any new host first.")
 	if m.former != nil {
 		delivery.remove = m.former.ID
 	}
@@ -116,7 +116,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 	if !m.adopted() {
 		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
 	}
-	m.note("note: if %s still works, undo this, and move it without a loss: add the new host with --join alone, then use --remove %[1]s", m.former.ID)
+	m.note("note: if %s still works, you can migrate it without losing writes: undo this command, add the new host with only --join, then use --remove %[1]s", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
 	m.plan.comment("%s was the only node, so these steps restore the file leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {
@@ -140,7 +140,7 @@ func (m *Membership) starter() starter { return starter{&m.Dir, m.Join, m.Kubead
 // addStartSteps runs the commands beforeStart on each host, as steps of their own, so that the user can repeat one that has failed.
 func (d starter) addStartSteps(kind string, nodes []Node, beforeStart ...string) {
 	if d.cluster.NoPackage {
-		d.plan.comment("Install each bundle. A node keeps its configuration, data and log in the directory that this creates.")
+		d.plan.comment("Install each bundle. This creates a directory for the configuration, data and log of the node.")
 	} else {
 		d.plan.comment("Each new host needs the leasehold package. Copy and install the bundles, and start the services:")
 	}
@@ -209,7 +209,7 @@ func (d starter) addStepsAfterInstallation(nodes []Node) {
 		d.plan.comment("Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", d.cluster.Balancers[0].host)
 	}
 	if len(d.cluster.Balancers) > 0 {
-		d.plan.comment("Clients of that address need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
+		d.plan.comment("Clients of the load balancer need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
 	}
 }
 
@@ -233,11 +233,11 @@ func (d starter) startWithoutPackage(node Node, repeatable bool) string {
 // addStepsWithoutPackage keeps installing and starting apart, so that the user can repeat the start.
 func (d starter) addStepsWithoutPackage(nodes []Node) {
 	s := d.cluster
-	d.plan.comment("Start each node. Nothing restarts it: after it has exited, or after a reboot, run its line again.")
+	d.plan.comment("Start each node. Nodes do not restart automatically: after an exit or a reboot, run the same command again.")
 	for _, node := range nodes {
 		d.plan.add(onHost{node, d.startWithoutPackage(node, d.join)})
 	}
-	d.plan.comment("To stop a node later, run its line on its host, in the same directory:")
+	d.plan.comment("To stop a node later, run the matching command on its host, in the same directory:")
 	for _, node := range nodes {
 		d.plan.comment("  kill $(cat %s/pid)", s.home(node))
 	}

@@ -44,7 +44,7 @@ func (d *Delivery) adoptPending(ctx context.Context, stdin io.Reader, stdout, st
 	command := exec.CommandContext(ctx, "sh", "-ec", strings.Join(render(hosts, p.steps, ""), "\n"))
 	command.Stdin, command.Stdout, command.Stderr = stdin, stdout, stderr
 	if err := command.Run(); err != nil {
-		return false, fmt.Errorf("no host was changed, because the adoption failed (%w); to deliver without it, delete %s", err, d.script())
+		return false, fmt.Errorf("no host was changed, because importing the hosts' settings failed (%w); to skip the import, delete %s", err, d.script())
 	}
 	return rebuilt, os.Remove(d.script()) // or a later delivery would overrule newer changes on the hosts
 }

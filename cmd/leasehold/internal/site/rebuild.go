@@ -70,7 +70,7 @@ func (a *Adoption) rebuild(paths []string) (err error) {
 		node := &a.cluster.Nodes[k]
 		at := slices.IndexFunc(paths, func(path string) bool { return filepath.Base(path) == node.fileName(hostExport) })
 		if at < 0 {
-			return fmt.Errorf("nothing was changed, because %s has not exported its settings; repeat the steps or, "+
+			return fmt.Errorf("nothing was changed, because %s has not exported its settings; run leasehold config deliver again or, "+
 				"if that host is down, run leasehold init --adopt without it", node.API)
 		}
 		e, err := decodeExport(paths[at])
@@ -132,7 +132,7 @@ func (a *Adoption) addOtherNodes(exports []*export) {
 		for _, id := range slices.Sorted(maps.Keys(members)) {
 			if peer, err := parseAddress(members[id], 0); err == nil && peer.port > peerOffset && !c.knows(id) {
 				c.Nodes = append(c.Nodes, Node{ID: id, API: peer.plus(-peerOffset), SSHUser: c.Nodes[0].SSHUser, Joined: true})
-				a.note("warning: node %s at %s was not adopted, so it gets new certificates when the CAs are replaced", id, peer.host)
+				a.note("warning: the files of node %s at %s were not recovered; the node gets new certificates when you rotate the CAs", id, peer.host)
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func (r *Renewal) renewNode(node Node, clients, peers *ca.Authority) error {
 		if !r.Place.Signed(r.kept(node, "etcd/server"), clients) {
 			files := ca.KeyPairAt(filepath.Join(r.Kubeadm, "etcd", "ca"))
 			if !fileset.Exists(files.Key) {
-				return fmt.Errorf("the etcd ports need etcd's CA, but %s does not exist; "+
+				return fmt.Errorf("renewing the etcd port certificates requires etcd's CA key, but %s does not exist; "+
 					"run this command as root on a control plane host, or specify --kubeadm DIR", files.Key)
 			}
 			var err error

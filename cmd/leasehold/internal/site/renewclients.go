@@ -63,10 +63,10 @@ func (r *Renewal) isDue(cert *x509.Certificate) bool {
 
 func (r *Renewal) tellNext(out io.Writer) {
 	if r.next.IsZero() {
-		fmt.Fprintln(out, "no certificate is due")
+		fmt.Fprintln(out, "no certificate is due for renewal")
 		return
 	}
-	fmt.Fprintln(out, "no certificate is due before", r.next.UTC().Format(time.RFC3339))
+	fmt.Fprintln(out, "no certificate is due for renewal before", r.next.UTC().Format(time.RFC3339))
 }
 
 // checkAuthority returns an error if a CA expires too soon to renew a certificate, and warns if the new one gets less validity.

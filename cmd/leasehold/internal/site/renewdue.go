@@ -34,7 +34,7 @@ func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
 			}
 			cert := r.Place.Replaced(r.kept(node, name), io.Discard)
 			if cert == nil {
-				return fmt.Errorf("%s has no certificate; restore it from a backup, or create it with leasehold pki node --force", r.kept(node, name))
+				return fmt.Errorf("%s is missing or contains no certificate; restore it from a backup, or create it with leasehold pki node --force", r.kept(node, name))
 			}
 			due = r.isDue(cert) || due
 			undelivered = undelivered || name == "server.crt" && r.servesOlder(ctx, node, cert)
@@ -74,7 +74,7 @@ func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certifi
 		return false
 	}
 	if !bytes.Equal(served.RawIssuer, kept.RawIssuer) {
-		r.note("warning: %s serves a certificate of another CA that is due; if you are rotating the CAs, run leasehold config deliver", node.ID)
+		r.note("warning: %s serves a certificate that is due for renewal, but is signed by a different CA; if you are rotating the CAs, run leasehold config deliver", node.ID)
 		return false
 	}
 	return kept.NotAfter.After(served.NotAfter)
@@ -88,7 +88,7 @@ func (r *Renewal) renewAdmin(ctx context.Context) error {
 	}
 	for _, record := range c.current() {
 		if (record.File != adminFile || !r.Out.Has(adminFile)) && time.Now().After(dueAt(record.Chain[0])) {
-			r.note("warning: client certificates are due; to renew them, run: leasehold pki renew --clients%s", r.placeFlags())
+			r.note("warning: client certificates are due for renewal; to renew them, run: leasehold pki renew --clients%s", r.placeFlags())
 		}
 	}
 	c.replaces = func(record ca.Record) bool { return r.isDue(record.Chain[0]) }

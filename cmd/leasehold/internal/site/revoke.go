@@ -63,7 +63,7 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 	if admin := ca.IssuedAt(adminFile); len(admin) > 0 && admin[0].Revoked(list) && !admin[0].Revoked(before) {
 		c, err := r.clientRenewal(ctx)
 		if err == nil {
-			r.note("%s gets a new certificate in place of the revoked one", adminFile)
+			r.note("replaced the revoked certificate in %s with a new one", adminFile)
 			c.revoked = before
 			err = c.rewrite(adminFile)
 		}
@@ -82,7 +82,7 @@ func (r *Revocation) revokeUser(user string) error {
 	own := slices.DeleteFunc(slices.Clone(r.known), func(c ca.Record) bool { return c.Kind() != revocation.User || c.Name() != user })
 	if len(own) == 0 && (!r.Force || r.KeepNewest) {
 		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed; check the name with leasehold pki list, "+
-			"or add --force if another tool or v0.4.0 or earlier issued it", user)
+			"or add --force if another tool or Leasehold v0.4.0 or earlier issued the certificate", user)
 	}
 	entries := []revocation.Entry{{Kind: revocation.User, Name: user, Before: time.Now().Add(-ca.Backdated).Truncate(time.Second)}}
 	if r.KeepNewest {
@@ -136,7 +136,7 @@ func (d *Dir) checkNodes(list *revocation.List) error {
 		for _, name := range []string{"peer.crt", "peer-ca.crt", "ca.crt"} {
 			data, _ := d.Out.Read(d.kept(node, name)) // building the bundle reports an error
 			if list.CheckPeer(ca.CertificatesIn(data)) != nil {
-				return fmt.Errorf("%s would be revoked, but node %s uses it; retire the node with leasehold init --remove, "+
+				return fmt.Errorf("%s would be revoked, but node %s uses it; remove the node with leasehold init --remove, "+
 					"or first replace the certificate with leasehold pki renew or leasehold pki rotate", d.kept(node, name), node.ID)
 			}
 		}
@@ -232,7 +232,7 @@ func List(d *Dir, out io.Writer) error {
 			cert.NotAfter.Format(time.DateOnly), c.Fingerprint(), cmp.Or(printable.Line(strings.Join(cert.Subject.Organization, ",")), "-"))
 	}
 	if fileset.Exists(d.script()) {
-		d.note("warning: the nodes may not have these revocations yet; run: %s", d.deliverCommand())
+		d.note("warning: the latest changes, including any revocations, may not be on the nodes yet; run: %s", d.deliverCommand())
 	}
 	return table.Flush()
 }

@@ -76,7 +76,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	}
 	for _, node := range r.cluster.Nodes {
 		if err := r.awaitPreviousPhase(ctx, node); err != nil {
-			return fmt.Errorf("nothing was changed, because node %s %w; deliver the previous phase with leasehold config deliver, or add --force", node.ID, err)
+			return fmt.Errorf("nothing was changed, because node %s %w; install the previous rotation phase with leasehold config deliver, or add --force", node.ID, err)
 		}
 		if err := r.rotateNode(node); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (r *Rotation) rotateClients(ctx context.Context, unknown error) error {
 
 // deliverWithoutOldKey gives the administrator a certificate of the new CA. It replaces one that is in use only once the nodes trust that CA.
 func (r *Rotation) deliverWithoutOldKey() error {
-	r.note("the clients do not trust the new CA; after the delivery, give each a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE -n NAMESPACE --force", r.dirFlag())
+	r.note("the clients do not trust the new CA; after leasehold config deliver, give each client a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE -n NAMESPACE --force", r.dirFlag())
 	if !r.Out.Has(adminFile) {
 		r.note("wrote %s, which has all permissions", adminFile)
 		if err := r.addAdmin(r.clients.next, r.retrust(nil, r.clients)); err != nil {
@@ -125,7 +125,7 @@ func (r *Rotation) deliverWithoutOldKey() error {
 	err := r.plan.deliver(updateBundle)
 	if fileset.Exists(adminFile) {
 		renew := "leasehold kubeconfig" + r.dirFlag() + " --user admin --group system:masters --force"
-		r.note("then renew your own: %s", renew)
+		r.note("then renew your own kubeconfig: %s", renew)
 		r.plan.run("%s", renew)
 	}
 	return err
@@ -140,9 +140,9 @@ func (r *Rotation) checkOrder() error {
 	next := map[string]string{"": PhaseStart, PhaseStart: PhaseSwitch, PhaseSwitch: PhaseFinish}[last]
 	switch {
 	case r.phase != last && r.phase != next:
-		return fmt.Errorf("the next phase is %q, so nothing was changed; to deliver the current files again, use leasehold config deliver", next)
+		return fmt.Errorf("wrong rotation phase: the next phase is %q, so nothing was changed; to install the files of the current phase again, run leasehold config deliver", next)
 	case last != "" && r.Place.CA.Cert+r.Place.PeerCA.Cert != "":
-		return errors.New("the rotation has already chosen its CAs; omit --ca-cert and --peer-ca-cert")
+		return errors.New("a CA rotation is in progress, and its new CAs cannot be changed; omit --ca-cert and --peer-ca-cert")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (r *Rotation) open(name string, own ca.KeyPair) (authority rotatedCA, err e
 	}
 	current := ca.KeyPairAt(filepath.Join(r.Place.Dir, name))
 	if !fileset.Exists(current.Key) && !r.LostKeys {
-		return authority, fmt.Errorf("%s does not exist; copy the cluster's current CA there and to %s or, if its key is lost for good, "+
+		return authority, fmt.Errorf("%s does not exist; copy the current CA's key there, and its certificate to %s; if the key is permanently lost, "+
 			"add --lost-keys; every client then needs a new kubeconfig", current.Key, current.Cert)
 	}
 	if authority.old, err = r.copyCA(current, old, ca.OpenWithoutKey); err != nil {
@@ -171,7 +171,7 @@ func (r *Rotation) open(name string, own ca.KeyPair) (authority rotatedCA, err e
 		authority.next, err = r.newAuthority(next, "leasehold-"+name+"-"+strings.ToLower(rand.Text()[:8]))
 	}
 	if err == nil && (authority.next.Same(authority.old) || bytes.Equal(authority.next.Cert.RawSubject, authority.old.Cert.RawSubject)) {
-		err = fmt.Errorf("%s must have another key and another subject than the current CA", own.Cert)
+		err = fmt.Errorf("%s must differ from the current CA in both key and subject", own.Cert)
 	}
 	if name == "peer-ca" { // the last of the saved files, before any other changes
 		r.Out.Put(r.state("phase"), []byte(PhaseStart+"\n"), 0o644)
@@ -240,7 +240,7 @@ func (r *Rotation) rotateNode(node Node) error {
 		}
 		if r.phase == PhaseFinish {
 			for _, authority := range ca.CertificatesIn(ca.WithoutCAs(current, slices.Concat(ca.Encode(r.clients.old.All), ca.Encode(r.peers.old.All), ca.Encode(next.Trusted)))) {
-				r.note("warning: the nodes also stop trusting the CA %q; to keep it, add it to %s before you run the steps", authority.Subject, r.source(name))
+				r.note("warning: the nodes also stop trusting the CA %q; to keep it, add it to %s before you run leasehold config deliver", authority.Subject, r.source(name))
 			}
 			current = nil
 		}
@@ -250,7 +250,7 @@ func (r *Rotation) rotateNode(node Node) error {
 		r.Out.Put(r.kept(node, "server-ca.crt"), r.retrust(current, r.clients), 0o644)
 	}
 	if r.Place.Signed(r.kept(node, "etcd/server"), r.clients.old) {
-		r.note("the client CA signs the etcd ports' certificates, so kube-apiserver's --etcd-cafile needs both CAs of %s before you deliver the switch", filepath.Join(r.Place.Dir, "ca.crt"))
+		r.note("the client CA also signs the etcd port certificates; add both CAs in %s to kube-apiserver's --etcd-cafile before you deliver the \"switch\" phase", filepath.Join(r.Place.Dir, "ca.crt"))
 	}
 	for _, pair := range []struct {
 		base     string
@@ -300,7 +300,7 @@ func (r *Rotation) checkPreviousPhase(ctx context.Context, node Node) error {
 	case !trusts:
 		return errors.New("does not trust the new CA yet")
 	case r.phase == PhaseFinish && !bundle.Trusts(r.clients.next.PEM, ca.Encode(served)):
-		return errors.New("does not serve a certificate of the new CA yet")
+		return errors.New("does not serve a certificate from the new CA yet")
 	}
 	return nil
 }
@@ -309,7 +309,7 @@ func (r *Rotation) recordPhase() {
 	authority := filepath.Join(r.Place.Dir, "ca.crt")
 	switch r.phase {
 	case PhaseStart:
-		r.note("also copy %s to all other clients and load balancers that verify the nodes\nwhen all have their files, run: leasehold pki rotate switch%s", authority, r.dirFlag())
+		r.note("also copy %s to all other clients and load balancers that verify the nodes\nwhen all clients have their new files, run: leasehold pki rotate switch%s", authority, r.dirFlag())
 	case PhaseSwitch:
 		r.note("when all clients use their new files, run: leasehold pki rotate finish%s", r.dirFlag())
 		r.Out.Put(r.state("phase"), []byte(PhaseSwitch+"\n"), 0o644)

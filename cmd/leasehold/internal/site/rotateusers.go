@@ -38,17 +38,17 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 		active, idle, stuck := r.describeOldUsers(old, next, time.Now())
 		switch waited := time.Since(began); {
 		case err != nil && !r.Unchecked:
-			return fmt.Errorf("nothing was changed, because the users of the old CA are unknown: %w; fix that, or add --force", err)
+			return fmt.Errorf("nothing was changed, because the check for users of the old CA failed: %w; fix that, or add --force", err)
 		case active != "" && !r.Unchecked && (waited > reloadTime && stuck || waited > reloadTime+activeFor):
 			return fmt.Errorf("nothing was changed, because these users still use the old CA and would lose their Leases. Copy their new files "+
-				"to all their clients and restart those that do not reload them, or add --force. To issue a missing file, with --local-proxy if its client has a proxy:%s", active+idle)
+				"to all their clients and restart those that do not reload them, or add --force. If a user has no new kubeconfig, create it with the command below (add --local-proxy for a client with a proxy):%s", active+idle)
 		case active != "" && !r.Unchecked:
 			continue
 		case err != nil:
 			r.note("warning: failed to check for users of the old CA: %v", err)
 		}
 		if active+idle != "" {
-			r.note("warning: clients of these users may still have certificates of the old CA, and would lose access. To issue a missing file, with --local-proxy if its client has a proxy:%s", active+idle)
+			r.note("warning: clients of these users may still have certificates from the old CA, and would lose access. If a user has no new kubeconfig, create it with the command below (add --local-proxy for a client with a proxy):%s", active+idle)
 		}
 		break
 	}
@@ -141,7 +141,7 @@ func (d *Dir) adminConfig(by *ca.Authority) (*kubeconfig.Config, error) {
 func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use func(admin.UserList)) error {
 	config, err := d.adminConfig(by)
 	if errors.Is(err, kubeconfig.ErrNone) {
-		d.note("warning: the clients were not checked, because there is no %s and no default kubeconfig", adminFile)
+		d.note("warning: skipped querying the nodes for their users and revocations, because there is no %s and no default kubeconfig", adminFile)
 		return nil
 	} else if err != nil {
 		return err
@@ -154,7 +154,7 @@ func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use 
 		at.Name, at.URL = node.ID, node.URL()
 		list, failed := admin.AskUsers(ctx, at, issuer)
 		if answer, ok := errors.AsType[*admin.AnswerError](failed); ok && answer.Code == http.StatusNotFound {
-			d.note("warning: the clients of %s were not checked, because its version cannot list them", node.ID)
+			d.note("warning: skipped querying %s for its users and revocations, because its version of leasehold is too old", node.ID)
 			continue
 		}
 		if err = errors.Join(err, failed); list.Incomplete {
@@ -173,7 +173,7 @@ func askRevocations(ctx context.Context, d *Dir, by *ca.Authority) (*revocation.
 		lines, responded = append(lines, list.Revoked...), responded || !list.Time.IsZero()
 	})
 	if err != nil && !responded {
-		return nil, fmt.Errorf("no node could confirm that %s is current: %w", d.revokedPath(), err)
+		return nil, fmt.Errorf("no node could confirm that %s is up to date: %w", d.revokedPath(), err)
 	}
 	revoked, _ := revocation.Parse([]byte(strings.Join(lines, "\n")))
 	return revoked, nil

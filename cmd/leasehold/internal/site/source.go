@@ -92,9 +92,9 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 		case fileset.IsHidden(path.Base(name)) && !slices.Contains(inputs, name):
 			continue
 		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
-			return fmt.Errorf("%s: bundles already have a file of this name; rename or delete it", file)
+			return fmt.Errorf("%s: this name is reserved for a generated file; rename or delete the file", file)
 		case !isRBAC && !slices.Contains(inputs, name):
-			d.note("warning: no setting uses %s, so it is not delivered; RBAC files belong in %s and end in .yaml", file, d.source(bundle.RightsDir))
+			d.note("warning: no setting uses %s, so it is not copied to the hosts; RBAC files belong in %s and end in .yaml", file, d.source(bundle.RightsDir))
 			continue
 		}
 		data, err := d.Out.Read(file)
@@ -102,7 +102,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 			return err
 		}
 		if !isRBAC && len(ca.WithoutCAs(data, d.removedCAs())) < len(ca.WithoutCAs(data, nil)) {
-			d.note("warning: %s has a CA that was rotated out, so the nodes still trust it; remove it and run leasehold config deliver", file)
+			d.note("warning: the nodes still trust a CA that was rotated out, because %s contains it; remove the CA from that file and run leasehold config deliver", file)
 		}
 		if target == env && bundle.MissesProxyFlags(data) {
 			d.note(`warning: %s does not set PROXY_FLAGS, so any flags in it are ignored; write PROXY_FLAGS="...", without export`, file)
@@ -153,7 +153,7 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 		for _, key := range layer.Keys() {
 			switch {
 			case key == "id" || key == "revocation-file":
-				return nil, fmt.Errorf("%s: delete the key %s, which bundles set", origin, key)
+				return nil, fmt.Errorf("%s: delete the key %s, which is set automatically", origin, key)
 			case id == "" && settings.Of(key).PerNode():
 				return nil, fmt.Errorf("%s: %s must differ between nodes; set it in %s", origin, key, d.source(node.ID, bundle.SettingsFile))
 			case layer.Value(key) == "":

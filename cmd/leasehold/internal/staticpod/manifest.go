@@ -152,7 +152,7 @@ func (p Pod) validate() error {
 		}
 	}
 	if !p.Init && !slices.ContainsFunc(p.Hosts, func(host string) bool { return host != p.Address }) {
-		fail("--hosts names no other host to join: add the other control plane hosts, or --init if this is the first")
+		fail("--hosts names no other host to join: add the other control plane hosts, or use --init if this is the first host")
 	}
 	for _, value := range [][2]string{{"image", p.Image}, {"etcd-prefix", p.EtcdPrefix}} {
 		if !plain.MatchString(value[1]) {
@@ -163,11 +163,11 @@ func (p Pod) validate() error {
 	if dir, file := path.Split(p.RevocationFile); path.IsAbs(dir) && plain.MatchString(file) && strings.Trim(file, ".") != "" {
 		dirs = append(dirs, [2]string{"revocation-file's directory", dir})
 	} else if p.RevocationFile != "" {
-		fail("--revocation-file: %.200q must be a file's absolute path of letters, digits and _./@+-", p.RevocationFile)
+		fail("--revocation-file: %.200q must be an absolute file path that contains only letters, digits and _./@+-", p.RevocationFile)
 	}
 	for i, dir := range dirs {
 		if !path.IsAbs(dir[1]) || !plain.MatchString(dir[1]) || strings.Contains(dir[1], ":") {
-			fail("--%s: %.200q must be an absolute path of letters, digits and _./@+-", dir[0], dir[1])
+			fail("--%s: %.200q must be an absolute path that contains only letters, digits and _./@+-", dir[0], dir[1])
 			continue
 		}
 		for _, taken := range []string{"/etc/kubernetes/manifests", "/var/lib/etcd"} {

@@ -90,7 +90,7 @@ func TestBadSettingsAreNamed(t *testing.T) {
 		"omit any scheme or port":                   func(p *Pod) { p.Address = "b:7443" },
 		`other hosts cannot reach "127.0.1.1"`:      func(p *Pod) { p.Address = "127.0.1.1" },
 		`--hosts: other hosts cannot reach "0.0.0.`: func(p *Pod) { p.Hosts = []string{"0.0.0.0"} },
-		"or --init if this is the first":            func(p *Pod) { p.Hosts = []string{"b"} },
+		"or use --init if this is the first":        func(p *Pod) { p.Hosts = []string{"b"} },
 		"exceed the limit":                          func(p *Pod) { p.Hosts = slices.Repeat([]string{"a"}, 51) },
 		`--image: "a\nb: c"`:                        func(p *Pod) { p.Image = "a\nb: c" },
 		`--data-dir: "data" must be an absolute`:    func(p *Pod) { p.DataDir = "data" },

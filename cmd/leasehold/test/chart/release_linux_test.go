@@ -124,7 +124,7 @@ func TestAReleaseCanBeginWithABackup(t *testing.T) {
 	for _, wrong := range []string{"lease.backup", "old/leases.backup", "."} {
 		log, err := c.tryApply(t, restoring, "restore: {file: "+wrong+"}")
 		require.Error(t, err)
-		assert.Contains(t, log, "the volume has:\n  /backup/leases.backup")
+		assert.Contains(t, log, "files on the volume:\n  /backup/leases.backup")
 	}
 	rejectsTheStart("has failed")
 	c.set.Name = name // scaled to zero

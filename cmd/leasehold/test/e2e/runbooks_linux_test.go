@@ -62,7 +62,7 @@ func TestRunbookRepairsANodeAndReplacesADeadOne(t *testing.T) {
 	mistake, err := o.try("leasehold init --join host4 --replace n2; sh pki/deliver.sh")
 	require.Error(t, err, mistake)
 	out, _ = o.try("leasehold config bundle >/dev/null; sh pki/deliver.sh")
-	require.Regexp(t, `(?s)has not finished.*the member n2 is retired`, out)
+	require.Regexp(t, `(?s)has not finished.*node n2 is marked as retired`, out)
 	out, _ = o.try("scp host1.bundle host1:; ssh -t host1 sudo leasehold config install host1.bundle")
 	require.Contains(t, out, "still a member")
 	o.run(regexp.MustCompile(`mv pki.*`).FindString(mistake))
@@ -205,7 +205,7 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 		o.assertServes(lease, 1, 2, 3)
 		if strings.Contains(commands, "rotate start") {
 			out, _ := o.try("leasehold pki rotate switch; leasehold pki rotate finish")
-			require.Contains(t, out, "n1 does not serve a certificate of the new CA yet")
+			require.Contains(t, out, "n1 does not serve a certificate from the new CA yet")
 		}
 		if strings.Contains(commands, "rotate switch") {
 			out, err := o.try("leasehold pki rotate finish")
@@ -259,7 +259,7 @@ func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) 
 	out, _ = o.try("leasehold pki user --user alice --force --dir outdated")
 	assert.Contains(t, out, `the certificate of user "alice" is revoked`)
 	revoked := o.run("cat outdated/users/alice.crt")
-	assert.Contains(t, o.run("leasehold pki renew --clients --dir outdated"), "skipped outdated/users/alice.crt, which the nodes have revoked")
+	assert.Contains(t, o.run("leasehold pki renew --clients --dir outdated"), "skipped outdated/users/alice.crt, whose certificate is revoked on the nodes")
 	assert.Equal(t, revoked, o.run("cat outdated/users/alice.crt"), "a revoked certificate was renewed")
 	o.run("rm -r outdated; mv admin admin.kubeconfig")
 	o.assertRejects(alice)
