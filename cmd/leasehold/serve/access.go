@@ -19,75 +19,75 @@ import (
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
-// identities authenticates and authorises requests by files that it reloads when they change.
-type identities struct {
+// accessControl authenticates and authorizes requests. It reloads its token, JWT, RBAC and kubeconfig files when they change.
+type accessControl struct {
 	files         *reload.Reloader
 	logger        hclog.Logger
 	authenticator *expiryAuthenticator
-	rights        *rbac.Current // the node's own rules
-	allRights     auth.Rights   // with those of --authorization-kubeconfig
+	localRBAC     *rbac.Current // the RBAC rules that the node evaluates itself
+	permissions   auth.Rights   // localRBAC, plus what the cluster in --authorization-kubeconfig allows
 	clusterDialer dial.Dialer
-	clusterHost   string // the name that clusterDialer dials; written by each load of --authorization-kubeconfig
-	reviews       reviews
+	clusterHost   string // the kube-apiserver host that clusterDialer dials; set whenever --authorization-kubeconfig is loaded
+	accessReviews accessReviewStats
 	issuers       jwt.Holder
-	rejected      *rejectionTracker
+	rejections    *rejectionTracker
 }
 
-// openIdentities reads all files for the first time. The error joins the faults of all of them.
-func openIdentities(config Config, logger hclog.Logger) (*identities, error) {
-	who := &identities{
+// loadAccessControl loads all access control files for the first time. It returns the errors of all files, joined.
+func loadAccessControl(config Config, logger hclog.Logger) (*accessControl, error) {
+	ac := &accessControl{
 		files:         reload.New(logger),
 		logger:        logger,
 		authenticator: &expiryAuthenticator{auth.New(nil, config.AnonymousAuth), clientCertificates{logger: logger}},
-		rights:        rbac.NewCurrent(rbac.Shipped()),
+		localRBAC:     rbac.NewCurrent(rbac.Shipped()),
 		clusterDialer: dial.Dialer{Timeout: 30 * time.Second}, // as in client-go
-		rejected:      newRejectionTracker(logger),
+		rejections:    newRejectionTracker(logger),
 	}
-	who.allRights = who.rights
-	var faults []error
+	ac.permissions = ac.localRBAC
+	var errs []error
 	if file := config.TokenAuthFile; file != "" {
-		faults = append(faults, who.add("token-auth-file", reload.Fixed(file), who.takeTokens))
+		errs = append(errs, ac.watchFiles("token-auth-file", reload.Fixed(file), ac.loadTokens))
 	}
 	if config.AuthenticationConfig != "" {
-		faults = append(faults, who.addIssuers(config))
+		errs = append(errs, ac.addIssuers(config))
 	}
 	if path := config.RBACPath; path != "" {
 		paths := func() ([]string, error) { return rbac.Files(path) }
-		faults = append(faults, who.add("rbac-path", paths, func(files []reload.File) error { return who.takeManifests(path, files) }))
+		errs = append(errs, ac.watchFiles("rbac-path", paths, func(files []reload.File) error { return ac.loadManifests(path, files) }))
 	}
 	if config.Authorization.Kubeconfig != "" {
-		faults = append(faults, who.addCluster(config))
+		errs = append(errs, ac.addDelegatedAuthorization(config))
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return who, nil
+	return ac, nil
 }
 
-// add reads the files of a flag for the first time. After an error the node must not start.
-func (who *identities) add(flag string, paths func() ([]string, error), use func([]reload.File) error) error {
-	if err := who.files.Add(reload.Part{Name: flag, LogFields: []any{"flag", "--" + flag}, Paths: paths, Use: reload.WholeOnly(use)}); err != nil {
+// watchFiles loads the files that a flag specifies, and registers them for reloading. If it fails, the node must not start.
+func (ac *accessControl) watchFiles(flag string, paths func() ([]string, error), load func([]reload.File) error) error {
+	if err := ac.files.Add(reload.Part{Name: flag, LogFields: []any{"flag", "--" + flag}, Paths: paths, Use: reload.WholeOnly(load)}); err != nil {
 		return fmt.Errorf("--%s: %w", flag, err)
 	}
 	return nil
 }
 
 // start polls the files for changes until stop is called. stop waits for the last poll.
-func (who *identities) start() (stop func()) {
-	who.clusterDialer.Renew(context.Background(), who.clusterHost, 0) // now, because the first review may come with a failover
-	stopPolls := process.Background(context.Background(), func(ctx context.Context) { who.files.Run(ctx, func() {}) })
+func (ac *accessControl) start() (stop func()) {
+	ac.clusterDialer.Renew(context.Background(), ac.clusterHost, 0) // resolve now: the first review may coincide with a failover that disrupts DNS
+	stopPolls := process.Background(context.Background(), func(ctx context.Context) { ac.files.Run(ctx, func() {}) })
 	return func() {
 		stopPolls()
-		who.issuers.Close()
+		ac.issuers.Close()
 	}
 }
 
-// certificatesEvery is the period that auth.Authenticator.CertificateLost asks for.
-const certificatesEvery = 5 * time.Second
+// certificateRecheckInterval is the polling interval that auth.Authenticator.CertificateLost recommends.
+const certificateRecheckInterval = 5 * time.Second
 
-// checkConnections closes the API connections that have lost their certificates, until ctx ends.
-func (who *identities) checkConnections(ctx context.Context, clients *memory.Clients) {
-	ticker := time.NewTicker(certificatesEvery)
+// recheckClientCertificates closes API connections whose client certificates are no longer valid or trusted, until ctx is canceled.
+func (ac *accessControl) recheckClientCertificates(ctx context.Context, clients *memory.Clients) {
+	ticker := time.NewTicker(certificateRecheckInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -95,13 +95,13 @@ func (who *identities) checkConnections(ctx context.Context, clients *memory.Cli
 			return
 		case <-ticker.C:
 		}
-		if closed := clients.CloseIf(who.authenticator.CertificateLost); closed > 0 {
-			who.logger.Info("closed connections whose client certificates are revoked, expired or no longer trusted", "connections", closed)
+		if closed := clients.CloseIf(ac.authenticator.CertificateLost); closed > 0 {
+			ac.logger.Info("closed connections whose client certificates are revoked, expired or no longer trusted", "connections", closed)
 		}
 	}
 }
 
-func (who *identities) takeTokens(files []reload.File) error {
+func (ac *accessControl) loadTokens(files []reload.File) error {
 	tokens, warnings, err := auth.ReadTokens(files[0].Data)
 	if err != nil {
 		return fmt.Errorf("%s: %w", files[0].Path, err)
@@ -110,17 +110,17 @@ func (who *identities) takeTokens(files []reload.File) error {
 		return fmt.Errorf("%s: the file is empty: to accept no tokens, leave a line that starts with #", files[0].Path)
 	}
 	for _, warning := range warnings {
-		who.logger.Warn("token file has a suspicious entry", "file", files[0].Path, "warning", warning)
+		ac.logger.Warn("token file has a suspicious entry", "file", files[0].Path, "warning", warning)
 	}
-	who.authenticator.SetTokens(tokens)
+	ac.authenticator.SetTokens(tokens)
 	return nil
 }
 
-// maxWarnings is how many warnings about rights are logged each time.
-const maxWarnings = 20
+// maxRBACWarnings is the maximum number of warnings that are logged each time the RBAC manifests are loaded.
+const maxRBACWarnings = 20
 
-// takeManifests replaces the policy by one made of all files of path. On an error the old policy stays in force.
-func (who *identities) takeManifests(path string, files []reload.File) error {
+// loadManifests replaces the RBAC policy with one built from files, the contents of --rbac-path. On error, the previous policy stays in use.
+func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 	manifests := &rbac.Manifests{}
 	for _, file := range files {
 		if isBlank(file) {
@@ -130,9 +130,10 @@ func (who *identities) takeManifests(path string, files []reload.File) error {
 			return err
 		}
 	}
-	// In a directory this is only a warning, since a kustomization.yaml may outlast the last manifest.
-	if unmade := manifests.Unmade(); manifests.Count() == 0 && len(unmade) > 0 && files[0].Path == path {
-		return errors.New(unmade[0])
+	// Reject a single file that has only input for a tool such as Kustomize, and no RBAC objects. In a directory this is only a warning,
+	// because a kustomization.yaml may remain after the last manifest was deleted.
+	if unrendered := manifests.Unmade(); manifests.Count() == 0 && len(unrendered) > 0 && files[0].Path == path {
+		return errors.New(unrendered[0])
 	}
 	policy, err := rbac.New(manifests)
 	if err != nil {
@@ -141,24 +142,24 @@ func (who *identities) takeManifests(path string, files []reload.File) error {
 	for _, file := range manifests.Files {
 		switch {
 		case file.Objects == 0:
-			who.logger.Warn("file contains no Role, ClusterRole or binding, so it grants no permissions", "file", file.File, "kinds", file.Others)
+			ac.logger.Warn("file contains no Role, ClusterRole or binding, so it grants no permissions", "file", file.File, "kinds", file.Others)
 		case len(file.Others) > 0:
-			who.logger.Info("objects of other kinds are ignored", "file", file.File, "kinds", file.Others)
+			ac.logger.Info("objects of other kinds are ignored", "file", file.File, "kinds", file.Others)
 		}
 	}
 	warnings := policy.Warnings()
-	for _, warning := range warnings[:min(len(warnings), maxWarnings)] {
-		who.logger.Warn("part of the RBAC manifests has no effect", "warning", warning)
+	for _, warning := range warnings[:min(len(warnings), maxRBACWarnings)] {
+		ac.logger.Warn("part of the RBAC manifests has no effect", "warning", warning)
 	}
-	if more := len(warnings) - maxWarnings; more > 0 {
-		who.logger.Warn("more RBAC manifest warnings were omitted", "count", more)
+	if more := len(warnings) - maxRBACWarnings; more > 0 {
+		ac.logger.Warn("more RBAC manifest warnings were omitted", "count", more)
 	}
-	who.rights.Set(policy)
-	who.logger.Info("loaded RBAC manifests", "objects", manifests.Count(), "files", len(files))
+	ac.localRBAC.Set(policy)
+	ac.logger.Info("loaded RBAC manifests", "objects", manifests.Count(), "files", len(files))
 	return nil
 }
 
-// isBlank reports whether a file has only whitespace, as a failed script or a full disk leaves it.
+// isBlank reports whether a file is empty or contains only whitespace, which can result from a failed script or a full disk.
 func isBlank(file reload.File) bool {
 	text, err := textfile.Text(file.Data)
 	return err == nil && len(bytes.TrimSpace(text)) == 0

@@ -24,9 +24,9 @@ const viewers = `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBin
   roleRef: {kind: ClusterRole, name: view}, subjects: [{kind: User, name: %}]}`
 
 // lookTwice polls all files twice, since a change is read once it has stayed the same for one poll.
-func (who *identities) lookTwice() {
-	who.files.Poll()
-	who.files.Poll()
+func (ac *accessControl) lookTwice() {
+	ac.files.Poll()
+	ac.files.Poll()
 }
 
 // rewrite writes a file and gives it a modification time that no earlier write had.
@@ -37,7 +37,7 @@ func rewrite(t *testing.T, file, text string, turn int) {
 }
 
 // told returns the values of metrics that have a single series.
-func told(t *testing.T, who *identities, names ...string) []float64 {
+func told(t *testing.T, who *accessControl, names ...string) []float64 {
 	registry := prometheus.NewRegistry()
 	require.NoError(t, registry.Register(who))
 	families, err := registry.Gather()
@@ -58,7 +58,7 @@ func TestChangedTokensAreTakenUpAndBadOnesAreNot(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens.csv")
 	rewrite(t, file, "first,alice,1\n", 0)
 	var log bytes.Buffer
-	who, err := openIdentities(Config{TokenAuthFile: file}, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	who, err := loadAccessControl(Config{TokenAuthFile: file}, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	require.NoError(t, err)
 	knows := func(token string) bool {
 		r := httptest.NewRequest("GET", "/", nil)
@@ -116,10 +116,10 @@ func TestExchangedConfigMapIsTakenUpWhole(t *testing.T) {
 	mount("..1", map[string]string{"a.yaml": binding("alice")})
 	require.NoError(t, os.Symlink("..data/a.yaml", filepath.Join(dir, "a.yaml")))
 	var log bytes.Buffer
-	who, err := openIdentities(Config{RBACPath: dir}, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	who, err := loadAccessControl(Config{RBACPath: dir}, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	require.NoError(t, err)
 	mayView := func(user string) bool {
-		return who.rights.Allows(&auth.User{Name: user}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases", Namespace: "ns", Name: "a"})
+		return who.localRBAC.Allows(&auth.User{Name: user}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases", Namespace: "ns", Name: "a"})
 	}
 	assert.True(t, mayView("alice"))
 
@@ -146,10 +146,10 @@ func TestFaultyIdentityFilesStopTheStart(t *testing.T) {
 		"--rbac-path":       {RBACPath: file},
 		"--token-auth-file": {TokenAuthFile: file},
 	} {
-		_, err := openIdentities(config, hclog.NewNullLogger())
+		_, err := loadAccessControl(config, hclog.NewNullLogger())
 		require.ErrorContains(t, err, flag+": "+file)
 	}
-	_, err := openIdentities(Config{RBACPath: filepath.Join(filepath.Dir(file), "none")}, hclog.NewNullLogger())
+	_, err := loadAccessControl(Config{RBACPath: filepath.Join(filepath.Dir(file), "none")}, hclog.NewNullLogger())
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
@@ -157,12 +157,12 @@ func TestFilesAreLookedAtUntilStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "rbac.yaml")
 		rewrite(t, file, strings.ReplaceAll(viewers, "%", "alice"), 0)
-		who, err := openIdentities(Config{RBACPath: file}, hclog.NewNullLogger())
+		who, err := loadAccessControl(Config{RBACPath: file}, hclog.NewNullLogger())
 		require.NoError(t, err)
 		defer who.start()()
 		rewrite(t, file, strings.ReplaceAll(viewers, "%", "carol"), 1)
 		time.Sleep(3 * reload.PollEvery)
-		assert.True(t, who.rights.Allows(&auth.User{Name: "carol"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
+		assert.True(t, who.localRBAC.Allows(&auth.User{Name: "carol"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
 	})
 }
 
@@ -193,13 +193,13 @@ func TestEmptyFilesChangeNothing(t *testing.T) {
 			}
 			for turn, bad := range append(c.bad, "", "\n", "\uFEFF\r\n", "\x00\x00\x00") {
 				rewrite(t, file, bad, 0)
-				_, err := openIdentities(c.config, hclog.NewNullLogger())
+				_, err := loadAccessControl(c.config, hclog.NewNullLogger())
 				require.ErrorContains(t, err, file, "%q at a start", bad)
 
 				rewrite(t, file, c.good, 1)
 				var log bytes.Buffer
 				var logging sync.Mutex // the issuers log in the background
-				who, err := openIdentities(c.config, hclog.New(&hclog.LoggerOptions{Output: &log, Mutex: &logging}))
+				who, err := loadAccessControl(c.config, hclog.New(&hclog.LoggerOptions{Output: &log, Mutex: &logging}))
 				require.NoError(t, err)
 				rewrite(t, file, bad, 2+turn)
 				who.lookTwice()
@@ -210,7 +210,7 @@ func TestEmptyFilesChangeNothing(t *testing.T) {
 				assert.Contains(t, logged, "[ERROR] failed to reload changed files; still using their previous contents")
 				assert.Contains(t, logged, file)
 				if strings.HasPrefix(name, "rights") {
-					assert.True(t, who.rights.Allows(&auth.User{Name: "alice"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
+					assert.True(t, who.localRBAC.Allows(&auth.User{Name: "alice"}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"}))
 				}
 				who.issuers.Close()
 			}
@@ -225,7 +225,7 @@ func TestFilesThatWereCutOffChangeNothing(t *testing.T) {
 	const whole = "first,alice,1,ops\r\nsecond,bob,2,\"dev,ops\"\r\n"
 	rewrite(t, file, whole, 0)
 	var log bytes.Buffer
-	who, err := openIdentities(Config{TokenAuthFile: file}, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	who, err := loadAccessControl(Config{TokenAuthFile: file}, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	require.NoError(t, err)
 	for turn, c := range []struct {
 		text string
@@ -250,7 +250,7 @@ func TestFilesThatWereCutOffChangeNothing(t *testing.T) {
 func TestAFileThatAToolMakesRightsFromIsRefusedWithTheTool(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("apiVersion: template.openshift.io/v1\nkind: Template"), 0o600))
-	_, err := openIdentities(Config{RBACPath: file}, hclog.NewNullLogger())
+	_, err := loadAccessControl(Config{RBACPath: file}, hclog.NewNullLogger())
 	require.ErrorContains(t, err, "oc process")
 }
 
@@ -260,19 +260,19 @@ func TestTheLastTokenCanBeRemoved(t *testing.T) {
 	r.Header.Set("Authorization", "Bearer first")
 	for _, rest := range []string{"# none\n", "#first,alice,1\n", "token,user,uid\n"} {
 		rewrite(t, config.TokenAuthFile, rest+"first,alice,1\n", 0)
-		who, err := openIdentities(config, hclog.NewNullLogger())
+		who, err := loadAccessControl(config, hclog.NewNullLogger())
 		require.NoError(t, err)
 		rewrite(t, config.TokenAuthFile, rest, 1)
 		who.lookTwice()
 		_, err = who.authenticator.Authenticate(r)
 		assert.ErrorIs(t, err, auth.ErrUnknownToken, rest)
-		_, err = openIdentities(config, hclog.NewNullLogger())
+		_, err = loadAccessControl(config, hclog.NewNullLogger())
 		assert.NoError(t, err, "%q at a start", rest)
 	}
 }
 
-func (who *identities) mayView(user string) bool {
-	return who.rights.Allows(&auth.User{Name: user}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"})
+func (ac *accessControl) mayView(user string) bool {
+	return ac.localRBAC.Allows(&auth.User{Name: user}, &auth.Action{Verb: "get", Group: "coordination.k8s.io", Resource: "leases"})
 }
 
 func TestTheLastBindingCanBeRemoved(t *testing.T) {
@@ -286,7 +286,7 @@ func TestTheLastBindingCanBeRemoved(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		rewrite(t, filepath.Join(dir, "a.yaml"), strings.ReplaceAll(viewers, "%", "alice"), 0)
-		who, err := openIdentities(Config{RBACPath: dir}, hclog.NewNullLogger())
+		who, err := loadAccessControl(Config{RBACPath: dir}, hclog.NewNullLogger())
 		require.NoError(t, err)
 		require.True(t, who.mayView("alice"))
 		require.NoError(t, os.Remove(filepath.Join(dir, "a.yaml")))
@@ -295,7 +295,7 @@ func TestTheLastBindingCanBeRemoved(t *testing.T) {
 		}
 		who.lookTwice()
 		assert.False(t, who.mayView("alice"), left)
-		_, err = openIdentities(Config{RBACPath: dir}, hclog.NewNullLogger())
+		_, err = loadAccessControl(Config{RBACPath: dir}, hclog.NewNullLogger())
 		assert.NoError(t, err, "%q at a start", left)
 	}
 }
@@ -303,7 +303,7 @@ func TestTheLastBindingCanBeRemoved(t *testing.T) {
 func TestReloadsThatRaceWithChangesOfADirectoryConverge(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a.yaml")
-	who, err := openIdentities(Config{RBACPath: dir}, hclog.NewNullLogger())
+	who, err := loadAccessControl(Config{RBACPath: dir}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	for round := range 20 {
 		var reloads sync.WaitGroup

@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	clientWarnEvery = 24 * time.Hour
-	// clientKept is how long a user is remembered after its last request. It covers a weekly job.
-	clientKept = 8 * 24 * time.Hour
+	expiryWarningInterval = 24 * time.Hour
+	// clientRetention is how long a user is remembered after its last request. It is long enough for a job that runs weekly.
+	clientRetention = 8 * 24 * time.Hour
 
-	maxClients       = 16384 // half of them are reserved for users with expiring certificates
+	maxClients       = 16384 // users tracked; half of the entries are reserved for users with expiring certificates
 	maxClientsListed = 100
 	maxClientName    = 256 // bytes
 )
@@ -36,18 +36,18 @@ type expiryAuthenticator struct {
 	clients clientCertificates
 }
 
-// Authenticate implements httpapi.Authenticator. It records only certificates that a trusted CA has signed, since anybody can send others.
+// Authenticate implements httpapi.Authenticator. It records only certificates signed by a trusted CA, because anyone can forge the rest.
 func (a *expiryAuthenticator) Authenticate(r *http.Request) (*auth.User, error) {
 	user, err := a.Authenticator.Authenticate(r)
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		if leaf := r.TLS.PeerCertificates[0]; provenByCertificate(user) || auth.Expired(leaf, err) {
-			a.clients.use(leaf, r.RemoteAddr, time.Now())
+		if leaf := r.TLS.PeerCertificates[0]; authenticatedByCertificate(user) || auth.Expired(leaf, err) {
+			a.clients.observeRequest(leaf, r.RemoteAddr, time.Now())
 		}
 	}
 	return user, err
 }
 
-func provenByCertificate(user *auth.User) bool {
+func authenticatedByCertificate(user *auth.User) bool {
 	if user == nil {
 		return false
 	}
@@ -55,29 +55,29 @@ func provenByCertificate(user *auth.User) bool {
 	return user.Forwarded || len(ids) == 1 && strings.HasPrefix(ids[0], "X509SHA256=")
 }
 
-// clientCertificates knows which certificate each user has used last, so a renewed certificate replaces the previous one.
+// clientCertificates tracks the certificate that each user presented most recently, so a renewed certificate replaces the previous one.
 type clientCertificates struct {
 	logger hclog.Logger
 
 	mu    sync.Mutex // guards users and what it points to
-	users map[string]*client
+	users map[string]*clientRecord
 }
 
-type client struct {
-	last                          certificateUse
+type clientRecord struct {
+	lastUse                       certificateUse
 	loggedExpiring, loggedExpired time.Time
 	issuers                       []issuerUse
 }
 
-// certificateUse is a request with a certificate. Members exchange it.
+// certificateUse describes a request that presented a client certificate. Members send it to each other as JSON.
 type certificateUse struct {
 	At       time.Time `json:"at"`
 	Expires  time.Time `json:"expires"`
-	Expiring bool      `json:"expiring"` // at the time of the request
+	Expiring bool      `json:"expiring"` // whether the certificate was expired or close to expiry at the time of the request
 }
 
-// use records a request. For each user it logs an expiring certificate, and an expired one, once per clientWarnEvery.
-func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.Time) {
+// observeRequest records a request's certificate. Per user and expiryWarningInterval, it logs at most one "expires soon" and one "expired" warning.
+func (c *clientCertificates) observeRequest(leaf *x509.Certificate, from string, now time.Time) {
 	name := leaf.Subject.CommonName
 	name = printable.Line(strings.ToValidUTF8(name[:min(len(name), maxClientName)], "")) // it becomes a metric's label
 	expired := now.After(leaf.NotAfter)
@@ -93,7 +93,7 @@ func (c *clientCertificates) use(leaf *x509.Certificate, from string, now time.T
 	c.logger.Warn("client certificate expires soon: renew it with `leasehold pki renew --clients`", fields...)
 }
 
-// record stores a use, and reports whether to log it.
+// record stores use as the user's most recent request, and reports whether a warning about the certificate is due.
 func (c *clientCertificates) record(name string, leaf *x509.Certificate, use certificateUse) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,14 +103,14 @@ func (c *clientCertificates) record(name string, leaf *x509.Certificate, use cer
 			return false
 		}
 		if c.users == nil {
-			c.users = make(map[string]*client)
+			c.users = make(map[string]*clientRecord)
 		}
-		known = &client{}
+		known = &clientRecord{}
 		c.users[strings.Clone(name)] = known
 	}
-	known.last = use
+	known.lastUse = use
 	if !use.At.After(use.Expires) {
-		known.noteIssuer(leaf, use.At)
+		known.recordIssuer(leaf, use.At)
 	}
 	if !use.Expiring {
 		return false
@@ -119,21 +119,21 @@ func (c *clientCertificates) record(name string, leaf *x509.Certificate, use cer
 	if use.At.After(use.Expires) {
 		logged = &known.loggedExpired
 	}
-	if use.At.Sub(*logged) < clientWarnEvery {
+	if use.At.Sub(*logged) < expiryWarningInterval {
 		return false
 	}
 	*logged = use.At
 	return true
 }
 
-// expiring returns the users whose last certificate was expiring, the earliest expiry first, and forgets idle users. An expired
-// certificate counts only if its client has tried it since: short-lived ones are often left to expire.
+// expiring returns the users whose last certificate was close to expiry, earliest expiry first, and deletes idle users. An expired certificate is
+// listed only if it was presented after it expired, because short-lived certificates are often abandoned rather than renewed.
 func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 	var all []admin.ClientCertificate
 	c.mu.Lock()
 	for name, known := range c.users {
-		switch last := known.last; {
-		case now.Sub(last.At) > clientKept:
+		switch last := known.lastUse; {
+		case now.Sub(last.At) > clientRetention:
 			delete(c.users, name)
 		case last.Expiring && (!now.After(last.Expires) || last.At.After(last.Expires)):
 			all = append(all, admin.ClientCertificate{User: name, Expires: last.Expires.UTC(), LastUsed: last.At.UTC()})
@@ -146,22 +146,22 @@ func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 	return all[:min(len(all), maxClientsListed)]
 }
 
-// run asks the other members about the users of expiring until ctx ends, because a renewed certificate may never reach this node.
+// run calls syncFromPeers periodically until ctx is canceled, because a client may present its renewed certificate only to other nodes.
 func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
-	ticker := time.NewTicker(agreementEvery)
+	ticker := time.NewTicker(peerQueryInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			c.ask(ctx, node.AskMembers)
+			c.syncFromPeers(ctx, node.AskMembers)
 		}
 	}
 }
 
-// ask adopts the later uses that other members know. Members of older versions respond with an error.
-func (c *clientCertificates) ask(ctx context.Context, members func(context.Context, string) map[string]cluster.Answer) {
+// syncFromPeers asks the other members for newer requests by the users with expiring certificates. Older releases respond with an error.
+func (c *clientCertificates) syncFromPeers(ctx context.Context, askMembers func(context.Context, string) map[string]cluster.Answer) {
 	var names []string
 	for _, listed := range c.expiring(time.Now()) {
 		names = append(names, listed.User)
@@ -169,39 +169,39 @@ func (c *clientCertificates) ask(ctx context.Context, members func(context.Conte
 	if len(names) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, agreementTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	question, _ := json.Marshal(names) // strings always encode
-	answers := members(ctx, askClients+string(question))
-	for _, answer := range answers {
-		var theirs map[string]certificateUse
-		if answer.Err == nil && json.Unmarshal(answer.Body, &theirs) == nil {
-			c.adopt(theirs)
+	encodedNames, _ := json.Marshal(names) // strings always encode
+	responses := askMembers(ctx, queryClients+string(encodedNames))
+	for _, response := range responses {
+		var peerUses map[string]certificateUse
+		if response.Err == nil && json.Unmarshal(response.Body, &peerUses) == nil {
+			c.mergeNewerUses(peerUses)
 		}
 	}
 }
 
-func (c *clientCertificates) adopt(uses map[string]certificateUse) {
+func (c *clientCertificates) mergeNewerUses(uses map[string]certificateUse) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, use := range uses {
-		if known := c.users[name]; known != nil && use.At.After(known.last.At) {
-			known.last = use
+		if known := c.users[name]; known != nil && use.At.After(known.lastUse.At) {
+			known.lastUse = use
 		}
 	}
 }
 
-// answer returns the last use of each user in a JSON list of names.
-func (c *clientCertificates) answer(list string) ([]byte, error) {
+// encodeLastUses responds to queryClients. It takes a JSON list of user names, and returns each known user's last certificateUse as JSON.
+func (c *clientCertificates) encodeLastUses(encodedNames string) ([]byte, error) {
 	var names []string
-	if err := json.Unmarshal([]byte(list), &names); err != nil {
+	if err := json.Unmarshal([]byte(encodedNames), &names); err != nil {
 		return nil, err
 	}
 	uses := make(map[string]certificateUse)
 	c.mu.Lock()
 	for _, name := range names {
 		if known := c.users[name]; known != nil {
-			uses[name] = known.last
+			uses[name] = known.lastUse
 		}
 	}
 	c.mu.Unlock()

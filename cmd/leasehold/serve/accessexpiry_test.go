@@ -44,7 +44,7 @@ func TestClientCertificateExpiresSoonInItsLastThirtyDaysOrQuarter(t *testing.T) 
 		{20 * oneDay, 6 * oneDay, false}, {20 * oneDay, 4 * oneDay, true}, {oneDay, time.Hour, false}, {oneDay, -time.Hour, true},
 	} {
 		clients, log := loggedClients()
-		clients.use(clientLeaf("job\u009b", c.lifetime, c.left), "", time.Now())
+		clients.observeRequest(clientLeaf("job\u009b", c.lifetime, c.left), "", time.Now())
 		assert.Equal(t, c.warns, len(clients.expiring(time.Now())) == 1, c)
 		assert.Equal(t, c.warns, log.Len() > 0, c)
 		assert.NotContains(t, log.String(), "\u009b")
@@ -56,37 +56,37 @@ func TestExpiringClientIsLoggedDailyAndListedUntilRenewed(t *testing.T) {
 	old, renewed := clientLeaf("job", 365*oneDay, 2*oneDay), clientLeaf("job", 365*oneDay, 365*oneDay)
 	now := time.Now()
 	for hour := range 48 {
-		clients.use(renewed, "", now.Add(time.Duration(hour)*time.Hour)) // another host of the same user
-		clients.use(old, "", now.Add(time.Duration(hour)*time.Hour))
+		clients.observeRequest(renewed, "", now.Add(time.Duration(hour)*time.Hour)) // another host of the same user
+		clients.observeRequest(old, "", now.Add(time.Duration(hour)*time.Hour))
 	}
 	assert.Equal(t, 2, strings.Count(log.String(), "expires soon"))
 	assert.Len(t, clients.expiring(now.Add(47*time.Hour)), 1)
 	expired := now.Add(2*oneDay + time.Second)
 	assert.Empty(t, clients.expiring(expired), "nobody has tried it since")
-	clients.use(old, "", expired)
-	clients.use(old, "", expired)
+	clients.observeRequest(old, "", expired)
+	clients.observeRequest(old, "", expired)
 	assert.Equal(t, 1, strings.Count(log.String(), "has expired"))
 	assert.Len(t, clients.expiring(expired.Add(7*oneDay)), 1)
-	clients.use(renewed, "", expired)
+	clients.observeRequest(renewed, "", expired)
 	assert.Empty(t, clients.expiring(expired))
 }
 
 func TestRenewalAtAnotherMemberClearsAnExpiringClient(t *testing.T) {
 	clients, _ := loggedClients()
-	who, err := openIdentities(Config{}, hclog.NewNullLogger())
+	who, err := loadAccessControl(Config{}, hclog.NewNullLogger())
 	require.NoError(t, err)
-	member := &account{who: who}
+	member := &statusReporter{access: who}
 	members := func(ctx context.Context, question string) map[string]cluster.Answer {
-		body, err := member.answer(ctx, question)
+		body, err := member.handlePeerQuery(ctx, question)
 		return map[string]cluster.Answer{"n2": {Body: body, Err: err}, "older": {Err: cluster.ErrNotTold}}
 	}
 	now, renewed := time.Now(), clientLeaf("job", 365*oneDay, 365*oneDay)
-	who.authenticator.clients.use(renewed, "", now.Add(-time.Minute))
-	clients.use(clientLeaf("job", 365*oneDay, 2*oneDay), "", now)
-	clients.ask(t.Context(), members)
+	who.authenticator.clients.observeRequest(renewed, "", now.Add(-time.Minute))
+	clients.observeRequest(clientLeaf("job", 365*oneDay, 2*oneDay), "", now)
+	clients.syncFromPeers(t.Context(), members)
 	assert.Len(t, clients.expiring(now), 1, "the old certificate was used last")
-	who.authenticator.clients.use(renewed, "", now.Add(time.Second))
-	clients.ask(t.Context(), members)
+	who.authenticator.clients.observeRequest(renewed, "", now.Add(time.Second))
+	clients.syncFromPeers(t.Context(), members)
 	assert.Empty(t, clients.expiring(now))
 }
 
@@ -94,12 +94,12 @@ func TestRecordOfClientsIsBounded(t *testing.T) {
 	clients, now := &clientCertificates{logger: hclog.NewNullLogger()}, time.Now()
 	for _, left := range []time.Duration{300 * oneDay, 20 * oneDay} {
 		for i := range maxClients {
-			clients.use(clientLeaf(fmt.Sprint(left, i), 365*oneDay, left), "", now)
+			clients.observeRequest(clientLeaf(fmt.Sprint(left, i), 365*oneDay, left), "", now)
 		}
 	}
 	assert.Len(t, clients.users, maxClients)
 	assert.Len(t, clients.expiring(now), maxClientsListed)
-	assert.Empty(t, clients.expiring(now.Add(clientKept+time.Second)))
+	assert.Empty(t, clients.expiring(now.Add(clientRetention+time.Second)))
 	assert.Empty(t, clients.users)
 }
 
@@ -117,7 +117,7 @@ func TestOnlyCertificatesOfATrustedCAAreReportedAsExpiring(t *testing.T) {
 	ca.IsCA, ca.BasicConstraintsValid = true, true
 	pool := x509.NewCertPool()
 	pool.AddCert(sign(ca, ca, caKey))
-	who, err := openIdentities(Config{}, hclog.NewNullLogger())
+	who, err := loadAccessControl(Config{}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	who.authenticator.Authorities = func() *x509.CertPool { return pool }
 	tokens, _, err := auth.ReadTokens([]byte("secret,alice,1\n"))

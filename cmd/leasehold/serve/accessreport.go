@@ -9,9 +9,9 @@ import (
 )
 
 // unusable returns the flags whose files cannot be used now, so that an older state of them is in force.
-func (who *identities) unusable() []admin.UnusableFile {
+func (ac *accessControl) unusable() []admin.UnusableFile {
 	var all []admin.UnusableFile
-	for _, s := range who.files.Statuses() {
+	for _, s := range ac.files.Statuses() {
 		if s.Fault != nil {
 			all = append(all, admin.UnusableFile{Flag: s.Name, Reason: s.Fault.Error()})
 		}
@@ -22,9 +22,9 @@ func (who *identities) unusable() []admin.UnusableFile {
 // inForce returns, for each flag, a digest of the files that are in force.
 //
 // Only members of the cluster may learn the digests: from the digest of a token file, short tokens can be found by trying.
-func (who *identities) inForce() map[string]string {
+func (ac *accessControl) inForce() map[string]string {
 	all := make(map[string]string)
-	for _, s := range who.files.Statuses() {
+	for _, s := range ac.files.Statuses() {
 		all[s.Name] = s.Digest
 	}
 	return all
@@ -40,7 +40,7 @@ var (
 )
 
 // Describe implements prometheus.Collector.
-func (who *identities) Describe(descs chan<- *prometheus.Desc) {
+func (ac *accessControl) Describe(descs chan<- *prometheus.Desc) {
 	descs <- reloadFailures
 	descs <- reloadStale
 	descs <- reloadSuccess
@@ -50,8 +50,8 @@ func (who *identities) Describe(descs chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (who *identities) Collect(metrics chan<- prometheus.Metric) {
-	for _, s := range who.files.Statuses() {
+func (ac *accessControl) Collect(metrics chan<- prometheus.Metric) {
+	for _, s := range ac.files.Statuses() {
 		stale := 0.0
 		if s.Fault != nil {
 			stale = 1
@@ -60,12 +60,12 @@ func (who *identities) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(reloadStale, prometheus.GaugeValue, stale, s.Name)
 		metrics <- prometheus.MustNewConstMetric(reloadSuccess, prometheus.GaugeValue, float64(s.Loaded.UnixMilli())/1000, s.Name)
 	}
-	who.reviews.collect(metrics)
+	ac.accessReviews.collect(metrics)
 	now := time.Now()
-	for _, c := range who.authenticator.clients.expiring(now) {
+	for _, c := range ac.authenticator.clients.expiring(now) {
 		metrics <- prometheus.MustNewConstMetric(clientDaysLeft, prometheus.GaugeValue, c.Expires.Sub(now).Hours()/24, c.User)
 	}
-	for url, err := range who.issuers.Health() {
+	for url, err := range ac.issuers.Health() {
 		ready := 0.0
 		if err == nil {
 			ready = 1

@@ -11,8 +11,8 @@ import (
 )
 
 func TestWhatIsInForceIsKnownAndWhyFilesCannotBeUsed(t *testing.T) {
-	open := func(file string) *identities {
-		who, err := openIdentities(Config{TokenAuthFile: file}, hclog.NewNullLogger())
+	open := func(file string) *accessControl {
+		who, err := loadAccessControl(Config{TokenAuthFile: file}, hclog.NewNullLogger())
 		require.NoError(t, err)
 		return who
 	}

@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	maxIssuers     = 4 // for each user
-	maxUsersListed = 1000
-	maxSubject     = 2048 // bytes; of a longer one, the groups are not kept
+	maxIssuers      = 4 // CAs tracked per user
+	maxUsersListed  = 1000
+	maxSubjectBytes = 2048 // if a certificate's subject is longer, its groups are not stored
 )
 
-// issuerUse is one user's use of the certificates of one CA.
+// issuerUse records when one user presented certificates issued by one CA.
 type issuerUse struct {
 	rawIssuer []byte
 	issuer    string
 	user      admin.User
 }
 
-// noteIssuer records a request with a valid certificate. It allocates only for the first one of a CA.
-func (c *client) noteIssuer(leaf *x509.Certificate, now time.Time) {
+// recordIssuer records a request with an unexpired certificate. It allocates only the first time that the user presents a given CA.
+func (c *clientRecord) recordIssuer(leaf *x509.Certificate, now time.Time) {
 	i := slices.IndexFunc(c.issuers, func(u issuerUse) bool { return bytes.Equal(u.rawIssuer, leaf.RawIssuer) })
 	if i < 0 {
 		slices.SortFunc(c.issuers, func(a, b issuerUse) int { return b.user.LastUsed.Compare(a.user.LastUsed) })
@@ -40,20 +40,20 @@ func (c *client) noteIssuer(leaf *x509.Certificate, now time.Time) {
 }
 
 func subjectOf(leaf *x509.Certificate) (name string, groups []string) {
-	if len(leaf.RawSubject) > maxSubject {
+	if len(leaf.RawSubject) > maxSubjectBytes {
 		return truncateName(leaf.Subject.CommonName), nil
 	}
 	return leaf.Subject.CommonName, leaf.Subject.Organization
 }
 
-// usersOf lists the users of a CA. connected has the certificates of the open connections.
+// usersOf lists the users who presented a certificate from the CA whose subject is issuer. connected lists the open connections' certificates.
 func (c *clientCertificates) usersOf(issuer string, connected []*x509.Certificate, now time.Time) admin.UserList {
 	users := make(map[string]admin.User)
 	c.mu.Lock()
 	list := admin.UserList{Time: now, Users: []admin.User{}, Incomplete: len(c.users) >= maxClients/2}
 	for _, known := range c.users {
 		for _, u := range known.issuers {
-			if u.issuer == issuer && now.Sub(u.user.LastUsed) <= clientKept {
+			if u.issuer == issuer && now.Sub(u.user.LastUsed) <= clientRetention {
 				users[u.user.Name] = u.user
 			}
 		}
@@ -68,27 +68,27 @@ func (c *clientCertificates) usersOf(issuer string, connected []*x509.Certificat
 	for _, user := range users {
 		list.Users = append(list.Users, user)
 	}
-	seen := func(u admin.User) time.Time {
+	lastSeen := func(u admin.User) time.Time {
 		if u.Connected {
 			return now.Add(time.Hour)
 		}
 		return u.LastUsed
 	}
-	slices.SortFunc(list.Users, func(a, b admin.User) int { return seen(b).Compare(seen(a)) })
+	slices.SortFunc(list.Users, func(a, b admin.User) int { return lastSeen(b).Compare(lastSeen(a)) })
 	if len(list.Users) > maxUsersListed {
 		list.Users, list.Incomplete = list.Users[:maxUsersListed], true
 	}
 	return list
 }
 
-// tellUsers handles requests at admin.UsersPath.
-func (a *account) tellUsers(r *http.Request) (any, error) {
+// handleUsers handles requests at admin.UsersPath.
+func (s *statusReporter) handleUsers(r *http.Request) (any, error) {
 	issuer := r.URL.Query().Get("issuer")
 	if issuer == "" {
 		return nil, apierrors.NewBadRequest("specify the subject of a CA, as in ?issuer=CN=leasehold-ca")
 	}
-	list := a.who.authenticator.clients.usersOf(issuer, a.clients.Certificates(), time.Now())
-	if revoked, ok := a.keeper.ClientRevocations().(interface{ Entries() []revocation.Entry }); ok {
+	list := s.access.authenticator.clients.usersOf(issuer, s.clients.Certificates(), time.Now())
+	if revoked, ok := s.certificates.ClientRevocations().(interface{ Entries() []revocation.Entry }); ok {
 		for _, entry := range revoked.Entries() {
 			list.Revoked = append(list.Revoked, entry.String())
 		}

@@ -21,12 +21,12 @@ func TestAUserIsListedForEachCAThatItsClientsUse(t *testing.T) {
 	clients, _ := loggedClients()
 	now := time.Now()
 	earlier := now.Add(-time.Hour)
-	clients.use(leafOf("job", "old"), "", earlier)
-	clients.use(leafOf("job", "new"), "", now)
-	clients.use(leafOf("gone", "old"), "", now.Add(-9*oneDay))
+	clients.observeRequest(leafOf("job", "old"), "", earlier)
+	clients.observeRequest(leafOf("job", "new"), "", now)
+	clients.observeRequest(leafOf("gone", "old"), "", now.Add(-9*oneDay))
 	expired := leafOf("rejected", "old")
 	expired.NotAfter = earlier
-	clients.use(expired, "", now)
+	clients.observeRequest(expired, "", now)
 	assert.Equal(t, []admin.User{
 		{Name: "watcher", Groups: []string{"jobs"}, Connected: true},
 		{Name: "job", Groups: []string{"jobs"}, FirstUsed: earlier, LastUsed: earlier},
@@ -36,8 +36,8 @@ func TestAUserIsListedForEachCAThatItsClientsUse(t *testing.T) {
 func TestTheListOfUsersIsBounded(t *testing.T) {
 	clients, _ := loggedClients()
 	for i := range maxUsersListed + 1 {
-		clients.use(leafOf(fmt.Sprint(i), "old"), "", time.Now())
-		clients.use(leafOf("many", fmt.Sprint(i)), "", time.Now())
+		clients.observeRequest(leafOf(fmt.Sprint(i), "old"), "", time.Now())
+		clients.observeRequest(leafOf("many", fmt.Sprint(i)), "", time.Now())
 	}
 	list := clients.usersOf("CN=old", nil, time.Now())
 	assert.Len(t, list.Users, maxUsersListed)

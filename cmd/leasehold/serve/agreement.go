@@ -17,61 +17,61 @@ import (
 )
 
 const (
-	agreementEvery   = 2 * time.Second
-	agreementTimeout = time.Second
-	readinessPoll    = 20 * time.Millisecond
+	peerQueryInterval = 2 * time.Second
+	peerQueryTimeout  = time.Second
+	readinessPoll     = 20 * time.Millisecond
 )
 
-// agreement compares this node's settings and clock with those of the other members.
+// settingsMonitor compares this node's settings and clock with those of the other members.
 //
 // Members exchange plain digests over the peer port, where each has proved that it is a member. The status names only the members
 // that differ: from a digest, even a salted one, its reader could find short tokens by trying.
-type agreement struct {
+type settingsMonitor struct {
 	id string // of this node
 
-	mu        sync.Mutex              // guards what follows
-	different []admin.Difference      // among the members that responded last time
-	clocks    map[string]float64      // by member, seconds ahead; see clockAhead
-	known     map[string]nodeSettings // by other member, its last response
-	others    int                     // members that were asked
-	settled   bool                    // see settle
-	reason    string                  // see reasonToAvoid
-	compared  chan struct{}           // nil, or closed by the next compare
+	mu            sync.Mutex              // guards what follows
+	different     []admin.Difference      // among the members that responded last time
+	clocks        map[string]float64      // by member, seconds ahead; see clockAhead
+	lastKnown     map[string]nodeSettings // each other member's last successful response, by ID
+	peerCount     int                     // the number of other members in the last comparison
+	majorityKnown bool                    // see checkMajorityKnown
+	avoidReason   string                  // see reasonToAvoid
+	compared      chan struct{}           // nil, or closed by the next compare
 }
 
 // run compares until ctx ends, and as soon as the node becomes ready.
-func (a *agreement) run(ctx context.Context, node *cluster.Node, own func() nodeSettings) {
+func (m *settingsMonitor) run(ctx context.Context, node *cluster.Node, own func() nodeSettings) {
 	for ctx.Err() == nil {
 		ready := node.Ready() == nil
-		a.ask(ctx, node, own)
+		m.refresh(ctx, node, own)
 		if ready { // so it knows the current members
-			a.settle()
-			controllers.Pause(ctx, agreementEvery)
+			m.checkMajorityKnown()
+			controllers.Pause(ctx, peerQueryInterval)
 			continue
 		}
-		for next := time.Now().Add(agreementEvery); ctx.Err() == nil && node.Ready() != nil && time.Now().Before(next); {
+		for next := time.Now().Add(peerQueryInterval); ctx.Err() == nil && node.Ready() != nil && time.Now().Before(next); {
 			controllers.Pause(ctx, readinessPoll)
 		}
 	}
 }
 
-// ask compares once.
-func (a *agreement) ask(ctx context.Context, node *cluster.Node, own func() nodeSettings) {
-	ctx, cancel := context.WithTimeout(ctx, agreementTimeout)
+// refresh fetches the other members' settings once, and compares them with this node's.
+func (m *settingsMonitor) refresh(ctx context.Context, node *cluster.Node, own func() nodeSettings) {
+	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	answers := node.AskMembers(ctx, askSettings)
-	a.compare(own(), answers)
+	answers := node.AskMembers(ctx, querySettings)
+	m.compare(own(), answers)
 }
 
 // compare replaces the results by those from the members' answers. A member that did not answer counts as equal.
-func (a *agreement) compare(own nodeSettings, answers map[string]cluster.Answer) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	current, known, clocks := map[string]nodeSettings{a.id: own}, make(map[string]nodeSettings), make(map[string]float64)
+func (m *settingsMonitor) compare(own nodeSettings, answers map[string]cluster.Answer) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	current, known, clocks := map[string]nodeSettings{m.id: own}, make(map[string]nodeSettings), make(map[string]float64)
 	for id, answer := range answers {
 		var theirs nodeSettings
 		if answer.Err != nil || json.Unmarshal(answer.Body, &theirs) != nil {
-			if last, ok := a.known[id]; ok {
+			if last, ok := m.lastKnown[id]; ok {
 				known[id] = last
 			}
 			continue
@@ -81,29 +81,29 @@ func (a *agreement) compare(own nodeSettings, answers map[string]cluster.Answer)
 			clocks[id] = ahead.Seconds()
 		}
 	}
-	a.different, a.clocks, a.known = differences(current), clocks, known
-	a.others, a.reason = len(answers), reasonToAvoid(a.id, own, known)
-	if a.compared != nil {
-		close(a.compared)
-		a.compared = nil
+	m.different, m.clocks, m.lastKnown = differences(current), clocks, known
+	m.peerCount, m.avoidReason = len(answers), reasonToAvoid(m.id, own, known)
+	if m.compared != nil {
+		close(m.compared)
+		m.compared = nil
 	}
 }
 
 // nextComparison returns a channel that is closed when there are new results.
-func (a *agreement) nextComparison() <-chan struct{} {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.compared == nil {
-		a.compared = make(chan struct{})
+func (m *settingsMonitor) nextComparison() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.compared == nil {
+		m.compared = make(chan struct{})
 	}
-	return a.compared
+	return m.compared
 }
 
 // anyEtcdPort reports whether another member has an etcd port.
-func (a *agreement) anyEtcdPort() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.ContainsFunc(slices.Collect(maps.Values(a.known)), func(s nodeSettings) bool { return s.EtcdPort })
+func (m *settingsMonitor) anyEtcdPort() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(m.lastKnown)), func(s nodeSettings) bool { return s.EtcdPort })
 }
 
 // clockAhead returns the least by which another member's clock is ahead of this node's, negative if it is behind. told is that
@@ -120,26 +120,26 @@ func clockAhead(told, asked, answered time.Time) time.Duration {
 }
 
 // differences returns the last result, which must not be changed.
-func (a *agreement) differences() []admin.Difference {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.different
+func (m *settingsMonitor) differences() []admin.Difference {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.different
 }
 
-// found returns, by flag, the members whose files differ from this node's, and the clocks, which must not be changed.
-func (a *agreement) found() (differs map[string][]string, clocks map[string]float64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// fileAndClockDifferences returns, by flag, the members whose files differ from this node's, and m.clocks, which callers must not modify.
+func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string, clocks map[string]float64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	differs = make(map[string][]string)
-	for _, d := range a.different {
+	for _, d := range m.different {
 		for _, group := range d.Groups {
-			if d.Files && !slices.Contains(group, a.id) {
+			if d.Files && !slices.Contains(group, m.id) {
 				differs[d.Flag] = append(differs[d.Flag], group...)
 			}
 		}
 		slices.Sort(differs[d.Flag])
 	}
-	return differs, a.clocks
+	return differs, m.clocks
 }
 
 var (
@@ -148,15 +148,15 @@ var (
 )
 
 // Describe implements prometheus.Collector.
-func (a *account) Describe(descs chan<- *prometheus.Desc) {
+func (s *statusReporter) Describe(descs chan<- *prometheus.Desc) {
 	descs <- configDiffers
 	descs <- clockDiffers
 }
 
 // Collect implements prometheus.Collector.
-func (a *account) Collect(metrics chan<- prometheus.Metric) {
-	differs, clocks := a.agreement.found()
-	flags := a.settings().Digest
+func (s *statusReporter) Collect(metrics chan<- prometheus.Metric) {
+	differs, clocks := s.peerSettings.fileAndClockDifferences()
+	flags := s.settings().Digest
 	for flag := range differs {
 		flags[flag] = ""
 	}

@@ -18,7 +18,7 @@ func TestMembersFindOutWhatTheyDoNotHaveInCommon(t *testing.T) {
 		require.NoError(t, err)
 		return cluster.Answer{Body: body, Asked: now, Answered: now.Add(took)}
 	}
-	var a agreement
+	var a settingsMonitor
 	own := map[string]string{"rbac-path": "aa", "token-auth-file": "bb"}
 	a.compare(nodeSettings{Digest: own}, map[string]cluster.Answer{
 		"n2": answer(0, 20*time.Second, own), // the difference may come from a slow connection
@@ -26,7 +26,7 @@ func TestMembersFindOutWhatTheyDoNotHaveInCommon(t *testing.T) {
 		"n4": {Err: cluster.ErrNotTold},
 		"n5": answer(5*time.Second, 2*time.Second, map[string]string{"rbac-path": "aa"}),
 	})
-	differs, clocks := a.found()
+	differs, clocks := a.fileAndClockDifferences()
 	assert.Equal(t, map[string][]string{"rbac-path": {"n3"}, "token-auth-file": {"n5"}, "authentication-config": {"n3"}}, differs)
 	assert.Equal(t, map[string]float64{"n3": -4, "n5": 4}, clocks)
 }

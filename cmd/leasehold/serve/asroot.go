@@ -17,54 +17,54 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-// giveBackEvery is how long a new file stays root's, which matters if the process is killed.
-const giveBackEvery = time.Second
+// chownInterval is how often new files are chowned to the data directory's owner. If the process is killed, newer files stay owned by root.
+const chownInterval = time.Second
 
-// borrowFiles lets root run a node in another user's data directory, by mistake or in a container, and leaves the files usable for that
-// user. giveBack gives them back at once; the part that it adds does so for the last time when it stops.
-func borrowFiles(config Config, parts *started, logger hclog.Logger) (giveBack func()) {
-	data := process.Borrow(config.DataDir)
-	if data == nil {
+// preserveFileOwnership keeps files usable by the data directory's owner when root runs the node, by mistake or in a container. New files
+// are chowned to that owner every chownInterval, at shutdown, and whenever restoreOwnership is called.
+func preserveFileOwnership(config Config, components *componentStack, logger hclog.Logger) (restoreOwnership func()) {
+	dataFiles := process.Borrow(config.DataDir)
+	if dataFiles == nil {
 		return func() {}
 	}
 	logger.Warn("running as root in another user's data directory; new files will be owned by that user",
-		"directory", config.DataDir, "owner", data.Owner())
-	saved, audit := data.Beside(config.BackupDir, backups.Prefix(config.ID)), (*process.Borrowed)(nil)
+		"directory", config.DataDir, "owner", dataFiles.Owner())
+	backupFiles, auditFiles := dataFiles.Beside(config.BackupDir, backups.Prefix(config.ID)), (*process.Borrowed)(nil)
 	if config.Audit.Path != "-" {
-		audit = data.Beside(config.Audit.Path, "")
+		auditFiles = dataFiles.Beside(config.Audit.Path, "")
 	}
-	var once sync.Once
-	giveBack = func() {
-		if err := errors.Join(data.GiveBack(), audit.GiveBack(), saved.GiveBack()); err != nil {
-			once.Do(func() {
+	var warnOnce sync.Once
+	restoreOwnership = func() {
+		if err := errors.Join(dataFiles.GiveBack(), auditFiles.GiveBack(), backupFiles.GiveBack()); err != nil {
+			warnOnce.Do(func() {
 				logger.Warn("failed to change the owner of new files; they remain owned by root", "error", err)
 			})
 		}
 	}
 	stopLoop := process.Background(context.Background(), func(ctx context.Context) {
 		for ctx.Err() == nil {
-			controllers.Pause(ctx, giveBackEvery)
-			giveBack()
+			controllers.Pause(ctx, chownInterval)
+			restoreOwnership()
 		}
 	})
-	parts.addWithin(process.ReadGrace, "file ownership", func() {
+	components.addWithStopTimeout(process.ReadGrace, "file ownership", func() {
 		stopLoop()
-		giveBack()
+		restoreOwnership()
 	})
-	return giveBack
+	return restoreOwnership
 }
 
-// explainOwner adds the remedy to an error about a file in dir that belongs to another user.
-func explainOwner(err error, dir string) error {
-	denied, ok := errors.AsType[*fs.PathError](err)
-	if !ok || !errors.Is(denied, fs.ErrPermission) {
+// withOwnershipHint adds a chown command to a permission error, if the file is owned by another user. dir is the data directory.
+func withOwnershipHint(err error, dir string) error {
+	pathErr, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(pathErr, fs.ErrPermission) {
 		return err
 	}
-	info, failed := os.Stat(denied.Path)
-	self := process.UserName(os.Geteuid())
-	if failed != nil || process.OwnerName(info) == self {
+	info, statErr := os.Stat(pathErr.Path)
+	currentUser := process.UserName(os.Geteuid())
+	if statErr != nil || process.OwnerName(info) == currentUser {
 		return err
 	}
 	return fmt.Errorf("%w; it is owned by %s: to run the node as %s, run `chown -R %d %s` as root",
-		err, process.OwnerName(info), self, os.Geteuid(), printable.ShellWord(dir))
+		err, process.OwnerName(info), currentUser, os.Geteuid(), printable.ShellWord(dir))
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth/delegated"
 )
 
-// AuthorizationConfig describes the Kubernetes cluster that is asked about actions which the node's own rules do not allow.
+// AuthorizationConfig describes the Kubernetes cluster that authorizes, by SubjectAccessReview, requests that local RBAC does not allow.
 type AuthorizationConfig struct {
-	// Kubeconfig names the cluster and the node's credentials there. Empty: none is asked.
+	// Kubeconfig is the path of the kubeconfig for that cluster. If it is empty, only the local RBAC rules apply.
 	Kubeconfig string
-	// AllowedTTL and DeniedTTL are how long its answers are cached.
+	// AllowedTTL and DeniedTTL are how long the results of SubjectAccessReviews are cached.
 	AllowedTTL, DeniedTTL time.Duration
 }
 
@@ -35,37 +35,37 @@ func (c *AuthorizationConfig) register(flags *pflag.FlagSet) {
 		"how long to cache unauthorized responses from the cluster in --authorization-kubeconfig")
 }
 
-func (c *AuthorizationConfig) validate(found *faults) {
+func (c *AuthorizationConfig) validate(errs *faults) {
 	if c.AllowedTTL < 0 {
-		found.add("authorization-webhook-cache-authorized-ttl", "must not be negative, got %s", c.AllowedTTL)
+		errs.add("authorization-webhook-cache-authorized-ttl", "must not be negative, got %s", c.AllowedTTL)
 	}
 	if c.DeniedTTL < 0 {
-		found.add("authorization-webhook-cache-unauthorized-ttl", "must not be negative, got %s", c.DeniedTTL)
+		errs.add("authorization-webhook-cache-unauthorized-ttl", "must not be negative, got %s", c.DeniedTTL)
 	}
 }
 
-// addCluster adds the cluster's rights to the node's own. It does not contact the cluster.
-func (who *identities) addCluster(config Config) error {
-	seldom := rate.Sometimes{Interval: time.Minute}
-	rights := &delegated.Rights{
-		Rights:     who.rights,
+// addDelegatedAuthorization makes the node send a SubjectAccessReview when local RBAC denies a request. It does not contact the cluster yet.
+func (ac *accessControl) addDelegatedAuthorization(config Config) error {
+	logLimit := rate.Sometimes{Interval: time.Minute}
+	authorizer := &delegated.Rights{
+		Rights:     ac.localRBAC,
 		AllowedTTL: config.Authorization.AllowedTTL,
 		DeniedTTL:  config.Authorization.DeniedTTL,
-		MaxWaiting: max(1, config.MaxInFlight/4), // these wait before they are counted as in flight
-		Answered:   who.reviews.succeed,
+		MaxWaiting: max(1, config.MaxInFlight/4), // requests that wait for a review do not count towards MaxInFlight yet
+		Answered:   ac.accessReviews.recordSuccess,
 		Failed: func(err error) {
-			who.reviews.fail(err)
-			seldom.Do(func() {
-				who.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; requests that depend on it get 503", "error", err)
+			ac.accessReviews.recordFailure(err)
+			logLimit.Do(func() {
+				ac.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; requests that depend on it get 503", "error", err)
 			})
 		},
 	}
-	who.allRights = rights
-	return who.add("authorization-kubeconfig", reload.Fixed(config.Authorization.Kubeconfig), func(files []reload.File) error {
+	ac.permissions = authorizer
+	return ac.watchFiles("authorization-kubeconfig", reload.Fixed(config.Authorization.Kubeconfig), func(files []reload.File) error {
 		cluster, err := parseKubeconfig(files[0])
 		if err == nil {
-			who.rememberAddresses(cluster)
-			err = rights.SetCluster(cluster)
+			ac.useCachingDialer(cluster)
+			err = authorizer.SetCluster(cluster)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", files[0].Path, err)
@@ -90,56 +90,56 @@ func parseKubeconfig(file reload.File) (*rest.Config, error) {
 	return cluster, err
 }
 
-// rememberAddresses makes new connections to the cluster independent of DNS, because a host that fails may run both a kube-apiserver and
-// a DNS server. It requires verified TLS: a remembered address may belong to another host by now, which could allow every request.
-func (who *identities) rememberAddresses(cluster *rest.Config) {
+// useCachingDialer caches kube-apiserver's addresses, so that new connections do not depend on DNS: one failed host may have run both a
+// kube-apiserver and a DNS server. It applies only with verified TLS, because a cached address may now belong to a host that allows every request.
+func (ac *accessControl) useCachingDialer(cluster *rest.Config) {
 	if server, err := url.Parse(cluster.Host); err == nil && server.Scheme == "https" && !cluster.Insecure {
-		cluster.Dial, who.clusterHost = who.clusterDialer.DialContext, server.Hostname()
+		cluster.Dial, ac.clusterHost = ac.clusterDialer.DialContext, server.Hostname()
 	}
 }
 
-// failureTold is how long the status tells of a failed review. A later success does not end that: only some reviews may fail.
-const failureTold = time.Minute
+// reviewFailureRetention is how long the node status shows a failed review. A success does not clear it: failures may be intermittent.
+const reviewFailureRetention = time.Minute
 
 var reviewsTotal = prometheus.NewDesc("leasehold_authorization_reviews_total",
 	"SubjectAccessReviews sent to the cluster in --authorization-kubeconfig after a cache miss, by result: answered or failed (503).",
 	[]string{"result"}, nil)
 
-// reviews records how the cluster of --authorization-kubeconfig answers.
-type reviews struct {
-	mu               sync.Mutex // guards what follows
-	answered, failed float64
-	lastFailure      time.Time
-	cause            error
+// accessReviewStats counts the SubjectAccessReviews sent to the cluster in --authorization-kubeconfig, and stores the last failure.
+type accessReviewStats struct {
+	mu                sync.Mutex // guards the fields below
+	succeeded, failed float64
+	lastFailure       time.Time
+	cause             error
 }
 
-func (r *reviews) succeed() {
+func (r *accessReviewStats) recordSuccess() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.answered++
+	r.succeeded++
 }
 
-func (r *reviews) fail(cause error) {
+func (r *accessReviewStats) recordFailure(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failed++
 	r.lastFailure, r.cause = time.Now(), cause
 }
 
-// failure returns the cause of the last failure, or "" if none is recent.
-func (r *reviews) failure(now time.Time) string {
+// recentFailure returns the cause of the last failure, or "" if none is recent.
+func (r *accessReviewStats) recentFailure(now time.Time) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cause == nil || now.Sub(r.lastFailure) > failureTold {
+	if r.cause == nil || now.Sub(r.lastFailure) > reviewFailureRetention {
 		return ""
 	}
 	return r.cause.Error()
 }
 
-func (r *reviews) collect(metrics chan<- prometheus.Metric) {
+func (r *accessReviewStats) collect(metrics chan<- prometheus.Metric) {
 	r.mu.Lock()
-	answered, failed := r.answered, r.failed
+	succeeded, failed := r.succeeded, r.failed
 	r.mu.Unlock()
-	metrics <- prometheus.MustNewConstMetric(reviewsTotal, prometheus.CounterValue, answered, "answered")
+	metrics <- prometheus.MustNewConstMetric(reviewsTotal, prometheus.CounterValue, succeeded, "answered")
 	metrics <- prometheus.MustNewConstMetric(reviewsTotal, prometheus.CounterValue, failed, "failed")
 }

@@ -37,7 +37,7 @@ func TestReviewsNeedNoDNSAfterTheStart(t *testing.T) {
 contexts: [{name: c, context: {cluster: c}}]
 clusters: [{name: c, cluster: {server: "https://localhost:%d", tls-server-name: example.com, certificate-authority: cluster.crt}}]
 `, address.Port))
-	who, err := openIdentities(j.Config, hclog.NewNullLogger())
+	who, err := loadAccessControl(j.Config, hclog.NewNullLogger())
 	require.NoError(t, err)
 	var resolved atomic.Bool
 	who.clusterDialer.Lookup = func(context.Context, string) ([]net.IPAddr, error) {
@@ -49,6 +49,6 @@ clusters: [{name: c, cluster: {server: "https://localhost:%d", tls-server-name: 
 	defer who.start()()
 
 	require.Eventually(t, resolved.Load, 10*time.Second, time.Millisecond, "the name must be resolved before the first review")
-	assert.NoError(t, auth.Authorise(who.allRights, auth.NewUser("alice", "", nil, nil),
+	assert.NoError(t, auth.Authorise(who.permissions, auth.NewUser("alice", "", nil, nil),
 		auth.Action{Verb: "update", Group: "coordination.k8s.io", Resource: "leases", Namespace: "a", Name: "b"}))
 }

@@ -70,11 +70,11 @@ func TestClusterDecidesWhatOwnRulesDoNotAllow(t *testing.T) {
 }
 
 func TestAFailedReviewIsToldForAMinute(t *testing.T) {
-	var r reviews
-	r.fail(errors.New("refused"))
-	r.succeed()
-	assert.Equal(t, "refused", r.failure(r.lastFailure.Add(time.Minute)))
-	assert.Empty(t, r.failure(r.lastFailure.Add(time.Minute+time.Second)))
+	var r accessReviewStats
+	r.recordFailure(errors.New("refused"))
+	r.recordSuccess()
+	assert.Equal(t, "refused", r.recentFailure(r.lastFailure.Add(time.Minute)))
+	assert.Empty(t, r.recentFailure(r.lastFailure.Add(time.Minute+time.Second)))
 }
 
 func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {
@@ -84,10 +84,10 @@ func TestClusterThatHangsHindersNoUserOfOwnRules(t *testing.T) {
 	asked, answer := make(chan question, 3), make(chan bool)
 	defer close(answer)
 	j.delegate(func(q question) bool { asked <- q; return <-answer })
-	who, err := openIdentities(j.Config, hclog.NewNullLogger())
+	who, err := loadAccessControl(j.Config, hclog.NewNullLogger())
 	require.NoError(t, err)
 	renew := func(group string) error {
-		return auth.Authorise(who.allRights, auth.NewUser("alice", "7", []string{group}, map[string][]string{"k": {"v"}}),
+		return auth.Authorise(who.permissions, auth.NewUser("alice", "7", []string{group}, map[string][]string{"k": {"v"}}),
 			auth.Action{Verb: "update", Group: "coordination.k8s.io", Resource: "leases", Namespace: "a", Name: "b"})
 	}
 	first := make(chan error, 1)
@@ -108,7 +108,7 @@ func TestAddressOfAnUnverifiedClusterIsNotRemembered(t *testing.T) {
 		{Host: "http://cluster.invalid"},
 		{Host: "https://cluster.invalid", TLSClientConfig: rest.TLSClientConfig{Insecure: true}},
 	} {
-		new(identities).rememberAddresses(cluster)
+		new(accessControl).useCachingDialer(cluster)
 		assert.Nil(t, cluster.Dial, cluster.Host)
 	}
 }

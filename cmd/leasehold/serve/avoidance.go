@@ -8,65 +8,68 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 )
 
-// Values of httpapi.AvoidHeader. Anybody can read them.
+// Values of httpapi.AvoidHeader, which asks load balancers to prefer other nodes. Unauthenticated clients can read these values.
 const (
-	avoidStarting = "starting"
-	avoidSettings = "access settings differ"
-	avoidKeys     = "issuer keys are missing"
+	avoidStarting       = "starting"
+	avoidSettingsDiffer = "access settings differ"
+	avoidKeysMissing    = "issuer keys are missing"
 )
 
-// adviseBalancer sets httpapi.AvoidHeader if this node may reject clients that the others accept.
-func (h *startupHandler) adviseBalancer(header http.Header) {
-	if reason := h.agreement.avoid(); reason != "" {
+// setAvoidHeader sets httpapi.AvoidHeader if this node may reject clients that the other members accept.
+func (h *startupHandler) setAvoidHeader(header http.Header) {
+	if reason := h.peerSettings.avoidHeaderValue(); reason != "" {
 		header.Set(httpapi.AvoidHeader, reason)
 	}
 }
 
-// avoid returns the value of httpapi.AvoidHeader, or "". a may be nil.
-func (a *agreement) avoid() string {
-	if a == nil {
+// avoidHeaderValue returns the value of httpapi.AvoidHeader, or "" if load balancers need not avoid this node. The receiver may be nil.
+func (m *settingsMonitor) avoidHeaderValue() string {
+	if m == nil {
 		return avoidStarting
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.reason == "" && !a.settled {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.avoidReason == "" && !m.majorityKnown {
 		return avoidStarting
 	}
-	return a.reason
+	return m.avoidReason
 }
 
-// settle ends the start once the settings of a majority are known. The last comparison must have been with the current members.
-func (a *agreement) settle() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.settled = a.settled || 2*(len(a.known)+1) > a.others+1
+// checkMajorityKnown sets majorityKnown, permanently, once the settings of a majority of members (including this node) are known. From then
+// on, the node no longer reports avoidStarting. The last comparison must have used the current member list.
+func (m *settingsMonitor) checkMajorityKnown() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.majorityKnown = m.majorityKnown || 2*(len(m.lastKnown)+1) > m.peerCount+1
 }
 
-// reasonToAvoid compares a node with the last responses of the others, so that a timeout does not change the result.
+// reasonToAvoid returns why load balancers should avoid node id, or "": its access settings differ from the majority's, or it lacks JWT issuer keys
+// that another member has. others contains each member's last successful response, so that a timeout does not change the result.
 func reasonToAvoid(id string, own nodeSettings, others map[string]nodeSettings) string {
 	all := maps.Clone(others)
 	all[id] = own
 	for _, d := range differences(all) {
-		if most := d.Groups[0]; d.Access && 2*len(most) > len(all) && !slices.Contains(most, id) {
-			return avoidSettings
+		if largestGroup := d.Groups[0]; d.Access && 2*len(largestGroup) > len(all) && !slices.Contains(largestGroup, id) {
+			return avoidSettingsDiffer
 		}
 	}
-	for url, has := range own.IssuerKeys {
-		if !has && anyHasKeys(others, url) {
-			return avoidKeys
+	for url, hasKeys := range own.IssuerKeys {
+		if !hasKeys && anyHasKeys(others, url) {
+			return avoidKeysMissing
 		}
 	}
 	return ""
 }
 
-// keysElsewhere reports whether another member may have the keys of an issuer.
-func (a *agreement) keysElsewhere(url string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return !a.settled || anyHasKeys(a.known, url)
+// peerMayHaveKeys reports whether another member may have loaded the signing keys of the JWT issuer at url.
+func (m *settingsMonitor) peerMayHaveKeys(url string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.majorityKnown || anyHasKeys(m.lastKnown, url)
 }
 
-// anyHasKeys assumes that a node of v0.4.0, which does not say, has the keys if it has any issuers.
+// anyHasKeys reports whether any node has the signing keys of the JWT issuer at url. A v0.4.0 node does not report its keys (its Values is
+// nil), so it is assumed to have them if it uses --authentication-config.
 func anyHasKeys(nodes map[string]nodeSettings, url string) bool {
 	for _, node := range nodes {
 		if node.IssuerKeys[url] || node.Values == nil && node.Digest["authentication-config"] != "" {

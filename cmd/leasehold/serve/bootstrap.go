@@ -62,9 +62,9 @@ func (c *Config) mayBootstrap() bool {
 	return c.BootstrapMarker != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-// markBootstrap creates the bootstrap marker once the node's log has members. An earlier marker would leave a node that crashes with no
+// writeBootstrapMarker creates the bootstrap marker once the node's log has members. An earlier marker would leave a node that crashes with no
 // cluster to join.
-func markBootstrap(ctx context.Context, config *Config, node *cluster.Node, logger hclog.Logger) {
+func writeBootstrapMarker(ctx context.Context, config *Config, node *cluster.Node, logger hclog.Logger) {
 	for failed := false; config.mayBootstrap() && ctx.Err() == nil; controllers.Pause(ctx, markEvery) {
 		if len(node.Summary().Members) == 0 {
 			continue

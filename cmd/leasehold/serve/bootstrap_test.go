@@ -14,11 +14,11 @@ import (
 
 func TestTheStatusReportsAMemberThatCouldBootstrapAlone(t *testing.T) {
 	config := alone(t)
-	keeper, who, err := readFiles(config, hclog.NewNullLogger())
+	keeper, who, err := loadReloadableFiles(config, hclog.NewNullLogger())
 	require.NoError(t, err)
 	reported := func(config Config, c *clustertest.Cluster) bool {
 		c.WaitReady()
-		self := newAccount(config, keeper, who)
+		self := newStatusReporter(config, keeper, who)
 		self.node.Store(c.Node(1))
 		status, err := self.status()
 		require.NoError(t, err)

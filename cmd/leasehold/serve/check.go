@@ -38,7 +38,7 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 		r.note("the remaining checks were skipped because the --config file could not be read")
 		return r.verdict()
 	}
-	for _, fault := range faultsOf(locate(flags, config.Validate())) {
+	for _, fault := range faultsOf(withSettingSources(flags, config.Validate())) {
 		if !unread[flagOf(fault)] {
 			r.fault(fault)
 		}
@@ -47,7 +47,7 @@ func checkStart(flags *pflag.FlagSet, config *Config, out io.Writer) error {
 	logger := r.logger()
 	warnUnknownVariables(flags, logger)
 	config.offline = true
-	keeper, _, err := readFiles(*config, logger)
+	keeper, _, err := loadReloadableFiles(*config, logger)
 	r.fault(err)
 	if keeper != nil {
 		keeper.TellExpiry()
@@ -83,7 +83,7 @@ func CheckFileWithEnvironment(path string, lookup func(string) (string, bool), w
 	}
 	config.Complete()
 	config.Authorization.Kubeconfig = ""
-	_, _, err = readFiles(*config, (&report{out: warnings, told: map[string]bool{}}).logger())
+	_, _, err = loadReloadableFiles(*config, (&report{out: warnings, told: map[string]bool{}}).logger())
 	return errors.Join(slices.DeleteFunc(faultsOf(err), func(err error) bool { return errors.Is(err, os.ErrNotExist) })...)
 }
 
@@ -99,7 +99,7 @@ func CheckFileOnHost(path string, warnings io.Writer) error {
 	}
 	config.Complete()
 	r := &report{out: warnings, told: map[string]bool{}}
-	keeper, _, err := readFiles(*config, r.logger())
+	keeper, _, err := loadReloadableFiles(*config, r.logger())
 	if keeper != nil {
 		r.hostNames(config, keeper)
 	}

@@ -24,21 +24,21 @@ const (
 
 // newControllers returns a task that runs the server's controllers while this node leads: the deletion of namespaces with their
 // contents, the removal of old Events and, if switched on, coordinated leader election and the deletion of expired Leases.
-func newControllers(leader controllers.Leader, store httpapi.Store, g standing, config *Config, logger hclog.Logger) (run func(context.Context), metrics []prometheus.Collector, err error) {
-	namespaces, err := newWriter(store, g, config, namespaceManager)
+func newControllers(leader controllers.Leader, store httpapi.Store, detector etcdPortDetector, config *Config, logger hclog.Logger) (run func(context.Context), metrics []prometheus.Collector, err error) {
+	namespaces, err := newWriter(store, detector, config, namespaceManager)
 	if err != nil {
 		return nil, nil, err
 	}
-	tasks := []controllers.Task{unlessGuest{g, termination.New(store, namespaces, logger.Named("namespaces"))}, retention.New(store, logger.Named("events"))}
+	tasks := []controllers.Task{unlessEtcdPort{detector, termination.New(store, namespaces, logger.Named("namespaces"))}, retention.New(store, logger.Named("events"))}
 	if config.CoordinatedLeaderElection {
-		writer, err := newWriter(store, g, config, electionManager)
+		writer, err := newWriter(store, detector, config, electionManager)
 		if err != nil {
 			return nil, nil, err
 		}
 		elections := coordinated.NewMetrics()
 		var elect controllers.Task = coordinated.New(store, writer, elections, logger.Named("elections"))
 		if !config.given("coordinated-leader-election") {
-			elect = unlessGuest{g, elect}
+			elect = unlessEtcdPort{detector, elect}
 		}
 		tasks = append(tasks, elect)
 		metrics = append(metrics, elections)
@@ -48,7 +48,7 @@ func newControllers(leader controllers.Leader, store httpapi.Store, g standing, 
 		return nil, nil, err
 	}
 	if len(rules) > 0 {
-		writer, err := newWriter(store, g, config, collectionManager)
+		writer, err := newWriter(store, detector, config, collectionManager)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -57,22 +57,22 @@ func newControllers(leader controllers.Leader, store httpapi.Store, g standing, 
 		metrics = append(metrics, collected)
 	}
 	for i, task := range tasks {
-		tasks[i] = unlessMoving(store, task)
+		tasks[i] = unlessMigrating(store, task)
 	}
 	return func(ctx context.Context) { controllers.WhileLeading(ctx, leader, tasks...) }, metrics, nil
 }
 
-func newWriter(store httpapi.Store, g standing, config *Config, manager string) (*httpapi.Writer, error) {
+func newWriter(store httpapi.Store, detector etcdPortDetector, config *Config, manager string) (*httpapi.Writer, error) {
 	writer, err := httpapi.NewWriter(store, manager)
 	if err == nil {
-		writer.GarbageCollected = garbageCollected(g, config)
+		writer.GarbageCollected = seenByGarbageCollector(detector, config)
 	}
 	return writer, err
 }
 
-// garbageCollected tells whether a Kubernetes cluster, and so its garbage collector, may see the node's Leases.
-func garbageCollected(g standing, config *Config) func() bool {
-	return func() bool { return config.RequestHeader.ClientCAFile != "" || g.isGuest() }
+// seenByGarbageCollector returns a function that reports whether a Kubernetes cluster, and so its garbage collector, may see the node's Leases.
+func seenByGarbageCollector(detector etcdPortDetector, config *Config) func() bool {
+	return func() bool { return config.RequestHeader.ClientCAFile != "" || detector.clusterHasEtcdPort() }
 }
 
 // collectionRules returns the rules of --collect-expired, and one for the identity Leases that nodes make.

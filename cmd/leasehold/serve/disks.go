@@ -23,14 +23,14 @@ func startBackups(ctx context.Context, store backups.Store, identify backups.Ide
 	return b.Collectors(), process.StopWithin(process.Background(ctx, b.Run), config.ShutdownGrace, "scheduled backups", logger)
 }
 
-// startDiskMetrics measures the file systems of the data and of the backups until parts stop.
-func startDiskMetrics(ctx context.Context, config *Config, parts *started) (collectors []prometheus.Collector) {
+// startDiskMetrics measures the file systems of the data and of the backups until components is stopped.
+func startDiskMetrics(ctx context.Context, config *Config, components *componentStack) (collectors []prometheus.Collector) {
 	for _, dir := range []struct{ label, path string }{{"data", config.DataDir}, {"backup", config.BackupDir}} {
 		if dir.path == "" {
 			continue
 		}
 		m := nodemetrics.NewDisk(dir.label, dir.path)
-		parts.addWithin(process.ReadGrace, dir.label+" disk metrics", process.Background(ctx, m.Run))
+		components.addWithStopTimeout(process.ReadGrace, dir.label+" disk metrics", process.Background(ctx, m.Run))
 		collectors = append(collectors, m)
 	}
 	return collectors

@@ -20,7 +20,7 @@ type hangingStore struct {
 
 func (s hangingStore) Ready() error {
 	<-s.ended
-	return errLeaving
+	return errShuttingDown
 }
 
 func TestABackupThatHangsDoesNotKeepTheProcess(t *testing.T) {

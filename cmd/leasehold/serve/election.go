@@ -9,42 +9,41 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// electorate holds the methods of a cluster node that an election needs.
-type electorate interface {
+// electionNode is the subset of cluster.Node that electionObserver uses.
+type electionNode interface {
 	Summary() cluster.Status
 	LeaderChanged() <-chan struct{}
 	AskMembers(ctx context.Context, question string) map[string]cluster.Answer
 }
 
-// election tells a change of leader from the isolation of this node. The node is not ready in either case, but only an isolated node
-// should lose its clients: moving thousands of them takes longer than an election, and takes the CPU time that Raft needs.
-//
-// It affects only how long requests and connections wait, never their results.
-type election struct {
-	node    electorate
-	timing  cluster.Timing
-	newTerm func() // called by run
-	until   atomic.Pointer[time.Time]
-	wanted  chan struct{} // capacity 1: inProgress was called, so the node is not ready
+// electionObserver distinguishes a Raft election from a network partition that isolates this node. The node is not ready in either case,
+// but only an isolated node should disconnect its clients: reconnecting thousands of them takes longer than an election, and uses CPU time
+// that Raft needs. The observer affects only how long requests and connections wait, never their results.
+type electionObserver struct {
+	node          electionNode
+	timing        cluster.Timing
+	onNewTerm     func()                    // called by run when the Raft term changes
+	electingUntil atomic.Pointer[time.Time] // inProgress returns true until this time
+	wakeup        chan struct{}             // capacity 1; inProgress wakes run, because it is only called when the node is not ready
 }
 
-func newElection(node electorate, timing cluster.Timing, newTerm func()) *election {
-	return &election{node: node, timing: timing, newTerm: newTerm, wanted: make(chan struct{}, 1)}
+func newElectionObserver(node electionNode, timing cluster.Timing, onNewTerm func()) *electionObserver {
+	return &electionObserver{node: node, timing: timing, onNewTerm: onNewTerm, wakeup: make(chan struct{}, 1)}
 }
 
-// inProgress reports whether this node has recently seen a new term, or a majority of voters that does not serve clients either.
-func (e *election) inProgress() bool {
+// inProgress reports whether this node has recently seen a new term, or has reached a majority of voters and found no member serving clients.
+func (e *electionObserver) inProgress() bool {
 	select {
-	case e.wanted <- struct{}{}:
+	case e.wakeup <- struct{}{}:
 	default:
 	}
-	until := e.until.Load()
+	until := e.electingUntil.Load()
 	return until != nil && time.Now().Before(*until)
 }
 
-// run observes the node until ctx ends. It asks the other members only while the node has no leader or is not ready. While the node
-// serves, it sleeps until the leader changes or its result is wanted.
-func (e *election) run(ctx context.Context) {
+// run observes the node until ctx is canceled. It probes the other members only while this node has no leader or is not ready. Otherwise,
+// it sleeps until the leader changes, inProgress is called, or ReadyEvery has passed.
+func (e *electionObserver) run(ctx context.Context) {
 	ticker := time.NewTicker(e.timing.CheckEvery / 2)
 	defer ticker.Stop()
 	term, timeout := e.node.Summary().Term, e.timing.CheckEvery
@@ -54,43 +53,44 @@ func (e *election) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		changed := e.node.LeaderChanged()
-		own := e.node.Summary()
-		electing := own.Term != term // with pre-vote, an isolated node stays in its term
-		if term = own.Term; electing {
-			e.newTerm()
+		leaderChanged := e.node.LeaderChanged()
+		status := e.node.Summary()
+		electing := status.Term != term // with pre-vote, an isolated node stays in its term
+		if term = status.Term; electing {
+			e.onNewTerm()
 		}
 		switch {
-		case serves(own):
+		case isServing(status):
 			timeout = e.timing.CheckEvery
 		case !electing:
-			majority, better := e.ask(ctx, own, timeout)
-			electing = majority && !better
-			if !majority { // a frozen member takes the whole timeout, so only a slow network gets a long one
+			majorityReachable, peerServing := e.probePeers(ctx, status, timeout)
+			electing = majorityReachable && !peerServing
+			if !majorityReachable { // raise the timeout only for a slow network: with one hung member, every probe lasts the full timeout
 				timeout = min(2*timeout, e.timing.CheckTimeout)
 			}
 		}
 		if electing {
-			e.until.Store(new(time.Now().Add(2 * e.timing.Call))) // for two attempts at a read barrier
+			e.electingUntil.Store(new(time.Now().Add(2 * e.timing.Call))) // long enough for two read barrier attempts
 		}
-		if serves(own) {
+		if isServing(status) {
 			select {
 			case <-ctx.Done():
-			case <-changed:
-			case <-e.wanted:
+			case <-leaderChanged:
+			case <-e.wakeup:
 			case <-time.After(e.timing.ReadyEvery): // a new term can have the same leader
 			}
 		}
 	}
 }
 
-// awaitAlone returns when no other member serves clients, or ctx ends. Once one has served, it allows for an election.
-func (e *election) awaitAlone(ctx context.Context) {
-	var served time.Time
+// waitUntilNoPeerServes blocks until no other member serves clients, or ctx is canceled. If a member was serving earlier, it keeps probing
+// for timing.Patience after that, in case the members are only electing a leader.
+func (e *electionObserver) waitUntilNoPeerServes(ctx context.Context) {
+	var lastPeerServing time.Time
 	for ctx.Err() == nil {
-		if _, better := e.ask(ctx, e.node.Summary(), e.timing.CheckTimeout); better {
-			served = time.Now()
-		} else if time.Since(served) >= e.timing.Patience {
+		if _, peerServing := e.probePeers(ctx, e.node.Summary(), e.timing.CheckTimeout); peerServing {
+			lastPeerServing = time.Now()
+		} else if time.Since(lastPeerServing) >= e.timing.Patience {
 			return
 		}
 		select {
@@ -100,26 +100,26 @@ func (e *election) awaitAlone(ctx context.Context) {
 	}
 }
 
-// ask reports whether a majority of voters responds in time, and whether another member serves clients.
-func (e *election) ask(ctx context.Context, own cluster.Status, timeout time.Duration) (majority, better bool) {
+// probePeers reports whether a majority of voters (counting this node) responds within timeout, and whether another member serves clients.
+func (e *electionObserver) probePeers(ctx context.Context, status cluster.Status, timeout time.Duration) (majorityReachable, peerServing bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers := e.node.AskMembers(ctx, askServing)
+	responses := e.node.AskMembers(ctx, queryServing)
 	voters, reached := 0, 0
-	for _, member := range own.Members {
+	for _, member := range status.Members {
 		var serving bool
-		answer, asked := answers[member.ID]
-		responded := asked && answer.Err == nil && json.Unmarshal(answer.Body, &serving) == nil
-		better = better || serving
+		response, asked := responses[member.ID]
+		responded := asked && response.Err == nil && json.Unmarshal(response.Body, &serving) == nil
+		peerServing = peerServing || serving
 		if member.Voter {
 			voters++
-			if responded || member.ID == own.ID {
+			if responded || member.ID == status.ID {
 				reached++
 			}
 		}
 	}
-	return 2*reached > voters, better
+	return 2*reached > voters, peerServing
 }
 
-// serves reports whether a node is a good place for clients. A node stays ready for a while after it has lost its leader.
-func serves(s cluster.Status) bool { return s.Ready && s.Leader != "" }
+// isServing reports whether a node can serve clients. Ready alone is not enough: a node stays ready for a while after losing its leader.
+func isServing(s cluster.Status) bool { return s.Ready && s.Leader != "" }

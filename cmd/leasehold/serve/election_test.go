@@ -78,7 +78,7 @@ func TestAnElectionIsToldFromIsolation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				node := newObserved(&view{leader: "n2", ready: true})
-				e := newElection(node, cluster.TimingOf(0), func() {})
+				e := newElectionObserver(node, cluster.TimingOf(0), func() {})
 				go e.run(t.Context())
 				time.Sleep(e.timing.CheckEvery)
 
@@ -97,7 +97,7 @@ func TestAnElectionIsToldFromIsolation(t *testing.T) {
 func TestTheElectionObserverSleepsUntilItIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := newObserved(&view{leader: "n2", ready: true})
-		e := newElection(node, cluster.TimingOf(0), func() {})
+		e := newElectionObserver(node, cluster.TimingOf(0), func() {})
 		go e.run(t.Context())
 		time.Sleep(time.Minute + e.timing.CheckEvery)
 		assert.Less(t, node.looks.Load(), int32(70))
@@ -113,7 +113,7 @@ func TestANewTermWithTheSameLeaderIsNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var terms atomic.Int32
 		node := newObserved(&view{leader: "n2", ready: true})
-		e := newElection(node, cluster.TimingOf(0), func() { terms.Add(1) })
+		e := newElectionObserver(node, cluster.TimingOf(0), func() { terms.Add(1) })
 		go e.run(t.Context())
 		time.Sleep(time.Minute)
 		node.change(&view{leader: "n2", ready: true, term: 1})
@@ -125,11 +125,11 @@ func TestANewTermWithTheSameLeaderIsNoticed(t *testing.T) {
 func TestAStoppingNodeIsAloneWhenNoOtherMemberServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := new(observed)
-		e := &election{node: node, timing: cluster.TimingOf(0)}
+		e := &electionObserver{node: node, timing: cluster.TimingOf(0)}
 		serving, stopping := &view{answers: map[string]string{"n2": "true"}}, &view{answers: map[string]string{"n2": "false"}}
 		node.Store(serving)
 		var alone atomic.Bool
-		go func() { e.awaitAlone(t.Context()); alone.Store(true) }()
+		go func() { e.waitUntilNoPeerServes(t.Context()); alone.Store(true) }()
 		for _, v := range []*view{serving, stopping, serving} { // an election
 			node.Store(v)
 			time.Sleep(2 * time.Second)

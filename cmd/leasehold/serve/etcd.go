@@ -15,13 +15,13 @@ import (
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 
-// EtcdConfig describes the port on which a kube-apiserver stores its Leases by etcd's protocol.
+// EtcdConfig configures the etcd port, on which kube-apiserver stores its Leases using the etcd protocol.
 type EtcdConfig struct {
-	// Listen is a host:port. Empty: the port is closed.
+	// Listen is a host:port. If it is empty, the etcd port is disabled.
 	Listen string
 	// CertFile and KeyFile are the port's serving certificate.
 	CertFile, KeyFile string
-	// A client needs a certificate of an authority in ClientCAFile, with one of ClientNames as its common name.
+	// A client needs a certificate signed by a CA in ClientCAFile, with one of ClientNames as its common name.
 	ClientCAFile string
 	ClientNames  []string
 	// Prefix is kube-apiserver's --etcd-prefix.
@@ -40,10 +40,10 @@ func (c *EtcdConfig) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.Prefix, "etcd-prefix", etcd.DefaultPrefix, "key prefix on the etcd port; must match kube-apiserver's --etcd-prefix")
 }
 
-func (c *EtcdConfig) validate(found *faults) {
+func (c *EtcdConfig) validate(errs *faults) {
 	open := c.Listen != ""
 	if open {
-		found.address("etcd-listen", c.Listen)
+		errs.address("etcd-listen", c.Listen)
 	}
 	for flag, given := range map[string]bool{
 		"etcd-cert-file": c.CertFile != "", "etcd-key-file": c.KeyFile != "",
@@ -51,39 +51,38 @@ func (c *EtcdConfig) validate(found *faults) {
 	} {
 		switch {
 		case open && !given:
-			found.add(flag, "is required with --etcd-listen")
+			errs.add(flag, "is required with --etcd-listen")
 		case given && !open:
-			found.add(flag, "requires --etcd-listen")
+			errs.add(flag, "requires --etcd-listen")
 		}
 	}
 	if slices.Contains(c.ClientNames, "") {
-		found.add("etcd-client-names", "must not contain an empty name")
+		errs.add("etcd-client-names", "must not contain an empty name")
 	}
 }
 
-// serveEtcd serves etcd's protocol until shutdown, which may be called twice. It returns no server if listener is nil. If the port fails,
-// it sends one error to failed.
-//
-// It takes the node and not the leavingStore: calls must succeed until shutdown. When leaving is closed, the clients reconnect.
-func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, mover *etcd.Mover, leaving <-chan struct{}, keeper *trust.Keeper, handshakes *handshakeFailures, rejected *rejectionTracker, tracer trace.Tracer, config Config, failed chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
+// serveEtcd serves the etcd protocol until shutdown is called; calling it twice is safe. If listener is nil, the returned server is nil. If
+// the listener fails, one error is sent to serveErrors. Closing draining asks the clients to reconnect. node must not be a drainableStore,
+// because requests must keep succeeding until shutdown.
+func serveEtcd(listener net.Listener, node etcd.Node, mainEtcd *etcd.Main, mover *etcd.Mover, draining <-chan struct{}, certificates *trust.Keeper, handshakes *handshakeFailures, rejections *rejectionTracker, tracer trace.Tracer, config Config, serveErrors chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
 	if listener == nil {
 		return nil, func() {}
 	}
 	handshakeFailed := func(from net.Addr, err error) {
 		handshakes.recordEtcd(from, err)
-		rejected.etcdHandshakeFailed(err, keeper.EtcdAuthorities())
+		rejections.etcdHandshakeFailed(err, certificates.EtcdAuthorities())
 	}
 	server := etcd.New(etcd.Config{
-		TLS: keeper.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
-		ElectionTimeout: config.ElectionTimeout, Leaving: leaving, HandshakeFailed: handshakeFailed, Main: main, Logger: logger.Named("etcd"),
-		Connecting: mover.Adopt, Authorities: keeper.EtcdAuthorities, Revocations: keeper.ClientRevocations, Unlisted: rejected.etcdClientNotAllowed,
+		TLS: certificates.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
+		ElectionTimeout: config.ElectionTimeout, Leaving: draining, HandshakeFailed: handshakeFailed, Main: mainEtcd, Logger: logger.Named("etcd"),
+		Connecting: mover.Adopt, Authorities: certificates.EtcdAuthorities, Revocations: certificates.ClientRevocations, Unlisted: rejections.etcdClientNotAllowed,
 	}, node)
 	mover.WatchCaches = server.WatchCaches
-	ended := make(chan struct{})
+	stopped := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(stopped)
 		if err := server.Serve(listener); err != nil {
-			failed <- fmt.Errorf("--etcd-listen: %w", err)
+			serveErrors <- fmt.Errorf("--etcd-listen: %w", err)
 		}
 	}()
 	logger.Info("etcd port is open", "address", listener.Addr().String(), "clients", config.Etcd.ClientNames)
@@ -91,6 +90,6 @@ func serveEtcd(listener net.Listener, node etcd.Node, main *etcd.Main, mover *et
 		ctx, cancel := context.WithTimeout(context.Background(), config.ShutdownGrace)
 		defer cancel()
 		server.Shutdown(ctx)
-		<-ended
+		<-stopped
 	}
 }

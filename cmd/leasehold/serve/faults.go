@@ -30,8 +30,8 @@ func faultsOf(err error) []error {
 	return all
 }
 
-// locate sets the Source of each setting.Fault in err: where the flag's value comes from.
-func locate(flags *pflag.FlagSet, err error) error {
+// withSettingSources sets the Source of each setting.Fault in err: where the flag's value comes from.
+func withSettingSources(flags *pflag.FlagSet, err error) error {
 	for _, one := range faultsOf(err) {
 		if fault := new(setting.Fault); errors.As(one, &fault) {
 			fault.Source = setting.Source(flags, fault.Flag)

@@ -18,26 +18,26 @@ const issuerKeysFile = ".issuer-keys"
 
 // addIssuers makes the node accept tokens by --authentication-config. That file and those of --jwks-file are one part: they are
 // reloaded together or not at all.
-func (who *identities) addIssuers(config Config) error {
-	who.issuers.Logger = who.logger
+func (ac *accessControl) addIssuers(config Config) error {
+	ac.issuers.Logger = ac.logger
 	if config.DataDir != "" {
-		who.issuers.KeyFile = filepath.Join(config.DataDir, issuerKeysFile)
+		ac.issuers.KeyFile = filepath.Join(config.DataDir, issuerKeysFile)
 	}
 	urls := slices.Sorted(maps.Keys(config.JWKSFiles))
 	paths := []string{config.AuthenticationConfig}
 	for _, url := range urls {
 		paths = append(paths, config.JWKSFiles[url])
 	}
-	return who.add("authentication-config", reload.Fixed(paths...), func(files []reload.File) error {
+	return ac.watchFiles("authentication-config", reload.Fixed(paths...), func(files []reload.File) error {
 		keys := make(map[string][]byte)
 		for i, url := range urls {
 			keys[url] = files[i+1].Data
 		}
-		return who.takeIssuers(config, files[0], keys)
+		return ac.takeIssuers(config, files[0], keys)
 	})
 }
 
-func (who *identities) takeIssuers(config Config, file reload.File, keys map[string][]byte) error {
+func (ac *accessControl) takeIssuers(config Config, file reload.File, keys map[string][]byte) error {
 	parsed, err := jwt.Parse(file.Data, keys)
 	if err != nil {
 		var ofKeys *jwt.KeysError
@@ -53,35 +53,35 @@ func (who *identities) takeIssuers(config Config, file reload.File, keys map[str
 		return fmt.Errorf("%s: anonymous: %w", file.Path, errors.New("must not be set together with --anonymous-auth"))
 	}
 	for _, warning := range parsed.Warnings() {
-		who.logger.Warn("a JWT issuer may grant more permissions than intended", "file", file.Path, "warning", warning)
+		ac.logger.Warn("a JWT issuer may grant more permissions than intended", "file", file.Path, "warning", warning)
 	}
 	if config.offline {
 		return nil
 	}
-	issuers, err := who.issuers.Set(parsed)
+	issuers, err := ac.issuers.Set(parsed)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file.Path, err)
 	}
-	who.authenticator.SetIssuers(issuers)
+	ac.authenticator.SetIssuers(issuers)
 	if parsed.Anonymous == nil {
-		who.authenticator.SetAnonymous(config.AnonymousAuth, nil)
+		ac.authenticator.SetAnonymous(config.AnonymousAuth, nil)
 		return nil
 	}
 	var only []string
 	for _, condition := range parsed.Anonymous.Conditions {
 		only = append(only, condition.Path)
 	}
-	who.authenticator.SetAnonymous(parsed.Anonymous.Enabled, only)
+	ac.authenticator.SetAnonymous(parsed.Anonymous.Enabled, only)
 	return nil
 }
 
 // issuerProblems returns the issuers whose keys are missing or could not be refreshed, in order.
-func (a *account) issuerProblems() (all []admin.IssuerProblem) {
-	missing, failed := a.who.issuers.Health(), a.who.issuers.FetchErrors()
+func (s *statusReporter) issuerProblems() (all []admin.IssuerProblem) {
+	missing, failed := s.access.issuers.Health(), s.access.issuers.FetchErrors()
 	for _, url := range slices.Sorted(maps.Keys(missing)) {
 		if err := cmp.Or(failed[url], missing[url]); err != nil {
 			lacks := missing[url] != nil
-			all = append(all, admin.IssuerProblem{URL: url, Reason: err.Error(), NoKeys: lacks, KeysElsewhere: lacks && a.agreement.keysElsewhere(url)})
+			all = append(all, admin.IssuerProblem{URL: url, Reason: err.Error(), NoKeys: lacks, KeysElsewhere: lacks && s.peerSettings.peerMayHaveKeys(url)})
 		}
 	}
 	return all

@@ -36,7 +36,7 @@ func TestIssuersAndTheirKeysAreTakenUpWhenTheyChange(t *testing.T) {
 	write(config, string(bytes.ReplaceAll([]byte(issuersConfig), []byte("%"), []byte(`"a:"`))), 0)
 	write(keys, firstSet, 0)
 	var log bytes.Buffer
-	who, err := openIdentities(Config{AuthenticationConfig: config, JWKSFiles: map[string]string{"https://issuer.example": keys}}, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	who, err := loadAccessControl(Config{AuthenticationConfig: config, JWKSFiles: map[string]string{"https://issuer.example": keys}}, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	require.NoError(t, err)
 	defer who.issuers.Close()
 	name := func(token string) string {

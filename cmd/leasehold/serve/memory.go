@@ -16,85 +16,86 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
-// budget keeps the API port within the node's memory.
-type budget struct {
-	limit   memory.Limit
-	clients memory.Clients
-	logger  hclog.Logger
-	log     rate.Sometimes
-	logFull rate.Sometimes
+// memoryLimiter keeps the connections and requests of the API port within the node's memory limit.
+type memoryLimiter struct {
+	limit          memory.Limit
+	clients        memory.Clients
+	logger         hclog.Logger
+	shedLogLimit   rate.Sometimes
+	rejectLogLimit rate.Sometimes
 
-	// Set by apply.
-	node     follow.Node
-	follower *follow.Follower
+	// Set by configureAPI.
+	node            follow.Node
+	watchDispatcher *follow.Follower
 }
 
-func newBudget(logger hclog.Logger) *budget {
-	return &budget{limit: memory.Adopt(logger), logger: logger, log: rate.Sometimes{Interval: 10 * time.Second}, logFull: rate.Sometimes{Interval: time.Minute}}
+func newMemoryLimiter(logger hclog.Logger) *memoryLimiter {
+	return &memoryLimiter{limit: memory.Adopt(logger), logger: logger, shedLogLimit: rate.Sometimes{Interval: 10 * time.Second}, rejectLogLimit: rate.Sometimes{Interval: time.Minute}}
 }
 
-// apply lowers the limits of the API to what the memory allows. The divisors fit 512 MiB; from 4 GiB on the API's own defaults hold.
-func (b *budget) apply(settings *httpapi.Config, node follow.Node) {
-	b.node, b.follower = node, follow.New(node)
-	settings.Follower = b.follower
-	settings.Admit = b.admit
-	settings.MaxWatches = cmp.Or(settings.MaxWatches, int(b.limit.Share(128<<10, httpapi.DefaultMaxWatches)))
-	settings.MaxListBytes = b.limit.Share(8, httpapi.DefaultMaxListBytes)
-	settings.MaxBodyBytes = b.limit.Share(32, httpapi.DefaultMaxBodyBytes)
-	settings.MaxWorkBytes = b.limit.Share(2<<10, httpapi.DefaultMaxWorkBytes)
-	settings.MaxCacheBytes = b.limit.Share(16, httpapi.DefaultMaxCacheBytes)
-	settings.MaxRenderBytes = int64(b.limit / 4)
+// configureAPI scales the API's limits to the memory limit. The divisors are tuned for 512 MiB; from 4 GiB up, the API's defaults apply.
+func (m *memoryLimiter) configureAPI(apiConfig *httpapi.Config, node follow.Node) {
+	m.node, m.watchDispatcher = node, follow.New(node)
+	apiConfig.Follower = m.watchDispatcher
+	apiConfig.Admit = m.admit
+	apiConfig.MaxWatches = cmp.Or(apiConfig.MaxWatches, int(m.limit.Share(128<<10, httpapi.DefaultMaxWatches)))
+	apiConfig.MaxListBytes = m.limit.Share(8, httpapi.DefaultMaxListBytes)
+	apiConfig.MaxBodyBytes = m.limit.Share(32, httpapi.DefaultMaxBodyBytes)
+	apiConfig.MaxWorkBytes = m.limit.Share(2<<10, httpapi.DefaultMaxWorkBytes)
+	apiConfig.MaxCacheBytes = m.limit.Share(16, httpapi.DefaultMaxCacheBytes)
+	apiConfig.MaxRenderBytes = int64(m.limit / 4)
 }
 
-// listen returns the listener of the API port, whose connections may use so many file descriptors.
-func (b *budget) listen(port net.Listener, files int) net.Listener {
-	b.clients.SetLimit(b.limit, files)
-	return b.clients.Listener(port, b.limit, func() { b.shed("too many clients are not reading their responses", int64(b.limit/1024)) })
+// limitListener wraps the API port's listener to enforce the connection limit. Its connections may use up to maxFiles file descriptors.
+func (m *memoryLimiter) limitListener(listener net.Listener, maxFiles int) net.Listener {
+	m.clients.SetLimit(m.limit, maxFiles)
+	return m.clients.Listener(listener, m.limit, func() { m.shedConnections("too many clients are not reading their responses", int64(m.limit/1024)) })
 }
 
-// admit implements httpapi.Config.Admit.
-func (b *budget) admit(r *http.Request, user string) bool {
-	admitted := b.clients.Admit(r, user)
+// admit implements httpapi.Config.Admit: it reports whether the request's connection is within the connection limit and may stay open.
+func (m *memoryLimiter) admit(r *http.Request, user string) bool {
+	admitted := m.clients.Admit(r, user)
 	if !admitted {
-		b.logFull.Do(func() {
-			b.logger.Warn("too many connections: new connections are limited to one request and cannot watch; raise the memory limit or the open file limit",
-				"max_connections", b.clients.Max, "memory", int64(b.limit), "user", hclog.Quote(user))
+		m.rejectLogLimit.Do(func() {
+			m.logger.Warn("too many connections: new connections are limited to one request and cannot watch; raise the memory limit or the open file limit",
+				"max_connections", m.clients.Max, "memory", int64(m.limit), "user", hclog.Quote(user))
 		})
 	}
 	return admitted
 }
 
-// run frees memory whenever it is nearly used up, until ctx ends. apply must have been called.
-func (b *budget) run(ctx context.Context) {
-	b.limit.Run(ctx, func(live int64) {
-		// If the store is what fills the memory, only a user who holds much loses connections.
-		least := int64(b.limit / 32)
-		if live-b.node.State().Bytes()-int64(b.node.History().Bytes()) > int64(b.limit/2) {
-			least = int64(b.limit / 1024)
+// run frees memory whenever the heap is near its limit, until ctx is canceled. configureAPI must be called first.
+func (m *memoryLimiter) run(ctx context.Context) {
+	m.limit.Run(ctx, func(liveBytes int64) {
+		// If stored objects and history fill the heap, closing connections frees little, so only a user with high memory usage is disconnected.
+		minUserBytes := int64(m.limit / 32)
+		if liveBytes-m.node.State().Bytes()-int64(m.node.History().Bytes()) > int64(m.limit/2) {
+			minUserBytes = int64(m.limit / 1024)
 		}
-		b.follower.AbortExpired()
-		b.shed("the heap is near its limit", least)
+		m.watchDispatcher.AbortExpired()
+		m.shedConnections("the heap is near its limit", minUserBytes)
 	})
 }
 
-// shed closes connections of the user who holds most, if that is at least so many bytes.
-func (b *budget) shed(cause string, least int64) {
-	user, closed := b.clients.Shed(int64(b.limit/16), least)
-	b.log.Do(func() {
-		b.logger.Warn("memory is nearly used up", "cause", cause, "memory", int64(b.limit), "closed_connections", closed, "user", hclog.Quote(user))
+// shedConnections closes connections of the user with the highest estimated memory usage, if that usage is at least minUserBytes.
+func (m *memoryLimiter) shedConnections(cause string, minUserBytes int64) {
+	user, closed := m.clients.Shed(int64(m.limit/16), minUserBytes)
+	m.shedLogLimit.Do(func() {
+		m.logger.Warn("memory is nearly used up", "cause", cause, "memory", int64(m.limit), "closed_connections", closed, "user", hclog.Quote(user))
 	})
 }
 
-// attributing counts each connection towards the user who last authenticated on it, and remembers the credentials of its first request.
-type attributing struct {
+// connectionAuthenticator wraps an Authenticator to charge each connection's memory to the user who last authenticated on it. It also passes the
+// credentials of a connection's first authenticated request to the rejectionTracker, which uses them to attribute later 401 responses.
+type connectionAuthenticator struct {
 	httpapi.Authenticator
-	rejected *rejectionTracker
+	rejections *rejectionTracker
 }
 
-func (a attributing) Authenticate(r *http.Request) (*auth.User, error) {
+func (a connectionAuthenticator) Authenticate(r *http.Request) (*auth.User, error) {
 	user, err := a.Authenticator.Authenticate(r)
 	if user != nil && memory.Attribute(r, user.Name) && !user.Forwarded {
-		a.rejected.rememberCredentials(r, user.Name)
+		a.rejections.rememberCredentials(r, user.Name)
 	}
 	return user, err
 }

@@ -13,7 +13,7 @@ func TestTheLimitOfWatchesFollowsTheMemoryUnlessItIsSet(t *testing.T) {
 	node := clustertest.New(t, 1, clustertest.Options{Memory: true}).Node(1)
 	for set, want := range map[int]int{0: 4096, 15_000: 15_000} {
 		settings := httpapi.Config{MaxWatches: set}
-		(&budget{limit: 512 << 20}).apply(&settings, node)
+		(&memoryLimiter{limit: 512 << 20}).configureAPI(&settings, node)
 		assert.Equal(t, want, settings.MaxWatches)
 	}
 }

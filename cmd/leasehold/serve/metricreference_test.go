@@ -91,7 +91,7 @@ func metricReference(t *testing.T) string {
 		metricTable("The etcd port", "These metrics require `--etcd-listen`.", describeMetrics(t, etcdPort)) +
 		metricTable("Live migration", "These metrics require `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
 		metricTable("Files, clocks, backups and the audit log", "The backup metrics require `--backup-dir`, and the audit metrics require `--audit-log-path`.",
-			describeMetrics(t, append(saved.Collectors(), &account{}, &identities{}, &trust.Keeper{}, nodemetrics.NewDisk("data", ""), audit.NewLog(nil, nil))...)) +
+			describeMetrics(t, append(saved.Collectors(), &statusReporter{}, &accessControl{}, &trust.Keeper{}, nodemetrics.NewDisk("data", ""), audit.NewLog(nil, nil))...)) +
 		metricTable("Controllers", "The leader runs [coordinated elections](../develop/coordinated-leader-election.md) and deletes [expired Leases](configuration.md#expired-leases).",
 			describeMetrics(t, coordinated.NewMetrics(), expired.NewMetrics())) +
 		metricTable("The Raft library", fmt.Sprintf("Each metric appears when the library first updates it, and disappears %.0f minutes after the last update.", nodemetrics.RaftKept.Minutes()), nodemetrics.RaftDocs) +

@@ -79,7 +79,7 @@ func (c *MoveConfig) address(endpoint string) (_ resolver.Address, ok bool) {
 }
 
 // openMainEtcd returns the client of the main etcd, nil if there is none. It connects at the first call.
-func openMainEtcd(config *Config, keeper *trust.Keeper, parts *started) (*etcd.Main, error) {
+func openMainEtcd(config *Config, keeper *trust.Keeper, components *componentStack) (*etcd.Main, error) {
 	if len(config.Move.Endpoints) == 0 {
 		return nil, nil
 	}
@@ -90,7 +90,7 @@ func openMainEtcd(config *Config, keeper *trust.Keeper, parts *started) (*etcd.M
 			return nil, fmt.Errorf("--move-etcd-endpoints: %w", err)
 		}
 		connections[i] = connection
-		parts.add("connection to the main etcd", func() { _ = connection.Close() })
+		components.add("connection to the main etcd", func() { _ = connection.Close() })
 	}
 	return etcd.NewMain(connections[0], connections[1], config.Etcd.Prefix), nil
 }

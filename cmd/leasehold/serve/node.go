@@ -35,8 +35,8 @@ func closeNode(node *cluster.Node, grace time.Duration, logger hclog.Logger) err
 	return nil
 }
 
-// nodeDirectory returns the node's configuration for cluster.OpenDirectory.
-func nodeDirectory(config Config, peers net.Listener, keeper *trust.Keeper, events *audit.Log, logger hclog.Logger) cluster.Directory {
+// newNodeConfig returns the node's configuration for cluster.OpenDirectory.
+func newNodeConfig(config Config, peers net.Listener, keeper *trust.Keeper, events *audit.Log, logger hclog.Logger) cluster.Directory {
 	advertise := config.PeerAdvertise
 	if advertise == noAddress {
 		advertise = ""

@@ -42,7 +42,7 @@ func TestOIDCExampleInTheManualAdmitsTheIssuersUsers(t *testing.T) {
 	require.NoError(t, addCA.Run())
 
 	config := Config{AuthenticationConfig: filepath.Join(dir, "authentication.yaml"), RBACPath: filepath.Join(dir, "developers.yaml")}
-	who, err := openIdentities(config, hclog.NewNullLogger())
+	who, err := loadAccessControl(config, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer who.issuers.Close()
 
@@ -61,7 +61,7 @@ func TestOIDCExampleInTheManualAdmitsTheIssuersUsers(t *testing.T) {
 		require.NoError(t, err, c)
 		assert.Equal(t, "oidc:"+c.subject, user.Name)
 		update := auth.Action{Verb: "update", Group: "coordination.k8s.io", Resource: "leases", Namespace: c.namespace, Name: "scheduler"}
-		assert.Equal(t, c.allowed, auth.Authorise(who.allRights, user, update) == nil, c)
+		assert.Equal(t, c.allowed, auth.Authorise(who.permissions, user, update) == nil, c)
 	}
 }
 

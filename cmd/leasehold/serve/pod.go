@@ -47,14 +47,14 @@ func preparePod(ctx context.Context, p *pod.Pod, node *cluster.Config, report fu
 }
 
 // watchPodConfig restarts a node without data when its configuration file changes, which says whether it may form a cluster.
-func watchPodConfig(ctx context.Context, self *account, logger hclog.Logger) (stop func()) {
-	first, _ := os.ReadFile(self.file)
+func watchPodConfig(ctx context.Context, self *statusReporter, logger hclog.Logger) (stop func()) {
+	first, _ := os.ReadFile(self.configFile)
 	return process.Background(ctx, func(watching context.Context) {
 		for ; watching.Err() == nil; controllers.Pause(watching, time.Second) {
-			if node := self.node.Load(); node != nil && (!self.emptyPod || node.Summary().Role != "waiting") {
+			if node := self.node.Load(); node != nil && (!self.podVolumeWasEmpty || node.Summary().Role != "waiting") {
 				return
 			}
-			if current, err := os.ReadFile(self.file); err == nil && !bytes.Equal(current, first) {
+			if current, err := os.ReadFile(self.configFile); err == nil && !bytes.Equal(current, first) {
 				restartPod(ctx, errors.New("the configuration has changed"), logger)
 			}
 		}

@@ -16,16 +16,16 @@ type ports struct {
 	scheduler       *handshakeScheduler // shared by the TLS handshakes of the API port and the etcd port
 }
 
-// openPorts opens the listeners and adds each to parts, which closes them at shutdown. A quarter of the connections that the open file
+// openPorts opens the listeners and adds each to components, which closes them at shutdown. A quarter of the connections that the open file
 // limit allows is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
-func openPorts(config Config, memoryBudget *budget, parts *started) (opened ports, err error) {
-	listen := func(part, flag, address string) (net.Listener, error) {
+func openPorts(config Config, limiter *memoryLimiter, components *componentStack) (opened ports, err error) {
+	listen := func(name, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
 			return nil, fmt.Errorf("--%s: %w", flag, err)
 		}
-		parts.logger.Debug("listening", "flag", "--"+flag, "address", listener.Addr().String())
-		parts.add(part, func() { listener.Close() })
+		components.logger.Debug("listening", "flag", "--"+flag, "address", listener.Addr().String())
+		components.add(name, func() { listener.Close() })
 		return listener, nil
 	}
 	apiConnections, etcdConnections, err := connectionLimits(config)
@@ -45,7 +45,7 @@ func openPorts(config Config, memoryBudget *budget, parts *started) (opened port
 		}
 		opened.etcd = &handshakeListener{netutil.LimitListener(opened.etcd, etcdConnections), opened.scheduler}
 	}
-	opened.api = &handshakeListener{memoryBudget.listen(opened.api, apiConnections), opened.scheduler}
+	opened.api = &handshakeListener{limiter.limitListener(opened.api, apiConnections), opened.scheduler}
 	return opened, nil
 }
 

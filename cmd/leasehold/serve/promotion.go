@@ -16,9 +16,9 @@ const (
 	promotionTimeout = 10 * time.Second
 )
 
-// promoteAt returns the leader's task for --promote-at. Of two voters neither may fail, so a second host that is reset after a failed
+// newPromotionTask returns the leader's task for --promote-at. Of two voters neither may fail, so a second host that is reset after a failed
 // join would stop the cluster if it could already vote.
-func promoteAt(count int, node *cluster.Node, logger hclog.Logger) controllers.Task {
+func newPromotionTask(count int, node *cluster.Node, logger hclog.Logger) controllers.Task {
 	return taskFunc(func(ctx context.Context) {
 		for failing := false; ctx.Err() == nil; controllers.Pause(ctx, promotionEvery) {
 			err := promoteResponding(ctx, count, node, logger)

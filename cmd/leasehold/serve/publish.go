@@ -15,8 +15,8 @@ import (
 // identityManager is the field manager of identity Leases. Each process writes its own Lease, as a client would.
 const identityManager = "leasehold"
 
-// newPublisher returns a task that keeps this process's identity Lease. Without --publish-identity the task does nothing.
-func newPublisher(store httpapi.Store, g standing, config *Config, logger hclog.Logger) (run func(context.Context), err error) {
+// newIdentityPublisher returns a task that keeps this process's identity Lease. Without --publish-identity the task does nothing.
+func newIdentityPublisher(store httpapi.Store, detector etcdPortDetector, config *Config, logger hclog.Logger) (run func(context.Context), err error) {
 	if !config.PublishIdentity {
 		return func(context.Context) {}, nil
 	}
@@ -32,7 +32,7 @@ func newPublisher(store httpapi.Store, g standing, config *Config, logger hclog.
 	if config.given("publish-identity") {
 		return publish, nil
 	}
-	return func(ctx context.Context) { _ = unlessGuest{g, taskFunc(publish)}.Run(ctx) }, nil
+	return func(ctx context.Context) { _ = unlessEtcdPort{detector, taskFunc(publish)}.Run(ctx) }, nil
 }
 
 // deadIdentities is the rule that deletes the identity Leases of processes that have ended.

@@ -16,8 +16,8 @@ import (
 
 // volume is the file system of the data directory.
 type volume struct {
-	quota int64       // bytes; a fifth of its size, which leaves space for three snapshots and the log
-	full  atomic.Bool // the last snapshot did not fit
+	quota int64       // in bytes; a fifth of the volume's size, which leaves space for three snapshots and the log
+	full  atomic.Bool // whether the last Raft snapshot failed because the disk was full
 }
 
 func newVolume(dir string) *volume {
@@ -27,38 +27,38 @@ func newVolume(dir string) *volume {
 	return &volume{quota: math.MaxInt64}
 }
 
-// observe returns meters that also keep full up to date.
-func (v *volume) observe(meters cluster.Meters) cluster.Meters {
-	count := meters.Snapshot
+// observeSnapshots wraps meters.Snapshot so that the result of each Raft snapshot also updates v.full.
+func (v *volume) observeSnapshots(meters cluster.Meters) cluster.Meters {
+	next := meters.Snapshot
 	meters.Snapshot = func(err error) {
 		v.full.Store(diskFull(err))
-		count(err)
+		next(err)
 	}
 	return meters
 }
 
-// clientNode is a node as the clients of both ports use it: their writes are subject to --quota-bytes. The controllers and the identity
-// Lease write to the node itself.
-type clientNode struct {
+// quotaEnforcingNode enforces --quota-bytes on writes from clients of the API port and the etcd port. The controllers and the identity
+// Lease bypass the quota by writing to the cluster.Node directly.
+type quotaEnforcingNode struct {
 	*cluster.Node
-	quota   *store.Quota
-	volume  *volume
-	reduced *store.Quota // applies while the volume is full, to save the remaining space for renewals; nil unless it is lower
+	quota         *store.Quota
+	volume        *volume
+	diskFullQuota *store.Quota // replaces quota while the volume is full, to keep space for renewals; nil unless it is lower than quota
 }
 
-func newClientNode(node *cluster.Node, quotaBytes int64, data *volume) clientNode {
-	n := clientNode{Node: node, quota: httpapi.NewQuota(node, quotaBytes), volume: data}
-	if data.quota < quotaBytes {
-		n.reduced = httpapi.NewQuota(node, data.quota)
+func newQuotaEnforcingNode(node *cluster.Node, quotaBytes int64, dataVolume *volume) quotaEnforcingNode {
+	n := quotaEnforcingNode{Node: node, quota: httpapi.NewQuota(node, quotaBytes), volume: dataVolume}
+	if dataVolume.quota < quotaBytes {
+		n.diskFullQuota = httpapi.NewQuota(node, dataVolume.quota)
 	}
 	return n
 }
 
-func (n clientNode) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
-	if n.reduced == nil || !n.volume.full.Load() {
+func (n quotaEnforcingNode) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
+	if n.diskFullQuota == nil || !n.volume.full.Load() {
 		return n.quota.Propose(ctx, command)
 	}
-	result, err := n.reduced.Propose(ctx, command)
+	result, err := n.diskFullQuota.Propose(ctx, command)
 	if errors.Is(err, store.ErrQuota) {
 		err = fmt.Errorf("%w: the node's disk has no space for a snapshot; renewals, takeovers and deletes still work", store.ErrQuota)
 	}

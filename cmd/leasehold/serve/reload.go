@@ -8,16 +8,16 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/trust"
 )
 
-// readFiles reads all files that a node reloads when they change. The error joins the faults of all of them.
-func readFiles(config Config, logger hclog.Logger) (*trust.Keeper, *identities, error) {
+// loadReloadableFiles loads the certificates and the access control files for the first time. It returns the errors of all files, joined.
+func loadReloadableFiles(config Config, logger hclog.Logger) (*trust.Keeper, *accessControl, error) {
 	keeper, certificates := openTrust(config, logger)
-	who, rights := openIdentities(config, logger.Named("identity"))
+	who, rights := loadAccessControl(config, logger.Named("identity"))
 	return keeper, who, errors.Join(certificates, rights)
 }
 
 // reloadNode returns a function that reloads all files that a node can reload without a restart, and reopens its audit log. The
-// keeper and the identities log the result.
-func reloadNode(keeper *trust.Keeper, who *identities, reopenAudit func(), logger hclog.Logger) func() {
+// trust.Keeper and the accessControl log the result.
+func reloadNode(keeper *trust.Keeper, who *accessControl, reopenAudit func(), logger hclog.Logger) func() {
 	return func() {
 		logger.Info("SIGHUP: reloading certificates, tokens, RBAC and authentication configuration; flag changes require a restart")
 		keeper.Reload()

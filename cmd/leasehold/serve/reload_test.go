@@ -19,7 +19,7 @@ func TestFilesAreReadAnewAtOnceWhenAsked(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "tokens.csv")
 		require.NoError(t, os.WriteFile(file, []byte("one,alice,1\n"), 0o600))
 		var log commandtest.Text
-		who, err := openIdentities(Config{TokenAuthFile: file}, hclog.New(&hclog.LoggerOptions{Output: &log}))
+		who, err := loadAccessControl(Config{TokenAuthFile: file}, hclog.New(&hclog.LoggerOptions{Output: &log}))
 		require.NoError(t, err)
 		t.Cleanup(who.start())
 		known := func(token string) bool {

@@ -13,55 +13,57 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// removal lets a node finish its clients' requests before the cluster removes it.
-type removal struct {
-	once  sync.Once
-	asked chan struct{} // closed by leave
-	left  chan struct{} // closed once the clients have left
+// removalDrain lets a node finish its clients' requests before the cluster removes it.
+type removalDrain struct {
+	once      sync.Once
+	requested chan struct{} // closed by requestAndWait
+	drained   chan struct{} // closed by runDrain
 }
 
-func newRemoval() *removal { return &removal{asked: make(chan struct{}), left: make(chan struct{})} }
+func newRemovalDrain() *removalDrain {
+	return &removalDrain{requested: make(chan struct{}), drained: make(chan struct{})}
+}
 
-// departForRemoval bounds the time over which a node ends its watches before its removal. With ownRemoval it is within the 10 s that the
-// leader waits.
-const departForRemoval = 6 * time.Second
+// removalWatchClosePeriod is the maximum time over which a node closes its watches before it is removed. Its sum with removalDrainTimeout
+// must stay below the 10 s for which the leader waits for the node to drain.
+const removalWatchClosePeriod = 6 * time.Second
 
-// ownRemoval is a little more than a command may take.
-const ownRemoval = 3 * time.Second
+// removalDrainTimeout is how long in-flight requests may delay the removal. It is slightly longer than the deadline of a write.
+const removalDrainTimeout = 3 * time.Second
 
-// empty calls drain, which waits until all requests have been answered. It lets leave return then, or after ownRemoval, because one of
-// these requests may be the one for this removal, which itself waits for leave.
-func (r *removal) empty(drain func()) {
+// runDrain calls drain, which waits for all in-flight requests. It unblocks requestAndWait when drain returns, or after removalDrainTimeout. The
+// timeout prevents a deadlock: one of the in-flight requests may be the request to remove this node, which waits for requestAndWait.
+func (r *removalDrain) runDrain(drain func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		drain()
 	}()
-	timer := time.NewTimer(ownRemoval)
+	timer := time.NewTimer(removalDrainTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:
 	case <-timer.C:
 	}
-	close(r.left)
+	close(r.drained)
 	<-done
 }
 
-// leave is cluster.Config's Leave: it returns when the clients have left, or ctx has ended.
-func (r *removal) leave(ctx context.Context) {
-	r.once.Do(func() { close(r.asked) })
+// requestAndWait implements cluster.Config.Leave. It asks serve to drain the clients, and blocks until that is done or ctx is canceled.
+func (r *removalDrain) requestAndWait(ctx context.Context) {
+	r.once.Do(func() { close(r.requested) })
 	select {
-	case <-r.left:
+	case <-r.drained:
 	case <-ctx.Done():
 	}
 }
 
-// removalTimeout is how long a node whose clients have left waits to be removed. A leader takes much less.
+// removalTimeout is how long a drained node waits to be removed from the cluster. The leader normally needs much less time.
 const removalTimeout = time.Minute
 
 var errStillMember = errors.New("this node drained its clients for removal from the cluster, but is still a member and must restart")
 
-// awaitRemoval returns nil once the cluster has removed this node or ctx has ended.
+// awaitRemoval returns nil once the cluster has removed this node or ctx is canceled, and errStillMember after removalTimeout.
 func awaitRemoval(ctx context.Context, node *cluster.Node) error {
 	timer := time.NewTimer(removalTimeout)
 	defer timer.Stop()
@@ -75,9 +77,9 @@ func awaitRemoval(ctx context.Context, node *cluster.Node) error {
 	}
 }
 
-// tellRemoval logs that the cluster has removed this node. It returns an error if the node ends because the
-// cluster knows it with another data directory: it is still a member, and has to be started with the right one.
-func tellRemoval(node *cluster.Node, config Config, logger hclog.Logger) error {
+// handleRemoval logs that the cluster has removed this node, if it has. In a Pod, it returns errRejoin instead if the node can rejoin. It
+// also returns an error if the node is still a member, but was started with a different data directory than the cluster has on record.
+func handleRemoval(node *cluster.Node, config Config, logger hclog.Logger) error {
 	err := node.RemovedBy()
 	switch {
 	case err == nil:
@@ -96,8 +98,8 @@ func tellRemoval(node *cluster.Node, config Config, logger hclog.Logger) error {
 	return fmt.Errorf("--data-dir: %s is not the data directory of %s in this cluster: %w", config.DataDir, config.ID, err)
 }
 
-// unlessStopped returns err, or nil if the node was asked to stop while it waited for its disk.
-func unlessStopped(ctx context.Context, err error, logger hclog.Logger) error {
+// ignoreCancellation returns nil if err was caused by the cancellation of ctx (the node was stopped during startup), and otherwise err.
+func ignoreCancellation(ctx context.Context, err error, logger hclog.Logger) error {
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err
 	}

@@ -14,27 +14,27 @@ import (
 func TestOnlyAnAskedStopExcusesANodeThatDidNotStart(t *testing.T) {
 	full := errors.New("no space left on device")
 	ctx, stop := context.WithCancel(t.Context())
-	assert.Equal(t, full, unlessStopped(ctx, full, hclog.NewNullLogger()))
+	assert.Equal(t, full, ignoreCancellation(ctx, full, hclog.NewNullLogger()))
 	stop()
-	assert.Equal(t, full, unlessStopped(ctx, full, hclog.NewNullLogger()), "it failed by itself")
-	assert.NoError(t, unlessStopped(ctx, fmt.Errorf("%w: %w", ctx.Err(), full), hclog.NewNullLogger()))
+	assert.Equal(t, full, ignoreCancellation(ctx, full, hclog.NewNullLogger()), "it failed by itself")
+	assert.NoError(t, ignoreCancellation(ctx, fmt.Errorf("%w: %w", ctx.Err(), full), hclog.NewNullLogger()))
 }
 
 // The request for a node's removal may have been sent to that same node.
 func TestANodeThatIsRemovedDoesNotWaitForTheRequestThatAsksForIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leaving := newRemoval()
+		leaving := newRemovalDrain()
 		removed, answered := make(chan struct{}), make(chan struct{})
 		go func() { // what the leader does
-			leaving.leave(t.Context())
+			leaving.requestAndWait(t.Context())
 			close(removed)
 		}()
-		<-leaving.asked
+		<-leaving.requested
 		go func() { // the request
 			<-removed
 			close(answered)
 		}()
-		leaving.empty(func() { <-answered })
+		leaving.runDrain(func() { <-answered })
 		<-removed
 	})
 }

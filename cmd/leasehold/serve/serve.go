@@ -75,7 +75,7 @@ Certificates, tokens, RBAC manifests and the authentication configuration are re
 				return err
 			}
 			if err := config.Validate(); err != nil {
-				return fmt.Errorf("invalid configuration:\n%w", locate(cmd.Flags(), err))
+				return fmt.Errorf("invalid configuration:\n%w", withSettingSources(cmd.Flags(), err))
 			}
 			config.Complete()
 			ctx := cmd.Context()
@@ -111,16 +111,16 @@ func warnUnknownVariables(flags *pflag.FlagSet, logger hclog.Logger) {
 
 // serve runs a node until ctx is canceled, a listener fails, or the node is removed from the cluster. SIGHUP reloads certificates, tokens and RBAC.
 //
-// Each component is added to parts once it has started. When serve returns, even after a failed startup, they are stopped in reverse order.
+// Components are pushed onto a stack as they start. When serve returns, even after a failed startup, they are stopped in reverse order.
 func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger hclog.Logger) (err error) {
-	parts := &started{logger: logger}
-	defer parts.stop()
+	components := &componentStack{logger: logger}
+	defer components.stop()
 
-	restoreOwnership := borrowFiles(config, parts, logger)
-	memoryBudget := newBudget(logger)
+	restoreOwnership := preserveFileOwnership(config, components, logger)
+	limiter := newMemoryLimiter(logger)
 
 	// Open the ports first: a port in use is a configuration error, which must be reported before the node contacts the cluster.
-	ports, err := openPorts(config, memoryBudget, parts)
+	ports, err := openPorts(config, limiter, components)
 	if err != nil {
 		return err
 	}
@@ -128,34 +128,34 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	parts.add("profiles", stopDebug) // stops after the Raft node, so that a hanging shutdown can be profiled
+	components.add("profiles", stopDebug) // stops after the Raft node, so that a hanging shutdown can be profiled
 
 	// The file reloaders and the audit log start before the API server, so that they keep running until it has closed.
-	certificates, access, err := readFiles(config, logger)
+	certificates, access, err := loadReloadableFiles(config, logger)
 	if err != nil {
 		return err
 	}
-	parts.addWithin(process.ReadGrace, "certificate reloader", process.Background(ctx, certificates.Run))
+	components.addWithStopTimeout(process.ReadGrace, "certificate reloader", process.Background(ctx, certificates.Run))
 	access.authenticator.Authorities = certificates.ClientAuthorities
 	access.authenticator.Revocations = certificates.ClientRevocations
 	if config.SharedCA {
 		access.authenticator.CertificateGroups = []string{auth.Masters} // any certificate from the shared CA could join the cluster anyway
 	}
 	access.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, certificates.FrontProxyAuthorities)
-	parts.addWithin(process.ReadGrace, "token and RBAC reloader", access.start())
+	components.addWithStopTimeout(process.ReadGrace, "token and RBAC reloader", access.start())
 	auditLog, reopenAudit, stopAudit, err := startAudit(ctx, config.Audit, config.ShutdownGrace, logger)
 	if err != nil {
 		return err
 	}
-	parts.add("audit log", stopAudit)
+	components.add("audit log", stopAudit)
 	reload := process.OnHangup(hangup, reloadNode(certificates, access, reopenAudit, logger))
-	parts.addWithin(process.ReadGrace, "SIGHUP handler", process.Background(ctx, reload)) // reopens the audit log, so it must stop before the audit log
+	components.addWithStopTimeout(process.ReadGrace, "SIGHUP handler", process.Background(ctx, reload)) // must stop before the audit log, which it reopens
 
 	tracer, stopTracing, err := startTracing(ctx, config.Tracing, config.ID, logger)
 	if err != nil {
 		return err
 	}
-	parts.add("traces", stopTracing)
+	components.add("traces", stopTracing)
 	raftMetrics, err := nodemetrics.CollectRaft()
 	if err != nil {
 		return err
@@ -167,103 +167,103 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	server := newAPIServer(httpapi.NewHTTPServer(startup, certificates.API(), logger.Named("http")), ports.api)
 	handshakeErrors := newHandshakeFailures(logger.Named("tls"))
 	server.ErrorLog = handshakeErrors.wrapErrorLog(server.ErrorLog)
-	memoryBudget.clients.Observe(server.Server)
+	limiter.clients.Observe(server.Server)
 	serveErrors := make(chan error, 2) // one error each from the API server and the etcd server
 	go func() { serveErrors <- server.ServeTLS(bulk.Listener{Listener: ports.api}, "", "") }()
-	parts.add("API server", func() { server.Close() }) // started early, to serve health checks while the data directory is opened
+	components.add("API server", func() { server.Close() }) // started early, to serve health checks while the data directory is opened
 
 	dataVolume := newVolume(config.DataDir)
-	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(memoryBudget.limit.Quota(), dataVolume.quota))
-	nodeStatus, meters, removalRequest := newAccount(config, certificates, access), nodemetrics.NewMeters(), newRemoval()
-	nodeStatus.clients = &memoryBudget.clients
-	nodeConfig := nodeDirectory(config, ports.peer, certificates, auditLog, logger)
-	nodeConfig.Answer = nodeStatus.answer
-	nodeConfig.Meters = dataVolume.observe(meters.Reporters())
+	config.QuotaBytes = cmp.Or(config.QuotaBytes, min(limiter.limit.Quota(), dataVolume.quota))
+	nodeStatus, meters, removal := newStatusReporter(config, certificates, access), nodemetrics.NewMeters(), newRemovalDrain()
+	nodeStatus.clients = &limiter.clients
+	nodeConfig := newNodeConfig(config, ports.peer, certificates, auditLog, logger)
+	nodeConfig.Answer = nodeStatus.handlePeerQuery
+	nodeConfig.Meters = dataVolume.observeSnapshots(meters.Reporters())
 	nodeConfig.Exit = func(err error) { exitFatally(ctx, err, logger) }
-	nodeConfig.Leave = removalRequest.leave
+	nodeConfig.Leave = removal.requestAndWait
 	nodeConfig.AwaitDisk = startup.setDiskError
 	pod := config.pod(logger)
 	if config.podUID != "" {
-		parts.addWithin(process.ReadGrace, "Pod configuration watcher", watchPodConfig(ctx, nodeStatus, logger))
+		components.addWithStopTimeout(process.ReadGrace, "Pod configuration watcher", watchPodConfig(ctx, nodeStatus, logger))
 		pod.BeginSettling(ctx)
-		startup.settling, nodeStatus.settling = pod.Settling, pod.Settling
-		if nodeStatus.emptyPod, err = preparePod(ctx, pod, &nodeConfig.Config, startup.setPodWaitReason); err != nil {
-			return unlessStopped(ctx, err, logger)
+		startup.podDNSMayBeStale, nodeStatus.podDNSMayBeStale = pod.Settling, pod.Settling
+		if nodeStatus.podVolumeWasEmpty, err = preparePod(ctx, pod, &nodeConfig.Config, startup.setPodWaitReason); err != nil {
+			return ignoreCancellation(ctx, err, logger)
 		}
 	}
 	stopNotifying := process.TellSystemdOfWait(ctx, startup.waitStatus, logger)
 	node, err := cluster.OpenDirectory(ctx, nodeConfig)
 	stopNotifying()
 	if err != nil {
-		return unlessStopped(ctx, explainOwner(err, config.DataDir), logger)
+		return ignoreCancellation(ctx, withOwnershipHint(err, config.DataDir), logger)
 	}
 	ports.scheduler.setReadBarrier(node.Barrier)
-	quotaNode := newClientNode(node, config.QuotaBytes, dataVolume)
-	store := newLeavingStore(quotaNode)
+	quotaNode := newQuotaEnforcingNode(node, config.QuotaBytes, dataVolume)
+	store := newDrainableStore(quotaNode)
 	// The next components are added before "node", so they stop after it: the status stays available until the node has closed, and a slow
 	// backup disk does not delay the leadership transfer. Do not return before "node" is added, or the node would never be closed.
-	parts.add("member settings comparison", nodeStatus.begin(ctx, node))
-	parts.addWithin(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.members, logger))
+	components.add("member settings comparison", nodeStatus.start(ctx, node))
+	components.addWithStopTimeout(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.memberStatuses, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
-	parts.add("backups", stopBackups)
+	components.add("backups", stopBackups)
 	if config.mayBootstrap() {
-		parts.addWithin(process.ReadGrace, "bootstrap marker", process.Background(ctx, func(ctx context.Context) { markBootstrap(ctx, &config, node, logger) }))
+		components.addWithStopTimeout(process.ReadGrace, "bootstrap marker", process.Background(ctx, func(ctx context.Context) { writeBootstrapMarker(ctx, &config, node, logger) }))
 	}
 	if config.podUID != "" {
-		parts.addWithin(process.ReadGrace, "Pod", watchPod(ctx, pod, node))
+		components.addWithStopTimeout(process.ReadGrace, "Pod", watchPod(ctx, pod, node))
 	}
-	diskMetrics := startDiskMetrics(ctx, &config, parts)
-	parts.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
+	diskMetrics := startDiskMetrics(ctx, &config, components)
+	components.add("node", func() { err = errors.Join(err, closeNode(node, config.ShutdownGrace, logger)) })
 
 	holderMonitor := holders.New(node, config.DataDir, logger.Named("leases"))
-	parts.addWithin(process.ReadGrace, "Lease holder log", process.Background(ctx, holderMonitor.Run))
+	components.addWithStopTimeout(process.ReadGrace, "Lease holder log", process.Background(ctx, holderMonitor.Run))
 	runControllers, controllerMetrics, err := newControllers(node, node, nodeStatus, &config, logger)
 	if err != nil {
 		return err
 	}
-	publishIdentity, err := newPublisher(node, nodeStatus, &config, logger)
+	publishIdentity, err := newIdentityPublisher(node, nodeStatus, &config, logger)
 	if err != nil {
 		return err
 	}
-	mainEtcd, err := openMainEtcd(&config, certificates, parts)
+	mainEtcd, err := openMainEtcd(&config, certificates, components)
 	if err != nil {
 		return err
 	}
 	mover := newMover(node, mainEtcd, &config, logger)
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, mover, store.leaving, certificates, handshakeErrors, access.rejected, tracer, config, serveErrors, logger)
-	parts.add("etcd server", stopEtcd)
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, mover, store.draining, certificates, handshakeErrors, access.rejections, tracer, config, serveErrors, logger)
+	components.add("etcd server", stopEtcd)
 	var etcdMetrics []prometheus.Collector
 	if etcdPort != nil {
 		etcdMetrics = []prometheus.Collector{etcdPort, mover}
 	}
 	nodeStatus.mover.Store(mover)
-	parts.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
+	components.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
 	if config.PromoteAt > 0 {
-		promotion := promoteAt(config.PromoteAt, node, logger)
-		parts.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
+		promotion := newPromotionTask(config.PromoteAt, node, logger)
+		components.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
 	}
-	collectors := slices.Concat(etcdMetrics, backupMetrics, diskMetrics, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{nodeStatus, nodemetrics.Status{Node: node}, version.Collector(), meters, raftMetrics, certificates, handshakeErrors, access, &memoryBudget.clients, holderMonitor})
-	elections := newElection(node, cluster.TimingOf(config.ElectionTimeout), ports.scheduler.resetBarrierLatency)
-	parts.add("election observer", process.Background(ctx, elections.run))
-	apiHandler, err := newAPIHandler(store, node, elections, access, nodeStatus, auditLog, tracer, collectors, holderMonitor, memoryBudget, config, logger)
+	collectors := slices.Concat(etcdMetrics, backupMetrics, diskMetrics, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{nodeStatus, nodemetrics.Status{Node: node}, version.Collector(), meters, raftMetrics, certificates, handshakeErrors, access, &limiter.clients, holderMonitor})
+	elections := newElectionObserver(node, cluster.TimingOf(config.ElectionTimeout), ports.scheduler.resetBarrierLatency)
+	components.add("election observer", process.Background(ctx, elections.run))
+	apiHandler, err := newAPIHandler(store, node, elections, access, nodeStatus, auditLog, tracer, collectors, holderMonitor, limiter, config, logger)
 	if err != nil {
 		return err
 	}
 	restoreOwnership()
-	startup.agreement = &nodeStatus.agreement
+	startup.peerSettings = &nodeStatus.peerSettings
 	startup.setAPIHandler(apiHandler)
-	parts.add("requests", func() { drain(server, stopEtcd, config, logger) }) // drain first, so that the node can transfer leadership when it closes
-	parts.add("identity Lease", process.Background(ctx, publishIdentity))     // writes to the store, so it must stop before the node
-	parts.add("controllers", process.Background(ctx, runControllers))         // write to the store, so they must stop before the node
-	parts.add("client certificate recheck", process.Background(ctx, func(ctx context.Context) { access.checkConnections(ctx, &memoryBudget.clients) }))
-	parts.add("memory management", process.Background(ctx, memoryBudget.run))
+	components.add("requests", func() { drain(server, stopEtcd, config, logger) }) // drain first, so that the node can transfer leadership when it closes
+	components.add("identity Lease", process.Background(ctx, publishIdentity))     // writes to the store, so it must stop before the node
+	components.add("controllers", process.Background(ctx, runControllers))         // write to the store, so they must stop before the node
+	components.add("client certificate recheck", process.Background(ctx, func(ctx context.Context) { access.recheckClientCertificates(ctx, &limiter.clients) }))
+	components.add("memory management", process.Background(ctx, limiter.run))
 	closeWatches := func(maxDuration time.Duration) {
-		nodeStatus.leaving.Store(true)
-		store.leave(min(reconnect.Period(memoryBudget.clients.Count()), maxDuration), elections.awaitAlone)
+		nodeStatus.shuttingDown.Store(true)
+		store.drainWatches(min(reconnect.Period(limiter.clients.Count()), maxDuration), elections.waitUntilNoPeerServes)
 	}
-	parts.add("watches", func() { closeWatches(reconnect.Longest) }) // closing watches can be slow, so it runs before anything else stops
+	components.add("watches", func() { closeWatches(reconnect.Longest) }) // closing watches can be slow, so it runs before anything else stops
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
-		"memory", int64(memoryBudget.limit), "quota", config.QuotaBytes, "max_connections", memoryBudget.clients.Max)
+		"memory", int64(limiter.limit), "quota", config.QuotaBytes, "max_connections", limiter.clients.Max)
 	// Report readiness to systemd without waiting for a quorum. Otherwise, starting the first of three nodes would time out.
 	defer process.NotifySystemd(ctx, progressCheck(node.Summary), logger)()
 
@@ -271,21 +271,21 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	case <-ctx.Done():
 		logger.Info("stopping")
 	case err = <-serveErrors:
-	case <-removalRequest.asked:
+	case <-removal.requested:
 		if config.podUID != "" {
 			// Record that this Pod was a member, in case it never became ready. If this fails, the node rejoins after its removal.
 			_ = pod.RecordService()
 		}
-		closeWatches(departForRemoval)
-		removalRequest.empty(func() { drain(server, stopEtcd, config, logger) })
+		closeWatches(removalWatchClosePeriod)
+		removal.runDrain(func() { drain(server, stopEtcd, config, logger) })
 		err = awaitRemoval(ctx, node)
 	case <-node.Removed():
 	}
-	return errors.Join(err, tellRemoval(node, config, logger))
+	return errors.Join(err, handleRemoval(node, config, logger))
 }
 
 // newAPIHandler registers the metrics collectors and returns the HTTP handler of the API port.
-func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *election, access *identities, nodeStatus *account, auditLog *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, holderMonitor *holders.Monitor, memoryBudget *budget, config Config, logger hclog.Logger) (http.Handler, error) {
+func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *electionObserver, access *accessControl, nodeStatus *statusReporter, auditLog *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, holderMonitor *holders.Monitor, limiter *memoryLimiter, config Config, logger hclog.Logger) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	for _, collector := range collectors {
 		if err := registry.Register(collector); err != nil {
@@ -293,8 +293,8 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *election,
 		}
 	}
 	adminRoutes := map[string]httpapi.Extra{
-		admin.StatusPath:   {Method: http.MethodGet, Answer: nodeStatus.tell},
-		admin.UsersPath:    {Method: http.MethodGet, Answer: nodeStatus.tellUsers},
+		admin.StatusPath:   {Method: http.MethodGet, Answer: nodeStatus.handleStatus},
+		admin.UsersPath:    {Method: http.MethodGet, Answer: nodeStatus.handleUsers},
 		admin.MovePath:     admin.Move(nodeStatus.mover.Load()),
 		admin.TransferPath: {Method: http.MethodPost, Answer: admin.TransferLeader(node)},
 		admin.SnapshotPath: {Method: http.MethodGet, Stream: admin.StreamSnapshot(node, config.ID, node.Ancestry)},
@@ -305,8 +305,8 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *election,
 		return nil, err
 	}
 	apiConfig := httpapi.Config{
-		Authenticator: attributing{access.authenticator, access.rejected},
-		Rights:        access.allRights,
+		Authenticator: connectionAuthenticator{access.authenticator, access.rejections},
+		Rights:        access.permissions,
 		Logger:        logger.Named("httpapi"),
 		Version:       version.Number,
 		Metrics:       registry,
@@ -316,18 +316,18 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *election,
 		QueueWait:     cluster.TimingOf(config.ElectionTimeout).QueueWait,
 		Tracer:        tracer,
 		Extra:         adminRoutes,
-		Guest:         nodeStatus.isGuest,
+		Guest:         nodeStatus.clusterHasEtcdPort,
 		Electing:      elections.inProgress,
-		Responded:     access.rejected.recordResponse,
+		Responded:     access.rejections.recordResponse,
 
 		Reauthenticator:     access.authenticator.Authenticator, // rechecking an open watch is not recorded as a use of its certificate
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),
 		LenientMicroTime:    config.LenientMicroTime,
-		GarbageCollected:    garbageCollected(nodeStatus, &config),
+		GarbageCollected:    seenByGarbageCollector(nodeStatus, &config),
 	}
-	memoryBudget.apply(&apiConfig, store)
+	limiter.configureAPI(&apiConfig, store)
 	if auditLog != nil {
 		apiConfig.Audit, apiConfig.AuditOmitsRenewals = auditLog, config.Audit.OmitRenewals
 		if err := registry.Register(auditLog); err != nil {

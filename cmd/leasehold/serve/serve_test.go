@@ -17,7 +17,7 @@ func TestAnonymousRequestsAreKnownWhereThatIsWanted(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("token,user,1\n"), 0o600))
 	for _, tokens := range []string{"", file} {
 		for _, wanted := range []bool{false, true} {
-			who, err := openIdentities(Config{TokenAuthFile: tokens, AnonymousAuth: wanted}, hclog.NewNullLogger())
+			who, err := loadAccessControl(Config{TokenAuthFile: tokens, AnonymousAuth: wanted}, hclog.NewNullLogger())
 			require.NoError(t, err)
 			user, err := who.authenticator.Authenticate(httptest.NewRequest("GET", "/", nil))
 			require.NoError(t, err)
@@ -28,5 +28,5 @@ func TestAnonymousRequestsAreKnownWhereThatIsWanted(t *testing.T) {
 
 func TestTheElectionTimeoutIsTheNodes(t *testing.T) {
 	config := Config{ElectionTimeout: 1234 * time.Millisecond}
-	assert.Equal(t, config.ElectionTimeout, nodeDirectory(config, nil, nil, nil, hclog.NewNullLogger()).ElectionTimeout)
+	assert.Equal(t, config.ElectionTimeout, newNodeConfig(config, nil, nil, nil, hclog.NewNullLogger()).ElectionTimeout)
 }

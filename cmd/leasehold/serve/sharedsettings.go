@@ -55,13 +55,13 @@ func (c *Config) sharedValues() map[string]string {
 	return values
 }
 
-func (a *account) settings() nodeSettings {
-	own := nodeSettings{Digest: a.who.inForce(), Values: map[string]string{peerCAFlag: a.keeper.PeerDigest()}, EtcdPort: a.etcdPort}
+func (s *statusReporter) settings() nodeSettings {
+	own := nodeSettings{Digest: s.access.inForce(), Values: map[string]string{peerCAFlag: s.certificates.PeerDigest()}, EtcdPort: s.hasEtcdPort}
 	delete(own.Digest, "authorization-kubeconfig") // each node may have its own credentials and its own kube-apiserver
-	maps.Copy(own.Digest, a.keeper.Digests())
-	maps.Copy(own.Values, a.shared)
+	maps.Copy(own.Digest, s.certificates.Digests())
+	maps.Copy(own.Values, s.sharedFlagValues)
 	own.IssuerKeys = make(map[string]bool)
-	for url, err := range a.who.issuers.Health() {
+	for url, err := range s.access.issuers.Health() {
 		own.IssuerKeys[url] = err == nil
 	}
 	own.Time = wallclock.Now()

@@ -15,22 +15,22 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 )
 
-// lastAnswers is how long a stopping server tells clients of HTTP/1.1 to close their connections, before it closes idle ones
-// itself. That protocol has no GOAWAY: a write that crosses the server's close fails, and its client cannot know the outcome.
-const lastAnswers = 200 * time.Millisecond
+// idleCloseDelay is how long a stopping server responds with "Connection: close" before it closes idle connections itself. HTTP/1.1 has no
+// GOAWAY: a write request that races with the server's close fails, and the client cannot know whether it was applied.
+const idleCloseDelay = 200 * time.Millisecond
 
 // apiServer is the HTTP server of the API port.
 type apiServer struct {
 	*http.Server
-	listener net.Listener
-	closing  atomic.Bool
-	drained  atomic.Bool
+	listener          net.Listener
+	keepAliveDisabled atomic.Bool
+	drainStarted      atomic.Bool
 }
 
 func newAPIServer(server *http.Server, listener net.Listener) *apiServer {
 	s, handler := &apiServer{Server: server, listener: listener}, server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.closing.Load() {
+		if s.keepAliveDisabled.Load() {
 			w.Header().Set("Connection", "close")
 		}
 		handler.ServeHTTP(w, r)
@@ -38,30 +38,32 @@ func newAPIServer(server *http.Server, listener net.Listener) *apiServer {
 	return s
 }
 
-// shutdown refuses new connections, lets busy clients leave, and waits for the requests in progress until ctx ends.
+// shutdown closes the listener, asks active clients to disconnect, and waits until in-flight requests finish or ctx is canceled.
 func (s *apiServer) shutdown(ctx context.Context) error {
 	_ = s.listener.Close()
-	s.closing.Store(true)
+	s.keepAliveDisabled.Store(true)
 	select {
-	case <-time.After(lastAnswers):
+	case <-time.After(idleCloseDelay):
 	case <-ctx.Done():
 	}
 	return s.Shutdown(ctx)
 }
 
-// drain waits for ShutdownDelay, and shuts the HTTP server and the etcd server down. The store must have left. A second call does nothing.
+// drain waits for ShutdownDelay, then gracefully shuts down the API server and the etcd server. The caller must have called
+// drainableStore.drainWatches first. A second call does nothing.
 func drain(server *apiServer, stopEtcd func(), config Config, logger hclog.Logger) {
-	if server.drained.Swap(true) {
+	if server.drainStarted.Swap(true) {
 		return
 	}
 	if config.ShutdownDelay > 0 {
-		// Clients leave with their next answer, once a balancer knows not to bring them back, and before it cuts their connections.
-		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.closing.Store(true) }).Stop()
+		// Send "Connection: close" after two health check intervals. By then the load balancer routes reconnecting clients to other nodes, but has
+		// not yet closed their connections to this node.
+		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.keepAliveDisabled.Store(true) }).Stop()
 		time.Sleep(config.ShutdownDelay)
 	}
-	var stopping sync.WaitGroup
-	defer stopping.Wait()
-	stopping.Go(stopEtcd)
+	var etcdStopped sync.WaitGroup
+	defer etcdStopped.Wait()
+	etcdStopped.Go(stopEtcd)
 	ctx, cancel := context.WithTimeout(context.Background(), config.ShutdownGrace)
 	defer cancel()
 	if err := server.shutdown(ctx); err != nil {
@@ -70,101 +72,102 @@ func drain(server *apiServer, stopEtcd func(), config Config, logger hclog.Logge
 	}
 }
 
-// errLeaving makes /readyz say that the node is stopping, so that a balancer lets it finish its requests.
-var errLeaving = cluster.ErrClosed
+// errShuttingDown makes /readyz report that the node is stopping, so that the load balancer lets in-flight requests finish.
+var errShuttingDown = cluster.ErrClosed
 
-// watchGroups is in how many steps a stopping node ends its watches.
+// watchGroups is the number of batches in which a stopping node closes its watches. Each watch is assigned to a random group.
 const watchGroups = 100
 
-// leavingStore is a node's store that can report that it is not ready while it still answers. That is the first step of a
-// graceful stop: it makes balancers choose other nodes.
-type leavingStore struct {
+// drainableStore wraps a node's store so that it can report "not ready" while it still serves requests. This is the first step of a
+// graceful shutdown: it makes load balancers choose other nodes.
+type drainableStore struct {
 	httpapi.Store
-	leaving chan struct{}              // closed by leave
-	ending  [watchGroups]chan struct{} // closed by leave, one after another
+	draining   chan struct{}              // closed when drainWatches starts
+	closeGroup [watchGroups]chan struct{} // closed one by one by drainWatches, each to close one group of watches
 
-	mu     sync.Mutex // guards what follows
-	left   bool       // leaving is closed
-	inner  <-chan struct{}
-	merged [watchGroups]chan struct{} // each is nil, or closed once inner or its element of ending is
-	merges sync.WaitGroup             // one goroutine for each channel that has been in merged
+	mu           sync.Mutex                 // guards the fields below
+	isDraining   bool                       // whether draining is closed
+	storeServing <-chan struct{}            // the latest result of Store.Serving
+	groupServing [watchGroups]chan struct{} // created on demand; element i is closed when storeServing or closeGroup[i] is closed
+	goroutines   sync.WaitGroup             // the goroutines started by Serving and drainWatches
 }
 
-func newLeavingStore(store httpapi.Store) *leavingStore {
-	s := &leavingStore{Store: store, leaving: make(chan struct{})}
-	for i := range s.ending {
-		s.ending[i] = make(chan struct{})
+func newDrainableStore(store httpapi.Store) *drainableStore {
+	s := &drainableStore{Store: store, draining: make(chan struct{})}
+	for i := range s.closeGroup {
+		s.closeGroup[i] = make(chan struct{})
 	}
 	return s
 }
 
-// leave makes the node not ready for good, and ends the open watches evenly over a period, because their clients reconnect at once. It
-// ends the rest when awaitAlone returns, which must happen when its context ends. A second call does nothing.
-func (s *leavingStore) leave(period time.Duration, awaitAlone func(context.Context)) {
-	s.mu.Lock() // merges.Wait must not run while Serving starts a goroutine
-	if s.left {
+// drainWatches marks the node as permanently not ready, and closes the open watches evenly over period, so that their clients do not all
+// reconnect at once. If waitUntilNoPeerServes returns earlier, the remaining watches are closed immediately. waitUntilNoPeerServes must
+// return when its context is canceled. A second call does nothing.
+func (s *drainableStore) drainWatches(period time.Duration, waitUntilNoPeerServes func(context.Context)) {
+	s.mu.Lock() // goroutines.Wait must not run while Serving starts a goroutine
+	if s.isDraining {
 		s.mu.Unlock()
 		return
 	}
-	s.left = true
-	close(s.leaving)
+	s.isDraining = true
+	close(s.draining)
 	s.mu.Unlock()
-	ctx, hurry := context.WithTimeout(context.Background(), period)
-	defer hurry()
+	ctx, cancel := context.WithTimeout(context.Background(), period)
+	defer cancel()
 	if period > 0 {
-		s.merges.Go(func() {
-			awaitAlone(ctx)
-			hurry()
+		s.goroutines.Go(func() {
+			waitUntilNoPeerServes(ctx)
+			cancel()
 		})
 	}
-	for _, group := range s.ending {
+	for _, group := range s.closeGroup {
 		select {
 		case <-time.After(period / watchGroups):
 		case <-ctx.Done():
 		}
 		close(group)
 	}
-	hurry()
-	s.merges.Wait()
+	cancel()
+	s.goroutines.Wait()
 }
 
-// Ready returns errLeaving after leave.
-func (s *leavingStore) Ready() error {
+// Ready returns errShuttingDown once drainWatches has been called.
+func (s *drainableStore) Ready() error {
 	select {
-	case <-s.leaving:
-		return errLeaving
+	case <-s.draining:
+		return errShuttingDown
 	default:
 		return s.Store.Ready()
 	}
 }
 
-// Serving returns a channel that is closed when the node stops being ready, or by leave.
-func (s *leavingStore) Serving() <-chan struct{} {
-	inner := s.Store.Serving()
+// Serving returns a channel that is closed when the node stops being ready, or when drainWatches reaches the caller's watch group.
+func (s *drainableStore) Serving() <-chan struct{} {
+	storeServing := s.Store.Serving()
 	select {
-	case <-inner:
-		return inner
+	case <-storeServing:
+		return storeServing
 	default:
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.left {
-		return s.leaving
+	if s.isDraining {
+		return s.draining
 	}
-	if inner != s.inner {
-		s.inner, s.merged = inner, [watchGroups]chan struct{}{}
+	if storeServing != s.storeServing {
+		s.storeServing, s.groupServing = storeServing, [watchGroups]chan struct{}{}
 	}
 	group := rand.N(watchGroups)
-	if s.merged[group] == nil {
-		merged := make(chan struct{})
-		s.merged[group] = merged
-		s.merges.Go(func() {
-			defer close(merged)
+	if s.groupServing[group] == nil {
+		serving := make(chan struct{})
+		s.groupServing[group] = serving
+		s.goroutines.Go(func() {
+			defer close(serving)
 			select {
-			case <-inner:
-			case <-s.ending[group]:
+			case <-storeServing:
+			case <-s.closeGroup[group]:
 			}
 		})
 	}
-	return s.merged[group]
+	return s.groupServing[group]
 }

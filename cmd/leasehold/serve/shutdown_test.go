@@ -47,12 +47,12 @@ func (r *readiness) Ready() error             { return nil }
 func (r *readiness) Serving() <-chan struct{} { return r.serving }
 
 func TestLeavingEndsReadinessAndWatches(t *testing.T) {
-	store := newLeavingStore(&readiness{serving: make(chan struct{})})
+	store := newDrainableStore(&readiness{serving: make(chan struct{})})
 	serving := store.Serving()
 	assert.NoError(t, store.Ready())
 
-	store.leave(0, nil)
-	assert.ErrorIs(t, store.Ready(), errLeaving)
+	store.drainWatches(0, nil)
+	assert.ErrorIs(t, store.Ready(), errShuttingDown)
 	<-store.Serving()
 	<-serving
 }
@@ -60,14 +60,14 @@ func TestLeavingEndsReadinessAndWatches(t *testing.T) {
 func TestAStoppingNodeEndsWatchesGraduallyWhileAnotherNodeServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const hosts = 2000
-		store := newLeavingStore(&readiness{serving: make(chan struct{})})
+		store := newDrainableStore(&readiness{serving: make(chan struct{})})
 		var ended atomic.Int64
 		for range hosts {
 			serving := store.Serving()
 			go func() { <-serving; ended.Add(1) }()
 		}
 		alone := make(chan struct{})
-		go store.leave(reconnect.Period(hosts), func(context.Context) { <-alone })
+		go store.drainWatches(reconnect.Period(hosts), func(context.Context) { <-alone })
 		time.Sleep(10 * time.Second)
 		assert.InDelta(t, hosts/2, ended.Load(), hosts/5)
 		close(alone)
@@ -78,7 +78,7 @@ func TestAStoppingNodeEndsWatchesGraduallyWhileAnotherNodeServes(t *testing.T) {
 
 func TestWatchesEndWithTheNodesOwnReadinessAndBeginAnew(t *testing.T) {
 	node := &readiness{serving: make(chan struct{})}
-	store := newLeavingStore(node)
+	store := newDrainableStore(node)
 	first := store.Serving()
 	close(node.serving)
 	<-first
@@ -90,5 +90,5 @@ func TestWatchesEndWithTheNodesOwnReadinessAndBeginAnew(t *testing.T) {
 		t.Fatal("ready again, but watches would end at once")
 	default:
 	}
-	store.leave(0, nil)
+	store.drainWatches(0, nil)
 }

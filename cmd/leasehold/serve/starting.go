@@ -13,12 +13,12 @@ import (
 // startupHandler serves the API port while the node opens its data directory, which can block until the disk accepts writes. Liveness
 // checks succeed, and all other requests get 503. After setAPIHandler, it forwards requests to the API handler.
 type startupHandler struct {
-	access        *identities
-	agreement     *agreement                   // set before setAPIHandler is called
-	settling      func() bool                  // pod.Settling, or nil outside a Pod; set before setAPIHandler is called
-	apiHandler    atomic.Pointer[http.Handler] // nil until startup is complete
-	diskErr       atomic.Pointer[error]        // why the disk rejects writes; nil if it accepts them
-	podWaitReason atomic.Value                 // string: what startup is waiting for, if the node runs in a Pod
+	access           *accessControl
+	peerSettings     *settingsMonitor             // set before setAPIHandler is called
+	podDNSMayBeStale func() bool                  // pod.Settling, or nil outside a Pod; set before setAPIHandler is called
+	apiHandler       atomic.Pointer[http.Handler] // nil until startup is complete
+	diskErr          atomic.Pointer[error]        // why the disk rejects writes; nil if it accepts them
+	podWaitReason    atomic.Value                 // string: what startup is waiting for, if the node runs in a Pod
 }
 
 func (h *startupHandler) setPodWaitReason(reason string) { h.podWaitReason.Store(reason) }
@@ -45,11 +45,11 @@ func (h *startupHandler) setAPIHandler(apiHandler http.Handler) { h.apiHandler.S
 func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if apiHandler := h.apiHandler.Load(); apiHandler != nil {
 		if r.URL.Path == "/readyz" {
-			if r.URL.Query().Has("settled") && h.settling != nil && h.settling() {
+			if r.URL.Query().Has("settled") && h.podDNSMayBeStale != nil && h.podDNSMayBeStale() {
 				http.Error(w, "not ready: DNS caches may still have the previous Pod's address", http.StatusServiceUnavailable)
 				return
 			}
-			h.adviseBalancer(w.Header())
+			h.setAvoidHeader(w.Header())
 		}
 		(*apiHandler).ServeHTTP(w, r)
 		return
@@ -78,5 +78,5 @@ func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // mayReadStatus reports whether the user may read the node status. Other users must not see error details, which contain local paths.
 func (h *startupHandler) mayReadStatus(r *http.Request) bool {
 	user, err := h.access.authenticator.Authenticate(r)
-	return err == nil && auth.Authorise(h.access.rights, user, auth.Action{Verb: "get", OnPath: true, Path: admin.StatusPath}) == nil
+	return err == nil && auth.Authorise(h.access.localRBAC, user, auth.Action{Verb: "get", OnPath: true, Path: admin.StatusPath}) == nil
 }

@@ -18,7 +18,7 @@ import (
 func TestNodeThatIsStillOpeningIsAliveAndNotReady(t *testing.T) {
 	tokens, err := auth.ParseTokens(strings.NewReader("secret,admin,,system:masters\nother,user,"))
 	require.NoError(t, err)
-	d := startupHandler{access: &identities{authenticator: &expiryAuthenticator{Authenticator: auth.New(tokens, true)}, rights: rbac.NewCurrent(rbac.Shipped())}}
+	d := startupHandler{access: &accessControl{authenticator: &expiryAuthenticator{Authenticator: auth.New(tokens, true)}, localRBAC: rbac.NewCurrent(rbac.Shipped())}}
 	askAs := func(token, path string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, path, nil)
 		r.Header.Set("Authorization", token)

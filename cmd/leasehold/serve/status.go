@@ -24,102 +24,101 @@ import (
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 
-// account gathers a node's own status, for operators and for the other members.
-type account struct {
-	url       string
-	file      string        // of --config
-	quota     int64         // bytes
-	elections time.Duration // --election-timeout
-	etcdPort  bool
-	inPod     bool
-	emptyPod  bool                     // the Pod's volume was empty at the start; written before node
-	settling  func() bool              // pod.Settling, if inPod; written before node
-	files     map[string]string        // Config.files
-	alone     func() bool              // Config.bootstrapsAlone
-	shared    map[string]string        // Config.sharedValues
-	pending   func() ([]string, error) // Config.pendingKeys
-	keeper    *trust.Keeper
-	who       *identities
-	clients   *memory.Clients // of the API port; written before node
-	agreement agreement
-	node      atomic.Pointer[cluster.Node] // nil while the data directory is being opened
-	mover     atomic.Pointer[etcd.Mover]   // nil until the etcd port is open
-	leaving   atomic.Bool                  // the node is stopping
+// statusReporter collects this node's status, for operators and for the other members.
+type statusReporter struct {
+	url               string
+	configFile        string        // the value of --config
+	quota             int64         // bytes
+	electionTimeout   time.Duration // --election-timeout
+	hasEtcdPort       bool
+	inPod             bool
+	podVolumeWasEmpty bool                     // at startup; set before the node field is stored
+	podDNSMayBeStale  func() bool              // pod.Settling, if inPod; set before the node field is stored
+	filesByFlag       map[string]string        // Config.files
+	bootstrapsAlone   func() bool              // Config.bootstrapsAlone
+	sharedFlagValues  map[string]string        // Config.sharedValues
+	changedConfigKeys func() ([]string, error) // Config.pendingKeys
+	certificates      *trust.Keeper
+	access            *accessControl
+	clients           *memory.Clients // the API port's connections; set before the node field is stored
+	peerSettings      settingsMonitor
+	node              atomic.Pointer[cluster.Node] // nil while the data directory is being opened
+	mover             atomic.Pointer[etcd.Mover]   // nil until the etcd port is open
+	shuttingDown      atomic.Bool
 }
 
-func newAccount(config Config, keeper *trust.Keeper, who *identities) *account {
-	return &account{
-		url: config.AdvertiseURL, file: config.file, quota: config.QuotaBytes, etcdPort: config.Etcd.Listen != "", inPod: config.podUID != "",
-		files: config.files(), alone: config.bootstrapsAlone, shared: config.sharedValues(), pending: config.pendingKeys,
-		keeper: keeper, who: who, agreement: agreement{id: config.ID}, elections: config.ElectionTimeout,
+func newStatusReporter(config Config, certificates *trust.Keeper, access *accessControl) *statusReporter {
+	return &statusReporter{
+		url: config.AdvertiseURL, configFile: config.file, quota: config.QuotaBytes, hasEtcdPort: config.Etcd.Listen != "", inPod: config.podUID != "",
+		filesByFlag: config.files(), bootstrapsAlone: config.bootstrapsAlone, sharedFlagValues: config.sharedValues(), changedConfigKeys: config.pendingKeys,
+		certificates: certificates, access: access, peerSettings: settingsMonitor{id: config.ID}, electionTimeout: config.ElectionTimeout,
 	}
 }
 
-// begin sets the node that status describes, and compares its settings with those of the other members until stop is called.
-func (a *account) begin(ctx context.Context, node *cluster.Node) (stop func()) {
-	a.node.Store(node)
-	stopAgreement := process.Background(ctx, func(ctx context.Context) { a.agreement.run(ctx, node, a.settings) })
-	stopClients := process.Background(ctx, func(ctx context.Context) { a.who.authenticator.clients.run(ctx, node) })
+// start stores the node to report on. Until stop is called, it polls the other members for their settings and for renewed client certificates.
+func (s *statusReporter) start(ctx context.Context, node *cluster.Node) (stop func()) {
+	s.node.Store(node)
+	stopSettingsSync := process.Background(ctx, func(ctx context.Context) { s.peerSettings.run(ctx, node, s.settings) })
+	stopCertificateSync := process.Background(ctx, func(ctx context.Context) { s.access.authenticator.clients.run(ctx, node) })
 	return func() {
-		stopClients()
-		stopAgreement()
+		stopCertificateSync()
+		stopSettingsSync()
 	}
 }
 
 var errOpening = errors.New("the data directory is being opened")
 
-// status returns the status of this node.
-func (a *account) status() (admin.NodeStatus, error) {
-	node := a.node.Load()
+func (s *statusReporter) status() (admin.NodeStatus, error) {
+	node := s.node.Load()
 	if node == nil {
 		return admin.NodeStatus{}, errOpening
 	}
-	reloaded := slices.MinFunc([]time.Time{a.keeper.Settled(), a.who.files.Settled()}, time.Time.Compare) // before the faults
-	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: a.url, Version: version.Number, ConfigFile: printable.Raw(a.file), Unusable: a.who.unusable()}
-	status.ElectionTimeout = a.elections
-	status.BootstrapsAlone = len(status.Members) > 1 && a.alone()
-	if a.inPod {
-		status.Pod = &admin.PodStatus{Empty: a.emptyPod && status.Role == "waiting", Settling: a.settling() || a.leaving.Load()}
+	reloaded := slices.MinFunc([]time.Time{s.certificates.Settled(), s.access.files.Settled()}, time.Time.Compare) // read first, so that the file errors below are at least this recent
+	status := admin.NodeStatus{Status: node.Status(), Reloaded: reloaded, URL: s.url, Version: version.Number, ConfigFile: printable.Raw(s.configFile), Unusable: s.access.unusable()}
+	status.ElectionTimeout = s.electionTimeout
+	status.BootstrapsAlone = len(status.Members) > 1 && s.bootstrapsAlone()
+	if s.inPod {
+		status.Pod = &admin.PodStatus{Empty: s.podVolumeWasEmpty && status.Role == "waiting", Settling: s.podDNSMayBeStale() || s.shuttingDown.Load()}
 	}
 	state := node.State()
-	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: a.quota}
+	status.Usage = admin.Usage{Bytes: state.Bytes(), Quota: s.quota}
 	status.Usage.LargestNamespace, status.Usage.LargestBytes = state.LargestNamespace()
-	for _, files := range a.keeper.Unusable() {
+	for _, files := range s.certificates.Unusable() {
 		status.Unusable = append(status.Unusable, admin.UnusableFile{Flag: certificateFlags[files.Certificate], Reason: files.Reason})
 	}
-	for _, e := range a.keeper.Expiries() {
+	for _, e := range s.certificates.Expiries() {
 		status.Certificates = append(status.Certificates, admin.Certificate{Name: e.Certificate, File: e.File, Expires: e.At, NotBefore: e.NotBefore})
 	}
-	for _, o := range a.keeper.Overlaps() {
+	for _, o := range s.certificates.Overlaps() {
 		status.Overlaps = append(status.Overlaps, admin.Overlap(o))
 	}
-	for _, p := range a.keeper.Problems() {
+	for _, p := range s.certificates.Problems() {
 		status.CertificateProblems = append(status.CertificateProblems, admin.CertificateProblem{Name: p.Certificate, Reason: p.Reason, Likely: p.Likely})
 	}
-	status.ExpiringClients = a.who.authenticator.clients.expiring(time.Now())
-	status.ReviewFailure = a.who.reviews.failure(time.Now())
-	status.Rejections = a.who.rejected.report()
-	if a.clients != nil {
-		status.ConnectionLimit = admin.ConnectionLimit(a.clients.AtLimit())
+	status.ExpiringClients = s.access.authenticator.clients.expiring(time.Now())
+	status.ReviewFailure = s.access.accessReviews.recentFailure(time.Now())
+	status.Rejections = s.access.rejections.report()
+	if s.clients != nil {
+		status.ConnectionLimit = admin.ConnectionLimit(s.clients.AtLimit())
 		status.ConnectionLimit.User = truncateName(status.ConnectionLimit.User)
 	}
-	if mover := a.mover.Load(); mover != nil {
+	if mover := s.mover.Load(); mover != nil {
 		status.MoveAlarms, status.SilentAPIServers = mover.Alarms(), mover.SilentServers()
 	}
-	status.ReplacedFiles = replacedFiles(a.files)
+	status.ReplacedFiles = replacedFiles(s.filesByFlag)
 	var err error
-	if status.PendingKeys, err = a.pending(); err != nil {
+	if status.PendingKeys, err = s.changedConfigKeys(); err != nil {
 		status.Unusable = append(status.Unusable, admin.UnusableFile{Flag: "config", Reason: err.Error()})
 	}
-	status.IssuerProblems = a.issuerProblems()
-	status.Differences = a.agreement.differences()
-	status.Differs, status.Clocks = a.agreement.found()
-	status.Time = wallclock.Now() // last, so that it lies between question and answer however long the rest took
+	status.IssuerProblems = s.issuerProblems()
+	status.Differences = s.peerSettings.differences()
+	status.Differs, status.Clocks = s.peerSettings.fileAndClockDifferences()
+	status.Time = wallclock.Now() // set last, so that it is current even if collecting the status was slow
 	return status, nil
 }
 
-// replacedFiles returns the paths that lead to a deleted file. A file that is mounted on its own stays visible after another has taken
-// its name on the host.
+// replacedFiles returns the paths that refer to a deleted file. This happens when a single file is bind-mounted into a container and then
+// replaced on the host: the container still sees the old file.
 func replacedFiles(files map[string]string) (paths []string) {
 	for _, path := range slices.Compact(slices.Sorted(maps.Values(files))) {
 		var file syscall.Stat_t
@@ -130,67 +129,67 @@ func replacedFiles(files map[string]string) (paths []string) {
 	return paths
 }
 
-// certificateFlags gives the flag for each trust.Unusable.Certificate.
+// certificateFlags maps each value of trust.Unusable.Certificate to the flag that specifies the file.
 var certificateFlags = map[string]string{
 	"server": "tls-cert-file", "peer": "peer-cert-file", "client-ca": "client-ca-file",
 	"etcd": "etcd-cert-file", "etcd-client-ca": "etcd-client-ca-file", "requestheader-client-ca": "requestheader-client-ca-file",
 	"move-etcd": "move-etcd-cert", "move-etcd-ca": "move-etcd-cacert", "revocation": "revocation-file",
 }
 
-// tell handles requests at admin.StatusPath.
-func (a *account) tell(*http.Request) (any, error) { return a.status() }
+// handleStatus handles requests at admin.StatusPath.
+func (s *statusReporter) handleStatus(*http.Request) (any, error) { return s.status() }
 
-// Questions that members ask one another.
+// Queries that members send to each other over the peer port.
 const (
-	askSettings = "settings" // answered by settings
-	askStatus   = "status"   // answered by admin.NodeStatus
-	askServing  = "serving"  // answered by the result of serves
-	askClients  = "clients:" // followed by a JSON list of users; answered by their certificateUse
+	querySettings = "settings" // the response is a nodeSettings
+	queryStatus   = "status"   // the response is an admin.NodeStatus
+	queryServing  = "serving"  // the response is a bool: whether the member serves clients
+	queryClients  = "clients:" // followed by a JSON list of users; the response maps each user to a certificateUse
 )
 
-// answer handles a question from another member.
-func (a *account) answer(ctx context.Context, question string) ([]byte, error) {
-	if users, ok := strings.CutPrefix(question, askClients); ok {
-		return a.who.authenticator.clients.answer(users)
+// handlePeerQuery responds to a query from another member.
+func (s *statusReporter) handlePeerQuery(ctx context.Context, query string) ([]byte, error) {
+	if users, ok := strings.CutPrefix(query, queryClients); ok {
+		return s.access.authenticator.clients.encodeLastUses(users)
 	}
-	switch question {
-	case askSettings:
-		return json.Marshal(a.settings())
-	case askServing:
-		node := a.node.Load()
-		return json.Marshal(node != nil && !a.leaving.Load() && serves(node.Summary()))
-	case askStatus:
-		status, err := a.status()
+	switch query {
+	case querySettings:
+		return json.Marshal(s.settings())
+	case queryServing:
+		node := s.node.Load()
+		return json.Marshal(node != nil && !s.shuttingDown.Load() && isServing(node.Summary()))
+	case queryStatus:
+		status, err := s.status()
 		if err != nil {
 			return nil, err
 		}
 		return json.Marshal(status)
 	}
-	mover := a.mover.Load()
+	mover := s.mover.Load()
 	if mover == nil {
 		return nil, errOpening
 	}
-	if answer, known := mover.Answer(ctx, question); known {
-		return answer, nil
+	if response, known := mover.Answer(ctx, query); known {
+		return response, nil
 	}
-	return nil, fmt.Errorf("unsupported peer request %q: %w", question, cluster.ErrNotTold)
+	return nil, fmt.Errorf("unsupported peer request %q: %w", query, cluster.ErrNotTold)
 }
 
-// members returns the status of this node and, asked over the peer port, of the other members.
-func (a *account) members(ctx context.Context) ([]admin.Node, error) {
-	own, err := a.status()
+// memberStatuses returns the status of every member, sorted by ID. It queries the other members over the peer port.
+func (s *statusReporter) memberStatuses(ctx context.Context) ([]admin.Node, error) {
+	own, err := s.status()
 	if err != nil {
 		return nil, err
 	}
 	nodes := []admin.Node{{NodeStatus: own}}
 	ctx, cancel := context.WithTimeout(ctx, admin.Timeout)
 	defer cancel()
-	answers := a.node.Load().AskMembers(ctx, askStatus)
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
+	responses := s.node.Load().AskMembers(ctx, queryStatus)
+	for _, id := range slices.Sorted(maps.Keys(responses)) {
 		node := admin.Node{NodeStatus: admin.NodeStatus{Status: cluster.Status{ID: id}}}
-		err := answers[id].Err
+		err := responses[id].Err
 		if err == nil {
-			err = json.Unmarshal(answers[id].Body, &node.NodeStatus)
+			err = json.Unmarshal(responses[id].Body, &node.NodeStatus)
 		}
 		if err != nil {
 			node.Error = err.Error()

@@ -23,9 +23,9 @@ func TestTheStatusHasTheOverlapsOfAuthorities(t *testing.T) {
 	at := func(name string) string { return filepath.Join(dir, "node-1", name) }
 	config := Config{ID: "node-1", TLSCertFile: at("server.crt"), TLSKeyFile: at("server.key"), ClientCAFile: at("peer-ca.crt"), TLSMinVersion: "VersionTLS13",
 		PeerCertFile: at("peer.crt"), PeerKeyFile: at("peer.key"), PeerCAFile: at("peer-ca.crt")}
-	keeper, who, err := readFiles(config, hclog.NewNullLogger())
+	keeper, who, err := loadReloadableFiles(config, hclog.NewNullLogger())
 	require.NoError(t, err)
-	self, c := newAccount(config, keeper, who), clustertest.New(t, 1, clustertest.Options{Memory: true})
+	self, c := newStatusReporter(config, keeper, who), clustertest.New(t, 1, clustertest.Options{Memory: true})
 	self.node.Store(c.Node(1))
 	status, err := self.status()
 	require.NoError(t, err)
@@ -42,9 +42,9 @@ func TestStatusAndCheckReportTheAPICertificateOnTheEtcdPort(t *testing.T) {
 	config := Config{ID: "node-1", TLSCertFile: at("server.crt"), TLSKeyFile: at("server.key"), ClientCAFile: at("ca.crt"), TLSMinVersion: "VersionTLS13",
 		PeerCertFile: at("peer.crt"), PeerKeyFile: at("peer.key"), PeerCAFile: at("peer-ca.crt"),
 		Etcd: EtcdConfig{CertFile: at("server.crt"), KeyFile: at("server.key"), ClientCAFile: filepath.Join(dir, "etcd", "ca.crt")}}
-	keeper, who, err := readFiles(config, hclog.NewNullLogger())
+	keeper, who, err := loadReloadableFiles(config, hclog.NewNullLogger())
 	require.NoError(t, err)
-	self := newAccount(config, keeper, who)
+	self := newStatusReporter(config, keeper, who)
 	self.node.Store(clustertest.New(t, 1, clustertest.Options{Memory: true}).Node(1))
 	status, err := self.status()
 	require.NoError(t, err)
@@ -67,9 +67,9 @@ func TestReadersOfTheStatusGetNoDigests(t *testing.T) {
 	require.NoError(t, os.WriteFile(config.TokenAuthFile, []byte("1234,alice,1\n"), 0o600))
 	keeper, err := openTrust(config, hclog.NewNullLogger())
 	require.NoError(t, err)
-	who, err := openIdentities(config, hclog.NewNullLogger())
+	who, err := loadAccessControl(config, hclog.NewNullLogger())
 	require.NoError(t, err)
-	self := newAccount(config, keeper, who)
+	self := newStatusReporter(config, keeper, who)
 	_, err = self.status()
 	require.ErrorIs(t, err, errOpening)
 	c := clustertest.New(t, 1, clustertest.Options{Memory: true})
@@ -79,7 +79,7 @@ func TestReadersOfTheStatusGetNoDigests(t *testing.T) {
 	// Another member differs in every file.
 	theirs, err := json.Marshal(nodeSettings{Digest: map[string]string{"token-auth-file": "aa", "client-ca-file": "bb"}})
 	require.NoError(t, err)
-	self.agreement.compare(self.settings(), map[string]cluster.Answer{"n2": {Body: theirs}})
+	self.peerSettings.compare(self.settings(), map[string]cluster.Answer{"n2": {Body: theirs}})
 	status, err := self.status()
 	require.NoError(t, err)
 	told, err := json.Marshal(status)
@@ -92,7 +92,7 @@ func TestReadersOfTheStatusGetNoDigests(t *testing.T) {
 		assert.Len(t, digest, 64)
 		assert.NotContains(t, string(told), digest)
 	}
-	told, err = self.answer(t.Context(), askStatus)
+	told, err = self.handlePeerQuery(t.Context(), queryStatus)
 	require.NoError(t, err)
 	assert.NotContains(t, string(told), digests["token-auth-file"])
 }

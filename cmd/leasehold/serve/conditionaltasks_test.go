@@ -29,14 +29,14 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// toldGuest is a cluster of which the node learns only by asking.
-type toldGuest struct {
-	account
-	is atomic.Bool
+// fakeEtcdPortDetector simulates a member whose etcd port the node learns about only through refreshPeerSettings.
+type fakeEtcdPortDetector struct {
+	statusReporter
+	hasPort atomic.Bool
 }
 
-func (g *toldGuest) askMembers(context.Context) {
-	g.agreement.compare(nodeSettings{}, map[string]cluster.Answer{"n2": {Body: []byte(`{"etcdPort":` + strconv.FormatBool(g.is.Load()) + `}`)}})
+func (g *fakeEtcdPortDetector) refreshPeerSettings(context.Context) {
+	g.peerSettings.compare(nodeSettings{}, map[string]cluster.Answer{"n2": {Body: []byte(`{"etcdPort":` + strconv.FormatBool(g.hasPort.Load()) + `}`)}})
 }
 
 // loneStore is a node without Raft.
@@ -57,12 +57,12 @@ func (alwaysLeading) AwaitLeading(ctx context.Context) (context.Context, error) 
 }
 
 // runOwnTasks runs the controllers and the publisher of a node with these flags until the test ends.
-func runOwnTasks(t *testing.T, store httpapi.Store, g standing, flags ...string) {
+func runOwnTasks(t *testing.T, store httpapi.Store, g etcdPortDetector, flags ...string) {
 	config, err := parse(t, append(flags, "--identity=n1"), nil, "")
 	require.NoError(t, err)
 	control, _, err := newControllers(alwaysLeading{}, store, g, &config, hclog.NewNullLogger())
 	require.NoError(t, err)
-	publish, err := newPublisher(store, g, &config, hclog.NewNullLogger())
+	publish, err := newIdentityPublisher(store, g, &config, hclog.NewNullLogger())
 	require.NoError(t, err)
 	go control(t.Context())
 	go publish(t.Context())
@@ -71,9 +71,9 @@ func runOwnTasks(t *testing.T, store httpapi.Store, g standing, flags ...string)
 func TestControllersLeaveTheLeasesOfAKubernetesClusterAlone(t *testing.T) {
 	type done struct{ emptied, elected, published bool }
 	for name, c := range map[string]struct {
-		guest bool
-		flags []string
-		want  done
+		hasEtcdPort bool
+		flags       []string
+		want        done
 	}{
 		"no etcd port":        {false, nil, done{true, true, true}},
 		"an etcd port":        {true, nil, done{}},
@@ -82,8 +82,8 @@ func TestControllersLeaveTheLeasesOfAKubernetesClusterAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				store, g := loneStore{onemachine.New(t)}, &toldGuest{}
-				g.is.Store(c.guest)
+				store, g := loneStore{onemachine.New(t)}, &fakeEtcdPortDetector{}
+				g.hasPort.Store(c.hasEtcdPort)
 				writer, err := httpapi.NewWriter(store, "test")
 				require.NoError(t, err)
 				ending := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
@@ -116,16 +116,16 @@ func TestControllersLeaveTheLeasesOfAKubernetesClusterAlone(t *testing.T) {
 func TestATaskRestsWhileAMemberHasAnEtcdPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Bool
-		g := &toldGuest{}
-		go unlessGuest{g, taskFunc(func(ctx context.Context) {
+		g := &fakeEtcdPortDetector{}
+		go unlessEtcdPort{g, taskFunc(func(ctx context.Context) {
 			running.Store(true)
 			<-ctx.Done()
 			running.Store(false)
 		})}.Run(t.Context())
 		synctest.Wait()
 		for _, is := range []bool{false, true, false} {
-			g.is.Store(is)
-			g.askMembers(t.Context())
+			g.hasPort.Store(is)
+			g.refreshPeerSettings(t.Context())
 			synctest.Wait()
 			assert.Equal(t, !is, running.Load())
 		}
@@ -162,7 +162,7 @@ func TestATaskRestsDuringAMoveWithoutPolling(t *testing.T) {
 		var running atomic.Bool
 		store := &machineStore{loneStore: loneStore{onemachine.New(t)}}
 		store.Apply(fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMove})
-		go unlessMoving(store, taskFunc(func(ctx context.Context) {
+		go unlessMigrating(store, taskFunc(func(ctx context.Context) {
 			running.Store(true)
 			<-ctx.Done()
 			running.Store(false)
@@ -178,7 +178,7 @@ func TestATaskRestsDuringAMoveWithoutPolling(t *testing.T) {
 }
 
 func TestASilentMemberKeepsItsEtcdPort(t *testing.T) {
-	var a agreement
+	var a settingsMonitor
 	open, closed, silent := cluster.Answer{Body: []byte(`{"etcdPort":true}`)}, cluster.Answer{Body: []byte(`{}`)}, cluster.Answer{Err: cluster.ErrNotTold}
 	for i, step := range []struct {
 		answers map[string]cluster.Answer

@@ -48,7 +48,7 @@ func (l *stopLog) Write(line []byte) (int, error) {
 	return l.Text.Write(line)
 }
 
-// stopped returns the parts that were stopped, in order.
+// stopped returns the components that were stopped, in order.
 func (l *stopLog) stopped() (parts []string) {
 	for _, found := range regexp.MustCompile(`stopping: part="?([^"\n]+)`).FindAllStringSubmatch(l.String(), -1) {
 		parts = append(parts, found[1])
