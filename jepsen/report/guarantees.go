@@ -39,11 +39,11 @@ var claims = []claim{
 		"kill, restart or power loss", faultIs("kill", "power-loss-one", "power-loss-all"), "acknowledged write", "make jepsen"},
 	{"A watch can resume on any node without a gap.", "W6", "W1 W2 W3 W4 W5 W7 W8 W9 W10",
 		"kill, restart, power loss or partition", faultIs("kill", "power-loss-one", "power-loss-all", "partition"), "watch event", "make jepsen"},
-	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "interrupted write", "make jepsen"},
+	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "unknown-outcome HTTP response", "make jepsen"},
 	{"A healthy holder keeps its Lease when one node fails.", "H1 H2", "",
 		"failure of one node", func(w history.Window) bool { return w.Family != "load" && w.Kind != "all-killed" }, "acknowledged write", "make holders"},
 	{"A healthy holder keeps its Lease while another user floods the cluster.", "H1", "", "flood", faultIs("load"), "acknowledged write", "make holders"},
-	{"The cluster serves again once a majority of the nodes is healthy.", "D5", "I1", "fault", anyFault, "acknowledged write", "make jepsen"},
+	{"The cluster serves again once a majority of the nodes is healthy.", "D5 I1", "", "fault", anyFault, "acknowledged write", "make jepsen"},
 }
 
 func anyFault(history.Window) bool { return true }
@@ -60,7 +60,7 @@ func exposure(h *history.History, r *Results) map[string]int {
 		if op := &h.Operations[i]; !history.Writes(op.F) && op.Served() {
 			n["read"]++
 		} else if history.Writes(op.F) && op.Outcome == history.Info && op.Answer != nil && op.Answer.Code != 0 {
-			n["interrupted write"]++ // without a response, the node had no chance to report a wrong outcome
+			n["unknown-outcome HTTP response"]++ // without a response, the node had no chance to report a wrong outcome
 		}
 	}
 	return n
@@ -73,7 +73,7 @@ func (r *Results) assess(h *history.History) {
 	var others []Guarantee
 	for _, c := range claims {
 		codes, all := strings.Fields(c.codes), strings.Fields(c.codes+" "+c.related)
-		faults := slices.DeleteFunc(slices.Clone(h.Windows), func(w history.Window) bool { return w.Effect == "" || !c.canBreak(w) })
+		faults := slices.DeleteFunc(slices.Clone(h.Windows), func(w history.Window) bool { return w.Error != "" || w.Effect == "" || !c.canBreak(w) })
 		for i, code := range all {
 			listed[code], hadFault[code] = true, hadFault[code] || i >= len(codes) || len(faults) > 0 && counts[c.unit] > 0
 		}
@@ -91,6 +91,8 @@ func (r *Results) assess(h *history.History) {
 			g.Evidence = "No " + c.fault + " was injected, or none had a visible effect."
 		case counts[c.unit] == 0:
 			g.Evidence = "The run had no " + c.unit + "."
+		case codes[0] == "H1" && slices.ContainsFunc(r.Results, func(c check.Result) bool { return c.More > 0 }):
+			g.Evidence, g.Command = "The run had too many violations to keep them all. See the table of lost Leases.", ""
 		case r.doubt() != "":
 			g.Evidence, g.Command = "No violation was found, but that proves nothing, because "+r.doubt(), ""
 		default:
@@ -117,20 +119,23 @@ func (r *Results) assess(h *history.History) {
 		r.Results[i].Unseen = slices.DeleteFunc(slices.Clone(result.Judges), func(code string) bool {
 			return !slices.Contains(result.Unseen, code) && (hadFault[code] || !listed[code])
 		})
+		if result.Verdict == check.Pass && len(r.Results[i].Unseen) == len(result.Judges) {
+			r.Results[i].Verdict = check.Unseen
+		}
 	}
 }
 
 // ran reports whether a checker had something to check for a code. The checker linear only repeats other checks, for some objects.
 func (r *Results) ran(code string) bool {
 	return slices.ContainsFunc(r.Results, func(c check.Result) bool {
-		return c.Checker != "linear" && slices.Contains(c.Judges, code) && !slices.Contains(c.Unseen, code)
+		return c.Checker != "linear" && c.Checked > 0 && slices.Contains(c.Judges, code) && !slices.Contains(c.Unseen, code)
 	})
 }
 
 // doubt returns why the absence of a violation proves nothing, or "" if it does.
 func (r *Results) doubt() string {
 	for _, f := range r.Findings() {
-		if f.Verdict != check.Broken {
+		if f.Verdict != check.Broken || f.Guarantee == "harness" {
 			return f.Sentence
 		}
 	}

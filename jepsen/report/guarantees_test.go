@@ -133,6 +133,22 @@ func TestAnInvalidRunProvesNoGuarantee(t *testing.T) {
 	assert.Equal(t, notChecked, r.status("V1"))
 }
 
+func TestNothingHoldsWithoutProof(t *testing.T) {
+	h := firstRun(t)
+	verdict := judged(h)
+	verdict.Results = append(verdict.Results, check.Result{Checker: "nodes", Judges: []string{"log"}, Verdict: check.Pass})
+	r := summarize(h, verdict, Run{})
+	assert.Equal(t, notChecked, r.status("log"), "no log was read")
+
+	verdict.Results[0].Findings = []check.Finding{{Guarantee: "harness", Verdict: check.Broken, Sentence: "porcupine disagrees"}}
+	assert.Equal(t, notChecked, guarantee(t, summarize(h, verdict, Run{}), "Reads are linearizable").Status)
+
+	verdict = judged(h)
+	h.Windows = nil
+	results := summarize(h, verdict, Run{}).Results
+	assert.Equal(t, check.Unseen, results[slices.IndexFunc(results, func(r check.Result) bool { return r.Checker == "liveness" })].Verdict)
+}
+
 func TestEveryViolationIsAtTheTop(t *testing.T) {
 	h := firstRun(t)
 	for _, p := range promises {
@@ -150,8 +166,9 @@ func TestFloodsAndNodeFailuresAreSeparateGuarantees(t *testing.T) {
 	flood := history.Window{Kind: "flood-lists", Fault: history.Fault{Family: "load", Effect: "lists"}}
 	kill := history.Window{Kind: "leader-killed", Fault: history.Fault{Family: "kill", Effect: "silent"}}
 	outage := history.Window{Kind: "all-killed", Fault: history.Fault{Family: "kill", Effect: "silent"}}
+	omitted := 0
 	statuses := func(lost string, windows ...history.Window) [2]string {
-		holders := check.Result{Checker: "holders", Judges: []string{"H1"}, Checked: 9}
+		holders := check.Result{Checker: "holders", Judges: []string{"H1"}, Checked: 9, More: omitted}
 		if lost != "" {
 			holders.Findings = []check.Finding{{Guarantee: "H1", Verdict: check.Broken, Sentence: "default-1 lost its Lease during " + lost}}
 		}
@@ -163,4 +180,6 @@ func TestFloodsAndNodeFailuresAreSeparateGuarantees(t *testing.T) {
 	assert.Equal(t, [2]string{notChecked, held}, statuses("", flood))
 	assert.Equal(t, [2]string{held, broken}, statuses("flood-lists-1", kill, flood))
 	assert.Equal(t, [2]string{broken, held}, statuses("leader-killed-1", kill, flood))
+	omitted = 1
+	assert.Equal(t, [2]string{broken, notChecked}, statuses("leader-killed-1", kill, flood), "the omitted loss may be of the flood")
 }
