@@ -121,7 +121,7 @@ func TestCostlyPatchesAreRefused(t *testing.T) {
 		"copies": {"json-patch+json", `[{"op":"add","path":"/x","value":[` + joined("1", 10_000) + "]}," +
 			joined(`{"op":"copy","from":"/x","path":"/y#"}`, 10) + "]", "100000 values"},
 		"moves": {"json-patch+json", `[{"op":"add","path":"/x","value":1},` +
-			joined(`{"op":"add","path":"/y","value":{}},{"op":"move","from":"/x","path":"/y/a"},{"op":"move","from":"/y","path":"/x"}`, 200) + "]", "may reach 100 levels"},
+			joined(`{"op":"add","path":"/y","value":{}},{"op":"move","from":"/x","path":"/y/a"},{"op":"move","from":"/y","path":"/x"}`, 200) + "]", "the limit is 100 levels"},
 		"insertions":      {"json-patch+json", `[{"op":"add","path":"/x","value":[]},` + joined(`{"op":"add","path":"/x/0","value":1}`, 2501) + "]", "is 2500"},
 		"values in a key": {"merge-patch+json", `{"metadata":{"managedFields":[{"fieldsV1":{"v:[` + strings.Repeat("{},", 100_000) + `1]":{}}}]}}`, "200000 brackets"},
 	} {

@@ -10,8 +10,8 @@ import (
 const lateAfter = time.Second
 
 var (
-	lagDesc  = prometheus.NewDesc("leasehold_watch_lag_seconds", "Lag of the slowest watch: the age of the oldest applied change that it has not yet written to its connection, in seconds. 0 if no watch lags.", nil, nil)
-	lateDesc = prometheus.NewDesc("leasehold_watches_late", "Open watches whose lag, as in leasehold_watch_lag_seconds, is above 1 second.", nil, nil)
+	lagDesc  = prometheus.NewDesc("leasehold_watch_lag_seconds", "Lag of the slowest watch: the age of the oldest applied change not yet sent to the watching client, in seconds. 0 if no watch lags.", nil, nil)
+	lateDesc = prometheus.NewDesc("leasehold_watches_late", "Open watches that are more than 1 second behind in sending changes to their client.", nil, nil)
 )
 
 // newDelivery returns the metric of how late readers send changes. The time of a change starts when the Follower finds it in the history,
@@ -20,7 +20,7 @@ var (
 func newDelivery() prometheus.Histogram {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "leasehold_watch_delivery_seconds",
-		Help:    "Latency from matching a change to a watch until it is written to the connection, in seconds. Changes sent in one write count as one.",
+		Help:    "Time from when a watch picks up a change until the change is written to the client's connection, in seconds. Changes sent in one write count as one.",
 		Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
 	})
 }

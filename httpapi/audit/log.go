@@ -45,7 +45,7 @@ func NewLog(out io.WriteCloser, logger hclog.Logger) *Log {
 	return &Log{
 		out: out, logger: logger, wake: make(chan struct{}, 1), limit: maxPending,
 		events: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "leasehold_audit_events_total", Help: "Audit events, dropped ones included.",
+			Name: "leasehold_audit_events_total", Help: "Audit events generated, including those that were dropped.",
 		}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "leasehold_audit_dropped_total", Help: "Audit events dropped because writing the file was too slow or failed.",

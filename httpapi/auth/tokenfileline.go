@@ -15,7 +15,7 @@ func readRecord(line string, first bool) (fields, warnings []string, err error) 
 	switch {
 	case strings.HasPrefix(record, "#"):
 		if err == nil && checkRecord(fields) == nil {
-			warnings = []string{"treated as a comment because it starts with #; if that is part of the token, put the token in quotes"}
+			warnings = []string{"treated as a comment because it starts with #; if the # is part of the token, put the token in quotes"}
 		}
 		return nil, warnings, nil
 	case err != nil:

@@ -61,7 +61,7 @@ func TestATokenMayBeginWithAHash(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, tokens.user("#secret"))
 	assert.Equal(t, "bob", tokens.user("#other").Name)
-	assert.Equal(t, []string{"line 1: treated as a comment because it starts with #; if that is part of the token, put the token in quotes"}, warnings)
+	assert.Equal(t, []string{"line 1: treated as a comment because it starts with #; if the # is part of the token, put the token in quotes"}, warnings)
 }
 
 func TestGroupsWithoutQuotesAreWarnedOf(t *testing.T) {

@@ -81,11 +81,11 @@ func (k Keyspace) parse(key []byte) (*table, fsm.Key, error) {
 		}
 		namespace, name, _ := strings.Cut(t.path(text), "/")
 		if t.values != nil && (namespace == "" || name == "" || strings.Contains(name, "/")) {
-			return nil, fsm.Key{}, fmt.Errorf("key %.300q is not %sNAMESPACE/NAME", key, t.prefix)
+			return nil, fsm.Key{}, fmt.Errorf("key %.300q does not have the form %sNAMESPACE/NAME", key, t.prefix)
 		}
 		return t, fsm.Key{Resource: t.resource, Namespace: namespace, Name: name}, nil
 	}
-	return nil, fsm.Key{}, fmt.Errorf("key %.300q is not under %s: override only resources of coordination.k8s.io, and give kube-apiserver and Leasehold the same --etcd-prefix",
+	return nil, fsm.Key{}, fmt.Errorf("key %.300q is not under %s: list only resources of coordination.k8s.io in --etcd-servers-overrides, and give kube-apiserver and Leasehold the same --etcd-prefix",
 		key, strings.Join(k.Prefixes(), " or "))
 }
 

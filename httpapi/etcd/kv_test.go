@@ -107,7 +107,7 @@ func TestRefusedTransactionsNameTheCauseAndWriteNothing(t *testing.T) {
 		request *pb.TxnRequest
 		want    string
 	}{
-		{with([]byte("k8s:enc:aescbc:v1:key:...")), "InvalidArgument desc = leases must not be encrypted: use the identity provider for them in kube-apiserver's --encryption-provider-config"},
+		{with([]byte("k8s:enc:aescbc:v1:key:...")), "InvalidArgument desc = leases must not be encrypted: use the identity provider for this resource in kube-apiserver's --encryption-provider-config"},
 		{with([]byte(`{"kind":"Lease"}`)), "--storage-media-type=application/vnd.kubernetes.protobuf"},
 		{with([]byte("k8s\x00\xff")), "InvalidArgument"},
 		{with(media.AppendEnveloped(nil, "v1", "Pod", nil)), `is a "Pod", not a Lease`},

@@ -42,7 +42,7 @@ var errHeldBack = rpctypes.ErrGRPCRequestTooManyRequests
 
 func newLimits(c *Config) *limits {
 	report := share.NewReport(prometheus.CounterOpts{
-		Name: "leasehold_etcd_held_back_total", Help: "Calls on the etcd port that were rejected because their class (small calls, large reads or large writes) exceeded its fair share, by limit.",
+		Name: "leasehold_etcd_held_back_total", Help: "Calls on the etcd port that were rejected because of overload, by the limit reached: requests (calls in flight), bodies (bytes of values in memory), large-writes (concurrent large writes) or processors (CPUs for large reads).",
 	}, c.Logger)
 	queue := max(1, c.MaxInFlight/4) // these claims hold places, and leave half to small calls
 	return &limits{

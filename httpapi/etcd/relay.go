@@ -26,7 +26,7 @@ type relay struct {
 }
 
 var errCandidates = status.Error(codes.FailedPrecondition,
-	"LeaseCandidates are not part of this migration: override only coordination.k8s.io/leases, or run `leasehold move start --lease-candidates`")
+	"LeaseCandidates are not part of this migration: list only coordination.k8s.io/leases in --etcd-servers-overrides, or run `leasehold move start --lease-candidates`")
 
 func (r relay) txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
 	key := request.Compare[0].Key

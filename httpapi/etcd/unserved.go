@@ -30,7 +30,7 @@ var instead = map[string]string{
 	"Downgrade":     "run `leasehold snapshot save`, then `leasehold snapshot restore` with the earlier release",
 
 	"/etcdserverpb.Auth":  "clients are authenticated by their certificates; see `leasehold serve --etcd-client-names`",
-	"/etcdserverpb.Lease": "etcd leases, locks and elections are unrelated to Kubernetes Leases; to list those, run `leasehold leases`",
+	"/etcdserverpb.Lease": "etcd leases, locks and elections are unrelated to Kubernetes Leases; to list Kubernetes Leases, run `leasehold leases`",
 }
 
 // registerUnserved adds the services of which no call is served, so that explainUnserved sees their calls. A handler for unknown services

@@ -33,7 +33,7 @@ func newEnvelope(kind object.Kind) *envelope {
 // open returns the object in a value. It refuses a value that the HTTP API could not serve under key, or that append would not return.
 func (e *envelope) open(key fsm.Key, value []byte) (*fsm.Object, error) {
 	if bytes.HasPrefix(value, []byte("k8s:enc:")) {
-		return nil, fmt.Errorf("%s must not be encrypted: use the identity provider for them in kube-apiserver's --encryption-provider-config", key.Resource)
+		return nil, fmt.Errorf("%s must not be encrypted: use the identity provider for this resource in kube-apiserver's --encryption-provider-config", key.Resource)
 	}
 	inner, isProtobuf := bytes.CutPrefix(value, []byte("k8s\x00"))
 	if !isProtobuf {
@@ -66,7 +66,7 @@ func (e *envelope) open(key fsm.Key, value []byte) (*fsm.Object, error) {
 		data = storedas.Add(data, unknown.GroupVersionKind().Version)
 	}
 	if !bytes.Equal(e.append(make([]byte, 0, len(value)), data), value) {
-		return nil, fmt.Errorf("value of %s cannot be stored unchanged: its envelope must contain only a version, a kind and the object", key)
+		return nil, fmt.Errorf("value of %s cannot be stored unchanged: its protobuf envelope (runtime.Unknown) must contain only apiVersion, kind and the raw object", key)
 	}
 	return &fsm.Object{Key: key, UID: string(o.GetUID()), Data: data}, nil
 }

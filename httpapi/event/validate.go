@@ -138,7 +138,7 @@ func validateStorable(e *corev1.Event) field.ErrorList {
 		found = append(found, object.ValidateTime(&e.Series.LastObservedTime, field.NewPath("series.lastObservedTime"))...)
 	}
 	if !AboutLease(e) {
-		found = append(found, field.Forbidden(field.NewPath("involvedObject"), "must remain a Lease: Leasehold stores only Events about Leases"))
+		found = append(found, field.Forbidden(field.NewPath("involvedObject"), "must refer to a Lease: Leasehold stores only Events about Leases"))
 	}
 	if size := e.Size(); size > MaxBytes {
 		found = append(found, field.Forbidden(field.NewPath("message"),

@@ -46,7 +46,7 @@ func setsFit(entries []metav1.ManagedFieldsEntry) error {
 		}
 	}
 	if marks > maxSetMarks {
-		return fmt.Errorf("%w: more than %d brackets, commas and escapes in fieldsV1", ErrTooManyEntries, maxSetMarks)
+		return fmt.Errorf("%w: managedFields[].fieldsV1 is too complex, with more than %d brackets, commas and escapes", ErrTooManyEntries, maxSetMarks)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func requirements(text string) ([]sharding.ShardRangeRequirement, error) {
 		return nil, fmt.Errorf("the selector has %d bytes, which exceeds the limit of %d", len(text), maxBytes)
 	}
 	if len(text) > maxFreeForm && !plainRanges.MatchString(text) {
-		return nil, fmt.Errorf("a selector of more than %d bytes must consist of valid shardRange() calls joined by ||, without parentheses around them, comments or escapes", maxFreeForm)
+		return nil, fmt.Errorf("a selector of more than %d bytes must consist of valid shardRange() calls joined by ||, with no comments, escapes or grouping parentheses", maxFreeForm)
 	}
 	parsed, err := apiserver.Parse(text)
 	if err != nil {

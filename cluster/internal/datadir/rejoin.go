@@ -57,7 +57,7 @@ func rejoinOf(dir, id string) (*Rejoin, error) {
 		return nil, err
 	}
 	if word.ID != id {
-		return nil, fmt.Errorf("%s says that the directory was prepared for node %s", filepath.Join(dir, rejoinFile), word.ID)
+		return nil, fmt.Errorf("%s says that the directory was prepared for node %s by `leasehold repair`, so no other node can use it", filepath.Join(dir, rejoinFile), word.ID)
 	}
 	return word, nil
 }

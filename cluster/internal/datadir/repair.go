@@ -96,15 +96,15 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 		return err
 	}
 	if r.begun != nil && r.begun.ID != r.id {
-		return fmt.Errorf("%s says that the directory was prepared for node %s", filepath.Join(r.dir, rejoinFile), r.begun.ID)
+		return fmt.Errorf("%s says that the directory was prepared for node %s by `leasehold repair`, so no other node can use it", filepath.Join(r.dir, rejoinFile), r.begun.ID)
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
 		if claimant := claimantIn(r.dir); claimant != "" {
-			r.fault, r.known = fmt.Errorf("the restored state was not used, because %s was already running", claimant), r.recall()
+			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s was already running, and its data takes precedence", claimant), r.recall()
 			return nil
 		}
-		return fmt.Errorf("%s exists: the directory was prepared for a new cluster, which the node will create when it next starts; "+
-			"to rejoin the existing cluster instead, use --config and --abandon-recovery, or move the directory aside and repair an empty one", seed)
+		return fmt.Errorf("%s exists: a restore or recovery prepared the directory for a new cluster, which the node will create when it next starts. "+
+			"To rejoin the existing cluster instead, use --config and --abandon-recovery, or move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {
 		r.owner = raftstore.OwnerOf(r.dir)

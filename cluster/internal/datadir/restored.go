@@ -31,7 +31,7 @@ func Restore(dir string, state *fsm.State, revision uint64, manifest backup.Mani
 	}
 	for _, entry := range entries {
 		if name := entry.Name(); name != restoredFile+".tmp" && !ofVolume(name) { // an interrupted restore leaves the first
-			return fmt.Errorf("%s is not empty: it contains %s; restore into a new directory, and give all other members new directories too, or they would continue with their old data", dir, name)
+			return fmt.Errorf("%s is not empty: it contains %s. Restore into a new directory. Give all other members new directories too, or they would continue with their old data", dir, name)
 		}
 	}
 	return writeRestored(filepath.Join(dir, restoredFile), state, revision, manifest)

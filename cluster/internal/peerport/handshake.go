@@ -12,7 +12,7 @@ var (
 	// ErrNotMember says that this node knows no such member. It may lag behind its cluster.
 	ErrNotMember = errors.New("not a member of the cluster")
 	// ErrWrongPeer says that another node than the one that was dialed proved itself at the other end.
-	ErrWrongPeer = errors.New("certificate names another node")
+	ErrWrongPeer = errors.New("the peer's certificate names another node than expected")
 
 	errNoAddress = errors.New("no peer address is known for this member")
 )
@@ -29,7 +29,7 @@ type Handshaker interface {
 func (p *Port) verifyCaller(protocol string, names []string) (string, error) {
 	switch protocol {
 	case "":
-		return "", errors.New("the peer did not request a protocol")
+		return "", errors.New("the peer did not request an application protocol (ALPN) in the TLS handshake")
 	case protocolJoin:
 		return "", accepts(names, "")
 	}
@@ -50,11 +50,11 @@ func (p *Port) identify(names []string) (string, error) {
 	}
 	switch len(members) {
 	case 0:
-		return "", fmt.Errorf("%v: %w", names, ErrNotMember)
+		return "", fmt.Errorf("peer with a certificate for %v: %w", names, ErrNotMember)
 	case 1:
 		return members[0], nil
 	}
-	return "", fmt.Errorf("certificate names several members: %v", members)
+	return "", fmt.Errorf("the peer's certificate must identify one member, but names several members: %v", members)
 }
 
 // accepts returns nil if the names of a verified certificate include id, or any node if id is "".

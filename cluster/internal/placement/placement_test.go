@@ -65,7 +65,7 @@ func TestAnEmptyDirectoryHasNotMoved(t *testing.T) {
 func TestNodesThatMoveTogetherMustListEveryMember(t *testing.T) {
 	start := Start{ID: "a", Advertise: "a2", HasData: true, Given: at("a2 b2 c1"), Stored: at("a1 b1 d1 e1"), Last: Record{Advertise: "a1", Given: at("a1 b1 c1")}}
 	_, err := start.Decide(false)
-	assert.ErrorContains(t, err, "add d=d1,e=e1,")
+	assert.ErrorContains(t, err, "add d=d1,e=e1.")
 }
 
 func TestAMemberOfAClonedClusterMovesLikeAnyOther(t *testing.T) {

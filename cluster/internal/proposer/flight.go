@@ -226,7 +226,7 @@ func (r *Proposer) acceptOpening(s *session, result fsm.Result) {
 // replaceSession replaces a session that the machine has rejected, unless that was done already.
 func (r *Proposer) replaceSession(rejected *session, result fsm.Result) {
 	if rejected == r.session {
-		r.config.Logger.Warn("session expired, opening a new one", "revision", result.Revision)
+		r.config.Logger.Warn("this node's session for deduplicating retried writes has expired; opening a new one", "revision", result.Revision)
 		r.session = newSession()
 	}
 }

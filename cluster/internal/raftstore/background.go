@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errNotWritten = errors.New("the entries were not written to the local disk")
+var errNotWritten = errors.New("the Raft log entries were not written to the local disk")
 
 // BackgroundLog lets a leader write its own disk while it sends entries to the followers (Ongaro's thesis, 10.2.1). The
 // library sends only after StoreLogs has returned, and counts the leader towards the quorum from then on.

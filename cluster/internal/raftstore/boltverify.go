@@ -152,7 +152,7 @@ func verifyNames(conf map[string][]byte) error {
 	for name := range conf {
 		for _, known := range known {
 			if differing(name, known) == 1 {
-				return fmt.Errorf("found key %q, expected %s: %w", name, known, ErrDamaged)
+				return fmt.Errorf("found the key %q, which looks like a corrupted form of %s: %w", name, known, ErrDamaged)
 			}
 		}
 	}

@@ -39,10 +39,10 @@ func (o Options) migrate(dir string, old *boltdb.BoltStore, logger hclog.Logger)
 		return next.StoreLog(&raft.Log{Index: 1, Data: []byte("a later version has moved the log to the directory " + SegmentDir)})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("migrate the log of %s to segments: %w", path, err)
+		return nil, fmt.Errorf("failed to convert the Raft log in %s to segment files: %w", path, err)
 	}
 	if copied > 0 {
-		logger.Info("migrated the log to segments; older versions can no longer open this data directory", "entries", copied)
+		logger.Info("migrated the log to segments, the new Raft log format; older versions can no longer open this data directory", "entries", copied)
 	}
 	return open(path)
 }

@@ -39,7 +39,7 @@ func readFrame(r *bufio.Reader) (frame, error) {
 	}
 	size := binary.BigEndian.Uint32(header[:])
 	if size < frameHeader-4 || size > maxFrame {
-		return frame{}, fmt.Errorf("invalid frame size of %d bytes", size)
+		return frame{}, fmt.Errorf("invalid frame size of %d bytes on a peer connection", size)
 	}
 	f := frame{call: binary.BigEndian.Uint64(header[4:]), kind: header[12], payload: make([]byte, size-(frameHeader-4))}
 	_, err := io.ReadFull(r, f.payload)
@@ -63,7 +63,7 @@ func ReadHello(r *bufio.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if f.kind != kindHello {
-		return nil, fmt.Errorf("expected a hello frame, got a frame of kind %d", f.kind)
+		return nil, fmt.Errorf("the peer did not start with a handshake (hello) frame, but with a frame of kind %d", f.kind)
 	}
 	return f.payload, nil
 }

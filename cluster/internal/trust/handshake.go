@@ -10,8 +10,8 @@ import (
 // Reasons to reject a connection. None of them is a verdict that makes the rejected node exit.
 var (
 	ErrOtherCluster   = errors.New("the two nodes belong to different clusters, as after a restore or the loss of a data directory")
-	ErrOtherDirectory = errors.New("the calling peer has a different data directory on record for this node")
-	ErrNotIncarnation = errors.New("the cluster has a different data directory on record for this node ID")
+	ErrOtherDirectory = errors.New("the calling peer has a different data directory on record for this node, so this node's directory may have been wiped or replaced")
+	ErrNotIncarnation = errors.New("the cluster has a different data directory on record for this node ID, so the node's directory may have been wiped or replaced")
 )
 
 // Handshake is what this node and the peer with an ID say about themselves and about each other.

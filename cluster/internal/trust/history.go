@@ -8,12 +8,12 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
 )
 
-var errDiverged = errors.New("a member was started from an older copy of its data directory, such as a disk image, and acknowledged writes may be missing on either side: " +
-	"keep all data directories, and see \"After a revert to a disk image\" in docs/reference/disk-images.md")
+var errDiverged = errors.New("a member was started from an older copy of its data directory, such as a disk image, so some members may lack acknowledged writes. " +
+	"Keep all data directories, and see \"After a revert to a disk image\" in docs/reference/disk-images.md")
 
 // ConflictWith returns the error for a committed log that conflicts with that of the named members.
 func ConflictWith(members string) error {
-	return fmt.Errorf("the committed log conflicts with that of %s: %w", members, errDiverged)
+	return fmt.Errorf("this node's committed log conflicts with that of %s: %w", members, errDiverged)
 }
 
 // Agreement is how a node stands to a member after they have compared their committed logs.
@@ -62,7 +62,7 @@ func CheckCandidate(logEnd lineage.Point, recent map[string]Contact, voters []st
 			continue
 		}
 		if votersLost(holder, recent, voters) {
-			return fmt.Errorf("a candidate lacks entry %d, which %s has applied; if this persists, %w", holder.Committed.Index, id, errDiverged)
+			return fmt.Errorf("a candidate lacks entry %d, which %s has applied. If this persists, %w", holder.Committed.Index, id, errDiverged)
 		}
 		err = ErrCandidateBehind
 	}

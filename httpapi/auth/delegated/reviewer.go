@@ -23,7 +23,7 @@ const (
 	firstRetry    = 500 * time.Millisecond
 )
 
-var errNoAnswer = errors.New("timed out waiting for a response")
+var errNoAnswer = errors.New("timed out waiting for a response to the SubjectAccessReview")
 
 type (
 	digest = [sha256.Size]byte                         // of a review's spec

@@ -41,7 +41,7 @@ type KeysError struct {
 	Err    error
 }
 
-func (e *KeysError) Error() string { return fmt.Sprintf("keys of %s: %s", e.Issuer, e.Err) }
+func (e *KeysError) Error() string { return fmt.Sprintf("JWT signing keys of %s: %s", e.Issuer, e.Err) }
 
 func (e *KeysError) Unwrap() error { return e.Err }
 
@@ -86,7 +86,7 @@ func Parse(data []byte, keys map[string][]byte) (*Config, error) {
 			continue
 		}
 		if issuer.Issuer.DiscoveryURL != "" {
-			return nil, field.Forbidden(path.Child("discoveryURL"), "the keys of this issuer come from --jwks-file")
+			return nil, field.Forbidden(path.Child("discoveryURL"), "must not be set, because the keys of this issuer come from --jwks-file")
 		}
 		set, err := readKeys(jwks)
 		if err != nil {

@@ -43,7 +43,7 @@ func (c *Config) Warnings() []string {
 	var found []string
 	for i, issuer := range c.JWT {
 		if groups := issuer.ClaimMappings.Groups; groups.Claim != "" && prefix(groups) == "" && len(issuer.UserValidationRules) == 0 {
-			found = append(found, fmt.Sprintf("jwt[%d]: %s can put any user into system:masters: give the groups a prefix, or add userValidationRules", i, issuer.Issuer.URL))
+			found = append(found, fmt.Sprintf("jwt[%d]: the issuer %s can put any user into system:masters: give the groups a prefix, or add userValidationRules", i, issuer.Issuer.URL))
 		}
 	}
 	return found

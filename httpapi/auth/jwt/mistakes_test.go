@@ -37,7 +37,7 @@ func TestAnIssuerThatDecidesWhoIsMasterIsWarnedOf(t *testing.T) {
 	without := strings.ReplaceAll(login, `groups, prefix: "login:"`, `groups, prefix: ""`)
 	config, err = jwt.Parse([]byte(without), nil)
 	require.NoError(t, err)
-	assert.Equal(t, []string{"jwt[0]: https://login.example can put any user into system:masters: give the groups a prefix, or add userValidationRules"}, config.Warnings())
+	assert.Equal(t, []string{"jwt[0]: the issuer https://login.example can put any user into system:masters: give the groups a prefix, or add userValidationRules"}, config.Warnings())
 	config, err = jwt.Parse([]byte(without+`  userValidationRules: [{expression: "!user.groups.exists(g, g.startsWith('system:'))"}]`), nil)
 	require.NoError(t, err)
 	assert.Empty(t, config.Warnings())

@@ -10,7 +10,7 @@ import (
 // claimWaiters bounds how many requests are waiting for the distributed claims of one issuer's tokens.
 const claimWaiters = 512
 
-var errTooManyClaims = errors.New("too many requests are waiting for the distributed claims of the issuer")
+var errTooManyClaims = errors.New("too many requests are waiting to fetch OIDC distributed claims from the issuer")
 
 // places bounds how many tokens of an issuer are checked at once. If all places are taken, a new token gets the place of the token
 // that has waited longest. Tokens without distributed claims do not wait, so they do not lose their place.

@@ -101,7 +101,7 @@ func (r *remoteKeys) health() error {
 	if r.keys() != nil {
 		return nil
 	}
-	cause := errors.New("its signing keys have not been fetched yet")
+	cause := errors.New("the issuer's signing keys have not been fetched yet")
 	if fault := r.fault.Load(); fault != nil {
 		cause = *fault
 	}
@@ -195,7 +195,7 @@ func (r *remoteKeys) fetch(client *http.Client) (*keySet, error) {
 	known := published.usable()
 	if len(known.keys) == 0 {
 		r.url = "" // as above
-		return nil, fmt.Errorf("%s: no usable key", url)
+		return nil, fmt.Errorf("%s: no usable key for verifying JWT signatures", url)
 	}
 	if client == r.scheduled { // the other one replaces Cache-Control
 		r.interval.Store(int64(refreshInterval(header)))

@@ -28,7 +28,7 @@ func validateMeta(meta metav1.Object, namespaced bool) field.ErrorList {
 	found = append(found, filledIn(path.Child("name"), meta.GetName())...)
 	switch {
 	case namespaced && meta.GetNamespace() == "":
-		found = append(found, field.Required(path.Child("namespace"), "must be set in the file, since there is no default from -n, a context or kustomize"))
+		found = append(found, field.Required(path.Child("namespace"), "must be set in the file: unlike kubectl, Leasehold applies no default namespace"))
 	case textfile.Placeholder(meta.GetNamespace()) != "":
 		found = append(found, filledIn(path.Child("namespace"), meta.GetNamespace())...)
 	case namespaced:

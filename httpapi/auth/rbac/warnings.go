@@ -36,7 +36,7 @@ func (m *Manifests) warnings(all *Manifests) []string {
 	aggregation := newAggregation(all.ClusterRoles)
 	for _, one := range m.ClusterRoles {
 		if one.Object.AggregationRule != nil && aggregation.overruled(one.Object) {
-			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its aggregationRule replaces its own rules, and the selected roles grant less: add the missing roles, or remove the aggregationRule", one.Source, one.Object.Name))
+			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its aggregationRule replaces its own rules with those of the selected ClusterRoles, which grant fewer permissions. Add the missing ClusterRoles, or remove the aggregationRule", one.Source, one.Object.Name))
 		}
 		found = append(found, ruleWarnings(one.Source, fmt.Sprintf("ClusterRole %q", one.Object.Name), one.Object.Rules)...)
 	}
@@ -167,7 +167,7 @@ func ruleFaults(rule *rbacv1.PolicyRule) []string {
 		}
 	}
 	if len(rule.ResourceNames) > 0 && slices.Contains(rule.Verbs, "create") {
-		found = append(found, "create has no effect with resourceNames, because a new object has no name yet: put it in a separate rule")
+		found = append(found, "create has no effect with resourceNames, because a new object has no name yet: put create in a separate rule without resourceNames")
 	}
 	return found
 }

@@ -23,7 +23,7 @@ func TestRulesThatMeanNothingAreWarnedOf(t *testing.T) {
 		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [read]}":                                    `the verb "read" does not apply to Leases: use one of get, list, watch, create, update, patch, delete, deletecollection`,
 		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [updaet]}":                                  `there is no verb "updaet": did you mean "update"?`,
 		"{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [GET]}":                                     `there is no verb "GET": did you mean "get"?`,
-		"{apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [scheduler], verbs: [get, create]}": "create has no effect with resourceNames, because a new object has no name yet: put it in a separate rule",
+		"{apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [scheduler], verbs: [get, create]}": "create has no effect with resourceNames, because a new object has no name yet: put create in a separate rule without resourceNames",
 		"{nonResourceURLs: [/metrics], verbs: [get]}":                                                               "",
 	} {
 		p := policy(t, "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: r}\nrules:\n- "+rule)

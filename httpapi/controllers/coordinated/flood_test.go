@@ -58,7 +58,7 @@ func TestDeadCandidatesDoNotFloodTheLog(t *testing.T) {
 		_ = New(w, byController{w}, w.metrics, hclog.New(&hclog.LoggerOptions{Output: &log})).Run(ctx)
 		assert.GreaterOrEqual(t, w.count("elections", "trouble", "no_answer"), dead)
 		assert.Equal(t, dead, w.count("removed", "done"))
-		assert.True(t, strings.Contains(log.String(), "[WARN]  cannot elect a leader: no candidate is responding: lease=x/dead-"))
+		assert.True(t, strings.Contains(log.String(), "[WARN]  cannot elect a leader for a Lease: no candidate is responding: lease=x/dead-"))
 		assert.Less(t, strings.Count(log.String(), "\n"), dead)
 	})
 }

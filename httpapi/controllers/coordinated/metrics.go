@@ -24,13 +24,13 @@ func NewMetrics() *Metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_coordinated_" + name, Help: help})
 	}
 	m := &Metrics{
-		elections: vector("elections_total", "Decisions of coordinated elections: elected, preferred (preferredHolder set), cleared (preferredHolder removed) or ended (Lease deleted). "+
-			"The outcome is done, refused (conflict) or failed. A blocked election has decision=trouble, and the outcome no_answer or strategies_disagree.", "decision", "outcome"),
-		pings: vector("pings_total", "Pings of candidates by outcome: sent, refused (conflict) or failed. A sent ping is later also counted as answered or silent (no response).", "outcome"),
-		removed: vector("candidates_removed_total", "Deletions of expired candidates by outcome: done, refused (the candidate was renewed first) or failed.",
+		elections: vector("elections_total", "Decisions in coordinated leader election. The decision is elected (holder set), preferred (preferredHolder set), cleared (preferredHolder removed) or ended (Lease deleted). "+
+			"The outcome is done, refused (write conflict) or failed. If no holder can be elected, the decision is trouble, and the outcome is no_answer (no candidate responds) or strategies_disagree (candidates request different strategies).", "decision", "outcome"),
+		pings: vector("pings_total", "Liveness pings of LeaseCandidates (writes of spec.pingTime), by outcome: sent, refused (write conflict) or failed. Each sent ping is counted again later, as answered or silent (no response).", "outcome"),
+		removed: vector("candidates_removed_total", "Deletions of expired LeaseCandidates, by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),
-		leases: gauge("leases", "Leases whose holders this node elects; 0 unless it is the leader."),
-		known:  gauge("candidates", "LeaseCandidates known to this node; 0 unless it is the leader."),
+		leases: gauge("leases", "Leases under coordinated leader election. 0 unless this node is the Raft leader."),
+		known:  gauge("candidates", "LeaseCandidates known to this node. 0 unless this node is the Raft leader."),
 	}
 	// A trouble is counted once, and Prometheus sees no increase in a series that begins at 1.
 	m.elections.WithLabelValues("trouble", "no_answer")
@@ -92,9 +92,9 @@ func (c *Controller) tell(e *election, d *decision, now time.Time) {
 	switch d.trouble {
 	case disagree:
 		c.metrics.elections.WithLabelValues("trouble", "strategies_disagree").Inc()
-		c.limitedLogger().Warn("cannot elect a leader until the candidates of the newest version request the same strategy", "lease", lease)
+		c.limitedLogger().Warn("cannot elect a leader for a Lease until its LeaseCandidates with the newest version request the same strategy", "lease", lease)
 	case noAnswer:
 		c.metrics.elections.WithLabelValues("trouble", "no_answer").Inc()
-		c.limitedLogger().Warn("cannot elect a leader: no candidate is responding", "lease", lease, "candidates", len(e.contenders))
+		c.limitedLogger().Warn("cannot elect a leader for a Lease: no candidate is responding", "lease", lease, "candidates", len(e.contenders))
 	}
 }

@@ -38,13 +38,13 @@ func (c *Controller) perform(ctx context.Context, a action) {
 	lease := a.key.Namespace + "/" + a.key.Name
 	switch {
 	case outcome == "refused":
-		c.logger.Debug("write skipped because of a concurrent change", "doing", a.deed.String(), "of", lease)
+		c.logger.Debug("coordinated leader election: write skipped because of a concurrent change", "doing", a.deed.String(), "of", lease)
 	case outcome == "failed":
-		c.limitedLogger().Warn("write failed; will retry", "doing", a.deed.String(), "of", lease, "error", err)
+		c.limitedLogger().Warn("coordinated leader election: write failed; will retry", "doing", a.deed.String(), "of", lease, "error", err)
 	case a.deed == ping:
 		c.logger.Debug("pinged a candidate", "candidate", lease)
 	case a.deed == elect:
-		c.logger.Info("elected", "lease", lease, "holder", a.candidate, "before", a.before, "strategy", a.strategy)
+		c.logger.Info("elected a holder for a Lease", "lease", lease, "holder", a.candidate, "before", a.before, "strategy", a.strategy)
 	case a.deed == prefer:
 		c.logger.Info("asked the holder to yield to a better candidate", "lease", lease, "holder", a.before, "preferred", a.candidate)
 	case a.deed == clearP:
@@ -52,7 +52,7 @@ func (c *Controller) perform(ctx context.Context, a action) {
 	case a.deed == end:
 		c.limitedLogger().Info("deleted a lease that has no candidates and no holder", "lease", lease, "last holder", a.before)
 	case a.deed == remove:
-		c.limitedLogger().Info("removed a candidate that was not renewed", "candidate", lease, "for", RemoveAfter)
+		c.limitedLogger().Info("deleted a LeaseCandidate that was not renewed", "candidate", lease, "for", RemoveAfter)
 	}
 }
 

@@ -197,7 +197,7 @@ func TestRulesAreReadStrictly(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []Rule{{Namespace: "a", Age: time.Minute, Dry: true}, {Namespace: "kube-node-lease", Age: 24 * time.Hour, Dry: true}}, rules)
 	for pair, want := range map[[2]string]string{
-		{"a", "soon"}: `a: time: invalid duration "soon"`, {"a", "59s"}: "a: 59s is less than the minimum of 1m0s", {"A b", "1h"}: `"A b" is not a valid namespace name`, {"", "1h"}: `"" is not a valid`,
+		{"a", "soon"}: `a: time: invalid duration "soon"`, {"a", "59s"}: "a: the age 59s is less than the minimum of 1m0s", {"A b", "1h"}: `"A b" is not a valid namespace name`, {"", "1h"}: `"" is not a valid`,
 	} {
 		_, err := ParseRules(map[string]string{pair[0]: pair[1]}, false)
 		assert.ErrorContains(t, err, want)

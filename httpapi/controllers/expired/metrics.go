@@ -12,10 +12,10 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	return &Metrics{
 		removals: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "leasehold_expired_collected_total", Help: "Attempts to delete expired Leases, by outcome: removed, marked (waiting for finalizers), overtaken (the Lease changed first) or failed.",
+			Name: "leasehold_expired_collected_total", Help: "Attempts to delete expired Leases, by outcome: removed, marked (waiting for finalizers), overtaken (the Lease was updated before the deletion) or failed.",
 		}, []string{"namespace", "outcome"}),
 		due: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "leasehold_expired_due", Help: "Expired Leases that were due for deletion in the last scan, by namespace. Only the leader reports it.",
+			Name: "leasehold_expired_due", Help: "Expired Leases that were due for deletion in the last scan, by namespace. Only the leader reports this metric.",
 		}, []string{"namespace"}),
 	}
 }

@@ -60,7 +60,7 @@ func ParseRules(pairs map[string]string, dry bool) ([]Rule, error) {
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", namespace, err)
 		case age < MinAge:
-			return nil, fmt.Errorf("%s: %s is less than the minimum of %s", namespace, age, MinAge)
+			return nil, fmt.Errorf("%s: the age %s is less than the minimum of %s", namespace, age, MinAge)
 		}
 		rules = append(rules, Rule{Namespace: namespace, Age: age, Dry: dry})
 	}

@@ -67,13 +67,13 @@ func (t *tally) value(size int) {
 	case t.values > MaxValues:
 		t.err = exceeded("more than %d values", MaxValues)
 	case t.bytes > MaxBytes:
-		t.err = exceeded("its keys and values expand to more than %d bytes", MaxBytes)
+		t.err = exceeded("the decoded keys and values expand to more than %d bytes", MaxBytes)
 	case in.isMap && in.members > MaxKeys:
 		t.err = exceeded("more than %d keys in one map", MaxKeys)
 	case in.members > MaxElements:
 		t.err = exceeded("more than %d elements in one list", MaxElements)
 	case t.nested > MaxNested:
-		t.err = exceeded("too much deeply nested data: more than %d bytes when each value is weighted by its depth and its parent keys", MaxNested)
+		t.err = exceeded("too much deeply nested data (the limit is %d bytes, counting each value once per nesting level, plus its parent keys)", MaxNested)
 	}
 }
 

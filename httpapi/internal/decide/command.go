@@ -39,7 +39,7 @@ func (n *Next) Command(key fsm.Key, present *fsm.Object) (command fsm.Command, e
 func (k *Kind) rewritable(present *fsm.Object) error {
 	if _, version := storedas.Cut(present.Data); version != "" && !slices.Contains(k.Versions, version) {
 		return apierrors.NewForbidden(k.Resource, present.Key.Name,
-			fmt.Errorf("it is stored as version %.40q, which Leasehold cannot write: change it through kube-apiserver", version))
+			fmt.Errorf("the object is stored as version %.40q, which Leasehold cannot write: change the object through kube-apiserver", version))
 	}
 	return nil
 }

@@ -38,8 +38,8 @@ func (v *Mover) Adopt(ctx context.Context) error {
 	if cause == nil {
 		return ctx.Err()
 	}
-	err := fmt.Errorf("failed to determine whether the Kubernetes cluster is new: %s", status.Convert(cause).Message())
-	v.Logger.Warn("closing a connection to the etcd port; check the main etcd and --move-etcd-endpoints", "error", err)
+	err := fmt.Errorf("failed to determine whether the Kubernetes cluster is new, and so needs no Lease migration: %s", status.Convert(cause).Message())
+	v.Logger.Warn("closing a connection to the etcd port because the check for a new Kubernetes cluster failed; check the main etcd and --move-etcd-endpoints", "error", err)
 	return err
 }
 

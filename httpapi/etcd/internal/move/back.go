@@ -21,7 +21,7 @@ const minDistance = 10_000_000
 func (r *round) back(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Relay && gate == r.closed():
-		return r.awaitLeader("a cutover is in progress")
+		return r.awaitLeader("waiting for the cutover to Leasehold to complete")
 	case r.Phase == fsm.Relay && r.leader == nil && r.waited() > 0:
 		return r.awaitLeader("waiting for the leader to report how long writes were paused")
 	case r.Phase != fsm.Own && r.misfit(r.place, gate) != "":
@@ -53,7 +53,7 @@ func (r *round) back(ctx context.Context) error {
 		if err := r.Etcd.Turn(ctx, "", r.closed()); err != nil {
 			return err
 		}
-		return wait("created the migration gate in the main etcd")
+		return wait("created the migration gate, the key in the main etcd that records which store has the Leases")
 	}
 	// A backup does not say whether LeaseCandidates have moved, but a sealed one does.
 	prefix := r.Etcd.Prefix(mainetcd.Candidates)
@@ -65,7 +65,7 @@ func (r *round) back(ctx context.Context) error {
 		r.tell(ctx, wishCandidates)
 	}
 	r.tell(ctx, wishBack)
-	return r.awaitLeader("writing to the main etcd")
+	return r.awaitLeader("copying the Leases back to the main etcd")
 }
 
 func (r *round) mayGoBack() error {
@@ -73,12 +73,12 @@ func (r *round) mayGoBack() error {
 		return err
 	}
 	if caches := r.watchCaches(); caches > 0 {
-		return refuse("%d kube-apiserver watch caches use Leasehold, and their informers would receive no events after the rollback: "+
-			"restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
+		return refuse("%d kube-apiserver watch caches use Leasehold, and their informers would receive no events after the rollback. "+
+			"To disable the caches, restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
 	if r.revisionsAreNear() {
-		return refuse("Leasehold is at revision %d and the main etcd at %d, so the same resourceVersion could be used twice: "+
-			"stop the kube-apiservers and roll back with `leasehold snapshot to-etcd`", r.state.Revision(), r.gate.Now)
+		return refuse("Leasehold is at revision %d and the main etcd at %d, so the same resourceVersion could be used twice after a live rollback. "+
+			"Instead, stop the kube-apiservers and roll back with `leasehold snapshot to-etcd`", r.state.Revision(), r.gate.Now)
 	}
 	seen := r.leader
 	switch {
@@ -135,7 +135,7 @@ func (r *round) finish(ctx context.Context) error {
 
 func (r *round) mayFinish() error {
 	if !r.copied() {
-		return r.awaitLeader("the leader is not watching the main etcd yet")
+		return r.awaitLeader("waiting for the leader to start watching the main etcd")
 	}
 	if r.leader.SinceRelayed < r.waited() {
 		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without --etcd-servers-overrides for Leases", cmp.Or(named(r.servers(), relayed), "without an identity Lease"))

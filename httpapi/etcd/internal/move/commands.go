@@ -35,11 +35,11 @@ func (r Refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return Refusal(fmt.Sprintf(format, args...)) }
 
-// etcdUnavailable is cluster.ErrUnavailable without its text, which blames Leasehold's quorum.
-type etcdUnavailable string
+// unavailable is cluster.ErrUnavailable without its text, which blames Leasehold's quorum.
+type unavailable string
 
-func (e etcdUnavailable) Error() string { return string(e) }
-func (e etcdUnavailable) Unwrap() error { return cluster.ErrUnavailable }
+func (e unavailable) Error() string { return string(e) }
+func (e unavailable) Unwrap() error { return cluster.ErrUnavailable }
 
 // waiting ends a round that may be repeated.
 type waiting string
@@ -76,7 +76,7 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 	case v.Etcd == nil:
 		return Status{}, Refusal(s.blind.Error())
 	case s.blind != nil:
-		return Status{}, etcdUnavailable(s.blind.Error())
+		return Status{}, unavailable(s.blind.Error())
 	}
 	described := v.describe(s)
 	r := &round{Mover: v, survey: s, Request: request}
@@ -95,7 +95,7 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 		described.Waiting, err = string(w), nil
 	}
 	if _, fromEtcd := status.FromError(err); fromEtcd && err != nil {
-		err = etcdUnavailable("the main etcd: " + status.Convert(err).Message())
+		err = unavailable("a request to the main etcd failed: " + status.Convert(err).Message())
 	}
 	return described, err
 }
@@ -117,7 +117,7 @@ func (v *Mover) enlist(ctx context.Context, p *place) error {
 }
 
 func (r *round) foreignGate(command string) error {
-	return refuse("the migration gate in the main etcd is %q, which this cluster (%s) did not write. If the Leasehold cluster that wrote it is permanently gone, %s",
+	return refuse("another Leasehold cluster has started a migration: the migration gate, its marker key in the main etcd, is %q, which this cluster (%s) did not write. If the other cluster is permanently gone, %s",
 		r.gate.Gate, cmp.Or(r.cluster, "no cluster ID yet"), r.replaceGate(r.gate.Gate, command))
 }
 

@@ -22,17 +22,17 @@ func (r *round) cut(ctx context.Context) error {
 	case r.Phase == fsm.Own && gate == "" && r.leader != nil && r.leader.Alarms[directAlarm] != "":
 		return Refusal(r.leader.Alarms[directAlarm]) // the Leases may have gone back since this state
 	case r.Phase == fsm.Own && r.Base > 0 && gate == "":
-		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("created the migration gate in the main etcd"))
+		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("created the migration gate, the key in the main etcd that records which store has the Leases"))
 	case r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
 	case r.Phase == fsm.Own && !Unstarted(r.state):
 		return nil
 	case r.Phase == fsm.Leaving:
-		return refuse("a rollback is in progress: run `leasehold move back` first")
+		return refuse("a rollback is in progress: run `leasehold move back` to complete it first")
 	case r.Phase != fsm.Relay || gate == r.ended():
 		return refuse("no migration is in progress: run `leasehold move start` first")
 	case gate == r.closed():
-		return r.awaitLeader("the migration gate is closed; the leader is copying the last changes from the main etcd")
+		return r.awaitLeader("Lease writes are paused while the leader copies the last changes from the main etcd")
 	case gate == r.nextOpen():
 		return r.awaitLeader("copying Leases")
 	}
@@ -48,7 +48,7 @@ func (r *round) cut(ctx context.Context) error {
 	if AwaitPhase(ctx, r.Node, r.Move) == nil {
 		r.pause = time.Since(began)
 	}
-	return wait("closed the migration gate: Lease writes no longer go to the main etcd")
+	return wait("started the cutover: Lease writes no longer go to the main etcd")
 }
 
 func (r *round) mayCut() error {
@@ -59,25 +59,25 @@ func (r *round) mayCut() error {
 		return err
 	}
 	if bytes := r.state.Bytes(); r.Quota > 0 && bytes > r.Quota {
-		return refuse("the Leases take %d bytes, and --quota-bytes is %d: no Lease could be created after the cutover; raise --quota-bytes", bytes, r.Quota)
+		return refuse("the Leases take %d bytes, and --quota-bytes is %d, so no Lease could be created after the cutover: raise --quota-bytes", bytes, r.Quota)
 	}
 	all := r.servers()
 	for _, name := range r.Gone {
 		if !slices.ContainsFunc(all, func(s Server) bool { return s.Name == name || s.Host == name }) {
-			return refuse("--gone: no kube-apiserver has the host or identity Lease %.300q; `leasehold move status` lists them", name)
+			return refuse("--gone: no kube-apiserver has the host or identity Lease %.300q; `leasehold move status` lists the kube-apiservers", name)
 		}
 	}
 	servers := slices.DeleteFunc(all, func(s Server) bool { return slices.Contains(r.Gone, s.Name) || slices.Contains(r.Gone, s.Host) })
 	seen, behind := r.leader, named(servers, direct, unseen)
 	switch quiet := min(seen.Watched, seen.SinceDirect); {
 	case seen.SinceDirect < r.waited():
-		return refuse("the kube-apiserver %s still writes to the main etcd directly, most recently %.300q: restart it with --etcd-servers-overrides pointing to Leasehold",
+		return refuse("the kube-apiserver %s still writes to the main etcd directly, most recently the Lease %.300q: restart that kube-apiserver with --etcd-servers-overrides pointing to Leasehold",
 			cmp.Or(named(r.servers(), direct), "without an identity Lease"), seen.LastDirect)
 	case quiet < r.Quiet:
 		return wait("checking that no kube-apiserver writes Leases directly to the main etcd (%d of %.0f s)", quiet/time.Second, r.Quiet.Seconds())
 	case behind != "":
-		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start it with --etcd-servers-overrides pointing to Leasehold. "+
-			"If it was permanently removed, name it with --gone", behind)
+		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start that kube-apiserver with --etcd-servers-overrides pointing to Leasehold. "+
+			"If the kube-apiserver was permanently removed, name it with --gone", behind)
 	case seen.SinceRelayed > r.Quiet && r.waited() < renewal:
 		return wait("no kube-apiserver has written through Leasehold yet")
 	case seen.SinceRelayed > max(r.Quiet, r.waited()):

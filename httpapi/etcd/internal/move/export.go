@@ -158,7 +158,7 @@ func (e *exporter) list(ctx context.Context) error {
 	state := e.Node.State()
 	e.there = make(map[fsm.Key]uint64, state.Len())
 	return e.Etcd.List(ctx, e.resources, int64(e.claim), func(page *pb.RangeResponse) error {
-		e.seen.progress("compared with etcd", len(e.there), len(e.there)+int(page.Count))
+		e.seen.progress("compared with the main etcd", len(e.there), len(e.there)+int(page.Count))
 		for _, kv := range page.Kvs {
 			key, _ := e.Etcd.Parse(kv.Key, e.resources)
 			if e.there[key] = 0; e.equal(state.Get(key), kv) {
@@ -219,7 +219,7 @@ func (e *exporter) round(ctx context.Context, state *fsm.State, goOn func() erro
 		}
 	}
 	return e.Etcd.Write(ctx, e.claim, ops, func(done int) error {
-		e.seen.progress("written to etcd", done, len(ops))
+		e.seen.progress("written to the main etcd", done, len(ops))
 		return goOn()
 	})
 }

@@ -253,8 +253,8 @@ func (v *Mover) misfit(p *place, gate mainetcd.Gate) string {
 	if fits {
 		return ""
 	}
-	return fmt.Sprintf("the migration gate in the main etcd is %q, which does not match cluster %s (phase %s, epoch %d): etcd or Leasehold was restored, "+
-		"or the gate was deleted. If Leasehold was restored, read \"After a restore\" in docs/reference/live-migration.md first. Otherwise %s",
+	return fmt.Sprintf("the migration gate, the key in the main etcd that records which store has the Leases, is %q, which does not match Leasehold cluster %s (phase %s, epoch %d). "+
+		"Either etcd or Leasehold was restored, or the key was deleted. If Leasehold was restored, read \"After a restore\" in docs/reference/live-migration.md first. Otherwise %s",
 		gate, p.cluster, p.Phase, p.Epoch, v.replaceGate(gate, command))
 }
 
@@ -277,7 +277,7 @@ func (v *Mover) newest(ctx context.Context) (*place, error) {
 }
 
 // errChanged means that the log refused a record because the store has changed since it was read.
-var errChanged = fmt.Errorf("%w: the store was changed concurrently", cluster.ErrUnavailable)
+var errChanged error = unavailable("Leasehold's data changed concurrently with this migration step")
 
 // commit replaces the record and stores copies, unless the store has changed since p. p then describes the new record, apart from p.state.
 func (v *Mover) commit(ctx context.Context, p *place, next fsm.Move, copies []*fsm.Object) error {

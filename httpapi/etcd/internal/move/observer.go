@@ -94,7 +94,7 @@ type phaseNotes struct {
 func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
 	return &observer{logger: logger, quiet: quiet, direct: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "leasehold_move_direct_writes_total",
-		Help: "Lease writes to the main etcd after the cutover, seen by this node while it was the leader. Each came from a kube-apiserver without --etcd-servers-overrides.",
+		Help: "Lease writes that went to the main etcd instead of Leasehold after the migration's cutover, seen by this node while it was the leader. Each came from a kube-apiserver without --etcd-servers-overrides.",
 	})}
 }
 
@@ -139,7 +139,7 @@ func (o *observer) write(key fsm.Key, kv *mvccpb.KeyValue, stamped bool) {
 			o.deletedAt = now
 		case own:
 			if age(o.directAt) >= o.quiet {
-				o.logger.Error("a kube-apiserver without --etcd-servers-overrides writes Leases to the main etcd; two clients can hold one Lease", "lease", key.String())
+				o.logger.Error("a kube-apiserver without --etcd-servers-overrides writes Leases to the main etcd instead of Leasehold, so two clients can hold one Lease", "lease", key.String())
 			}
 			o.direct.Inc()
 			fallthrough
@@ -299,14 +299,14 @@ func directText(seen *observations, cut bool) string {
 	for _, name := range slices.Sorted(maps.Keys(seen.Writers)) {
 		who += " " + Server{Name: name, Host: seen.Writers[name].Host}.String()
 	}
-	text := fmt.Sprintf("%s writes Leases to the main etcd, most recently %.300q, so two clients can hold one Lease", who, seen.LastDirect)
+	text := fmt.Sprintf("%s writes Leases to the main etcd, most recently %.300q, and bypasses Leasehold, so two clients can hold one Lease", who, seen.LastDirect)
 	switch {
 	case seen.Alarms[gateAlarm] != "":
 		return text // it may be the one that is right
 	case !cut:
 		return text + `. If Leasehold was restored, read "After a restore" in docs/reference/live-migration.md first. Otherwise stop that kube-apiserver and restore its --etcd-servers-overrides`
 	}
-	return text + ". Stop it and restore its --etcd-servers-overrides"
+	return text + ". Stop that kube-apiserver and restore its --etcd-servers-overrides"
 }
 
 func age(t time.Time) time.Duration {

@@ -46,8 +46,8 @@ func (v *Mover) lastRenewals() (all []lastRenewal) {
 func (v *Mover) SilentServers() (warnings []string) {
 	for _, last := range v.lastRenewals() {
 		if last.age > silentAfter {
-			warnings = append(warnings, fmt.Sprintf("the kube-apiserver %.300s has not renewed its identity Lease for %s. If it is running, its Lease requests fail: "+
-				"check leasehold-etcd-proxy or the Leasehold Pod on that host. If it was retired, run `kubectl -n kube-system delete lease %.300q`",
+			warnings = append(warnings, fmt.Sprintf("the kube-apiserver %.300s has not renewed its identity Lease for %s. If that kube-apiserver is running, its Lease requests are failing: "+
+				"check leasehold-etcd-proxy or the Leasehold Pod on that host. If the kube-apiserver was retired, run `kubectl -n kube-system delete lease %.300q`",
 				last.Server, last.age.Round(time.Second), last.Name))
 		}
 	}

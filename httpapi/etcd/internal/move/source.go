@@ -35,7 +35,7 @@ func (r *round) checkSource(ctx context.Context) error {
 	case err != nil || renewed:
 		return err
 	case r.waited() == 0:
-		return wait("waiting for a Lease to be renewed in the etcd at --move-etcd-endpoints")
+		return wait("waiting for a Lease to be renewed in the etcd at --move-etcd-endpoints, to confirm that Kubernetes stores its Leases there")
 	}
 	return refuse("no Lease was renewed in the etcd at --move-etcd-endpoints for %s, so the cluster probably stores its Leases elsewhere. "+
 		"If kube-apiserver's --etcd-servers-overrides names a separate etcd for Leases, set --move-etcd-endpoints to that etcd. "+
@@ -75,7 +75,7 @@ func (r *round) checkPrefix(ctx context.Context) error {
 }
 
 func (r *round) wrongEtcd() error {
-	return Refusal(fmt.Sprintf("the etcd at --move-etcd-endpoints has no key under %s or %s, so it is not the cluster's main etcd or its etcd for Leases: "+
+	return Refusal(fmt.Sprintf("the etcd at --move-etcd-endpoints has no key under %s or %s, so it is not the cluster's main etcd, nor a separate etcd for Leases: "+
 		"check --move-etcd-endpoints and --etcd-prefix", r.Etcd.Prefix("namespaces"), r.Etcd.Prefix(mainetcd.Leases)))
 }
 

@@ -49,8 +49,8 @@ func (r *round) start(ctx context.Context) error {
 
 func (r *round) mayStart(ctx context.Context) error {
 	for _, o := range deletions(r.state, nil) {
-		return refuse("Leasehold has Leases or LeaseCandidates of its own, such as %q, and a migration does not merge them: "+
-			"if no kube-apiserver uses them, delete them, or start all nodes with empty data directories", o.Key.String())
+		return refuse("Leasehold has Leases or LeaseCandidates of its own, such as %q, and a migration does not merge them with those in etcd. "+
+			"If no kube-apiserver uses them, delete them, or start all nodes with empty data directories", o.Key.String())
 	}
 	if unable := r.unable(); unable != "" {
 		return refuse("every node must be able to forward requests to the main etcd: %s", unable)
@@ -64,7 +64,7 @@ func (r *round) mayStart(ctx context.Context) error {
 	err := r.Etcd.List(ctx, mainetcd.Resources(r.Request.Candidates), r.gate.Now, func(page *pb.RangeResponse) error {
 		for _, kv := range page.Kvs {
 			if _, err := r.decode(kv); err != nil {
-				return refuse("Leasehold cannot store %.300q: %v", kv.Key, err)
+				return refuse("Leasehold cannot store the etcd key %.300q: %v", kv.Key, err)
 			}
 		}
 		return nil

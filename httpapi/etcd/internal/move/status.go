@@ -112,9 +112,9 @@ func (s *survey) copied() bool {
 func (s *survey) store() string {
 	switch {
 	case s.Phase == fsm.Relay:
-		return "the main etcd, behind Leasehold's relay"
+		return "the main etcd, to which Leasehold forwards requests"
 	case s.Phase == fsm.Leaving:
-		return "Leasehold, which is handing them to the main etcd"
+		return "Leasehold, which is copying them back to the main etcd"
 	case s.Phase == fsm.Away || Unstarted(s.state):
 		return "the main etcd"
 	}
@@ -192,7 +192,7 @@ func (s *survey) next(status *Status) string {
 	case s.Phase == fsm.Away || status.Gate == string(s.ended()):
 		return "run `leasehold move finish`"
 	case s.Phase == fsm.Leaving || s.Phase == fsm.Relay && status.Gate == string(s.closed()):
-		return "wait: the leader will resume requests automatically"
+		return "wait: Lease requests are paused while the Leases change stores, and will resume automatically"
 	case s.Phase == fsm.Relay:
 		return s.nextInRelay(status)
 	case !inUse:
@@ -204,14 +204,14 @@ func (s *survey) next(status *Status) string {
 	case status.Sealed || s.Base == 0:
 		return "nothing. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
-	return "run `leasehold move seal FILE`, with the flags or variables that etcdctl needs for the main etcd"
+	return "run `leasehold move seal FILE`, which saves the old Leases in the main etcd to FILE and makes them unusable there. Pass the flags or variables that etcdctl needs for that etcd"
 }
 
 func (s *survey) nextInRelay(status *Status) string {
 	toRelay, toDirect := named(status.Servers, direct, unseen), named(status.Servers, relayed)
 	switch left := Settle - s.sinceReturn(); {
 	case s.Returned != 0 && left > 0:
-		return fmt.Sprintf("wait %s, until all informers have relisted; then restart the kube-apiservers one at a time, removing --etcd-servers-overrides for Leases and %s",
+		return fmt.Sprintf("wait %s, until all informers have relisted. Then restart the kube-apiservers one at a time, removing --etcd-servers-overrides for Leases and %s",
 			left.Round(time.Second), cacheFlag(s.Candidates))
 	case s.Returned != 0 && toDirect != "":
 		return fmt.Sprintf("restart the kube-apiserver %s without --etcd-servers-overrides and --watch-cache-sizes for Leases, one at a time; then run `leasehold move finish`", toDirect)

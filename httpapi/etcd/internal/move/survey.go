@@ -64,7 +64,7 @@ func (v *Mover) report(ctx context.Context) (own report, gate mainetcd.Found) {
 		defer cancel()
 		var err error
 		if gate, err = v.Etcd.Look(ctx); err != nil {
-			own.Problem = "it cannot read the main etcd at --move-etcd-endpoints: " + status.Convert(err).Message()
+			own.Problem = "cannot read the main etcd at --move-etcd-endpoints: " + status.Convert(err).Message()
 		} else {
 			own.Problem, own.Gate = "", fmt.Sprintf("%s in the etcd cluster %x", v.Etcd.GateKey(), gate.Etcd)
 			own.Found = gate.Gate != ""
@@ -95,9 +95,9 @@ func (v *Mover) reports(ctx context.Context) map[string]report {
 	for id, answer := range v.Node.AskMembers(ctx, askReport) {
 		var theirs report
 		if answer.Err != nil {
-			theirs.Problem = "it is not responding: " + answer.Err.Error()
+			theirs.Problem = "the node is not responding: " + answer.Err.Error()
 		} else if err := json.Unmarshal(answer.Body, &theirs); err != nil {
-			theirs.Problem = "its response is invalid: " + err.Error()
+			theirs.Problem = "the node sent an invalid migration status: " + err.Error()
 		}
 		reports[id] = theirs
 	}
@@ -134,7 +134,7 @@ func (v *Mover) survey(ctx context.Context) (*survey, error) {
 		for _, id := range slices.Sorted(maps.Keys(reports)) {
 			theirs := reports[id]
 			if s.blind == nil && theirs.Problem == "" && theirs.Gate != own.Gate {
-				theirs.Problem = fmt.Sprintf("it uses %s, and %s uses %s", theirs.Gate, node.ID, own.Gate)
+				theirs.Problem = fmt.Sprintf("it uses %s, but %s uses %s: all nodes need the same etcd in --move-etcd-endpoints, and the same --etcd-prefix", theirs.Gate, node.ID, own.Gate)
 			}
 			s.members = append(s.members, Member{ID: id, Problem: theirs.Problem, WatchCaches: theirs.WatchCaches})
 		}
