@@ -83,7 +83,7 @@ func installHelp(root *cobra.Command) {
 	for _, command := range root.Commands() {
 		switch command.Name() {
 		case "help":
-			command.Flags().BoolVar(&all, "all", false, "also list the commands for manual setups")
+			command.Flags().BoolVar(&all, "all", false, "also list the low-level commands, such as those for installing a cluster without leasehold init")
 			command.Example = "  # Show the help of a subcommand\n  leasehold help snapshot save"
 		case "completion":
 			command.Example = "  # Print the completion script for bash\n  leasehold completion bash"

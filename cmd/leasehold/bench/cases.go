@@ -17,22 +17,22 @@ const large = 100_000
 
 // A lone worker calls the three nodes in turn. At one node, its latency would depend on whether that node happens to lead.
 var allCases = []suiteCase{
-	{"echo", "echo, 64 workers", "echo", Spec{Mode: "echo", Workers: 64, Leases: 1000}},
+	{"echo", "echo server, 64 workers", "echo", Spec{Mode: "echo", Workers: 64, Leases: 1000}},
 	{"renew", "renew, 64 workers", "echo", Spec{Mode: "renew", Workers: 64, Leases: 1000}},
 	{"protobuf", "renew, protobuf", "echo", Spec{Mode: "renew", Workers: 64, Leases: 1000, Protobuf: true}},
 	{"create", "create, 64 workers", "echo", Spec{Mode: "create", Workers: 64, Leases: 1}},
 	{"get", "get, 64 workers", "echo", Spec{Mode: "get", Workers: 64, Leases: 1000}},
-	{"echo-lone", "echo, 1 worker", "echo-lone", Spec{Mode: "echo", Workers: 1, Leases: 1000}},
+	{"echo-lone", "echo server, 1 worker", "echo-lone", Spec{Mode: "echo", Workers: 1, Leases: 1000}},
 	{"lone", "renew, 1 worker", "echo-lone", Spec{Mode: "renew", Workers: 1, Connections: 3, Leases: 1000}},
-	{"list", "list of 2000", "echo", Spec{Mode: "list", Workers: 4, Leases: 2000}},
+	{"list", "list, 2000 Leases", "echo", Spec{Mode: "list", Workers: 4, Leases: 2000}},
 	{"watch", "watch, 100 watchers", "echo", Spec{Mode: "watch", Workers: 8, Leases: 100, Watchers: 100, Rate: 200}},
-	{"renew-large", "renew of 100000", "echo", Spec{Mode: "renew", Workers: 64, Leases: large}},
+	{"renew-large", "renew, 100000 Leases", "echo", Spec{Mode: "renew", Workers: 64, Leases: large}},
 	{"etcd-idle", "idle", "", Spec{Mode: "etcd-renew", Workers: 0, Leases: 1000}},
-	{"etcd-steady", "transaction, 500 a second", "", Spec{Mode: "etcd-renew", Workers: 64, Leases: 1000, Rate: 500}},
-	{"etcd-renew", "transaction, 64 workers", "", Spec{Mode: "etcd-renew", Workers: 64, Leases: 1000}},
-	{"etcd-lone", "transaction, 1 worker", "", Spec{Mode: "etcd-renew", Workers: 1, Leases: 1000}},
-	{"etcd-list", "streamed list of 2000", "", Spec{Mode: "etcd-list", Workers: 4, Leases: 2000}},
-	{"etcd-list-large", "streamed list of 100000", "", Spec{Mode: "etcd-list", Workers: 1, Leases: large}},
+	{"etcd-steady", "etcd renew, 500 ops/s", "", Spec{Mode: "etcd-renew", Workers: 64, Leases: 1000, Rate: 500}},
+	{"etcd-renew", "etcd renew, 64 workers", "", Spec{Mode: "etcd-renew", Workers: 64, Leases: 1000}},
+	{"etcd-lone", "etcd renew, 1 worker", "", Spec{Mode: "etcd-renew", Workers: 1, Leases: 1000}},
+	{"etcd-list", "etcd list, 2000 Leases", "", Spec{Mode: "etcd-list", Workers: 4, Leases: 2000}},
+	{"etcd-list-large", "etcd list, 100000 Leases", "", Spec{Mode: "etcd-list", Workers: 1, Leases: large}},
 }
 
 func caseKeys() (keys []string) {

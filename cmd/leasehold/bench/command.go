@@ -73,8 +73,8 @@ To run all modes against a temporary local cluster, use "leasehold bench suite".
 	flags.DurationVar(&spec.Warmup, "warmup", time.Second, "warm-up time before the measurement")
 	flags.DurationVar(&spec.Duration, "duration", 10*time.Second, "duration of the measurement")
 	flags.IntVar(&spec.Leases, "leases", 1000, "number of Leases to renew, get, list or watch; at least one per worker")
-	flags.IntVar(&spec.Watchers, "watchers", 100, "number of watches in mode watch")
-	flags.BoolVar(&spec.WatchByName, "watch-by-name", false, "watch a single Lease per watch instead of all Leases")
+	flags.IntVar(&spec.Watchers, "watchers", 100, "number of watches for --mode watch")
+	flags.BoolVar(&spec.WatchByName, "watch-by-name", false, "make each watch select a single Lease instead of all Leases")
 	flags.StringVarP(&output, "output", "o", "table", "output format: table or json")
 	flags.StringVar(&server.kubeconfig, "kubeconfig", "", "path to the kubeconfig file; the load goes to its node-* contexts or, if it has none, to its current context")
 	flags.StringVar(&server.context, "context", "", "benchmark only the server of this context in --kubeconfig")
@@ -82,7 +82,7 @@ To run all modes against a temporary local cluster, use "leasehold bench suite".
 	flags.StringVar(&server.token, "token", "", "bearer token for --url")
 	flags.StringVar(&server.caFile, "ca-file", "", "PEM file with the CA of the server certificates, for --url")
 	flags.BoolVar(&server.insecure, "insecure-skip-tls-verify", false, "do not verify the server certificates, for --url")
-	flags.IntSliceVar(&server.pids, "pids", nil, "IDs of the server's processes on this machine, to measure their CPU and memory (Linux)")
+	flags.IntSliceVar(&server.pids, "pids", nil, "PIDs of the server's processes on this machine, to measure their CPU and memory (Linux)")
 	addEtcdFlags(command, &server.etcd)
 	command.AddCommand(suiteCommand(), echoServerCommand())
 	return command
@@ -112,11 +112,11 @@ server, use "leasehold bench".`,
 	flags.DurationVar(&suite.Warmup, "warmup", time.Second, "warm-up time before each benchmark")
 	flags.DurationVar(&suite.Duration, "duration", 10*time.Second, "duration of each benchmark")
 	flags.IntVar(&suite.BasePort, "base-port", 9443, "first port of the temporary cluster")
-	flags.BoolVar(&suite.Large, "large", false, "also benchmark renewals with 100,000 Leases and, with etcd, lists of that size")
+	flags.BoolVar(&suite.Large, "large", false, "also benchmark renewals with 100,000 Leases; when comparing with etcd, also benchmark lists of 100,000 Leases")
 	flags.StringSliceVar(&suite.Rows, "rows", nil, "run only these benchmarks: "+strings.Join(caseKeys(), ", "))
-	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to compare with; its cluster uses --base-port plus 10")
-	flags.IntSliceVar(&suite.EtcdPIDs, "etcd-pids", nil, "IDs of etcd's processes on this machine, to measure their CPU and memory (Linux)")
-	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary to compare with; starts three members without TLS, on --base-port plus 20 and plus 30")
+	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to compare with; its cluster uses ports from --base-port+10")
+	flags.IntSliceVar(&suite.EtcdPIDs, "etcd-pids", nil, "PIDs of etcd's processes on this machine, to measure their CPU and memory (Linux)")
+	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary to compare with; starts three members without TLS, on ports from --base-port+20 and --base-port+30")
 	addEtcdFlags(command, &suite.Etcd)
 	return command
 }
@@ -127,7 +127,7 @@ func addEtcdFlags(command *cobra.Command, etcd *Etcd) {
 	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "PEM file with the CA of the --etcd-endpoints certificates")
 	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "PEM client certificate for --etcd-endpoints")
 	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "PEM private key for --etcd-certfile")
-	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "key prefix to use if the server rejects "+ownPrefix+", as Leasehold does")
+	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "etcd key prefix to fall back to if the server rejects the benchmark's own prefix "+ownPrefix+", as Leasehold's etcd port does")
 }
 
 func echoServerCommand() *cobra.Command {

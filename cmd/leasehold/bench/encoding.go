@@ -58,7 +58,7 @@ func (jsonEncoding) lease(dst []byte, l *leaseState, renewed time.Time) []byte {
 func (jsonEncoding) version(answer []byte) (string, error) {
 	version, ok := between(answer, `"resourceVersion":"`)
 	if !ok {
-		return "", fmt.Errorf("no resourceVersion in %s", clip(string(answer), 200))
+		return "", fmt.Errorf("no resourceVersion in the response %s", clip(string(answer), 200))
 	}
 	return version, nil
 }

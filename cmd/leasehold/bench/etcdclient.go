@@ -25,7 +25,7 @@ type Etcd struct {
 // dial returns n connections, spread evenly over the endpoints. Each connects when first used.
 func (e Etcd) dial(n int) ([]*grpc.ClientConn, error) {
 	if len(e.Endpoints) == 0 {
-		return nil, errors.New("--etcd-endpoints is required for the etcd modes")
+		return nil, errors.New("--etcd-endpoints is required for the modes etcd-renew and etcd-list")
 	}
 	config, err := e.tlsConfig()
 	if err != nil {

@@ -32,7 +32,7 @@ func readProcesses(pids []int) (cpu time.Duration, resident int64, err error) {
 func parseStat(stat string) (cpu time.Duration, pages int64, err error) {
 	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 22 {
-		return 0, 0, fmt.Errorf("too few fields in %q", stat)
+		return 0, 0, fmt.Errorf("too few fields in the /proc stat line %q", stat)
 	}
 	var user, system int64
 	_, err = fmt.Sscan(fields[11]+" "+fields[12]+" "+fields[21], &user, &system, &pages)

@@ -23,7 +23,7 @@ func printJSON(out io.Writer, m Measurement) error {
 // printTable writes measurements as a table. If a row has a yardstick, it also shows rate and CPU relative to that.
 func printTable(out io.Writer, rows []row, yardsticks map[string]Measurement) error {
 	table := tabwriter.NewWriter(out, 0, 8, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "case\tops/s\tvs echo\tp50\tp90\tp99\tp99.9\tCPU/op\tvs echo\terrors\t")
+	fmt.Fprintln(table, "case\tops/s\tops/s vs echo\tp50\tp90\tp99\tp99.9\tCPU/op\tCPU vs echo\terrors\t")
 	for _, r := range rows {
 		m, rate, cpu, perOp := r.measured, "-", "-", "-"
 		if m.CPUPerOp > 0 {

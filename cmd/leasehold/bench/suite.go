@@ -119,14 +119,14 @@ func (s Suite) runAPI(ctx context.Context, binary string, cases []suiteCase, out
 	if err := printTable(out, rows, yardsticks); err != nil {
 		return err
 	}
-	memory := figure{row: "at the end", name: "resident memory", format: megabytes}
+	memory := figure{row: "after all rounds", name: "resident memory", format: megabytes}
 	for i, cluster := range clusters {
 		sizes, err := cluster.resident(ctx)
 		if err != nil {
 			fmt.Fprintln(raw, err) // not every system has the metric
 			continue
 		}
-		fmt.Fprintf(out, "resident memory of each node at the end, %s binary:", sides[i])
+		fmt.Fprintf(out, "resident memory of each node after all rounds (%s binary):", sides[i])
 		for _, size := range sizes {
 			fmt.Fprint(out, " ", megabytes(float64(size)))
 			memory.values[i] += float64(size)

@@ -76,7 +76,7 @@ func (l Layout) keepNodes() error {
 		return err
 	}
 	if n, err := strconv.Atoi(strings.TrimSpace(string(made))); err != nil || n != l.Nodes {
-		return fmt.Errorf("--nodes: %s was created for %s nodes, not %d; use that number or another --dir", l.Dir, strings.TrimSpace(string(made)), l.Nodes)
+		return fmt.Errorf("--nodes: %s was created for %s nodes, not %d; use the original number of nodes, or another --dir", l.Dir, strings.TrimSpace(string(made)), l.Nodes)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (l Layout) checkFiles(force bool) error {
 		check(l.Path(apiServerFlagsFile), `--etcd-servers-overrides=coordination\.k8s\.io/leases#https://127\.0\.0\.1:`)
 	}
 	if len(foreign) > 0 {
-		return fmt.Errorf("nothing was changed; choose another --dir: %w", errors.Join(foreign...))
+		return fmt.Errorf("nothing was changed, because --dir contains conflicting files; resolve these conflicts, or choose another --dir:\n%w", errors.Join(foreign...))
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (l Layout) checkPorts() error {
 		try(l.etcdBalancer(), "the etcd load balancer")
 	}
 	if len(taken) > 0 {
-		return fmt.Errorf("choose another --base-port: %w", errors.Join(taken...))
+		return fmt.Errorf("some ports are unavailable; choose another --base-port:\n%w", errors.Join(taken...))
 	}
 	return nil
 }

@@ -63,13 +63,13 @@ docs/reference/aggregated-api.md for the steps.`,
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &api.Addresses, "address", "host:port at which kube-apiserver reaches Leasehold's API: one name, or one or more IP addresses")
+	setting.List(flags, &api.Addresses, "address", "host:port at which kube-apiserver reaches Leasehold's API; specify one DNS name, or one or more IP addresses")
 	flags.StringVar(&api.CAFile, "ca-file", "", "CA file that verifies the nodes' serving certificates")
 	flags.StringVar(&api.Service, "service", api.Service, "name of the Service")
 	flags.StringVarP(&api.Namespace, "namespace", "n", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
 	flags.StringVar(&api.AuthorizationUser, "authorization-user", "",
-		"user in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema for its SubjectAccessReviews")
+		"user name in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema that let this user send SubjectAccessReviews")
 	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve Leases itself again")
 	return command
 }

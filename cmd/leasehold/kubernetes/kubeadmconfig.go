@@ -69,7 +69,7 @@ func setFlags(config map[string]any, flags []listFlag) (err error) {
 	case !old && (isList || args == nil):
 		apiServer["extraArgs"], err = setInList(asList, flags)
 	default:
-		return fmt.Errorf("apiServer.extraArgs has the wrong format for %v", config["apiVersion"])
+		return fmt.Errorf("apiServer.extraArgs has the wrong format for apiVersion %v", config["apiVersion"])
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func patchCommand() *cobra.Command {
   flags    print the flags, one per line, for a kube-apiserver that
            kubeadm does not manage
 
-"config" keeps other overrides, after Leasehold's. It replaces the flags that an earlier run added, so specify all options each time. An override that
+"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the other entries. It replaces the flags that an earlier run added, so specify all options each time. An override that
 stores Leases in another etcd is replaced only with --replace-override, and --undo restores it.
 
 The changes do not migrate existing Leases. On a running cluster, apply them only as a step of "leasehold move".`,
@@ -75,7 +75,7 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
   leasehold kubernetes patch probes \
     > /etc/kubernetes/patches/kube-apiserver-leasehold.yaml
 
-  # Print the flags for the first step of a rollback
+  # Print the flags to apply before moving the Leases back to etcd
   leasehold kubernetes patch flags --watch-cache=false`,
 		ValidArgs: []string{"config", "probes", "flags"},
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -96,9 +96,9 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
 	flags := command.Flags()
 	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default the static Pod or the local load balancer, "+balancer+")")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
-	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback")
-	flags.BoolVar(&o.undo, "undo", false, "with \"patch config\", remove the flags and restore a replaced override")
-	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an override that stores Leases in a separate etcd; run leasehold move start first")
+	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before moving the Leases back to etcd with leasehold move back")
+	flags.BoolVar(&o.undo, "undo", false, "with \"patch config\", remove Leasehold's flags, and restore any override that --replace-override replaced")
+	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run leasehold move start first")
 	return command
 }
 
@@ -111,7 +111,7 @@ func (o override) render(what string, input io.Reader) (string, error) {
 	case what == "config":
 		return editKubeadmConfig(input, flags, notes)
 	case o.undo:
-		return "", errors.New("--undo works only with `patch config`; without kubeadm, remove the flags manually (the probes patch can stay)")
+		return "", errors.New("--undo works only with `patch config`. Without kubeadm, remove the flags from kube-apiserver manually. The output of `patch probes` does not need to be undone")
 	case o.replace:
 		return "", errors.New("--replace-override works only with `patch config`")
 	case what == "probes":

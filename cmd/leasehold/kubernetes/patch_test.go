@@ -106,7 +106,7 @@ func TestPatchRefusesBadInputAndPrintsNothing(t *testing.T) {
 		{"", "config", "kubectl -n kube-system get configmap"},
 		{"NAME DATA\nkubeadm-config 1", "config", "kubectl -n kube-system get configmap"},
 		{kubeadmConfig(t, "v1beta4", "apiServer: 1"), "config", "apiServer must be an object"},
-		{kubeadmConfig(t, "v1beta4", "apiServer: {extraArgs: {v: '2'}}"), "config", "wrong format for kubeadm.k8s.io/v1beta4"},
+		{kubeadmConfig(t, "v1beta4", "apiServer: {extraArgs: {v: '2'}}"), "config", "wrong format for apiVersion kubeadm.k8s.io/v1beta4"},
 	} {
 		out, err := patch(t, c.input, c.args)
 		assert.ErrorContains(t, err, c.want, c.args)

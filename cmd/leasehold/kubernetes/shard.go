@@ -49,12 +49,12 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 	delete(notes, replacedNote)
 	switch {
 	case shard != "" && o.undo:
-		return nil, fmt.Errorf("the --etcd-servers-overrides entry %.300q does not have Leasehold's usual address, so it was not removed. "+
-			"If it points to an etcd, there is nothing to undo. If it points to Leasehold, specify that address with --address", shard)
+		return nil, fmt.Errorf("the --etcd-servers-overrides entry %.300q does not have Leasehold's usual address, so it was not removed.\n"+
+			"If the entry points to an etcd, there is nothing to undo.\nIf the entry points to Leasehold, repeat this command with the entry's URL as --address", shard)
 	case shard != "" && !o.replace:
-		return nil, fmt.Errorf("kube-apiserver already has the override %.300q. If it points to a separate etcd for Leases, run `leasehold move start` with that "+
-			"etcd as the nodes' --move-etcd-endpoints, then repeat this command with --replace-override. "+
-			"If it points to Leasehold, specify that address with --address", shard)
+		return nil, fmt.Errorf("kube-apiserver already has the override %.300q in --etcd-servers-overrides.\n"+
+			"If the override points to Leasehold, repeat this command with the override's URL as --address.\nIf the override points to a separate etcd for Leases:\n"+
+			"  1. Set the nodes' --move-etcd-endpoints to that etcd.\n  2. Run `leasehold move start`.\n  3. Repeat this command with --replace-override", shard)
 	case o.replace && !o.undo && len(replaced) == 0:
 		return nil, errors.New("--replace-override: kubeadm-config has no override for Leases. If the override is only in kube-apiserver's manifests, add it to kubeadm-config first, so that --undo can restore it")
 	case o.undo:
@@ -62,7 +62,7 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 	}
 	for _, entry := range replaced {
 		if !o.candidates && !strings.HasPrefix(entry, leases+"#") {
-			return nil, fmt.Errorf("the override %.300q includes LeaseCandidates: add --lease-candidates to this command and to `leasehold move start`", entry)
+			return nil, fmt.Errorf("the --etcd-servers-overrides entry %.300q includes LeaseCandidates: add --lease-candidates to this command and to `leasehold move start`", entry)
 		}
 	}
 	if len(replaced) > 0 {

@@ -39,14 +39,14 @@ aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
 	}
 	flags := command.Flags()
 	flags.StringVar(&pod.Address, "address", "", "name or IP address at which the other control plane hosts reach this one")
-	setting.List(flags, &pod.Hosts, "hosts", "names or IP addresses of the control plane hosts, through which the node joins")
+	setting.List(flags, &pod.Hosts, "hosts", "names or IP addresses of the control plane hosts; the node contacts them to join the Leasehold cluster")
 	flags.BoolVar(&pod.Init, "init", false, "bootstrap a new Leasehold cluster; use on the first host only")
 	flags.StringVar(&pod.Image, "image", pod.Image, "container image")
-	flags.StringVar(&pod.CertDir, "cert-dir", pod.CertDir, "kubeadm's certificatesDir")
+	flags.StringVar(&pod.CertDir, "cert-dir", pod.CertDir, "directory on the host with kubeadm's certificates (certificatesDir in the kubeadm configuration)")
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
 	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
-	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host for serve --revocation-file, in a directory of its own")
+	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host that lists revoked client certificates (see serve --revocation-file); must be in a dedicated directory")
 	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default port 2379 of 127.0.0.1 and ::1)")
-	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "kube-apiserver's --etcd-prefix")
+	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "key prefix in etcd; must match kube-apiserver's --etcd-prefix")
 	return command
 }

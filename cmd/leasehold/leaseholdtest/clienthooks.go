@@ -77,7 +77,7 @@ func updatesLease(r *http.Request) bool {
 
 // refuse sends no Retry-After, with which client-go would retry and hide the error from the code under test.
 func refuse(w http.ResponseWriter) {
-	status := apierrors.NewServiceUnavailable("leaseholdtest: rejected by RefuseRenewals").Status()
+	status := apierrors.NewServiceUnavailable("leaseholdtest: rejected because the test called RefuseRenewals").Status()
 	status.APIVersion, status.Kind = "v1", "Status"
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusServiceUnavailable)

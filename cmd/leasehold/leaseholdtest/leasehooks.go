@@ -107,7 +107,7 @@ func (b barringStore) Propose(ctx context.Context, command fsm.Command) (fsm.Res
 	var lease coordinationv1.Lease
 	if command.Key.Resource == "leases" && command.Op != fsm.OpDelete && lease.Unmarshal(command.Object) == nil {
 		if holder := ptr.Deref(lease.Spec.HolderIdentity, ""); b.faults.find(barred, tenure(command.Key, holder)) != nil {
-			return fsm.Result{}, apierrors.NewServiceUnavailable(fmt.Sprintf("leaseholdtest: holder %q is blocked because Expire was called", holder))
+			return fsm.Result{}, apierrors.NewServiceUnavailable(fmt.Sprintf("leaseholdtest: writes by holder %q are rejected because the test called Expire on this Lease", holder))
 		}
 	}
 	return b.Store.Propose(ctx, command)

@@ -10,11 +10,11 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// Both returns a lock that is held only while both from and to are held, so it excludes candidates that use just one of them. To migrate a
-// controller, first deploy Both(oldLock, newLock) to all replicas, and then deploy a version that uses only newLock. A controller that runs
-// in several Kubernetes clusters can use Both(local, shared) permanently, so that a leader that cannot reach its own cluster steps down.
+// Both returns a lock that is held only while both from and to are held, so it excludes candidates that use just one of them. To move a controller's
+// lock to another server, first deploy Both(oldLock, newLock) to all replicas, and then deploy a version that uses only newLock. A controller that
+// runs in several Kubernetes clusters can use Both(localLock, sharedLock) permanently, so that a leader that cannot reach its own cluster steps down.
 //
-//   - Both servers must be available. A renewal fails if its two writes together take more than an eighth of the lease duration.
+//   - The servers of both locks must be available. A renewal fails if its two writes together take more than an eighth of the lease duration.
 //   - A release clears only the locks that this candidate holds. After a failed renewal, it clears neither lock, and both are left to expire.
 //   - The two locks must have the same identity. Otherwise Both logs an error and returns a lock with an empty identity whose calls all fail.
 //   - Use the result in only one LeaderElector, without coordinated leader election. Do not use from or to anywhere else.
@@ -70,7 +70,7 @@ func (b *both) Update(ctx context.Context, record resourcelock.LeaderElectionRec
 		return b.release(ctx, record)
 	}
 	if !b.judged {
-		return b.fail(ctx, errors.New("both locks must be read before they are written"))
+		return b.fail(ctx, errors.New("both locks must be read before they are written: call Get before Create or Update"))
 	}
 	limit := time.Duration(record.LeaseDurationSeconds) * time.Second / writeShare
 	// client-go repeats a record whose answer was lost. A rival sees the repetition only if it has another time.

@@ -34,16 +34,16 @@ const (
 var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
 	`(http2: Transport received Server's graceful shutdown GOAWAY\]|stream error: stream ID \d+; REFUSED_STREAM)`)
 
-// LoadConfig reads a kubeconfig file and returns a client configuration that fails over between the nodes of a Leasehold cluster. Each
-// context named node-* with the same user and CAs as the current context is a node. If the current context is not a node, its server is
-// tried last, or skipped if it is a localhost proxy for remote nodes. LoadConfig succeeds even if no server is reachable. It logs the
-// servers with klog, and warns about unused contexts that appear to belong to the same cluster.
+// LoadConfig reads a kubeconfig file and returns a client configuration that fails over between the nodes of a Leasehold cluster. The nodes are
+// the contexts named node-* that have the same user and CAs as the current context; "leasehold kubeconfig" writes such a file. If the current
+// context is a load balancer, it is tried last, or not at all if it is on localhost and the nodes are remote. LoadConfig succeeds even if no
+// server is reachable. It logs the servers with klog, and warns about unused contexts that appear to belong to the same cluster.
 //
-//   - Clients switch to another node if theirs is unavailable or overloaded, or if its HTTP/2 connection is silent for about 2 s. Watches
-//     on a silent connection are closed and can be resumed. The round-trip time to the nodes must be below 1 s.
+//   - Clients switch to another node if the current node is unavailable or overloaded, or does not respond on its HTTP/2 connection for about 2 s.
+//     Watches on an unresponsive connection are closed and can be resumed. The round-trip time to the nodes must be below 1 s.
 //   - A write is retried only if it is known to have had no effect. If its outcome is unknown, the error is returned to the caller.
-//   - While clients are active, the kubeconfig and the files that it references are reloaded within seconds of a change. A new version is
-//     logged and ignored if it does not work, or if it has no CA or no node in common with the previous version.
+//   - While clients are active, the kubeconfig and the files that it references are reloaded within seconds of a change. The previous
+//     configuration stays in use, and an error is logged, if the new one does not work, shares no CA with it, or shares no node with it.
 //
 // All clients created from the returned config share one connection. You may set fields such as Timeout, QPS and WrapTransport. Do not
 // change Transport, Host, Dial, Proxy, or the TLS and authentication fields, because Transport contains the servers and credentials.

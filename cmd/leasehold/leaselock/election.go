@@ -25,12 +25,12 @@ type Election struct {
 	// Duration is how long other candidates wait after the leader's last renewal before they take over. It must be a whole number of
 	// seconds from 10 s to 24 h, and defaults to 25 s. A leader that cannot renew the Lease for three fifths of Duration cancels its work.
 	//
-	// Candidates that use client-go 0.26 or leaselock v0.5.0 wait for their own duration, not the leader's. Upgrade them before raising Duration.
+	// Candidates that use client-go 0.26 or leaselock v0.5.0 use their own duration instead of the leader's, so upgrade them before raising Duration.
 	Duration time.Duration
 
-	// Wait limits how long Lead waits to acquire the Lease; it does not limit the work. Zero means no limit. To try only once, use
-	// time.Nanosecond. Once Wait has elapsed, Lead returns [ErrBusy] as soon as it has seen the holder renew the Lease, or the last error
-	// if requests have been failing for 5 s. If the holder does not renew, Lead keeps waiting and takes over when the Lease expires.
+	// Wait limits how long Lead waits for a live holder; it does not limit the work. Zero means no limit, and time.Nanosecond means try only once.
+	// After Wait, Lead returns [ErrBusy] as soon as it has seen the holder renew the Lease. If the holder does not renew, Lead keeps waiting and
+	// takes over when the Lease expires. If Wait has elapsed and requests have been failing for 5 s, Lead returns the last request's error.
 	Wait time.Duration
 
 	// IdentityPrefix replaces the host name in the holder identity, for example with this replica's address. Lead appends an underscore and
@@ -40,7 +40,7 @@ type Election struct {
 	// OnNewLeader, if not nil, is called when Lead observes a new holder, including this replica. Leader.Identity is empty when the Lease
 	// has no holder, and when this replica stops leading. The reported holder may have crashed, so do not rely on it for mutual exclusion.
 	//
-	// Calls are made in order from one goroutine. A slow callback does not delay the election, but is then given only the latest change.
+	// Calls are made in order from one goroutine. A slow callback does not delay the election, but may miss intermediate holders.
 	// Lead waits up to 1 s for pending calls before it returns (unless it returns [ErrStillRunning]), and starts no calls afterwards.
 	OnNewLeader func(Leader)
 

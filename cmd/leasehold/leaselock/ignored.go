@@ -16,10 +16,10 @@ import (
 // The causes for which a context is ignored, each with its remedy.
 const (
 	otherName   = "the context name does not start with node-; rename the context"
-	otherUser   = "the user differs; give all contexts the same user"
-	otherCAs    = "the CAs differ; give all contexts the same CAs"
-	otherURL    = "the scheme or path of the server differs; correct the URL"
-	rivalFormat = "the node could also belong to the cluster of context %q; select a node-* context, or rename the current context to \"cluster\""
+	otherUser   = "the user differs from the current context's; give all contexts the same user"
+	otherCAs    = "the CAs differ from the current context's; give all contexts the same CAs"
+	otherURL    = "the scheme or path of the server differs from the current context's; correct the URL"
+	rivalFormat = "context %q has the same user and CAs, so it is unclear which cluster the nodes belong to; select a node-* context, or rename the current context to \"cluster\" to mark it as the nodes' load balancer"
 )
 
 // log reports the servers in use, and warns about those that are probably missing.
@@ -78,7 +78,7 @@ func (c *cluster) ignored() string {
 		return ""
 	}
 	sort.Strings(parts)
-	return fmt.Sprintf("context %q will not fail over to %s; if those contexts belong to other clusters, use a kubeconfig without them", first.name, strings.Join(parts, " or "))
+	return fmt.Sprintf("context %q will not fail over to %s. If those contexts belong to other clusters, use a kubeconfig without them", first.name, strings.Join(parts, " or "))
 }
 
 // outline is what can be read of a context without its credentials.

@@ -175,7 +175,7 @@ func withNodes(file *api.Config, first *server) ([]*server, error) {
 // checkSuccessor returns an error unless next shares a CA and a server with c. Either alone proves little: clusters can share a CA, and
 // a reinstalled cluster keeps its names. If both list nodes, the server must be a node, because all local proxies have the same URL.
 func (c *cluster) checkSuccessor(next *cluster) error {
-	const remedy = ", so it may be for another cluster; restart the program to use it"
+	const remedy = ", so it may be for another cluster; restart the program to use the new kubeconfig"
 	if a, b := c.servers[0].cas, next.servers[0].cas; len(a)+len(b) > 0 && !intersect(a, b) {
 		return errors.New("the new kubeconfig trusts none of the previous CAs" + remedy)
 	}

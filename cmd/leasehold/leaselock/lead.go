@@ -26,8 +26,8 @@ type Term struct {
 	Token uint64
 	// Identity is the Lease's holderIdentity. It starts with Election.IdentityPrefix or the host name, and is unique to each call of Lead.
 	Identity string
-	// Held is canceled when the Lease is lost or the work function has returned, but not when the context passed to Lead is canceled. Use
-	// it for cleanup that needs the Lease, such as saving state. If the Lease is lost, Held is canceled before the work function's context.
+	// Held is a context for cleanup that needs the Lease, such as saving state at shutdown. Canceling the context passed to Lead does not cancel
+	// Held. Held is canceled when the work function returns, or when the Lease is lost (just before the work function's context is canceled).
 	Held context.Context
 
 	_ [0]func() // prevents comparison and unkeyed literals, so that fields can be added
@@ -37,18 +37,18 @@ type Term struct {
 // ctx is canceled. It then releases the Lease and returns work's error. Failed requests, including 401 and 403, are logged with klog and
 // retried. The Timeout and rate limit of config are ignored.
 //
-// If ctx is done before work starts, Lead returns an error that matches ctx.Err(). If the deadline of ctx passed while Lead was waiting for
-// an abandoned Lease to expire, the error says so.
+// If ctx is done before work starts, Lead returns an error that matches ctx.Err(). To limit the wait, use Election.Wait instead of a deadline
+// on ctx: taking over from a crashed holder requires waiting for a full lease duration, and a shorter deadline never allows that.
 //
-// The context passed to work is canceled when ctx is canceled or the Lease is lost. After a loss, its context.Cause matches [ErrLost] (Go
-// 1.20 and later), and work must return within a fifth of the lease duration (5 s by default), which is before the Lease expires. If it
-// does, Lead returns ErrLost, which quotes but does not wrap work's error, and you may call Lead again. Otherwise Lead returns
-// [ErrStillRunning] without waiting any longer. Lead can also return ErrLost without having called work.
+// The context passed to work is canceled when ctx is canceled or the Lease is lost. After a loss, context.Cause matches [ErrLost] (Go 1.20 and
+// later), and work must return within a fifth of the lease duration (5 s by default). If work returns in time, Lead returns ErrLost and may be
+// called again; work's error is included in the text, but is not wrapped. If work does not return in time, Lead returns [ErrStillRunning]
+// and the process must exit. Lead also returns ErrLost if the Lease is lost before work is called.
 //
-// On release, Lead records in the Lease whether work succeeded, failed or was stopped by ctx. For 5 s after a failure, a new call of Lead lets
-// waiting replicas go first. Unless work was stopped by ctx, waiting replicas pause briefly so that they acquire the Lease roughly in arrival order.
+// On release, Lead records the result of work in the Lease. If work failed, a call of Lead that starts within 5 s lets the replicas that were already
+// waiting acquire the Lease first. Waiting replicas pause briefly to take turns in roughly their arrival order, unless work was stopped by canceling ctx.
 //
-// Two leaders can still overlap if a process is paused, or if someone deletes or overwrites the Lease. Only Term.Token protects against that.
+// Two leaders can still overlap if a process is paused, or if someone deletes or overwrites the Lease. Only fencing with Term.Token protects against that.
 func Lead(ctx context.Context, config *rest.Config, election Election, work func(context.Context, Term) error) error {
 	if config == nil || work == nil {
 		return errors.New("leaselock.Lead: config and work must not be nil")

@@ -395,7 +395,7 @@ func TestADeadlineBesideADeadHolderSaysWhyItIsTooShort(t *testing.T) {
 		a.set(silent)
 		err := try()
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
-		assert.ErrorContains(t, err, "has not renewed for 15s, but a takeover requires waiting 25s; use Election.Wait")
+		assert.ErrorContains(t, err, "has not renewed for 15s, but a takeover requires waiting 25s. Use Election.Wait")
 	})
 }
 

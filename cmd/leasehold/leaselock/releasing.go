@@ -47,11 +47,11 @@ func Releasing(lock resourcelock.Interface) *ReleasingLock {
 // that this replica still holds it. Run retries the release for up to 5 s, and logs a failure instead of returning it. The lock is left to
 // expire if start returns an error (for example, after a shutdown timeout) or if the last renewal failed.
 //
-// start must return nil only after leader election and all work have stopped. Manager.Start does so unless GracefulShutdownTimeout is 0.
+// start must not return nil until leader election and all work have stopped. Manager.Start meets this requirement unless GracefulShutdownTimeout is 0.
 //
 // A manager that loses its Lease during shutdown may keep waiting for its work, or return nil while the work is still running. Run
-// therefore returns [ErrStillRunning] if start returns nil after RenewDeadline was exceeded. It also returns ErrStillRunning, without
-// waiting for start, if no renewal has succeeded for four fifths of the lease duration. Exit the process when Run returns.
+// therefore returns [ErrStillRunning] if start returns nil after renewals have failed for the manager's RenewDeadline. Run also returns that error,
+// without waiting for start, if no renewal has succeeded for four fifths of the lease duration. Exit the process when Run returns.
 func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

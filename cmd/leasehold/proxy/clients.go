@@ -208,6 +208,6 @@ func (s *clients) tellFull() {
 		}
 	}
 	s.mu.Unlock()
-	s.config.Logger.Warn("load balancer is full: new connections replace idle ones or wait; look for a client that leaks watches, or raise --max-connections and the open file limit",
+	s.config.Logger.Warn("load balancer is full: at the connection limit, new connections replace idle ones or wait. Look for a client that leaks watches, or raise --max-connections and the open file limit",
 		"limit", s.config.MaxConnections, "largest_source", largest, "its_connections", most)
 }

@@ -111,11 +111,11 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	}
 	flags := command.Flags()
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
-	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig whose node-* contexts provide the backends and their CA; reloaded when it changes; its credentials are not used")
+	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig to read the backends and their CA from (the contexts named node-*). The file is reloaded when it changes, and its credentials are not used")
 	flags.StringVar(&nodes.context, "context", "", "context in --kubeconfig that selects the cluster (default the current context)")
 	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, they pause about 10s after the last client disconnects, until the next one connects")
 	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
-	setting.List(flags, &config.ForwardPorts, "forward-port", "node port to forward connections to, such as the etcd port: one for all backends, or one for each; health checks still use --backends (default the ports of --backends)")
+	setting.List(flags, &config.ForwardPorts, "forward-port", "port on the nodes to forward connections to, such as the etcd port. Specify one port for all backends, or one per backend. Health checks still use the ports in --backends (default the ports in --backends)")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")
 	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections, lowered to fit the open file limit; at the limit, a new connection replaces an idle one or waits")
 	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the load balancer derives its timeouts")
@@ -124,7 +124,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	flags.StringVar(&observe, "metrics-listen", "", "host:port to serve /metrics, /livez and /readyz on, over plain HTTP without authentication (default none)")
 	flags.StringVar(&level, "log-level", "info", "log level: trace, debug, info, warn or error")
 	flags.StringVar(&format, "log-format", "text", "log format: text or json")
-	flags.BoolVar(&check, "check", false, "validate the flags and their files, without opening a port; exit with status 1 if they are invalid")
+	flags.BoolVar(&check, "check", false, "validate the flags and the files that they name, without opening a port; exit with status 1 if they are invalid")
 	process.AddStdinFlag(flags, &untilStdinCloses)
 	return command
 }

@@ -76,7 +76,7 @@ func (f *nodeFile) reload(p *Proxy) {
 	}
 	next, err := readNodes(f.path, f.context)
 	if err == nil && !slices.ContainsFunc(f.nodes.Load().addresses(), func(address string) bool { return next[address] != nil }) {
-		err = errors.New("the new kubeconfig contains none of the current backends, so it may be for another cluster; restart the proxy to use it")
+		err = errors.New("the new kubeconfig contains none of the current backends, so it may be for another cluster; restart the proxy to use the new kubeconfig")
 	}
 	if err != nil {
 		if err.Error() != f.failure {
@@ -131,7 +131,7 @@ func nodesIn(raw *api.Config, path, contextName string) (nodeList, error) {
 		}
 	}
 	if len(nodes) == 0 {
-		return nil, fmt.Errorf("%q has no node-* contexts for the cluster of context %q; create it with leasehold kubeconfig, or use --backends",
+		return nil, fmt.Errorf("%q has no node-* contexts for the cluster of context %q (one context per node, from which the proxy reads its backends). Create the file with leasehold kubeconfig, or use --backends",
 			path, raw.CurrentContext)
 	}
 	return nodes, nil

@@ -18,7 +18,7 @@ func (s *backends) progress() (status string, stuck error) {
 	}
 	for _, b := range s.all() {
 		if asked := b.asked.Load(); asked != nil && time.Since(*asked) > s.config.Timeout+s.config.Interval+checkSlack {
-			return "", fmt.Errorf("%s has not been checked for %s", b.address, time.Since(*asked).Round(time.Second))
+			return "", fmt.Errorf("no health check of backend %s has run for %s", b.address, time.Since(*asked).Round(time.Second))
 		}
 	}
 	return fmt.Sprintf("%d of %d nodes ready", len(s.all())-len(s.away()), len(s.all())), nil

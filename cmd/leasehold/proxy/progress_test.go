@@ -25,6 +25,6 @@ func TestABalancerIsStuckOnlyIfItsHealthChecksStop(t *testing.T) {
 		stop()
 		time.Sleep(time.Minute)
 		_, err = s.progress()
-		assert.ErrorContains(t, err, "has not been checked for 1m")
+		assert.ErrorContains(t, err, "has run for 1m")
 	})
 }

@@ -75,9 +75,9 @@ func (k *Keeper) warn(now time.Time) {
 
 var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
-		"Days until the earliest expiry among the certificates loaded from a file; negative after that.", []string{"certificate"}, nil)
+		"Days until the earliest expiry among the certificates loaded from a file; negative once a certificate has expired.", []string{"certificate"}, nil)
 	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
-		"Days before expiry at which warnings start for a certificate file: 30, or a quarter of the lifetime of its first certificate to expire, whichever is less.", []string{"certificate"}, nil)
+		"Threshold of leasehold_certificate_days_left below which the node logs expiry warnings: 30, or a quarter of the certificate's lifetime if that is less.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",

@@ -17,7 +17,7 @@ func (k *Keeper) checkApart(users, proxies *Authorities) error {
 	for _, user := range users.certificates {
 		for _, proxy := range proxies.certificates {
 			if bytes.Equal(user.RawSubjectPublicKeyInfo, proxy.RawSubjectPublicKeyInfo) || user.CheckSignatureFrom(proxy) == nil {
-				return fmt.Errorf("%s and %s both trust %q, so any user with a certificate could impersonate any other: set --requestheader-allowed-names, or give the front proxy its own CA",
+				return fmt.Errorf("%s and %s both trust %q, so any user with a certificate could impersonate any other user. Set --requestheader-allowed-names, or give the front proxy its own CA",
 					k.config.ClientCA, k.config.FrontProxyCA, user.Subject)
 			}
 		}

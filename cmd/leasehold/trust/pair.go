@@ -59,7 +59,7 @@ func parsePair(certFile, keyFile File, cert, key []byte) (*tls.Certificate, erro
 			case err == nil && i == 0:
 				return &pair, nil
 			case err == nil:
-				return nil, fmt.Errorf("%s: the key in %s belongs to the certificate in line %d, which must come first", certFile, keyFile, chain[i].Line)
+				return nil, fmt.Errorf("%s: the key in %s belongs to the certificate in line %d, which must come first in the certificate file", certFile, keyFile, chain[i].Line)
 			case !strings.Contains(err.Error(), "does not match"):
 				// Any other error of the library is about the form of the key.
 				return nil, fmt.Errorf("%s: line %d: no private key for the certificate in %s: %w", keyFile, key.Line, certFile, err)
@@ -121,7 +121,7 @@ func checkPeer(id string, at files, pair *tls.Certificate, authorities *Authorit
 	chain := certificates(pair)
 	leaf := chain[0]
 	if id != "" && leaf.Subject.CommonName != id && !slices.Contains(leaf.DNSNames, id) {
-		return fmt.Errorf("%s: is issued for %q, not for this node, %s: the other nodes would reject it; issue one with that DNS name",
+		return fmt.Errorf("%s: is issued for %q, not for this node, %s, so the other nodes would reject it. Issue a certificate with the node ID as a DNS name",
 			at.cert, slices.Compact(append([]string{leaf.Subject.CommonName}, leaf.DNSNames...)), id)
 	}
 	intermediates := x509.NewCertPool()
@@ -136,9 +136,9 @@ func checkPeer(id string, at files, pair *tls.Certificate, authorities *Authorit
 		switch {
 		case err == nil, errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-			return fmt.Errorf("%s: not valid for both server and client authentication: issue one with both extended key usages", at.cert)
+			return fmt.Errorf("%s: not valid for both server and client authentication: issue a certificate with both extended key usages", at.cert)
 		default:
-			return fmt.Errorf("%s: not signed by a CA in %s: first add its CA to that file on all nodes (%w)",
+			return fmt.Errorf("%s: not signed by a CA in %s: first add the certificate's CA to that CA file on all nodes (%w)",
 				at.cert, at.authorities, err)
 		}
 	}

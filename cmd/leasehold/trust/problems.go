@@ -42,7 +42,7 @@ func (k *Keeper) Problems() []Problem {
 		case !allowsServerAuth(leaf):
 			reason = "lacks the extended key usage for servers, so clients reject it: replace it with a serving certificate"
 		case len(leaf.DNSNames)+len(leaf.IPAddresses) == 0:
-			reason = "has no DNS name or IP address as a subject alternative name, so clients reject it: issue one with the names that they use"
+			reason = "has no DNS name or IP address as a subject alternative name, so clients reject it. Issue a certificate with the names that clients connect to"
 		default:
 			reason, likely = c.issuer(chain)
 		}
@@ -66,7 +66,7 @@ func (k *Keeper) checkAPIIssuer(chain []*x509.Certificate) (reason string, likel
 	default:
 		return "", false
 	}
-	return fmt.Sprintf("is signed by a CA in %s, not by a CA in %s: unless the API's clients trust that CA, replace it with the API port's certificate",
+	return fmt.Sprintf("is signed by a CA in %s, not by a CA in %s, so it may be meant for another port. If API clients do not trust its issuer, replace the file with the API port's certificate",
 		other, k.config.ClientCA), false
 }
 
@@ -88,7 +88,7 @@ func (k *Keeper) checkEtcdIssuer(chain []*x509.Certificate) (reason string, like
 	case k.signedBy(chain, k.peer.value().authorities):
 		reason += ", and looks like a certificate of the peer port"
 	}
-	return fmt.Sprintf("%s: this is correct only if kube-apiserver's --etcd-cafile contains its issuer, %q; otherwise replace it with one from etcd's CA",
+	return fmt.Sprintf("%s. kube-apiserver accepts this certificate only if its --etcd-cafile contains the issuer %q. Otherwise, replace the file with a certificate from etcd's CA",
 		reason, chain[0].Issuer), false
 }
 

@@ -30,7 +30,7 @@ func TestCertificatesThatClientsRejectAreReported(t *testing.T) {
 		"etcd's CA":                   {certificate: "etcd", signer: "etcd"},
 		"an intermediate":             {certificate: "etcd", signer: "intermediate"},
 		"the main etcd's server CA":   {certificate: "etcd", signer: "other", mainEtcdCA: "other"},
-		"perhaps a server CA":         {certificate: "etcd", signer: "other", want: `correct only if kube-apiserver's --etcd-cafile contains its issuer, "CN=other"`},
+		"perhaps a server CA":         {certificate: "etcd", signer: "other", want: `only if its --etcd-cafile contains the issuer "CN=other"`},
 		"not the main etcd's CA":      {certificate: "etcd", signer: "other", mainEtcdCA: "etcd", want: "(--move-etcd-cacert)"},
 		"the API's on the etcd port":  {certificate: "etcd", signer: "users", want: "certificate of the API port"},
 		"a peer's on the etcd port":   {certificate: "etcd", signer: "peers", want: "certificate of the peer port"},

@@ -54,7 +54,7 @@ func checkCommand(node NodeCheck) *cobra.Command {
 		Use:   "check",
 		Short: "Check that a Helm upgrade or rollback keeps the quorum",
 		Long: `Fail if a Helm upgrade or rollback would prevent the nodes from starting, cause a loss of quorum, or start the nodes without a
-requested restore. Otherwise, remove the members whose Pods the change deletes from the cluster.`,
+requested restore. If the change is safe and deletes Pods, remove those Pods' members from the Leasehold cluster.`,
 		Example: `  # Prepare a change to three replicas
   leasehold chart check -n locks --name leasehold --selector app=leasehold \
     --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \
@@ -90,19 +90,19 @@ requested restore. Otherwise, remove the members whose Pods the change deletes f
 	flags.StringVar(&c.name, "name", "", "name of the StatefulSet")
 	flags.StringVarP(&c.selector, "selector", "l", "", "label selector of the StatefulSet's Pods")
 	flags.StringVar(&c.domain, "domain", "", "DNS domain of the StatefulSet's Pods")
-	flags.StringVar(&c.caDir, "ca-dir", "", "directory with the Secret of the client CA")
-	flags.IntVar(&c.replicas, "replicas", 0, "number of replicas after the change")
-	flags.StringVar(&c.template, "template", "", "checksum of the Pod template after the change")
+	flags.StringVar(&c.caDir, "ca-dir", "", "directory where the client CA's Secret is mounted")
+	flags.IntVar(&c.replicas, "replicas", 0, "number of replicas after the Helm upgrade or rollback")
+	flags.StringVar(&c.template, "template", "", "checksum of the Pod template after the Helm upgrade or rollback")
 	flags.VisitAll(func(flag *pflag.Flag) { _ = command.MarkFlagRequired(flag.Name) }) // fails only for an unknown flag
-	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the change to become safe")
-	flags.StringArrayVar(&revoked, "revoke", nil, "line that the change adds to the revocation list")
-	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the certificates that must not be revoked, as SECRET.pem")
-	flags.StringVar(&config, "node-config", "", "configuration file of a node after the change")
-	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods, but not in this one")
+	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the Helm change to become safe before failing")
+	flags.StringArrayVar(&revoked, "revoke", nil, "line that the Helm upgrade adds to the certificate revocation list")
+	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the certificates that the nodes use and that must not be revoked, one file SECRET.pem per Secret")
+	flags.StringVar(&config, "node-config", "", "configuration file that a node will use after the Helm upgrade or rollback")
+	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods but not in this Job's Pod; --node-config may refer to files below it")
 	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
-	flags.StringVar(&c.runningDir, "running-dir", "", "directory with the nodes' ConfigMap before the change")
-	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this command; the nodes use its image after the change")
-	flags.StringArrayVar(&c.rerun, "rerun", nil, "Job to delete if the change may proceed, so that it runs again")
+	flags.StringVar(&c.runningDir, "running-dir", "", "directory where the nodes' current ConfigMap (before the change) is mounted")
+	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this command, used to find the image that the nodes will run after the change")
+	flags.StringArrayVar(&c.rerun, "rerun", nil, "name of a Job to delete if the check passes, so that Helm creates and runs the Job again")
 	return command
 }
 

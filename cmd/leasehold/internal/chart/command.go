@@ -61,7 +61,7 @@ func backupCommand() *cobra.Command {
 		},
 	}
 	command.Flags().StringVar(&config.Dir, "dir", "", "existing directory for the backups")
-	command.Flags().StringVar(&config.Node, "name", "", "name of the release, which is part of the files' names")
+	command.Flags().StringVar(&config.Node, "name", "", "name of the Helm release, used in the backup file names")
 	command.Flags().IntVar(&config.Retain, "retain", 0, "number of backups to keep")
 	return command
 }

@@ -26,7 +26,7 @@ func deliverCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "deliver SOURCE-NAMESPACE NAMESPACE/SECRET...",
 		Short: "Copy Secrets to other namespaces",
-		Long:  "Copy the data of Secrets to existing Secrets of the same name, with the Pod's service account. With --service, also add a kubeconfig that needs no DNS.",
+		Long:  "Copy Secrets from SOURCE-NAMESPACE into existing Secrets of the same name in other namespaces, using the Pod's service account. With --kubeconfig-text, also add a kubeconfig to each Secret.",
 		Example: `  # Update a user's Secret in the namespace team-a
   leasehold chart deliver leasehold team-a/leasehold-user-app`,
 		Args: cobra.MinimumNArgs(2),
@@ -62,7 +62,7 @@ func deliverCommand() *cobra.Command {
 			return errors.Join(failures...)
 		},
 	}
-	command.Flags().StringVar(&service, "service", "", "Service in SOURCE-NAMESPACE whose ClusterIP replaces its DNS name in --kubeconfig-text")
+	command.Flags().StringVar(&service, "service", "", "name of a Service in SOURCE-NAMESPACE; its DNS name in --kubeconfig-text is replaced with its ClusterIP")
 	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "value for the key \"kubeconfig\" in each Secret; if empty, the key is removed")
 	command.MarkFlagsRequiredTogether("service", "kubeconfig-text")
 	return command

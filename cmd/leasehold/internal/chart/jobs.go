@@ -57,13 +57,13 @@ func (c *check) awaitRestore(ctx context.Context, limit time.Time) error {
 		case err != nil:
 			return err
 		case found.end().Type == "Failed":
-			state = "has failed; read its log"
+			state = "has failed (see its log)"
 		case time.Now().After(limit):
 			state = "has not finished"
 		default:
 			continue
 		}
-		return fmt.Errorf("%w, because the Job %s %s\nto restore again, upgrade with restore.enabled=true, and correct restore.file or restore.volume",
+		return fmt.Errorf("%w, because the Job %s %s\nto restore again, check the Helm values restore.file and restore.volume, then run helm upgrade with restore.enabled=true",
 			errNotRestored, name, state)
 	}
 }

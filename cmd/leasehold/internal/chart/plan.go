@@ -69,13 +69,13 @@ func (c change) plan(now release) (remove []string, err error) {
 	rolls, shrinks := c.template != now.template, c.replicas < now.replicas
 	switch {
 	case c.replicas == 0 && shrinks:
-		return nil, errors.New("restore.enabled would stop the running nodes: set restore.enabled=false to keep them")
+		return nil, errors.New("restore.enabled would stop the running nodes: set restore.enabled=false to keep them running")
 	case !own && len(now.pods) > 0:
-		return nil, fmt.Errorf("the running Pods would be replaced by a new, empty cluster named %s: keep fullnameOverride, or set selectByName for a second cluster", c.name)
+		return nil, fmt.Errorf("the running Pods would be replaced by a new, empty cluster named %s\nto keep the existing cluster, do not change the Helm value fullnameOverride\nto add a second cluster to the release, set selectByName=true for the new cluster", c.name)
 	case c.replicas == 0:
 		return nil, nil
 	case now.members == nil && shrinks && !running:
-		return nil, fmt.Errorf("replicas cannot be lowered without a quorum; if the release has never been ready, uninstall it and install it again: %w", now.noQuorum)
+		return nil, fmt.Errorf("replicas cannot be lowered without a quorum: %w\nif the release has never been ready, uninstall it and install it again", now.noQuorum)
 	case now.members == nil && (rolls || shrinks) && running:
 		return nil, fmt.Errorf("the change restarts or deletes Pods, and the cluster has no quorum or is unreachable: %w", now.noQuorum)
 	case now.members == nil:

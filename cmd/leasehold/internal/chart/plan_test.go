@@ -128,5 +128,5 @@ func TestOnlyPodsThatTheRolloutCannotReachAreNamedForDeletion(t *testing.T) {
 
 func TestARenamedReleaseDoesNotReplaceTheRunningPods(t *testing.T) {
 	_, err := change{"other", 3, "next"}.plan(release{pods: releaseOf("uuu").pods})
-	assert.ErrorContains(t, err, "keep fullnameOverride")
+	assert.ErrorContains(t, err, "do not change the Helm value fullnameOverride")
 }

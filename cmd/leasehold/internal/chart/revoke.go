@@ -97,7 +97,7 @@ func checkInUse(lines []string, dir string) error {
 		}
 		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 			if cert, err := x509.ParseCertificate(block.Bytes); err == nil && list.Covers(revocation.Entry{Name: revocation.Fingerprint(cert)}) {
-				return fmt.Errorf("cannot revoke the certificate %s: the nodes use it in the Secret %s; replace it first, and wait until all Pods have the new one",
+				return fmt.Errorf("cannot revoke the certificate %s: the nodes use it in the Secret %s. Replace the certificate first, and wait until all Pods have loaded the replacement",
 					revocation.Fingerprint(cert), strings.TrimSuffix(filepath.Base(file), ".pem"))
 			}
 		}

@@ -62,7 +62,7 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 		if ofClients.by.TryName(p.service.String(), p.now) == nil {
 			server.IPAddresses = append(server.IPAddresses, p.service)
 		} else {
-			fmt.Fprintf(out, "warning: the CA in secret %s is not permitted to sign the ClusterIP %s, so clients of that address must support tls-server-name\n", clients.authority, p.service)
+			fmt.Fprintf(out, "warning: the CA in secret %s is not permitted to sign the ClusterIP %s, so clients that connect to this IP address must set tls-server-name in their kubeconfig\n", clients.authority, p.service)
 		}
 	}
 	trusted.Users.Tell(out, "ca.crt of secret "+clients.leaves[0].secret)
@@ -108,10 +108,10 @@ func (p *secretPlan) read(ctx context.Context, f family) (*familySecrets, error)
 		case err != nil:
 			return nil, err
 		case current.Labels[managedBy] != manager:
-			return nil, fmt.Errorf("secret %s lacks the label %s=%s, so this command does not manage it; delete it, or use another --prefix or --id", one.secret, managedBy, manager)
+			return nil, fmt.Errorf("secret %s lacks the label %s=%s, so this command does not manage it. Delete the secret, or use another --prefix or --id", one.secret, managedBy, manager)
 		case stored(current) && !stored(root):
-			return nil, fmt.Errorf("secret %s exists, but its CA secret %s does not; "+
-				"restore the CA, or delete all Secrets that it signed to start with a new CA", one.secret, f.authority)
+			return nil, fmt.Errorf("secret %s exists, but its CA secret %s does not. "+
+				"Restore the CA secret. To start with a new CA instead, delete all Secrets with certificates from the old CA", one.secret, f.authority)
 		}
 		found.current = append(found.current, current)
 	}

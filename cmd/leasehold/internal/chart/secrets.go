@@ -69,10 +69,10 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "existing namespace for the Secrets")
 	flags.StringVar(&f.prefix, "prefix", "leasehold", "prefix of the Secret names")
 	setting.List(flags, &f.ids, "id", "ID of each node, as in serve --id")
-	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA permits it")
-	flags.StringVar(&f.service, "service", "", "Service whose ClusterIP is added to the names, if the CA permits it")
+	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA's name constraints permit it")
+	flags.StringVar(&f.service, "service", "", "Service whose ClusterIP is added to the serving certificate, if the CA's name constraints permit it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
-	flags.IntVar(&f.days, "days", ca.CertificateDays, "validity of new certificates, in days, limited to that of their CA")
+	flags.IntVar(&f.days, "days", ca.CertificateDays, "validity of new certificates, in days; they never outlast their CA")
 	flags.StringVar(&f.revocationSecret, "revocation-secret", "", "Secret with a revocation list in the key revoked.txt; revoked certificates are replaced")
 	return command
 }

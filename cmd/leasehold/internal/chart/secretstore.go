@@ -47,7 +47,7 @@ func clusterOf(kubeconfig, contextName string) (*rest.Config, error) {
 	if kubeconfig == "" {
 		config, err := rest.InClusterConfig()
 		if err != nil {
-			return nil, fmt.Errorf("required outside a Pod with a service account: %w", err)
+			return nil, fmt.Errorf("required unless the command runs in a Pod with a service account: %w", err)
 		}
 		return config, nil
 	}

@@ -29,12 +29,12 @@ func (s Source) content() *api.Config { return s.file }
 // The causes, each with its remedy.
 const (
 	otherName   = "the context name does not start with node-; rename the context"
-	otherUser   = "the user differs; give all contexts the same user"
+	otherUser   = "the user differs from the current context's; give all contexts the same user"
 	otherFile   = "the context is in another kubeconfig file; put all contexts in one file"
-	otherCAs    = "the CAs differ; give all contexts the same CAs"
-	otherURL    = "the scheme or path of the server differs; correct the URL"
+	otherCAs    = "the CAs differ from the current context's; give all contexts the same CAs"
+	otherURL    = "the scheme or path of the server differs from the current context's; correct the URL"
 	unreadable  = "the context is invalid; correct its cluster entry"
-	rivalFormat = "the node could also belong to the cluster of context %q; select a node-* context, or rename the current context to \"cluster\""
+	rivalFormat = "context %q has the same user and CAs, so it is unclear which cluster the nodes belong to; select a node-* context, or rename the current context to \"cluster\" to mark it as the nodes' load balancer"
 )
 
 // Warning returns the text of a warning, or "". used names the contexts in use, of which the first is the selected one.
@@ -84,7 +84,7 @@ func Warning(config interface{ content() *api.Config }, used []string) string {
 		return ""
 	}
 	slices.Sort(parts)
-	return fmt.Sprintf("context %q will not fail over to %s; if those contexts belong to other clusters, use a kubeconfig without them", used[0], strings.Join(parts, " or "))
+	return fmt.Sprintf("context %q will not fail over to %s. If those contexts belong to other clusters, use a kubeconfig without them", used[0], strings.Join(parts, " or "))
 }
 
 // context is what can be read of a context without its credentials.

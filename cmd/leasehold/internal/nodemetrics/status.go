@@ -29,16 +29,16 @@ func nodeGauges() []nodeGauge {
 		return 0
 	}
 	return []nodeGauge{
-		{"leasehold_ready", "Whether this node is ready to serve clients: a linearizable read succeeded recently, its disk is healthy, and it is not suspended.", func(s *cluster.Status) float64 { return truth(s.Ready) }},
+		{"leasehold_ready", "Whether this node is ready to serve clients: a linearizable read succeeded recently, its disk is healthy, and it has not suspended itself because of a conflict with another cluster.", func(s *cluster.Status) float64 { return truth(s.Ready) }},
 		{"leasehold_has_leader", "Whether this node knows a leader.", func(s *cluster.Status) float64 { return truth(s.Leader != "") }},
 		{"leasehold_is_leader", "Whether this node is the leader.", func(s *cluster.Status) float64 { return truth(s.Role == "leader") }},
 		{"leasehold_is_voter", "Whether this node is a voting member.", func(s *cluster.Status) float64 { return truth(slices.Contains(voterIDs(s), s.ID)) }},
 		{"leasehold_members", "Cluster members known to this node, including non-voters.", func(s *cluster.Status) float64 { return float64(len(s.Members)) }},
 		{"leasehold_voters", "Voting members known to this node.", func(s *cluster.Status) float64 { return float64(len(voterIDs(s))) }},
-		{"leasehold_log_conflicts", "Members whose committed log conflicts with this node's, for example after a revert to a disk image.", func(s *cluster.Status) float64 { return float64(len(s.Conflicts)) }},
+		{"leasehold_log_conflicts", "Members whose committed log conflicts with this node's, for example after a node was reverted to an earlier disk image.", func(s *cluster.Status) float64 { return float64(len(s.Conflicts)) }},
 		{"leasehold_revision", "Revision of the last change applied on this node.", func(s *cluster.Status) float64 { return float64(s.Revision) }},
 		{"leasehold_oldest_revision", "Oldest revision that a watch can start from; the history ranges from here to leasehold_revision.", func(s *cluster.Status) float64 { return float64(s.Oldest) }},
-		{"leasehold_objects", "Leases stored. apiserver_storage_objects also counts the other resources.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
+		{"leasehold_objects", "Number of Leases stored. For other resources, see apiserver_storage_objects.", func(s *cluster.Status) float64 { return float64(s.Objects) }},
 		{"leasehold_raft_term", "Raft's current term.", func(s *cluster.Status) float64 { return float64(s.Term) }},
 		{"leasehold_raft_commit_index", "Last log index known to be committed.", func(s *cluster.Status) float64 { return float64(s.CommitIndex) }},
 		{"leasehold_raft_applied_index", "Last log index applied.", func(s *cluster.Status) float64 { return float64(s.AppliedIndex) }},
@@ -48,7 +48,7 @@ func nodeGauges() []nodeGauge {
 		{"leasehold_raft_first_index", "First log index stored. A member that is missing earlier entries needs a snapshot.", func(s *cluster.Status) float64 { return float64(s.FirstIndex) }},
 		{"leasehold_raft_last_index", "Last log index stored.", func(s *cluster.Status) float64 { return float64(s.LastIndex) }},
 		{"leasehold_raft_snapshot_index", "Last log index in a snapshot.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }},
-		{"leasehold_agreed_index", "Last log index at which a majority of the members held the same data as this node; compared once a minute, 0 until the first match.", func(s *cluster.Status) float64 { return float64(s.AgreedIndex) }},
+		{"leasehold_agreed_index", "Last log index at which this node's data matched that of a majority of the members. Compared once a minute; 0 until the first match.", func(s *cluster.Status) float64 { return float64(s.AgreedIndex) }},
 		{"leasehold_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader, +Inf if there was none since the node started.", lastContact},
 	}
 }
@@ -108,10 +108,10 @@ func (m Status) Collect(metrics chan<- prometheus.Metric) {
 func Quota(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_stored_bytes", Help: "Size of the stored objects of all kinds, as the quota counts it.",
+			Name: "leasehold_stored_bytes", Help: "Size of all stored objects, as counted against the storage quota (leasehold_quota_bytes).",
 		}, func() float64 { return float64(node.State().Bytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_quota_bytes", Help: "Storage quota. When leasehold_stored_bytes exceeds it, this node rejects creates and updates that enlarge an object, except in namespaces with little data.",
+			Name: "leasehold_quota_bytes", Help: "Storage quota. When leasehold_stored_bytes exceeds it, this node rejects creates, and updates that enlarge an object. Namespaces that store little data can still use a small reserve.",
 		}, func() float64 { return float64(quotaBytes) }),
 	}
 }

@@ -121,8 +121,8 @@ func (p *Pod) prepareOnce(ctx context.Context, config *cluster.Config, first boo
 		return true, fmt.Errorf("the volume is empty, and the existing cluster (data on %s) has no quorum, so this node cannot join it", strings.Join(withData, ", "))
 	}
 	if durable.Exists(p.path(restoringFile)) {
-		return true, errors.New("the volume is empty, because its restore has failed: uninstall the release, " +
-			"delete its PersistentVolumeClaims, and install it again, with or without a restore")
+		return true, errors.New("the volume is empty, because its restore has failed. Uninstall the Helm release, " +
+			"delete the release's PersistentVolumeClaims, and install the release again, with or without a restore")
 	}
 	if len(silent) > 0 {
 		return true, fmt.Errorf("the volume is empty, and bootstrapping a new cluster requires all Pods: waiting for %s", strings.Join(silent, ", "))
@@ -143,7 +143,7 @@ func (p *Pod) otherPods() ([]kubeconfig.Context, error) {
 	}
 	own := slices.IndexFunc(all, func(c kubeconfig.Context) bool { return c.URL == p.URL })
 	if own < 0 {
-		return nil, fmt.Errorf("%s has no context for %s", p.Kubeconfig, p.URL)
+		return nil, fmt.Errorf("kubeconfig %s has no context for this Pod's URL %s", p.Kubeconfig, p.URL)
 	}
 	return slices.Delete(all, own, own+1), nil
 }
@@ -174,7 +174,7 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 		}
 		if err.Error() != reported {
 			reported = err.Error()
-			p.Logger.Warn("cannot replace the old member with this node's ID yet", "reason", err)
+			p.Logger.Warn("cannot replace the old member yet: this node lost its data, and can rejoin only after the old member with the same ID is removed", "reason", err)
 		}
 	}
 	return ctx.Err()
@@ -192,7 +192,7 @@ func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 		}
 		if time.Since(surveyed) > surveyEvery {
 			if p.superseded(ctx, node) {
-				return errors.Join(errors.New("this node's cluster was replaced; joining the new cluster"), p.retire(replacedFile))
+				return errors.Join(errors.New("this node's cluster was replaced by a recovery or restore; joining the new cluster"), p.retire(replacedFile))
 			}
 			if p.joinsInstead && node.Summary().Role == "waiting" && !p.anyReady(ctx) {
 				return errors.New("the cluster lost its quorum before this node could join")
@@ -233,7 +233,7 @@ func (p *Pod) superseded(ctx context.Context, node *cluster.Node) bool {
 // that grows again. It fails if the node was a member in this Pod, which is then about to be deleted.
 func (p *Pod) Rejoin() error {
 	if p.servedIn() == p.UID {
-		return errors.New("this node was removed while its Pod was running: to add it again, delete the Pod")
+		return errors.New("this node was removed while its Pod was running: to add the node to the cluster again, delete the Pod")
 	}
 	return p.retire(removedFile)
 }

@@ -147,7 +147,7 @@ func Pause(ctx context.Context, dir, id string) error {
 	defer cancel()
 	nodes, _ := admin.AskLocally(ctx, dir) // a node that has not opened its directory does not respond
 	if slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.ID == id && n.Ready }) {
-		return errors.New("nothing was done: the cluster has a quorum, and this Pod's node is serving")
+		return errors.New("nothing was done: the cluster has a quorum, and this Pod's node is serving, so no recovery is needed")
 	}
 	path := filepath.Join(dir, pauseFile)
 	fd, err := syscall.Open(path, syscall.O_CREAT|syscall.O_RDWR|syscall.O_CLOEXEC, 0o600) // an os.File would be closed by its finalizer

@@ -197,7 +197,7 @@ func (r *Reloader) try(p *part, files []File, err error) {
 	r.fail(p, err)
 	if p.age%complainEvery == 1 {
 		r.logger.With(p.LogFields...).Error(
-			"failed to reload changed files; still using their previous contents: fix them before restarting", "error", err)
+			"failed to reload changed files; still using their previous contents. Fix the files before restarting", "error", err)
 	}
 }
 

@@ -172,12 +172,12 @@ func (p Pod) validate() error {
 		}
 		for _, taken := range []string{"/etc/kubernetes/manifests", "/var/lib/etcd"} {
 			if dir[0] != "cert-dir" && (contains(dir[1], taken) || contains(taken, dir[1])) {
-				fail("--%s must be separate from %s", dir[0], taken)
+				fail("--%s must be separate from %s: neither directory may contain the other", dir[0], taken)
 			}
 		}
 		for _, other := range dirs[:i] {
 			if path.IsAbs(other[1]) && (contains(dir[1], other[1]) || contains(other[1], dir[1])) {
-				fail("--%s and --%s must be separate directories", other[0], dir[0])
+				fail("--%s and --%s must be separate directories: neither may contain the other", other[0], dir[0])
 			}
 		}
 	}

@@ -54,7 +54,7 @@ func TestAnUpgradeRevokesCertificatesAndARollbackKeepsThemRevoked(t *testing.T) 
 			for _, secret := range []string{"-1-peer", "-ca", "-user-leasehold-chart"} {
 				hook := c.check(t, nil, values, "revoked: ["+fingerprint(t, c.api.secret(t, name+secret))+"]")
 				require.Error(t, hook.wait(t))
-				assert.Contains(t, hook.log.String(), "in the Secret "+name+secret+"; replace it first")
+				assert.Contains(t, hook.log.String(), "in the Secret "+name+secret+". Replace the certificate first")
 			}
 
 			c.api.mu.Lock()

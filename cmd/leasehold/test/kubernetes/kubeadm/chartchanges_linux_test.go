@@ -167,7 +167,7 @@ func (c *chartTest) restore(t *testing.T) {
 		assert.Contains(t, c.succeeds(t, "kubectl logs job/leasehold-restore"), file)
 		assert.Contains(t, c.fails(t, helmUpgrade+"--no-hooks"), "would start without the backup")
 		c.succeeds(t, "kubectl annotate pvc data-leasehold-0 leasehold/restore-") // this leaves the hook's check
-		assert.Contains(t, c.fails(t, helmUpgrade), "has failed; read its log")
+		assert.Contains(t, c.fails(t, helmUpgrade), "has failed (see its log)")
 		c.follow(t, "Repeat a restore", "FILE", file)
 	}
 	withoutJob := func() {
