@@ -63,7 +63,7 @@ func TestLateRenewalIsMarkedForAMinute(t *testing.T) {
 
 func TestNothingExpiresDuringACutOrWhileTheWatchCatchesUp(t *testing.T) {
 	s := newStory(t, filter{}, false)
-	assert.Contains(t, s.send(update{kind: cut, at: at(3), err: errors.New("down\a")}), `NOT LIVE since 12:00:00 UTC: down\a`)
+	assert.Contains(t, s.send(update{kind: cut, at: at(3), err: errors.New("down\a")}), `NOT LIVE since 12:00:00 UTC: the watch is disconnected: down\a`)
 	assert.Empty(t, s.send(update{kind: cut, at: at(58), err: errors.New("down")}))
 	assert.Empty(t, s.send(update{kind: opened, at: at(60)}))
 	assert.Empty(t, s.write(60, "one", 2)+s.write(60, "one", 59))

@@ -178,7 +178,7 @@ func (r row) doubt() string {
 	switch {
 	case r.vacant():
 	case r.holder == placeholder:
-		return "was taken from its holder by an eviction; that holder may still be running, so standbys wait until the Lease expires"
+		return "was taken from its holder by a manual eviction; the former holder may still be running, so other clients wait until the Lease expires"
 	case r.expires().IsZero():
 		return "never expires, so it does not show whether its holder is alive"
 	case !r.timed && r.ahead > r.duration:

@@ -100,11 +100,11 @@ func runs(rows []row) string {
 		switch {
 		case !recorded || r.since.IsZero() || r.lastRunIsLatest():
 		case r.holder == placeholder:
-			field("Last run", "started %s, and was evicted without a result", stamp(r.since))
+			field("Last run", "started %s, and was evicted from the Lease before it recorded a result", stamp(r.since))
 		case r.rank == free:
 			field("Last run", "released the Lease at %s, and recorded no result", stamp(r.renewed))
 		case r.rank.isExpired():
-			field("Last run", "started %s on %s, and stopped renewing without a result", stamp(r.since), r.shortHolder)
+			field("Last run", "started %s on %s, and stopped renewing the Lease before it recorded a result", stamp(r.since), r.shortHolder)
 		default:
 			field("Running", "since %s on %s", stamp(r.since), r.shortHolder)
 		}
@@ -131,7 +131,7 @@ func expectation(m leaseapi.Monitoring) string {
 	case leaseapi.MonitorHolder:
 		return "must always have a holder"
 	case leaseapi.MonitorJob:
-		return "as a job"
+		return "as a job, which needs no holder between runs"
 	}
 	return "no"
 }

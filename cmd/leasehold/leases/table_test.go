@@ -69,7 +69,7 @@ and 1 node heartbeat, on time (list with -A)
 }
 
 func TestNarrowTerminalGetsTwoLinesForEachLease(t *testing.T) {
-	assert.Equal(t, `EXPIRED: 3, most recently 9m ago
+	assert.Equal(t, `EXPIRED: 3 leases, most recently 9m ago
 
 node/w-2
   w-2                                 expired 9m ago
@@ -87,7 +87,7 @@ func TestVerdictSpeaksOfWhatTheFiltersLeave(t *testing.T) {
 		"8 leases found, but none matches the filters":          fleet(filter{holder: "cp-", expired: true}),
 		"healthy: 2 leases, 1 renewed on time and none at risk": fleet(filter{holder: "cp-"}),
 		"healthy: 1 lease expired more than a day ago":          fleet(filter{holder: "report", expired: true}),
-		"EXPIRED: 1, most recently 12m ago":                     fleet(filter{holder: "rep"}),
+		"EXPIRED: 1 lease, most recently 12m ago":               fleet(filter{holder: "rep"}),
 		"AT RISK: a/y has 2s left, and 1 more":                  boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
 	} {
 		assert.Equal(t, want, verdict(b, b.rows()))
@@ -178,7 +178,7 @@ func TestAnOldResultNeverPassesForTheLatestRun(t *testing.T) {
 	}{
 		{record, "", -7200, `^healthy: the last run, 60m ago on host\\u009b1, succeeded\n(?s).*Last run: +succeeded\n  Host: +host\\u009b1\n`},
 		{record, "", -600, `^UNKNOWN(?s).*Last run: +released the Lease at 2026-01-02 11:55:00 UTC, and recorded no result\nEarlier run: +succeeded`},
-		{record, "host2", -600, `^UNKNOWN(?s).*Last run: +started .* on host2, and stopped renewing without a result\nEarlier run: +succeeded`},
+		{record, "host2", -600, `^UNKNOWN(?s).*Last run: +started .* on host2, and stopped renewing the Lease before it recorded a result\nEarlier run: +succeeded`},
 		{strings.Replace(record, "exitStatus", "other", 1), "", -7200, `recorded no result\n$`},
 	} {
 		var o object
@@ -204,7 +204,7 @@ func TestUnkillableProcessesAreShownOnlyForTheirHolder(t *testing.T) {
 	o.Metadata.Annotations.Unkillable = lastrun.Unkillable{Holder: "one", Processes: lastrun.Processes{{PID: 7, Name: "x\n"}}}.Encode()
 	o.Spec.HolderIdentity = "one"
 	b := boardOf(filter{}, sample("a/a", "h", 0), o.lease())
-	assert.Regexp(t, `(?s)^BLOCKED: a/job cannot terminate x\\n \(PID 7\) on one\n.*BLOCKED by x\\n\na/a`, table(b, terminal{}))
+	assert.Regexp(t, `(?s)^BLOCKED: a/job is not released, because its holder cannot terminate x\\n \(PID 7\) on one\n.*BLOCKED by x\\n\na/a`, table(b, terminal{}))
 	assert.Contains(t, jsonLine(b.rows()[0], false), `"state":"held","unkillable":[{"pid":7,"name":"x\n"}]`)
 	o.Spec.HolderIdentity = "two"
 	assert.NotContains(t, table(boardOf(filter{}, o.lease()), terminal{}), "BLOCKED")

@@ -50,9 +50,9 @@ func verdict(b *board, rows []row) string {
 		if b.filter.expired {
 			count[expired] = len(rows)
 		}
-		return fmt.Sprintf("EXPIRED: %d, most recently %s ago", count[expired], span(-rows[0].left))
+		return fmt.Sprintf("EXPIRED: %s, most recently %s ago", plural(count[expired], "lease"), span(-rows[0].left))
 	case count[blocked] > 0:
-		return fmt.Sprintf("BLOCKED: %s cannot terminate %s on %s%s", b.name(rows[0]), printable.Line(rows[0].unkillable.String()),
+		return fmt.Sprintf("BLOCKED: %s is not released, because its holder cannot terminate %s on %s%s", b.name(rows[0]), printable.Line(rows[0].unkillable.String()),
 			printable.Line(rows[0].shortHolder), andMore(count[blocked]))
 	case failed > 0:
 		return "FAILED: the last run of " + b.name(rows[slices.IndexFunc(rows, row.failed)]) + andMore(failed)
@@ -75,7 +75,7 @@ func verdict(b *board, rows []row) string {
 }
 
 func notLive(b *board) string {
-	return fmt.Sprintf("NOT LIVE since %s: %s", b.asOf.Format("15:04:05 MST"), printable.Line(b.trouble.Error()))
+	return fmt.Sprintf("NOT LIVE since %s: the watch is disconnected: %s", b.asOf.Format("15:04:05 MST"), printable.Line(b.trouble.Error()))
 }
 
 func nothing(b *board) string {

@@ -105,7 +105,7 @@ func TestTheMonitoringLabelIsShown(t *testing.T) {
 		`null`:                          {},
 		`{"leasehold/Monitor":"true"}`:  {},
 		`{"leasehold/monitor":"false"}`: {"false", `no \(label leasehold/monitor\)`},
-		`{"leasehold/monitor":"job"}`:   {"job", `as a job \(label leasehold/monitor\)`},
+		`{"leasehold/monitor":"job"}`:   {"job", `as a job, which needs no holder between runs \(label leasehold/monitor\)`},
 		`{"leasehold/monitor":""}`:      {"true", `must always have a holder \(label leasehold/monitor\)`},
 	} {
 		var o object
@@ -123,6 +123,6 @@ func TestTheMonitoringLabelIsShown(t *testing.T) {
 func TestThePlaceholderIsNotTakenForAHost(t *testing.T) {
 	for _, renewed := range []int{0, -60} {
 		b := boardOf(filter{name: "x"}, after(lastrun.Run{}, -30000, sample("a/x", "evicted", renewed)))
-		assert.Regexp(t, `\nLast run: +started [^,]* UTC, and was evicted without a result\n`, table(b, terminal{}))
+		assert.Regexp(t, `\nLast run: +started [^,]* UTC, and was evicted from the Lease before it recorded a result\n`, table(b, terminal{}))
 	}
 }

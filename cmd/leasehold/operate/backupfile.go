@@ -19,7 +19,7 @@ import (
 const standardStream = "-"
 
 // fromEtcdSnapshot is the way from an etcd snapshot to a backup.
-const fromEtcdSnapshot = "to extract the Leases from an etcd snapshot, restore it with etcdutl, start an etcd on it, and run " +
+const fromEtcdSnapshot = "to extract the Leases from an etcd snapshot, restore the snapshot with etcdutl, start an etcd with the restored data, and run " +
 	"`leasehold snapshot from-etcd NEW-FILE --endpoints URL`"
 
 // readBackup reads the FILE of a command.

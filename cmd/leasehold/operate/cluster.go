@@ -57,8 +57,8 @@ func membersCommand() *cobra.Command {
 	return ask.command(&cobra.Command{
 		Use:   "members",
 		Short: "List the members of the cluster",
-		Long: `List the members as the leader sees them: ID, peer address, role, whether each responds to the leader, how many log entries it
-is behind, and when a non-voter will be promoted.
+		Long: `List the members as the leader sees them: ID, peer address, role, whether each responds to the leader, and how many log entries it
+is behind. The role "awaited" means that the member is registered but has not joined yet. PROMOTION says how a non-voter becomes a voter: "automatic" once it has caught up, or "by command" with "leasehold cluster promote".
 
 This command needs a quorum. To check the cluster's health, or if it has no leader, use "leasehold status".`,
 		Example: `  # List the members
@@ -117,12 +117,12 @@ func removeCommand() *cobra.Command {
 	command := ask.command(&cobra.Command{
 		Use:   "remove ID [--force]",
 		Short: "Remove a member from the cluster",
-		Long: `Remove a running or dead member from the cluster. If its node is running, it exits. "leasehold cluster members" lists the IDs.
+		Long: `Remove a running or dead member from the cluster. If the member is running, its process exits. "leasehold cluster members" lists the IDs.
 
 Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
 
-The node's certificate stays valid, so it can join again with an empty data directory. To retire or replace its host, start with
-"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", which also revoke the certificate. If only its data is lost or corrupt, use "leasehold repair" instead.`,
+The node's certificate stays valid, so the node can join again with an empty data directory. To retire or replace its host, start with
+"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", which also revoke the certificate. If only the node's data is lost or corrupt, use "leasehold repair" instead.`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

@@ -209,7 +209,7 @@ func TestToEtcdRefusesAPrefixThatNobodyUses(t *testing.T) {
 	to.create("/tenant/one/namespaces/default", []byte("namespace"))
 	for _, prefix := range []string{"/registry", "/tenant", "/"} {
 		_, err := program.Run(t, "snapshot", "to-etcd", file, "--etcd-prefix", prefix)
-		assert.ErrorContains(t, err, `such as "/tenant/one/namespaces/default": use kube-apiserver's --etcd-prefix`)
+		assert.ErrorContains(t, err, `such as "/tenant/one/namespaces/default". Check --endpoints, and set --etcd-prefix`)
 	}
 	assert.Len(t, to.values(), 1)
 	program.MustRun(t, "snapshot", "to-etcd", file, "--etcd-prefix", "tenant/one/")

@@ -49,7 +49,7 @@ func openEtcd(f *etcdFlags, warnings io.Writer) (*etcdClient, error) {
 	}
 	pod, problem := staticpod.Find()
 	if problem != nil && (!f.hasEndpoints() || f.cacert+f.cert+f.key == "" || !f.all.Changed("etcd-prefix")) {
-		fmt.Fprintf(warnings, "leasehold: warning: %s; --endpoints, --cacert, --cert, --key and --etcd-prefix normally default to the static Pod's values, so check them\n", printable.Line(problem.Error()))
+		fmt.Fprintf(warnings, "leasehold: warning: %s\nThe etcd connection settings could not be read from Leasehold's static Pod. Check --endpoints, --cacert, --cert, --key and --etcd-prefix.\n", printable.Line(problem.Error()))
 	}
 	f.usePod(pod)
 	if err := f.validate(); err != nil {

@@ -55,7 +55,7 @@ The objects keep their resourceVersions. The backup's revision is far above etcd
 
 // explainFromEtcd adds to the refusal of a file, which the user may have taken for the command's input.
 func explainFromEtcd(refusal error, file string) error {
-	const reads = "from-etcd reads the running etcd at --endpoints, and writes FILE"
+	const reads = "FILE is the backup that from-etcd writes, not its input: it reads the running etcd at --endpoints"
 	if kind := filekind.Of(file); kind == filekind.EtcdSnapshot || kind == filekind.Bolt {
 		return fmt.Errorf("%w\n%s; %s", refusal, reads, fromEtcdSnapshot)
 	}
@@ -88,7 +88,7 @@ func readEtcdState(ctx context.Context, client *etcdClient) (*fsm.State, uint64,
 	revision, err := client.list(ctx, func(kv *mvccpb.KeyValue) error {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
 		if err != nil {
-			return fmt.Errorf("%q: %w; rewrite or delete this object in etcd, and any others like it", kv.Key, err)
+			return fmt.Errorf("etcd key %q: %w\nRewrite or delete this object in etcd, and any other object with the same problem", kv.Key, err)
 		}
 		object.Revision, object.Created = uint64(kv.ModRevision), uint64(kv.CreateRevision)
 		state = state.With(object)

@@ -26,9 +26,9 @@ const (
 )
 
 const backWarning = `warning: the Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
-warning: every informer will relist the Leases, and kube-controller-manager sees no heartbeats during its relist. With many thousands of nodes,
-         raise its --node-monitor-grace-period first.
-warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node that has just failed stays Ready.
+warning: every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
+         Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first.
+warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise a Kubernetes node that has just failed stays Ready.
 `
 
 // MoveCommand groups the steps of a live move.
@@ -41,20 +41,20 @@ func MoveCommand() *cobra.Command {
 First install Leasehold on the control plane hosts: as static Pods with "leasehold kubernetes manifest", or as a package with
 "leasehold init --kubeadm". To migrate:
 
-  1. leasehold move start
+  1. leasehold move start       (copy the Leases, and proxy to etcd)
   2. Add --etcd-servers-overrides to kube-apiserver, as printed by
      "leasehold kubernetes patch". Restart one kube-apiserver at a time.
-  3. leasehold move cut
-  4. leasehold move seal FILE
+  3. leasehold move cut         (store the Leases in Leasehold)
+  4. leasehold move seal FILE   (make etcd's old Leases unreadable)
 
 To roll back:
 
   1. Disable the watch cache for Leases, with "leasehold kubernetes patch
      config --watch-cache=false". Restart one kube-apiserver at a time.
-  2. leasehold move back
-  3. Remove both flags, with "leasehold kubernetes patch config --undo".
-     Restart one kube-apiserver at a time.
-  4. leasehold move finish
+  2. leasehold move back        (store the Leases in etcd again)
+  3. Remove the override and the watch cache setting, with "leasehold
+     kubernetes patch config --undo". Restart one kube-apiserver at a time.
+  4. leasehold move finish      (stop proxying to etcd)
 
 "leasehold move status" prints the next step. Each command can be interrupted and run again.
 
@@ -207,7 +207,7 @@ func moveCutCommand() *cobra.Command {
 		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits until none has
 written a Lease directly to etcd for 30 seconds. Lease requests pause during the cutover, usually for less than a second.
 
-Next, run "leasehold move seal". To undo the cutover, use "leasehold move back".`,
+Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To undo the cutover, use "leasehold move back".`,
 		Example: `  # Cut over to Leasehold
   leasehold move cut --kubeconfig admin.kubeconfig
 
@@ -228,13 +228,13 @@ func moveBackCommand() *cobra.Command {
 		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until "leasehold move finish".
 
 First restart one kube-apiserver at a time without its watch cache for Leases ("leasehold kubernetes patch config --watch-cache=false").
-Afterwards restart them without that setting and --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
+After this command, restart them with the watch cache and without --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
 
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 
 Every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
-nodes, raise its --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or a node
-that has just failed stays Ready.`,
+nodes, raise its --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise a
+Kubernetes node that has just failed stays Ready.`,
 		Example: `  # Roll back to etcd
   leasehold move back --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {

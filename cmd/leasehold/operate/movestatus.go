@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,12 @@ import (
 )
 
 var errMoveAlarm = errors.New("a migration alarm is active")
+
+// moveLegend explains the phases, and the ways in which a kube-apiserver writes.
+var moveLegend = map[string]string{
+	"Own": "Leasehold does not proxy to etcd", "Relay": "Leasehold proxies to etcd and keeps a copy", "Leaving": "rolling back to etcd", "Away": "only etcd has the Leases",
+	"relayed": "writes Leases through Leasehold", "direct": "writes Leases straight to etcd", "unseen": "no Lease write seen yet",
+}
 
 func moveStatusCommand() *cobra.Command {
 	var client admin.Client
@@ -59,21 +66,21 @@ func printMove(out io.Writer, status etcd.MoveStatus, output string) error {
 	status.Next = next // may have several lines
 	tellStore(out, status)
 	table := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	fmt.Fprintf(table, "phase\t%s, epoch %d\n", status.Phase, status.Epoch)
+	fmt.Fprintf(table, "phase\t%s, epoch %d (%s; the epoch counts migration and rollback attempts)\n", status.Phase, status.Epoch, cmp.Or(moveLegend[status.Phase], "unknown phase"))
 	if status.Copied {
-		fmt.Fprintf(table, "copy\t%d Leases, %s behind\n", status.Leases, seconds(status.LagSeconds))
+		fmt.Fprintf(table, "copy\t%d Leases, %s behind etcd\n", status.Leases, seconds(status.LagSeconds))
 	}
 	if status.Sealed {
-		fmt.Fprintln(table, "old Leases\tsealed")
+		fmt.Fprintln(table, "old Leases\tsealed (made unreadable in etcd)")
 	}
 	for _, server := range status.Servers {
-		fmt.Fprintf(table, "kube-apiserver %s\t%s\n", server, server.Writes)
+		fmt.Fprintf(table, "kube-apiserver %s\t%s (%s)\n", server, server.Writes, cmp.Or(moveLegend[server.Writes], "unknown state"))
 	}
 	for _, member := range status.Members {
 		if member.Problem != "" {
 			fmt.Fprintf(table, "node %s\t%s\n", member.ID, member.Problem)
 		} else if member.WatchCaches > 0 {
-			fmt.Fprintf(table, "node %s\twatch caches: %d\n", member.ID, member.WatchCaches)
+			fmt.Fprintf(table, "node %s\twatch caches: %d (kube-apiserver caches that watch Leases through this node)\n", member.ID, member.WatchCaches)
 		}
 	}
 	if status.Progress != "" {

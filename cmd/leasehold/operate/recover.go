@@ -44,8 +44,8 @@ func RecoverCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "recover --config FILE",
 		Short: "Recover from a lost quorum with one node's data",
-		Long: `Create a new cluster from the data of one surviving node, after a majority of the members is lost. Writes that only the lost
-members had are lost, and writes that were never acknowledged may appear. If you can bring a majority back, do that instead.
+		Long: `Create a new cluster from the data of one surviving node, after a majority of the members is lost. Writes that did not reach
+this node are lost, and writes that were never acknowledged may take effect. If you can bring a majority back, do that instead.
 
 ` + whichRecoveryHelp + `
 
@@ -59,8 +59,8 @@ To recover, on the survivor that "leasehold status" names:
 ` + replacementHelp + `
 
 Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. The --from directory is not
-modified. If --initial-cluster names only this node, the command fails while any old member is running. Start the node within an hour; it
-repeats that check at its first start. If --initial-cluster names several nodes, old members are not checked: start the other nodes with
+modified. If --initial-cluster names only this node, the command fails while any old member is running. Start the node within an hour. At its
+first start, the node checks again that no old member is running. If --initial-cluster names several nodes, old members are not checked: start the other nodes with
 empty data directories and the same --initial-cluster.`,
 		Example: `  # Make this host's stopped node a new cluster
   leasehold recover --config /etc/leasehold/serve.yaml`,
@@ -84,7 +84,7 @@ empty data directories and the same --initial-cluster.`,
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "data directory to recover from, whose node must be stopped; with --config, it defaults to the node's own, but can be a replaced-TIME/ directory")
+	command.Flags().StringVar(&from, "from", "", "data directory of a stopped node, or a replaced-TIME/ directory of old data, to recover from (default with --config: the node's own data directory)")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")
@@ -112,7 +112,7 @@ The new cluster does not know about Leases acquired after the backup, and may gr
 those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
 
 Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
-and the same --initial-cluster. In this mode, old nodes are neither checked nor made to stop serving, unless you add --former-members.`,
+and the same --initial-cluster. In this mode, the command does not check that the old nodes are stopped, and they can keep serving, unless you list them in --former-members.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -154,7 +154,7 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
 	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members that are not listed in --config or in the data directory")
 	flags.Uint64Var(&f.bump, "revision-bump", 0, "start the new cluster at the old data's revision plus this amount (default: start at the current Unix time in microseconds)")
-	flags.BoolVar(&f.force, "force", false, "continue even if other nodes have a leader or newer data, which is then lost")
+	flags.BoolVar(&f.force, "force", false, "continue even if other nodes still have a leader or have newer data; their newer data is lost")
 }
 
 func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err error) {
@@ -164,7 +164,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	}
 	for _, at := range f.former {
 		if !r.InPlace && (len(f.initial) != 1 || f.force) {
-			return r, errors.New("--former-members needs --config, unless --initial-cluster names only this node and --force is not set")
+			return r, errors.New("--former-members needs --config in this case: without --config, it requires an --initial-cluster that names only this node, and cannot be used with --force")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)
@@ -180,8 +180,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	}
 	if _, member := f.initial[f.id]; member {
 		if lowest := slices.Min(slices.Collect(maps.Keys(f.initial))); lowest != f.id {
-			return r, fmt.Errorf("--id: must be %s, the lowest ID in --initial-cluster; the other members start with empty data directories. "+
-				"If %[1]s was removed or replaced, list the current members instead, here and in every serve.yaml", lowest)
+			return r, fmt.Errorf("--id: must be %s, the lowest ID in --initial-cluster. Only that node gets the data, and the other members start with empty data directories.\nIf %[1]s was removed or replaced, list the current members in --initial-cluster and in every serve.yaml", lowest)
 		}
 	}
 	r.Node.Config = cluster.Config{ID: f.id, Dir: f.dir, Initial: f.initial, Join: f.former, Logger: hclog.NewNullLogger()}
@@ -191,7 +190,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 // reportRecovery prints the result and the next steps, or returns the error.
 func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.RecoveryResult, err error) error {
 	if errors.Is(err, cluster.ErrRefused) {
-		return fmt.Errorf("nothing was done: %w\n--force overrides all of the above", err)
+		return fmt.Errorf("nothing was done: %w\n--force overrides these checks, and may lose data", err)
 	}
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted; nothing was done")
@@ -211,11 +210,11 @@ func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.Recov
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", printable.Line(note))
 	}
 	if r.InPlace && inPod() {
-		fmt.Fprintf(out, "%s now starts automatically, and the other Pods join it\n", id)
+		fmt.Fprintf(out, "%s will now start automatically, and the other Pods will join its new cluster\n", id)
 	} else if r.InPlace {
-		fmt.Fprintf(out, "now start %s as usual: it serves alone until you repair or replace the other nodes\n", id)
+		fmt.Fprintf(out, "now start %s as usual: it serves as a single-node cluster until you repair or replace the other nodes\n", id)
 	} else if len(r.Node.Initial) == 1 {
-		fmt.Fprintf(out, "now start %s with --data-dir %s and the same --initial-cluster, and then any other nodes with empty data directories and --join\n",
+		fmt.Fprintf(out, "now start %s with --data-dir %s and the same --initial-cluster; then start any other nodes with empty data directories and --join\n",
 			id, printable.ShellWord(dir))
 	} else {
 		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; use the same --initial-cluster on all nodes\n",

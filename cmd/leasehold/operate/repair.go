@@ -54,12 +54,12 @@ To repair a node:
      becomes a voter once it has caught up.
 
 The command removes the member from the cluster, moves the old files to damaged-TIME/ in the data directory, and marks the node to rejoin
-at its next start. It deletes nothing. It changes nothing if the data is intact, or if the other members have no quorum without this one.
-If it fails, run it again.
+at its next start. It deletes nothing. It changes nothing if the data is intact, or if the other members have no quorum without this node.
+If the command fails, run it again.
 
-After a recovery or a restore, the command also adds an old node to the new cluster. That needs --config but no kubeconfig, and the old
-files go to replaced-TIME/. To abandon the new cluster instead, stop its node, start the old ones, and run this command on the new node's
-host with --abandon-recovery and a kubeconfig.
+"leasehold recover" and "leasehold snapshot restore" create a new cluster. To add an old node to the new cluster, run this command with --config. No kubeconfig is needed, and the old files go to replaced-TIME/.
+
+To return to the old cluster instead, stop the new cluster's node and start the old nodes. Then run this command on the new node's host, with --abandon-recovery and a kubeconfig.
 
 With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible. With --check and --config, the node
 may still be running; the command then only checks whether there is a recovered or restored cluster for the node to join. With --check and
@@ -92,11 +92,11 @@ may still be running; the command then only checks whether there is a recovered 
 		return r.run(cmd.Context())
 	})
 	flags := command.Flags()
-	flags.StringVar(&r.dir, "data-dir", "", "the node's data directory, as for serve")
-	flags.StringVar(&r.id, "id", "", "the node's ID, as for serve")
+	flags.StringVar(&r.dir, "data-dir", "", "the node's data directory (the same as its serve --data-dir)")
+	flags.StringVar(&r.id, "id", "", "the node's ID (the same as its serve --id)")
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
 	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
-	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: discard the cluster that was recovered or restored on this node, and rejoin the old one")
+	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: discard the cluster that was recovered or restored on this node, and rejoin the original cluster")
 	flags.BoolVar(&r.check, "check", false, "change nothing, and exit with 0 only if a repair is needed and possible")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
 	configOr(command, &r.config, "data-dir", "id")
@@ -108,10 +108,10 @@ func (r *repairing) run(ctx context.Context) error {
 	if errors.Is(err, cluster.ErrSound) {
 		advice, member := r.ofSound(ctx)
 		if member && r.abandon && !r.check { // a repeated procedure goes on to start the node
-			r.say("nothing to abandon: %s is a member of the running cluster, and no recovery or restore was run on it; %s", r.id, advice)
+			r.say("nothing to abandon: %s is a member of the running cluster, and no recovery or restore was run on this node; %s", r.id, advice)
 			return nil
 		}
-		return fmt.Errorf("nothing was done: --data-dir: %w; %s", err, advice)
+		return fmt.Errorf("nothing was done: --data-dir: %w\n%s", err, advice)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was done: --data-dir: %w", err)
@@ -126,8 +126,7 @@ func (r *repairing) run(ctx context.Context) error {
 	case r.dataLost:
 		r.say("found: %s is empty", r.dir)
 	default:
-		return fmt.Errorf("nothing was done: --data-dir: %s contains no data; "+
-			"check that it is the right directory and is mounted, and add --data-is-lost if the data is lost", r.dir)
+		return fmt.Errorf("nothing was done: --data-dir: %s contains no data. Check that it is the right directory and is mounted. If the data is really lost, add --data-is-lost", r.dir)
 	}
 
 	members, err := r.members(ctx)
@@ -141,7 +140,7 @@ func (r *repairing) run(ctx context.Context) error {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
 	if owner := held.Owner(); owner != r.id && slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return m.ID == owner }) {
-		return fmt.Errorf("nothing was done: --id: %s contains the data of node %s", r.dir, owner)
+		return fmt.Errorf("nothing was done: --id does not match the data directory: %s contains the data of node %s", r.dir, owner)
 	}
 	join := r.join
 	if join == nil {
@@ -163,10 +162,9 @@ func (r *repairing) run(ctx context.Context) error {
 		return fmt.Errorf("removed %s from the cluster, but failed to move all of its old files: %w; run the same command again", r.id, err)
 	}
 	if kept != "" {
-		r.say("moved: the old files of %s are now in %s; delete them once %s is a voter", r.dir, kept, r.id)
+		r.say("moved: the old contents of %s are now in %s; you can delete them once %s has rejoined as a voter", r.dir, kept, r.id)
 	}
-	r.say("now start %s with `leasehold serve` and its usual flags: it rejoins through %s, and becomes a voter once it has caught up "+
-		"(check with `leasehold cluster members`)", r.id, printable.Line(strings.Join(join, " or ")))
+	r.say("now start %s with `leasehold serve` and its usual flags: it rejoins through %s, and becomes a voter once it has caught up (check with `leasehold cluster members`)", r.id, printable.Line(strings.Join(join, " or ")))
 	return nil
 }
 
@@ -177,8 +175,8 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("unless you are completing or abandoning a recovery or restore, %s. If it then logs an error about another data directory or a restore, "+
-			"the data is from another cluster: %s. The cluster could not be queried to check this: %v", start, away, err), false
+		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nUnless you are completing or abandoning a recovery or restore:\n  1. %s\n"+
+			"  2. if the node logs an error about another data directory or a restore, its data is from another cluster, so %s", err, start, away), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)
 	i := memberIndex(members, r.id)
@@ -186,13 +184,12 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	case err != nil:
 		return err.Error(), false
 	case i < 0:
-		return fmt.Sprintf("however, %s is not a member of the cluster (%s): to add it, %s and start the node with `leasehold serve --join %s`",
+		return fmt.Sprintf("However, %s is not a member of the cluster (%s). To add the node:\n  1. %s\n  2. start the node with `leasehold serve --join %s`",
 			r.id, memberIDs(members), away, printable.ShellWord(strings.Join(peerAddresses(members, r.id), ","))), false
 	case members[i].Incarnation == own:
 		return start, true
 	}
-	return fmt.Sprintf("however, the cluster (%s) has a different data directory on record for %s, so this data is from another cluster or from before a restore: "+
-		"start %s with the other directory; if that is lost, %s and run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
+	return fmt.Sprintf("However, the cluster (%s) knows %s by a different data directory, so this data is from another cluster or from before a restore.\nStart %s with its current data directory. If that directory is lost:\n  1. %s\n  2. run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
 }
 
 func (r *repairing) say(format string, args ...any) {
@@ -210,8 +207,7 @@ func (r *repairing) members(ctx context.Context) ([]cluster.MemberStatus, error)
 	if err := r.ask.do(ctx, http.MethodGet, admin.MembersPath, nil, &list); errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	} else if err != nil {
-		return nil, fmt.Errorf("failed to list the members: %w; repair needs a quorum without %s; "+
-			"if the quorum is permanently lost, use `leasehold recover` or `leasehold snapshot restore`", err, r.id)
+		return nil, fmt.Errorf("failed to list the members: %w\nA repair needs a quorum without %s. If the quorum is permanently lost, use `leasehold recover` or `leasehold snapshot restore`", err, r.id)
 	}
 	return list.Members, nil
 }
@@ -224,8 +220,7 @@ func (r *repairing) silent(ctx context.Context, members []cluster.MemberStatus) 
 			return members, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("--id: %s still responds to the leader, so it is running with a data directory other than %s: "+
-				"check --id and --data-dir", r.id, r.dir)
+			return nil, fmt.Errorf("--id: %s still responds to the leader, so that node must be running with a data directory other than %s. Check --id and --data-dir", r.id, r.dir)
 		}
 		select {
 		case <-ctx.Done():
@@ -243,15 +238,14 @@ func (r *repairing) silent(ctx context.Context, members []cluster.MemberStatus) 
 func (r *repairing) sameCluster(held *cluster.Repair, members []cluster.MemberStatus) error {
 	err := held.BelongsTo(members)
 	if errors.Is(err, cluster.ErrNoCluster) && held.Fault() == nil {
-		r.say("assuming that the node belongs to the cluster with members %s: an empty directory does not identify its cluster", memberIDs(members))
+		r.say("assuming that the node belongs to the cluster with members %s; this cannot be verified, because the data directory is empty", memberIDs(members))
 		return nil
 	}
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("--kubeconfig: cannot confirm that %s belongs to the cluster with members %s: %w; if this is the right cluster, "+
-		"run `leasehold cluster remove %s` if it is still a member, "+
-		"move the contents of the directory elsewhere, and start %s with --join", r.dir, memberIDs(members), err, printable.ShellWord(r.id), r.id)
+	return fmt.Errorf("--kubeconfig: cannot confirm that %s belongs to the cluster with members %s: %w\nIf the kubeconfig is for the right cluster:\n"+
+		"  1. If the node is still a member, run `leasehold cluster remove %s`.\n  2. Move the contents of %[1]s elsewhere.\n  3. Start %[5]s with --join", r.dir, memberIDs(members), err, printable.ShellWord(r.id), r.id)
 }
 
 // remove removes the node from the cluster, unless it is no member.
@@ -262,9 +256,9 @@ func (r *repairing) remove(ctx context.Context, members []cluster.MemberStatus) 
 	}
 	var left admin.MemberList
 	if err := r.ask.do(ctx, http.MethodDelete, admin.MembersPath+"/"+url.PathEscape(r.id), nil, &left); err != nil {
-		return fmt.Errorf("%s was not changed; the cluster did not confirm the removal of %s: %w; run the same command again once that is fixed", r.dir, r.id, err)
+		return fmt.Errorf("the cluster did not confirm the removal of %s: %w\nThe data directory %s was not changed. Fix the error, and run the same command again", r.id, err, r.dir)
 	}
-	r.say("removed: the cluster (%s) continues without %s", memberIDs(left.Members), r.id)
+	r.say("removed: %s is no longer a member of the cluster (remaining members: %s)", r.id, memberIDs(left.Members))
 	return nil
 }
 

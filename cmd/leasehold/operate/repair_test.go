@@ -87,9 +87,9 @@ func TestRepairRemovesTheNodeAndThenLaysItsDataAside(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"GET " + admin.MembersPath, "DELETE " + admin.MembersPath + "/n2"}, c.asked)
 	assert.Contains(t, said, "found: "+filepath.Join(dir, "raft.db"))
-	assert.Contains(t, said, "removed: the cluster (n1, n3) continues without n2")
+	assert.Contains(t, said, "removed: n2 is no longer a member of the cluster (remaining members: n1, n3)")
 	assert.Contains(t, said, "rejoins through h1:7543 or h3:7543")
-	assert.Contains(t, said, "moved: the old files of "+dir)
+	assert.Contains(t, said, "moved: the old contents of "+dir)
 	assert.NoFileExists(t, filepath.Join(dir, "raft.db"))
 	kept, err := filepath.Glob(filepath.Join(dir, "damaged-*", "raft.db"))
 	require.NoError(t, err)
@@ -175,7 +175,7 @@ func TestRepairChangesNothingThatItMustNot(t *testing.T) {
 			change: func(c *clusterOfThree, _ string) {
 				c.members[1] = cluster.MemberStatus{ID: "n4", Address: "h4:7543", Role: "voter", Responding: true, Incarnation: "FOUR"}
 			},
-			says: "the data directory's files do not identify its cluster; if this is the right cluster", asked: 1,
+			says: "the data directory's files do not identify its cluster\nIf the kubeconfig is for the right cluster", asked: 1,
 		},
 		"there is no such directory": {args: []string{"--data-dir", "/nowhere/at/all"}, says: "--data-dir: "},
 	} {
@@ -241,9 +241,9 @@ func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
 	own, err := os.ReadFile(filepath.Join(dir, "incarnation"))
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{
-		strings.TrimSpace(string(own)): "the node's data is intact; start node-2 with `leasehold serve`",
-		"OTHER": "start node-2 with the other directory; if that is lost, move the contents of " + dir +
-			" elsewhere and run this command again with --data-is-lost",
+		strings.TrimSpace(string(own)): "the node's data is intact\nstart node-2 with `leasehold serve`",
+		"OTHER": "Start node-2 with its current data directory. If that directory is lost:\n  1. move the contents of " + dir +
+			" elsewhere\n  2. run this command again with --data-is-lost",
 		"": "start the node with `leasehold serve --join h1:7543,h3:7543`",
 	} {
 		c := newClusterOfThree()

@@ -28,7 +28,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	}
 	r.dir, r.id, node.Join = node.Dir, node.ID, append(node.Join, r.join...)
 	if _, err := os.Stat(r.dir); errors.Is(err, os.ErrNotExist) && !r.dataLost {
-		return fmt.Errorf("the data directory %s does not exist: check that its volume is mounted, and add --data-is-lost if the data is lost", r.dir)
+		return fmt.Errorf("the data directory %s does not exist. Check that its volume is mounted. If the data is really lost, add --data-is-lost", r.dir)
 	}
 	defer giveBack(process.Borrow(r.dir), cmd)
 	if running, _ := cluster.InUse(r.dir); r.check && r.abandon {
@@ -48,7 +48,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrRefused):
 		if failed := r.run(ctx); failed != nil {
-			return fmt.Errorf("%w\nalso %v; %s", failed, err, ifNewCluster)
+			return fmt.Errorf("%w\nThe node could not join a new cluster either: %v\n%s", failed, err, ifNewCluster)
 		}
 		return nil
 	case err != nil:
@@ -57,12 +57,12 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		r.say(canRepair, r.id)
 		return nil
 	case kept != "":
-		r.say("moved the old data to %s; it is the only copy on this node of any writes that the cluster being joined does not have", kept)
+		r.say("moved the old data to %s; keep it if you may need writes that are missing from the cluster that this node is joining", kept)
 	}
 	if !r.abandon {
 		r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
 	} else if err := r.run(ctx); err != nil { // the old cluster still lists the node's former directory
-		return fmt.Errorf("%s has abandoned the recovered cluster, but cannot rejoin the old one yet: %s; fix that and run the same command again",
+		return fmt.Errorf("%s has abandoned the recovered cluster, but cannot rejoin the old one yet: %s\nFix the error, and run the same command again",
 			r.id, strings.TrimPrefix(err.Error(), "nothing was done: "))
 	}
 	return nil
@@ -71,7 +71,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 const (
 	abandonPage  = `"Abandon a recovery" in ` + recoveryPage
 	canRepair    = "%s needs a repair and can be repaired; nothing was changed"
-	ifNewCluster = "if a recovered or restored cluster exists, wait until it is ready, or give its peer address with --join"
+	ifNewCluster = "If a recovered or restored cluster exists, wait until it is ready, or give its peer address with --join"
 )
 
 // checkAlone returns nil if stopping the node takes a voter from no other member, and the new cluster is not known to be elsewhere.
@@ -83,12 +83,12 @@ func (r *repairing) checkAlone(ctx context.Context, node cluster.Directory, runn
 			return err
 		}
 		if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 1 }) {
-			return fmt.Errorf("%s is not the only member of its cluster: either it has already rejoined the old cluster, or other nodes have joined the new one; see %s", r.id, abandonPage)
+			return fmt.Errorf("cannot abandon the recovery: %s is not the only member of its cluster. Either the node has already rejoined the old cluster, or other nodes have joined the recovered cluster. See %s", r.id, abandonPage)
 		}
 	} else if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, false); err == nil {
-		return fmt.Errorf("the new cluster is running on another host, not on %s: run this command where you recovered or restored it; see %s", r.id, abandonPage)
+		return fmt.Errorf("the new cluster is running on another host, not on %s. Run this command on the host where you ran the recovery or restore. See %s", r.id, abandonPage)
 	}
-	r.say("%s is stopped, or has no other members; nothing was changed", r.id)
+	r.say("check passed: %s is stopped, or is the only member of its cluster; nothing was changed", r.id)
 	return nil
 }
 
@@ -98,7 +98,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		for _, n := range nodes {
 			if n.ID == r.id && n.Ready {
-				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair; if a recovery or restore has replaced that cluster, stop all the old nodes first", r.id)
+				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. If you have created a new cluster by a recovery or restore, stop all the old nodes first", r.id)
 			} else if n.ID == r.id {
 				for _, member := range n.Members {
 					node.Join = append(node.Join, member.Address)
@@ -111,7 +111,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		return err
 	}
 	if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, r.dataLost); errors.Is(err, cluster.ErrRefused) {
-		return fmt.Errorf("%s is running: %w; %s; to check for corrupt or lost data, stop the node first", r.id, err, ifNewCluster)
+		return fmt.Errorf("%s is running: %w\n%s.\nTo check for corrupt or lost data, stop the node first", r.id, err, ifNewCluster)
 	} else if err := cmp.Or(err, idle()); err != nil { // it may have joined while a silent host delayed the check
 		return err
 	}

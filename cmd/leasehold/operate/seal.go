@@ -36,14 +36,14 @@ func moveSealCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "seal FILE [--endpoints URL,...]",
 		Short: "Back up the old Leases in etcd, then make them unreadable",
-		Long: `Save the old Leases in the main etcd to FILE, then overwrite them with a value that kube-apiserver cannot decode. Run it after
+		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main etcd: save them to FILE, then overwrite them with a value that kube-apiserver cannot decode. Run it after
 "leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
 
 If a kube-apiserver then loses its --etcd-servers-overrides, its Lease requests fail instead of electing a second leader. The error
 mentions Leasehold and the fix. If an older release sealed the Leases, run this command again to add that error message.
 
-Leases that are created after the cutover are not protected. The kube-apiservers' identity Leases stay readable, so that such a
-kube-apiserver raises an alarm.` + staticPodHelp,
+Leases that are created after the cutover are not protected, because etcd has no copy to seal. The kube-apiservers' own identity Leases are not
+sealed: if a kube-apiserver renews its identity Lease directly in etcd, Leasehold raises an alarm.` + staticPodHelp,
 		Example: `  # Seal the old Leases, on a control plane host with the static Pod
   leasehold move seal /var/backups/leasehold/leases.sealed
 
@@ -85,14 +85,14 @@ func (s *sealing) run(cmd *cobra.Command) error {
 		return client.explain(err)
 	}
 	if string(found.Gate) != status.Gate {
-		return fmt.Errorf("rejected: etcd at %s has the value %q in the migration gate key %s, but Leasehold expects %q: check --endpoints and --etcd-prefix",
-			client.endpoints, found.Gate, client.main.GateKey(), status.Gate)
+		return fmt.Errorf("rejected: etcd at %s may not be the etcd that the Leases were migrated from. Its key %s, which records the state of the migration, has the value %q, but Leasehold expects %q. Check --endpoints and --etcd-prefix",
+			client.endpoints, client.main.GateKey(), found.Gate, status.Gate)
 	}
 	readable, sealed, err := client.main.Survey(ctx, status.Candidates, found.Now)
 	if err != nil {
 		return client.explain(err)
 	}
-	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects under %s; %d are already sealed\n",
+	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects under %s; %d are already sealed (made unreadable)\n",
 		printable.Line(client.endpoints), len(readable), printable.Line(sealedRange(client, status)), len(sealed))
 	if s.dryRun {
 		return nil
@@ -120,13 +120,12 @@ func (s *sealing) status(ctx context.Context) (status etcd.MoveStatus, err error
 	switch err = askMove(ctx, &s.leasehold, http.MethodGet, nil, &status); {
 	case err != nil:
 	case status.Phase != fsm.Own.String() || !etcd.Gate(status.Gate).IsClosed():
-		err = fmt.Errorf("rejected: the main etcd has no record of a cutover to this Leasehold cluster (the migration gate is not closed). "+
-			"The Leases are in %s; next: %s", status.Store, status.Next)
+		err = fmt.Errorf("rejected: the main etcd has no record of a cutover to this Leasehold cluster (`leasehold move cut`). The Leases are in %s.\nnext: %s", status.Store, status.Next)
 	}
 	return status, err
 }
 
-// seal saves and overwrites the objects. Its claim stops a way back that is under way, and the next claim of one stops the seal.
+// seal saves and overwrites the objects. Its claim in etcd aborts any rollback in progress, and a later rollback's claim aborts the seal.
 func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveStatus) error {
 	ctx := cmd.Context()
 	claim, err := client.main.Claim(ctx, etcd.Gate(status.Gate))
@@ -145,7 +144,7 @@ func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveS
 	shown := &progress{to: cmd.ErrOrStderr()}
 	objects := append(client.main.OutdatedSeals(sealed), readable...)
 	if err := client.main.Seal(ctx, claim, objects, shown.count(len(objects), "sealed")); err != nil {
-		return fmt.Errorf("%w; some objects may be sealed: run the command again with the same file", client.explain(err))
+		return fmt.Errorf("%w\nSome objects may already be overwritten. To finish, run the command again with the same file", client.explain(err))
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, even if Leasehold is down\n", len(readable), printable.ShellWord(s.target.file))
 	return nil
@@ -170,7 +169,7 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 	for _, kv := range append(earlier, readable...) {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
 		if err != nil {
-			return fmt.Errorf("%q cannot be saved: %w; delete it from the main etcd", kv.Key, err)
+			return fmt.Errorf("the etcd key %q cannot be saved: %w\nDelete that key from the main etcd, and run the command again", kv.Key, err)
 		}
 		object.Revision, object.Created = uint64(kv.ModRevision), uint64(kv.CreateRevision)
 		state = state.With(object)
@@ -201,7 +200,7 @@ func moveUnsealCommand() *cobra.Command {
 	var flags etcdFlags
 	command := &cobra.Command{
 		Use:   "unseal FILE [--endpoints URL,...]",
-		Short: "Restore the sealed Leases in etcd from a file",
+		Short: "Undo \"move seal\": make the old Leases in etcd readable again",
 		Long: `Undo "leasehold move seal": restore the Leases that are still sealed in the main etcd to the values in FILE. Leasehold does not need
 to be running.
 
@@ -252,8 +251,7 @@ func unseal(cmd *cobra.Command, client *etcdClient, saved *fsm.State) error {
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "unsealed %d objects\n", len(values))
 	if lacking := len(sealed) - len(values); lacking > 0 {
-		return fmt.Errorf("%d objects are still sealed, because they are not in this file: "+
-			"run the command with the file that was saved when they were sealed, or delete them", lacking)
+		return fmt.Errorf("%d objects are still sealed, because they are not in this file. Run the command again with the file that `leasehold move seal` saved them to, or delete the objects from etcd", lacking)
 	}
 	return nil
 }

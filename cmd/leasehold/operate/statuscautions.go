@@ -36,15 +36,15 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 			if settings.Of(file.Flag).Access() {
 				kept = "permissions"
 			}
-			details = append(details, fmt.Sprintf("%s still uses the previous contents of --%s: %s", n.ID, file.Flag, file.Reason))
+			details = append(details, fmt.Sprintf("%s failed to reload --%s, and still uses the previous contents: %s", n.ID, file.Flag, file.Reason))
 		}
 		if len(n.ReplacedFiles) > 0 {
 			all = append(all, caution{n.ID + " needs a restart to see replaced files",
-				fmt.Sprintf("%s still sees the old contents of %s, because these files are mounted individually into its container and were replaced on the host: restart the container",
+				fmt.Sprintf("%s still sees the old contents of %s, because these files are mounted individually into its container and were replaced on the host. Restart the container",
 					n.ID, strings.Join(n.ReplacedFiles, ", "))})
 		}
 		if len(flags) > 0 {
-			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s) because a file is invalid, but its previous %s still apply", n.ID, strings.Join(flags, ", "), kept),
+			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s) because a file is invalid; the running node still uses the previous %s", n.ID, strings.Join(flags, ", "), kept),
 				strings.Join(details, "\n\n")})
 		}
 	}
@@ -74,8 +74,7 @@ func bootstrapCautions(nodes []admin.Node) (all []caution) {
 			}
 		}
 		all = append(all, caution{n.ID + " could bootstrap a second cluster",
-			fmt.Sprintf("%s would bootstrap a second cluster if it started with an empty data directory, because its initial-cluster names only itself: "+
-				"add `join: %s` to its configuration file, or restart it with --join", n.ID, strings.Join(peers, ","))})
+			fmt.Sprintf("%s would bootstrap a second cluster if it started with an empty data directory, because its initial-cluster names only itself. To prevent this, add `join: %s` to its configuration file, or restart the node with --join", n.ID, strings.Join(peers, ","))})
 	}
 	return all
 }

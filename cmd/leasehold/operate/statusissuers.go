@@ -16,7 +16,7 @@ func issuerCautions(nodes []admin.Node) (all []caution) {
 		short, detail string
 	}{
 		{true, "OIDC keys are missing on ", "%s has no signing keys for the OIDC issuer %s, and rejects its tokens: %s"},
-		{false, "OIDC keys cannot be refreshed on ", "%s still uses the last keys that it fetched from %s: %s"},
+		{false, "OIDC keys cannot be refreshed on ", "%s failed to refresh the signing keys of the OIDC issuer %s, and still uses the previous keys: %s"},
 	} {
 		var ids, details []string
 		for _, n := range nodes {
@@ -39,7 +39,7 @@ func checkIssuerKeys(nodes []admin.Node, only string) error {
 	for _, n := range nodes {
 		for _, p := range n.IssuerProblems {
 			if p.KeysElsewhere && (only == "" || n.ID == only) {
-				return fmt.Errorf("%s has no signing keys for the OIDC issuer %q: wait until it has fetched them before you restart other nodes, or remove the issuer from the configuration", printable.Line(n.ID), p.URL)
+				return fmt.Errorf("%s has no signing keys for the OIDC issuer %q. Do not restart other nodes until this node has fetched the keys, because they could lose their keys too. If the issuer is no longer used, remove it from the configuration", printable.Line(n.ID), p.URL)
 			}
 		}
 	}

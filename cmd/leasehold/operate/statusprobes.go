@@ -20,7 +20,6 @@ func warnOfLostProbes(out io.Writer, dir string) {
 	patch, _ := smallfile.Read(filepath.Join(patches, "kube-apiserver-leasehold.yaml")) // other hosts have neither file
 	manifest, _ := smallfile.Read(file)
 	if bytes.Contains(patch, []byte(exclude)) && bytes.Contains(manifest, []byte(":7642")) && !bytes.Contains(manifest, []byte(exclude)) {
-		fmt.Fprintf(out, "warning: the probes in %s lack Leasehold's patch, so an outage of Leasehold would stop this kube-apiserver: "+
-			"on each host, run kubeadm upgrade node phase control-plane --patches %s\n", file, patches)
+		fmt.Fprintf(out, "warning: the health probes in %s lack Leasehold's patch, so an outage of Leasehold would stop this kube-apiserver.\nTo apply the patch, run this on each control plane host:\n  kubeadm upgrade node phase control-plane --patches %s\n", file, patches)
 	}
 }

@@ -45,7 +45,7 @@ func quotaCautions(nodes []admin.Node) []caution {
 		return nil
 	}
 	return []caution{{fmt.Sprintf("%.0f%% of the quota of %s is used", 100*used, n.ID),
-		n.ID + " may reject writes that create or enlarge objects once its storage quota is full: delete objects, or raise --quota-bytes and add memory and disk space"}}
+		n.ID + " may reject writes that create or enlarge objects once its storage quota is full. Delete objects, or raise --quota-bytes and add memory and disk space"}}
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

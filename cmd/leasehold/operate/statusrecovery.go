@@ -17,8 +17,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	current, replaced := partitionReplaced(answered(nodes))
 	survivors := slices.DeleteFunc(current, func(n admin.Node) bool { return n.LastIndex == 0 && n.LogEnd.Index == 0 })
 	if len(replaced) > 0 && len(clusterIDs(answered(nodes))) == 1 {
-		return "", fmt.Sprintf("No node of the new cluster responded. If all of them are lost, restore a backup, or repeat the recovery with --force on %s,\n"+
-			"which has the newest log of the replaced cluster. Either way, clients lose the writes that only the new cluster has.", slices.MaxFunc(replaced, compareLogs).ID)
+		return "", fmt.Sprintf("A recovery or restore replaced this cluster. No node of the new cluster responded.\nIf all the new nodes are lost, restore a backup, or repeat the recovery with --force on %s, which has the newest log of the old cluster.\nEither way, the writes that only the new cluster has are lost.", slices.MaxFunc(replaced, compareLogs).ID)
 	}
 	if len(survivors) == 0 || anyReady(survivors) || len(clusterIDs(survivors)) > 1 || len(logConflicts(survivors)) > 0 {
 		return "", ""
@@ -28,14 +27,13 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		return "", ""
 	}
 	if s := surveyed(nodes, answered(nodes)); s.unasked >= s.needed {
-		return "", "A majority of the voters could not be queried, and may be serving. Run `leasehold status --data-dir DIR` on their hosts,\n" +
-			"or on a survivor's host to see which node to recover from."
+		return "", "A majority of the voters could not be queried, and may be serving. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run it on a surviving node's host to see which node to recover from."
 	}
 	advice = "First try to bring back a majority of the voters with their data, which loses nothing.\n"
 	older := slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.LogEnd.Index > 0 })
 	if len(older) > 0 {
 		advice += fmt.Sprintf("If that is impossible, upgrade and restart %s, and run this command again to see which node to recover from.\n", joinIDs(older))
-		return "", advice + "Older versions do not report their last log entry. Do not choose by APPLIED, which can decrease when a node restarts."
+		return "", advice + "Older versions do not report their last log entry. Do not choose the node by the APPLIED column, which can decrease when a node restarts."
 	}
 	advice += fmt.Sprintf("If that is impossible, recover from %s, which has the newest log of the nodes that responded (term %d, index %d).\n",
 		newest.ID, newest.LogEnd.Term, newest.LogEnd.Index)
@@ -44,11 +42,11 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		advice += fmt.Sprintf("Writes that reached only %s would be lost, so first start any node that still has its data, and check again.\n", strings.Join(unheard, ", "))
 	}
 	if empty := slices.DeleteFunc(unheard, func(id string) bool { return slices.Contains(silent, id) }); len(empty) > 0 {
-		advice += fmt.Sprintf("%s responded without a log for this cluster. If `leasehold repair` moved that log to replaced-TIME/, it may be newer: see %s.\n",
+		advice += fmt.Sprintf("%s responded without a log for this cluster. `leasehold repair` may have moved a newer log to replaced-TIME/ in the data directory there. See %s.\n",
 			strings.Join(empty, ", "), abandonPage)
 	}
 	if newest.Reverted && newest.ConfigFile != "" {
-		advice += fmt.Sprintf("%s is known to have lost log entries, so add --force to the command.\n", newest.ID)
+		advice += fmt.Sprintf("%s is known to have lost log entries, so add --force to the recover command below.\n", newest.ID)
 	}
 	return newest.ID, advice + recoverSteps(newest)
 }

@@ -89,7 +89,7 @@ func TestStatusAdvisesNoRecoveryIfItDidNotQueryAMajority(t *testing.T) {
 func TestStatusFailsOnTwoClustersOrALogConflict(t *testing.T) {
 	for says, change := range map[string]func(n []admin.Node){
 		`(?s)^DIFFERENT CLUSTERS: n1, n2 in cluster a \(serving\); n3 in cluster b \(serving\)\n.*two holders`: func(n []admin.Node) { n[2].Cluster = "b" },
-		`(?s)^DIFFERENT CLUSTERS: .*\(not serving, replaced by b\).*n1: leasehold repair --config f\n  n2: [^\n]*\nThis discards the writes.*--force on n[12];`: func(n []admin.Node) {
+		`(?s)^DIFFERENT CLUSTERS: .*\(not serving, replaced by b\).*n1: leasehold repair --config f\n  n2: [^\n]*\nThis discards the writes.*--force on n[12]\.`: func(n []admin.Node) {
 			n[0].Ready, n[1].Ready, n[0].ReplacedBy, n[0].ConfigFile, n[2].Cluster = false, false, "b", "f", "b"
 		},
 		`(?s)^DIFFERENT CLUSTERS: .*; another cluster is still serving at the addresses of former members: h1:7543, h2:7543\n.*Clients lose the writes`: func(n []admin.Node) {

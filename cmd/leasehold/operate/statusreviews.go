@@ -13,13 +13,12 @@ func reviewCautions(nodes []admin.Node) []caution {
 	for _, n := range nodes {
 		if n.ReviewFailure != "" {
 			ids = append(ids, n.ID)
-			details = append(details, fmt.Sprintf("%s failed to query the cluster of --authorization-kubeconfig within the last minute: %s", n.ID, n.ReviewFailure))
+			details = append(details, fmt.Sprintf("within the last minute, %s failed to send a SubjectAccessReview to the Kubernetes cluster in --authorization-kubeconfig: %s", n.ID, n.ReviewFailure))
 		}
 	}
 	if len(ids) == 0 {
 		return nil
 	}
-	details = append(details, "requests that need a SubjectAccessReview fail with 503: check that the kubeconfig names the load balancer of all kube-apiservers, "+
-		"that its credentials are valid, and that its user has the role system:auth-delegator")
+	details = append(details, "requests that need a SubjectAccessReview fail with 503. Check that --authorization-kubeconfig points to a load balancer for all kube-apiservers, that its credentials are valid, and that its user has the role system:auth-delegator")
 	return []caution{{"authorization reviews fail on " + strings.Join(ids, ", "), strings.Join(details, "\n\n")}}
 }

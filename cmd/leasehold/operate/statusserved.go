@@ -14,11 +14,11 @@ const rejectionsListed = 10
 
 // rejectionRemedies has the remedy for each code and port.
 var rejectionRemedies = map[admin.Rejection]string{
-	{Code: http.StatusUnauthorized}:                 "401: the credentials have expired, or were revoked or removed: give the client new ones, or stop it",
-	{Code: http.StatusForbidden}:                    "403: the user lacks a permission, or the quota is full: check recent changes to the RBAC manifests in --rbac-path",
-	{Code: http.StatusTooManyRequests}:              "429: the node has reached a limit (its log says which): reduce the client's load, or raise the limit",
-	{Code: http.StatusUnauthorized, EtcdPort: true}: "401 on the etcd port: the certificate is revoked or has expired: give the client a new one, or stop it",
-	{Code: http.StatusForbidden, EtcdPort: true}:    "403 on the etcd port: add the client certificate's name to --etcd-client-names and restart the nodes, or stop the client",
+	{Code: http.StatusUnauthorized}:                 "401: the credentials have expired, or were revoked or removed. Give the client new credentials, or stop the client",
+	{Code: http.StatusForbidden}:                    "403: the user lacks a permission, or the storage quota is full. Check recent changes to the RBAC manifests in --rbac-path",
+	{Code: http.StatusTooManyRequests}:              "429: the node has reached a limit (its log says which). Reduce the client's load, or raise the limit",
+	{Code: http.StatusUnauthorized, EtcdPort: true}: "401 on the etcd port: the certificate is revoked or has expired. Give the client a new certificate, or stop the client",
+	{Code: http.StatusForbidden, EtcdPort: true}:    "403 on the etcd port: the client certificate's name is not allowed. Add the name to --etcd-client-names and restart the nodes, or stop the client",
 }
 
 // rejectionCautions returns one caution for all known clients that the nodes reject.
@@ -73,6 +73,6 @@ func connectionCautions(nodes []admin.Node) []caution {
 	if len(ids) == 0 {
 		return nil
 	}
-	lines = append(lines, "new watches can get 429: fix a client that leaks connections, or raise the node's memory limit or open file limit")
+	lines = append(lines, "new watches can get 429 (Too Many Requests). Fix any client that leaks connections, or raise the node's memory limit or open file limit")
 	return []caution{{"the connection limit is reached on " + strings.Join(ids, ", "), strings.Join(lines, "\n")}}
 }

@@ -15,7 +15,7 @@ func restartCautions(nodes []admin.Node) []caution {
 	for _, n := range nodes {
 		if len(n.PendingKeys) > 0 {
 			ids, keys = append(ids, n.ID), append(keys, n.PendingKeys...)
-			details = append(details, fmt.Sprintf("%s needs a restart to apply changes in %s: %s", n.ID, n.ConfigFile, strings.Join(n.PendingKeys, ", ")))
+			details = append(details, fmt.Sprintf("%s needs a restart to apply these changed settings in %s: %s", n.ID, n.ConfigFile, strings.Join(n.PendingKeys, ", ")))
 		}
 	}
 	if len(ids) == 0 {
@@ -51,8 +51,7 @@ func settingCautions(nodes []admin.Node) (all []caution) {
 		short := fmt.Sprintf("%s different %s for %s than %s",
 			subject(slices.Concat(first.Groups[1:]...), "has", "have"), what, strings.Join(flags, ", "), strings.Join(first.Groups[0], ", "))
 		all = append(all, caution{short,
-			short + effect + ": remove any per-node overrides from pki/config/ID/, " +
-				"and run `leasehold config deliver`; if `leasehold init` did not create the cluster, " + manually})
+			short + effect + ".\nIf `leasehold init` created the cluster, remove any per-node overrides from pki/config/ID/, and run `leasehold config deliver`.\nOtherwise, " + manually})
 	}
 	return all
 }

@@ -70,8 +70,7 @@ func (f statusFlags) source(ctx context.Context) (statusSource, error) {
 		if problem != nil {
 			return nil, f.kube.Instead(problem)
 		}
-		return nil, fmt.Errorf("%w\non a node's host, no kubeconfig is needed: run `leasehold status --data-dir DIR` as the user that runs the server, "+
-			"or `sudo leasehold status` if it was installed from the package", err)
+		return nil, fmt.Errorf("%w\non a node's host, no kubeconfig is needed: run `leasehold status --data-dir DIR` as the user that runs the server. If Leasehold was installed from the deb or rpm package, run `sudo leasehold status`", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--kubeconfig: %w", err)

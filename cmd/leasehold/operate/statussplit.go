@@ -15,7 +15,7 @@ const recoveryPage = "docs/operations/disaster-recovery.md"
 func split(nodes []admin.Node) (sentence, remedy string) {
 	const splitBrain = "If clients can reach more than one of these clusters, a Lease can have two holders. Check that the kubeconfig lists the right nodes.\n" +
 		"Then stop the nodes of the cluster that you do not want to keep. Clients lose the writes that only that cluster has.\n" +
-		"To keep the newer cluster, see \"Bring back the other hosts\". To keep the older one, see " + abandonPage + "."
+		"To keep the newer cluster, see \"Bring back the other hosts\" in " + recoveryPage + ". To keep the older cluster, see \"Abandon a recovery\" there."
 	current, replaced := partitionReplaced(nodes)
 	remedy = splitBrain
 	if len(replaced) > 0 && len(clusterIDs(current)) <= 1 {
@@ -27,14 +27,14 @@ func split(nodes []admin.Node) (sentence, remedy string) {
 	case len(ids) > 1:
 		return "DIFFERENT CLUSTERS: " + describeClusters(nodes), remedy
 	case len(replaced) > 0:
-		return "REPLACED: " + describeClusters(nodes) + "; no node of the new cluster reported its status", remedy
+		return "REPLACED: " + describeClusters(nodes) + "; a recovery or restore created a new cluster, but no node of the new cluster reported its status", remedy
 	}
 	if a, b := unrelatedLeaders(nodes); a != "" {
 		return fmt.Sprintf("DIFFERENT CLUSTERS: %s and %s are both leaders, with different member lists", a, b), splitBrain
 	}
 	if reports := logConflicts(nodes); len(reports) > 0 {
 		return "LOG CONFLICT: " + strings.Join(reports, "; "),
-			"A node was started from an older copy of its data directory, so acknowledged writes may be missing on either side.\n" +
+			"A node was started from an older copy of its data directory, so acknowledged writes may be missing from any of the conflicting logs.\n" +
 				"Keep all data directories, and see \"After a revert to a disk image\" in docs/reference/disk-images.md."
 	}
 	return "", ""
@@ -100,16 +100,15 @@ func describeClusters(nodes []admin.Node) string {
 }
 
 func rejoinAdvice(replaced []admin.Node) string {
-	advice := "To add a node of the replaced cluster to the new one, stop it, run the command below on its host, and start it again:"
+	advice := "A recovery or restore created a new cluster. To add an old node to the new cluster, stop the node, do the following on its host, and start it again:"
 	for _, n := range replaced {
-		step := "it has no configuration file, so move the contents of its data directory away, and start it with --join"
+		step := "this node has no configuration file, so move the contents of its data directory elsewhere, and add --join to its flags"
 		if n.ConfigFile != "" {
 			step = "leasehold repair --config " + printable.ShellWord(string(n.ConfigFile))
 		}
 		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}
-	return advice + fmt.Sprintf("\nThis discards the writes that only the replaced cluster has, such as those since the backup or the recovery. To keep them and discard\n"+
-		"the new cluster's writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s; see %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
+	return advice + fmt.Sprintf("\nThis discards the writes that only the replaced cluster has, such as those since the backup or the recovery.\nTo keep those writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s. The new cluster's writes are then lost.\nSee %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
 }
 
 // unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the

@@ -33,8 +33,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 			by   error
 			says string
 		}{
-			{admin.ErrRefused, "REJECTED: the nodes reject this user; check that the kubeconfig is for this cluster, " +
-				"that its credentials have not expired or been revoked, and that its user has the role leasehold:operator"},
+			{admin.ErrRefused, "REJECTED: the nodes reject this user; check that the kubeconfig is for this cluster, that its credentials have not expired or been revoked, and that its user has the role leasehold:operator"},
 			{admin.ErrUntrusted, "NOT TRUSTED: the kubeconfig does not trust the nodes' certificates; see below"},
 			{admin.ErrForeign, "NOT LEASEHOLD: a different kind of server responds; select the Leasehold cluster with --kubeconfig or --context"},
 		} {
@@ -65,7 +64,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ") + ", unless a node listed below is about to start as a single-node cluster after a recovery"
+			awaited = "start " + strings.Join(s.silent, ", ") + " (not needed if you have just recovered or restored a node below as a single-node cluster)"
 		}
 		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:
@@ -206,7 +205,7 @@ func spare(more int) string {
 	if more <= 0 {
 		return "one more failure would stop the cluster"
 	}
-	return fmt.Sprintf("the cluster can tolerate the loss of %d more", more)
+	return fmt.Sprintf("the cluster can tolerate the loss of %d more of them", more)
 }
 
 // differing names two nodes whose states differ at the same log index, or returns "" if it finds none.
@@ -217,7 +216,7 @@ func differing(nodes []admin.Node) string {
 		if !seen {
 			at[n.HashIndex] = n
 		} else if n.HashIndex > 0 && other.Hash != n.Hash {
-			return fmt.Sprintf("REPLICAS DIFFER: %s and %s have different data at index %d; remove the node that differs from the majority, and check its memory and disks", other.ID, n.ID, n.HashIndex)
+			return fmt.Sprintf("REPLICAS DIFFER: %s and %s have different data at index %d of the Raft log; remove the node that differs from the majority, and check its memory and disks", other.ID, n.ID, n.HashIndex)
 		}
 	}
 	return ""

@@ -26,7 +26,7 @@ import (
 
 // configOr adds --config to a command that works on a stopped node. The other flags are required without it, and rejected with it.
 func configOr(command *cobra.Command, config *string, others ...string) {
-	command.Flags().StringVar(config, "config", "", "the node's YAML file, as for serve")
+	command.Flags().StringVar(config, "config", "", "the node's configuration file (the same as its serve --config)")
 	command.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		switch given := slices.IndexFunc(others, cmd.Flags().Changed); {
 		case given >= 0 && *config != "":
@@ -64,7 +64,7 @@ func configuredNode(cmd *cobra.Command, config string) (node cluster.Directory, 
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	for _, name := range []string{"id", "data-dir", "peer-cert-file", "peer-key-file", "peer-ca-file"} {
 		if value(name) == "" {
-			return node, fmt.Errorf("--config: %s does not set %s; if the node gets it as a flag, set %s", config, name, setting.Variable(name))
+			return node, fmt.Errorf("--config: %s does not set %s. If the node gets this setting as a flag, pass the same value in the environment variable %s", config, name, setting.Variable(name))
 		}
 	}
 	node.Config = cluster.Config{ID: value("id"), Dir: value("data-dir"), Logger: hclog.NewNullLogger()}

@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without it, no LeaseCandidate is deleted, and only those
-with a resourceVersion above etcd's revision are written, because the others may be old copies from this etcd.` + staticPodHelp,
+Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, the command deletes no LeaseCandidates. It writes only
+those whose resourceVersion is above etcd's revision, because the others may be outdated copies of objects that etcd still stores.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,
@@ -86,8 +86,7 @@ func checkPrefix(ctx context.Context, warnings io.Writer, client *etcdClient) er
 	case err != nil:
 		return err
 	case other != nil:
-		return fmt.Errorf("this etcd has no namespaces or Leases under %s, but has keys such as %.200q: use kube-apiserver's --etcd-prefix "+
-			"and check --endpoints; if both are right, add --force", client.prefix, other)
+		return fmt.Errorf("this etcd has no namespaces or Leases under %s, but has keys such as %.200q. Check --endpoints, and set --etcd-prefix to the value that kube-apiserver uses. If both are right, add --force", client.prefix, other)
 	}
 	fmt.Fprintln(warnings, "warning: this etcd is empty, so --endpoints and --etcd-prefix cannot be verified")
 	return nil
@@ -103,7 +102,7 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 		changes = append(changes, diff.deletes...)
 	}
 	if err := writeAll(ctx, client, changes); err != nil {
-		return fmt.Errorf("%w; some objects may have been written: run the command again", err)
+		return fmt.Errorf("%w\nOnly some objects may have been written. To finish, run the command again", err)
 	}
 	fmt.Fprintf(out, "wrote %d objects to etcd; %d were already up to date\n", len(diff.puts), diff.equal)
 	if scope.prune {
@@ -112,11 +111,10 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 		fmt.Fprintf(out, "kept %d objects that are not in the backup; --prune deletes them\n", len(diff.deletes))
 	}
 	if diff.leftCandidates > 0 {
-		fmt.Fprintf(out, "skipped %d LeaseCandidates that differ from the backup; "+
-			"if they were migrated to Leasehold too, add --lease-candidates\n", diff.leftCandidates)
+		fmt.Fprintf(out, "skipped %d LeaseCandidates that differ between etcd and the backup; if kube-apiserver stored LeaseCandidates in Leasehold too, add --lease-candidates\n", diff.leftCandidates)
 	}
 	if uint64(diff.revision) < state.Revision() {
-		fmt.Fprintf(out, "etcd was at revision %d, below the backup's %d: once kube-apiserver uses etcd again, restart every client that watches Leases\n", diff.revision, state.Revision())
+		fmt.Fprintf(out, "etcd was at revision %d, below the backup's %d, so resourceVersions have decreased. Once kube-apiserver uses etcd again, restart every client that watches Leases\n", diff.revision, state.Revision())
 	}
 	return nil
 }

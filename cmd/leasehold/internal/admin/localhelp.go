@@ -13,7 +13,7 @@ import (
 )
 
 // whereKubeconfig says how to get a kubeconfig.
-const whereKubeconfig = "to create one, run `leasehold kubeconfig --user NAME --group system:masters --server URL` in the directory with pki/"
+const whereKubeconfig = "To create a kubeconfig, run `leasehold kubeconfig --user NAME --group system:masters --server URL` in the directory that contains the cluster's pki/ directory"
 
 // starting marks an error of AskLocally that disappears when the node has started.
 type starting struct{ error }
@@ -31,17 +31,16 @@ func explainLocally(dir string, err error) error {
 	name := printable.Line(dir)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("--data-dir: only root and the user that runs the server may query the node that uses %s: run this as %s, or use a kubeconfig; %s",
+		return fmt.Errorf("--data-dir: only root and the user that runs the server may query the node that uses %s. Run this as %s, or use a kubeconfig.\n%s",
 			name, owner(dir), whereKubeconfig)
 	case errors.Is(missing, fs.ErrNotExist):
 		return starting{fmt.Errorf("--data-dir: %s does not exist", name)}
 	case missing != nil || !info.IsDir():
 		return fmt.Errorf("--data-dir: %s is not a directory", name)
 	case inUse:
-		return starting{fmt.Errorf("--data-dir: the node that uses %s does not respond on its status socket. It may be starting, run an older version, "+
-			"or have failed to create the socket. Try again, check its log, or use a kubeconfig; %s", name, whereKubeconfig)}
+		return starting{fmt.Errorf("--data-dir: the node that uses %s does not respond on its status socket. The node may still be starting, be an older version, or have failed to create the socket.\nTry again, check the node's log, or use a kubeconfig. %s", name, whereKubeconfig)}
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return starting{fmt.Errorf("--data-dir: no node is running with %s: start it, or check its log if it was started", name)}
+		return starting{fmt.Errorf("--data-dir: no node is running with %s. Start the node. If you already did, check its log", name)}
 	}
 	return starting{fmt.Errorf("--data-dir: failed to query the node that uses %s: %w", name, err)}
 }

@@ -67,7 +67,7 @@ func readTransferee(r *http.Request) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("the request body must be {\"to\": \"ID of a node\"}: %w", err)
 	case asked != "" && body.To != "" && body.To != asked:
-		return "", fmt.Errorf("the query and the body name different nodes: %q and %q", asked, body.To)
+		return "", fmt.Errorf("the URL's query parameter and the request body name different nodes: %q and %q", asked, body.To)
 	}
 	return cmp.Or(asked, body.To), nil
 }

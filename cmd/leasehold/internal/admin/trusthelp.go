@@ -15,7 +15,7 @@ import (
 )
 
 // ErrUntrusted means that a node answered with a certificate that the kubeconfig does not trust.
-var ErrUntrusted = errors.New("its certificate is not trusted")
+var ErrUntrusted = errors.New("the node's certificate is not trusted")
 
 // explainTrust returns what is wrong with the certificate that a node showed, and the command that makes a right one. Other errors are
 // returned as they are.
@@ -32,17 +32,16 @@ func explainTrust(err error) error {
 	)
 	switch {
 	case errors.As(refused.Err, &names):
-		return fmt.Errorf("%w: it is valid for %s, not for %s; use one of those names in the kubeconfig, or add the name with `%s`",
+		return fmt.Errorf("%w: it is valid for %s, not for %s. Use a valid name in the kubeconfig, or add the missing name to the certificate with `%s`",
 			ErrUntrusted, printable.Line(strings.Join(ca.Names(leaf), ", ")), printable.Line(names.Host), issueCommand(leaf, names.Host))
 	case errors.As(refused.Err, &authority):
-		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig; check that this is the right cluster, "+
-			"then create a new kubeconfig with `leasehold kubeconfig --force` on the host that has that CA's key",
+		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig. Check that this is the right cluster. If so, create a new kubeconfig with `leasehold kubeconfig --force` on the host that has that CA's key",
 			ErrUntrusted, leaf.Issuer.CommonName)
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
-		return fmt.Errorf("%w: it expired at %s; run `leasehold pki renew` and `leasehold config deliver`, or renew only this certificate with `%s` and install it",
+		return fmt.Errorf("%w: it expired at %s. Run `leasehold pki renew` and `leasehold config deliver`. To renew only this certificate, run `%s` and install the new certificate on the node",
 			ErrUntrusted, leaf.NotAfter.UTC().Format(time.RFC3339), issueCommand(leaf))
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("%w: it is not valid until %s: check the clocks of the node and of this host", ErrUntrusted, leaf.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("%w: it is not valid until %s. Check the clocks of the node and of this host", ErrUntrusted, leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return fmt.Errorf("%w: %w", ErrUntrusted, refused.Err)
 }

@@ -213,7 +213,7 @@ func (b *Schedule) foreign(found scheduled) bool {
 	if slices.Contains([]filekind.Kind{filekind.Backup, filekind.None, filekind.Zeros, filekind.Unreadable}, kind) {
 		return false
 	}
-	b.logger.Warn("a file is named like a backup but is not one; it will not be removed", "file", found.file, "content", kind)
+	b.logger.Warn("a file in the backup directory is named like a backup but is not one; it will not be removed", "file", found.file, "content", kind)
 	return true
 }
 

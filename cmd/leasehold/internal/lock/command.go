@@ -119,13 +119,13 @@ func Command() *cobra.Command {
 		"Lease duration: how long others wait after the holder stops renewing, in whole seconds from 15s to 24h")
 	flags.DurationVar(&o.wait, "wait", 0, "how long to wait while another client keeps renewing the Lease, such as 0 or 5m; then exit with status 75 (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long child processes may keep running after the command exits, even after a stop signal; the Lease is held until they exit or are terminated")
+		"how long to wait for child processes after the command exits, before they are terminated. The Lease stays held meanwhile. This also applies after a stop signal")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
 		"if the command exits on its own, leave its detached (setsid) processes running without the Lease, such as gpg-agent or a shared ssh connection")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
-		`where to forward signals: "group" (the command's process group) or "command" (only the command; HUP, USR1 and USR2 are ignored while waiting for the Lease)`)
+		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
 	flags.StringVar(&o.once, "once", "",
-		"run at most once for each key, such as a date, even if the run fails; each key must sort after the previous one")
+		"run the command at most once for this key, such as today's date, even if the run fails. The command is skipped unless the key sorts after the last key used")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	return command

@@ -152,7 +152,7 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	if !slices.ContainsFunc(contexts, func(next kubeconfig.Context) bool {
 		return slices.ContainsFunc(c.contexts, func(current kubeconfig.Context) bool { return current.URL == next.URL })
 	}) {
-		return false, errors.New("the new kubeconfig lists none of the previous servers, so it may be for another cluster; restart leasehold lock to use it")
+		return false, errors.New("the new kubeconfig lists none of the previous servers, so it may be for another cluster; restart leasehold lock to use the new kubeconfig")
 	}
 	if err := use(contexts); err != nil {
 		return false, err

@@ -195,7 +195,7 @@ func (w *wrapper) hold(hold contend.Hold) error {
 			case left := <-w.guard.Unkillable():
 				w.recordUnkillable(left)
 				if len(left) > 0 && !warned {
-					go w.warn("warning: cannot terminate %s; holding the Lease until they exit; to stop waiting, send SIGTERM to PID %d%s",
+					go w.warn("warning: cannot terminate %s; holding the Lease until those processes exit. To stop waiting, send SIGTERM to PID %d%s",
 						list(left), os.Getpid(), w.detachedHint(true))
 				}
 				warned = len(left) > 0
@@ -235,11 +235,11 @@ func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 		w.tell("left %s running (--keep-detached)", list(outcome.Kept))
 	}
 	if result.Terminated {
-		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period%s",
+		w.warn("warning: terminated %s, still running after the command had exited; to give child processes more time, raise --grace-period%s",
 			list(outcome.Terminated), w.detachedHint(outcome.Helpers))
 	}
 	if result.LeaseLost {
-		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its guard process was stopped or killed")))
+		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its watchdog process (leasehold-lock-guard) was stopped or killed")))
 	}
 	return exit(result.ExitStatus)
 }

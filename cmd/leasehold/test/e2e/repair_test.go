@@ -37,7 +37,7 @@ func TestADamagedNodeIsRepairedAndADeadOneReplaced(t *testing.T) {
 
 	said := c.ours("repair", "--data-dir", data, "--id", nodeName(k), "--kubeconfig", c.path("kubeconfig"))
 	t.Log(said)
-	assert.Contains(t, said, "continues without "+nodeName(k))
+	assert.Contains(t, said, nodeName(k)+" is no longer a member")
 	c.restart(k)
 	require.Eventually(t, func() bool { return assert.ObjectsAreEqual(voters(1, 2, 3), c.members()) }, patience, 100*time.Millisecond)
 	load.more(t, rate)

@@ -44,7 +44,7 @@ func (c *Contender) Acquire(ctx context.Context, wait time.Duration) (Hold, erro
 	if err := w.run(ctx); err != nil {
 		if w.wrote {
 			if err := c.Release(false); err != nil {
-				c.Warn("the Lease may have been acquired and could not be released, so others must wait until it expires: %v", err)
+				c.Warn("this process may have acquired the Lease, and failed to release it, so others must wait until it expires: %v", err)
 			}
 		}
 		return Hold{}, err
@@ -127,9 +127,9 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 	ours := holder(current) == w.Identity // an earlier write took effect, and its answer was lost
 	if key := current.Annotations[onceKey]; !ours && w.Once != "" && key >= w.Once {
 		if key == w.Once {
-			return false, fmt.Errorf("%w with --once %q; to run it again, omit --once", ErrDone, key)
+			return false, fmt.Errorf("%w with --once %q; to run the command again, omit --once", ErrDone, key)
 		}
-		return false, fmt.Errorf("%w: %q sorts after %q; if the stored key is wrong, remove it with: kubectl -n %s annotate lease %s %s-",
+		return false, fmt.Errorf("%w: %q sorts after %q, the key of this run. If the stored key is wrong, remove it with: kubectl -n %s annotate lease %s %s-",
 			ErrLaterKey, key, w.Once, printable.ShellWord(current.Namespace), printable.ShellWord(current.Name), onceKey)
 	}
 	w.observe(current)

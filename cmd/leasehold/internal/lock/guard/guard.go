@@ -246,7 +246,7 @@ func spawn(role string, command []string) (*os.Process, *os.File, error) {
 	}
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("start %s: %w", role, err)
+		return nil, nil, fmt.Errorf("failed to start the helper process %s: %w", role, err)
 	}
 	defer unix.Close(ends[1])
 	unix.CloseOnExec(ends[0])
@@ -256,7 +256,7 @@ func spawn(role string, command []string) (*os.Process, *os.File, error) {
 		&os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: &syscall.SysProcAttr{Setpgid: true}})
 	if err := errors.Join(err, failed); err != nil {
 		link.Close()
-		return nil, nil, fmt.Errorf("start %s: %w", role, err)
+		return nil, nil, fmt.Errorf("failed to start the helper process %s: %w", role, err)
 	}
 	return process, link, nil
 }

@@ -23,7 +23,7 @@ func launch(link *os.File, command []string) error {
 	for _, variable := range start.Env {
 		name, value, _ := strings.Cut(variable, "=")
 		if err := os.Setenv(name, value); err != nil {
-			return fmt.Errorf("set %s: %w", name, err)
+			return fmt.Errorf("failed to set the environment variable %s: %w", name, err)
 		}
 	}
 	path, err := Find(command[0])
@@ -34,7 +34,7 @@ func launch(link *os.File, command []string) error {
 		err = syscall.Exec("/bin/sh", append([]string{"sh", path}, command[1:]...), os.Environ())
 	}
 	if err == syscall.ENOENT {
-		err = fmt.Errorf("failed to run its interpreter: %w", err)
+		err = fmt.Errorf("failed to run its interpreter (the #! line or the dynamic loader): %w", err)
 	}
 	return runError{command[0], err}
 }

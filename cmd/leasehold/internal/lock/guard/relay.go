@@ -28,7 +28,7 @@ func startRelay(group int) (relay, error) {
 	}
 	message := make([]byte, 1)
 	if _, err := link.Read(message); err != nil {
-		return relay{}, fmt.Errorf("start %s: %w", relayRole, err)
+		return relay{}, fmt.Errorf("failed to start the helper process %s: %w", relayRole, err)
 	}
 	signals := make(chan syscall.Signal)
 	go func() {

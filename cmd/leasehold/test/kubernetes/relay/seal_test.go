@@ -14,7 +14,7 @@ func TestSealSavesFirstAndIsUndoneWithoutLeasehold(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "sealed")
 	w.writeLease("default/b", "b")
-	w.refused("the migration gate is not closed", "seal", file)
+	w.refused("has no record of a cutover", "seal", file)
 	w.must("cut")
 	before := w.stored(leases)
 
