@@ -13,14 +13,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// batch is the working state of one call of applyAndPublish, which builds the next view.
+// batch is the working state while a batch of log entries is applied. It builds next, the view that readers see once the batch is published.
 type batch struct {
 	next     *view
 	revision uint64
-	edit     treeEditor // modifies the object tree; edit.token is nil until the first object command starts the edit
-	phase    Phase      // the migration phase; valid once edit.token is set
+	edit     treeEditor // modifies the tree of objects; started lazily, by the first command that changes an object
+	phase    Phase      // the phase of a migration from or to etcd; loaded when edit is started
 	sessions *sessions
-	id       []byte // reusable buffer for the tree id of the current command's key
+	id       []byte // reusable buffer for the current command's key, encoded by Key.appendID
 }
 
 // Apply implements raft.FSM. Its response is a []Result, one for each command of the entry.
@@ -69,7 +69,6 @@ func (m *Machine) applyAndPublish(logs []*raft.Log, responses []any) {
 	m.publish(b.finish())
 }
 
-// finish returns the view to publish.
 func (b *batch) finish() *view {
 	if b.revision != b.next.state.revision {
 		b.next.state = &State{revision: b.revision, root: b.edit.root}
@@ -100,7 +99,7 @@ func decodePanicMessage(log *raft.Log, err error) string {
 		"state differ from the other members': start it with a version at least as new as theirs", log.Index, log.Term, err)
 }
 
-// apply applies one command. decodeCommand has rejected every Op that is not known here.
+// apply applies one command. The switch needs no default case, because decodeCommand rejects unknown operations.
 func (b *batch) apply(command *Command) Result {
 	switch command.Op {
 	case OpCreate, OpUpdate, OpDelete, OpMove:
@@ -125,7 +124,7 @@ func (b *batch) apply(command *Command) Result {
 
 func (b *batch) result(outcome Outcome) Result { return Result{Outcome: outcome, Revision: b.revision} }
 
-// applyOnce applies an object command, unless the command is a duplicate. The order of the checks ensures exactly-once semantics:
+// applyOnce applies a command that changes objects, unless it is a duplicate. The order of the checks ensures exactly-once semantics:
 //   - If the session is unknown, duplicates cannot be detected, so the result is Ended.
 //   - If Seq is at or below the low-water mark, any cached result was discarded, so the result is Stale.
 //   - If a result is cached for Seq, that result is returned. Otherwise the command is new, and is applied.
@@ -153,7 +152,7 @@ func (b *batch) applyOnce(command *Command) Result {
 	return result
 }
 
-// applyChange executes an object command if its preconditions are met.
+// applyChange executes a create, update, delete or migration command if its preconditions are met.
 func (b *batch) applyChange(command *Command) Outcome {
 	if b.edit.token == nil {
 		b.edit.start(b.next.state.root)
@@ -166,7 +165,7 @@ func (b *batch) applyChange(command *Command) Outcome {
 		return Moved
 	}
 	b.id = command.Key.appendID(b.id[:0])
-	id := unsafe.String(unsafe.SliceData(b.id), len(b.id)) // aliases b.id, so valid only until the next command; create stores a copy
+	id := unsafe.String(unsafe.SliceData(b.id), len(b.id)) // shares b.id's memory, so it is valid only until the next command
 	current := b.edit.find(id)
 	if command.Op == OpCreate {
 		if current != nil {
@@ -253,8 +252,8 @@ func (b *batch) applyCompact(command *Command) {
 	b.next.window.compactToRevision(command.Revision)
 }
 
-// applyForm records the initial members of a new cluster. Only the first OpForm has an effect. A later one is Accepted if it lists the same
-// members, as a retry does, and is rejected with Exists otherwise.
+// applyForm records the initial members of a new cluster and the IDs of their data directories. Only the first OpForm has an effect. A
+// later one is Accepted if it lists the same members, as a retry does, and is rejected with Exists otherwise.
 func (b *batch) applyForm(command *Command) Outcome {
 	if len(b.next.incarnations) == 0 {
 		b.next.incarnations = make(map[string]string, len(command.Incarnations))

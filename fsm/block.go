@@ -27,7 +27,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // blockWriter packs records into blocks. The caller appends each record to buffer and then calls endRecord.
 type blockWriter struct {
-	to          io.Writer
+	out         io.Writer
 	blockNumber uint64
 	buffer      []byte // space for the block header, followed by the records
 	err         error  // the first write error; nothing is written after it
@@ -39,7 +39,7 @@ func newBlockWriter(to io.Writer, level uint64) (*blockWriter, error) {
 	if _, err := to.Write(append(bytes.Clone(snapshotMagic), byte(level))); err != nil {
 		return nil, err
 	}
-	return &blockWriter{to: to, buffer: make([]byte, blockHeaderSize, blockBytes+blockBytes/4)}, nil
+	return &blockWriter{out: to, buffer: make([]byte, blockHeaderSize, blockBytes+blockBytes/4)}, nil
 }
 
 // endRecord flushes the block if it is full. It returns false once a write has failed.
@@ -64,7 +64,7 @@ func (w *blockWriter) flush() {
 	binary.LittleEndian.PutUint32(w.buffer, uint32(len(payload)))
 	binary.LittleEndian.PutUint32(w.buffer[4:], checksum(w.blockNumber, payload))
 	if w.err == nil {
-		_, w.err = w.to.Write(w.buffer)
+		_, w.err = w.out.Write(w.buffer)
 	}
 	w.blockNumber++
 	w.buffer = w.buffer[:blockHeaderSize]
@@ -78,7 +78,7 @@ func checksum(blockNumber uint64, payload []byte) uint32 {
 
 // blockReader reads the records of a snapshot. It verifies a block's checksum before it returns any record from that block.
 type blockReader struct {
-	from        io.Reader
+	in          io.Reader
 	level       byte // the snapshot's feature level, which determines the fields that are present
 	blockNumber uint64
 	cursor      cursor // reads the current block; block buffers are never reused
@@ -92,15 +92,14 @@ func newBlockReader(from io.Reader) (*blockReader, error) {
 	magic, level := magic[:len(snapshotMagic)], magic[len(snapshotMagic)]
 	switch {
 	case !bytes.Equal(magic, snapshotMagic), level == 0:
-		return nil, fmt.Errorf("invalid header: got %q, expected %q and a feature level: %w", magic, snapshotMagic, ErrSnapshot)
+		return nil, fmt.Errorf("invalid header: got %q, expected %q followed by a nonzero format version: %w", magic, snapshotMagic, ErrSnapshot)
 	case level > LevelNewest:
 		return nil, fmt.Errorf("requires feature level %d, but this version supports up to %d: use a version at least as new as the one that wrote it: %w",
 			level, LevelNewest, ErrSnapshot)
 	}
-	return &blockReader{from: from, level: level}, nil
+	return &blockReader{in: from, level: level}, nil
 }
 
-// nextRecord returns a cursor positioned at the next record.
 func (r *blockReader) nextRecord() (*cursor, error) {
 	if len(r.cursor.data) == 0 {
 		if err := r.readBlock(); err != nil {
@@ -124,7 +123,7 @@ func (r *blockReader) expectEnd() error {
 	if len(r.cursor.data) > 0 {
 		return fmt.Errorf("block %d: more records than the header declares: %w", r.blockNumber, ErrSnapshot)
 	}
-	if n, _ := io.ReadFull(r.from, make([]byte, 1)); n > 0 {
+	if n, _ := io.ReadFull(r.in, make([]byte, 1)); n > 0 {
 		return fmt.Errorf("unexpected trailing data: %w", ErrSnapshot)
 	}
 	return nil
@@ -133,7 +132,7 @@ func (r *blockReader) expectEnd() error {
 func (r *blockReader) readBlock() error {
 	where := fmt.Sprintf("block %d", r.blockNumber)
 	var header [blockHeaderSize]byte
-	if _, err := io.ReadFull(r.from, header[:]); err != nil {
+	if _, err := io.ReadFull(r.in, header[:]); err != nil {
 		return readError(where, err)
 	}
 	length := binary.LittleEndian.Uint32(header[:])
@@ -141,7 +140,7 @@ func (r *blockReader) readBlock() error {
 		return fmt.Errorf("%s: invalid length %d: %w", where, length, ErrSnapshot)
 	}
 	payload := make([]byte, length)
-	if _, err := io.ReadFull(r.from, payload); err != nil {
+	if _, err := io.ReadFull(r.in, payload); err != nil {
 		return readError(where, err)
 	}
 	if binary.LittleEndian.Uint32(header[4:]) != checksum(r.blockNumber, payload) {

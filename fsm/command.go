@@ -10,15 +10,15 @@ const (
 	OpCreate Op = 1 // rejected with Exists if the key exists
 	OpUpdate Op = 2 // rejected with Missing if the key does not exist, or with Conflict if Expect is not met
 	OpDelete Op = 3 // rejected with Missing if the key does not exist, or with Conflict if Expect is not met
-	OpMove   Op = 4 // changes the migration state (see MoveCommand); rejected with Conflict if the expected revision differs
+	OpMove   Op = 4 // updates the state of a migration from or to etcd (see MoveCommand); rejected with Conflict if Expect is not met
 
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
 	OpEndSession  Op = 65 // ends the sessions of Node, when Node is removed from the cluster
 	OpCompact     Op = 66 // discards the history up to and including Revision, and may set HistoryBytes
 	OpReady       Op = 67 // no-op: a new leader's first command, or a barrier that waits for all earlier commands
-	OpForm        Op = 68 // records the Incarnations of a new cluster's members; only the first has an effect
+	OpForm        Op = 68 // records a new cluster's members and their data directory IDs (Incarnations); only the first has an effect
 	OpLevel       Op = 69 // raises the cluster's feature level to Level; a lower one changes nothing
-	OpMember      Op = 70 // records Node's Incarnation, Address and Nonvoter; rejected with Exists if it has another Incarnation
+	OpMember      Op = 70 // adds or updates the Member record of Node; rejected with Exists if Node is recorded with another data directory
 	OpForget      Op = 71 // ends the sessions of Node and deletes its member record, when Node is removed from the cluster
 )
 
@@ -29,9 +29,9 @@ type SessionID [16]byte
 type Command struct {
 	Op Op
 
-	// Session and Seq (a sequence number) make an object command apply exactly once. Mark is the session's low-water mark: the proposer has
-	// completed or abandoned every Seq up to and including Mark. The machine may discard those results, and rejects late duplicates of
-	// those commands. All other commands have Seq 0 and are idempotent.
+	// Session and Seq (a sequence number) identify a command that changes objects, so that it is applied exactly once. Mark is the
+	// session's low-water mark: the proposer has completed or abandoned every Seq up to and including Mark, so the machine may discard
+	// those results and rejects late duplicates. Commands that do not change objects have Seq 0 and are idempotent.
 	Session SessionID
 	Seq     uint64
 	Mark    uint64
@@ -47,14 +47,14 @@ type Command struct {
 	Node         string            // OpOpenSession, OpEndSession, OpMember, OpForget
 	Revision     uint64            // OpCompact
 	HistoryBytes uint64            // OpCompact: the new limit on History.Bytes; 0 keeps the current limit
-	Incarnations map[string]string // OpForm: node ID to the incarnation of its data directory
+	Incarnations map[string]string // OpForm: maps each node ID to the random ID of the node's data directory
 	Level        uint64            // OpLevel
-	Incarnation  string            // OpMember: "" for a node that may join with any data directory
+	Incarnation  string            // OpMember: the random ID of the node's data directory; "" lets the node join with any directory
 	Address      string            // OpMember: host:port of the peer port
 	Nonvoter     bool              // OpMember: the leader does not promote the node automatically
 }
 
-// SetNonce distinguishes an object command from others with the same Session and Seq, which a process reuses after a revert to a VM
+// SetNonce sets a value that distinguishes commands with the same Session and Seq. A process reuses these after its VM is reverted to a
 // snapshot. The machine returns a cached result only if the nonces match, and Stale otherwise. Zero means no nonce.
 //
 // The nonce is stored in a field that the Op does not use, so set Op first. It never affects the state, so older versions can ignore it.
@@ -99,7 +99,7 @@ const (
 	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier attempt may have been
 	Stale    Outcome = 6 // Seq is at or below the low-water mark, or was reused (see SetNonce): not applied now, but an earlier attempt may have been
 	Early    Outcome = 7 // the command requires a feature level that the cluster has not reached
-	Moved    Outcome = 8 // create, update, delete: writes are disabled by a migration (the Phase is not Own)
+	Moved    Outcome = 8 // create, update, delete: this store is read-only because of a migration from or to etcd
 )
 
 // Result is the result of one command. Revision is the store's revision after the command, even if the command was rejected.

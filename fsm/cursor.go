@@ -44,8 +44,8 @@ func (c *cursor) uvarint() uint64 {
 	return value
 }
 
-// fixed returns the next n bytes. If fewer remain, it sets failed and returns nil.
-func (c *cursor) fixed(n uint64) []byte {
+// fixedBytes returns the next n bytes. If fewer remain, it sets failed and returns nil.
+func (c *cursor) fixedBytes(n uint64) []byte {
 	if n > uint64(len(c.data)) {
 		c.fail()
 		return nil
@@ -55,15 +55,15 @@ func (c *cursor) fixed(n uint64) []byte {
 	return field
 }
 
-// bytes reads a length-prefixed field, and returns nil if the field is empty. The result aliases c.data.
+// bytes reads a length-prefixedBytes field, and returns nil if the field is empty. The result aliases c.data.
 func (c *cursor) bytes() []byte {
-	if field := c.fixed(c.uvarint()); len(field) > 0 {
+	if field := c.fixedBytes(c.uvarint()); len(field) > 0 {
 		return field
 	}
 	return nil
 }
 
-// string reads a length-prefixed string. The result aliases c.data, so clone it to retain it, and never modify the decoded buffer.
+// string reads a length-prefixedBytes string. The result aliases c.data, so clone it to retain it, and never modify the decoded buffer.
 func (c *cursor) string() string {
 	field := c.bytes()
 	return unsafe.String(unsafe.SliceData(field), len(field))
@@ -74,11 +74,11 @@ func (c *cursor) key() Key {
 }
 
 func (c *cursor) session() (id SessionID) {
-	copy(id[:], c.fixed(uint64(len(id))))
+	copy(id[:], c.fixedBytes(uint64(len(id))))
 	return id
 }
 
-// appendField appends a length-prefixed value, in the format that cursor.bytes and cursor.string read.
+// appendField appends a length-prefixedBytes value, in the format that cursor.bytes and cursor.string read.
 func appendField[T ~string | ~[]byte](dst []byte, value T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(value)))
 	return append(dst, value...)

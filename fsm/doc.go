@@ -7,9 +7,9 @@
 // The changes of a batch become visible atomically: one pointer swap publishes the state, the events and the applied index. So a watch
 // never sees an event before the state that contains it, and a list never returns a revision from which a watch could not continue.
 //
-// Only the log determines what is discarded, so all members discard the same data. OpCompact limits the history by revision and by size. A
-// session's cached results are limited by Command.Mark and by sessionWindow, and the number of ended sessions by maxEndedSessions. A member
-// that was restored from a snapshot may have a shorter history than the others, but never a different one.
+// All members discard the same old data, because only the log determines what is discarded. OpCompact limits the history by revision and by
+// size. A session's cached results are limited by Command.Mark and by sessionWindow, and the number of ended sessions by maxEndedSessions.
+// A member that was restored from a snapshot may have a shorter history than the others, but never a different one.
 //
 // The package starts no goroutine. One writer (Raft's apply goroutine) calls ApplyBatch, Snapshot and Restore. Any number of readers use
 // the published states and events without a lock.

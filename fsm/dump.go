@@ -13,7 +13,7 @@ func Dump(to io.Writer, state *State, revision, index, term uint64) error {
 		term:         term,
 	}}
 	if state.Move().Revision != 0 {
-		s.view.level = LevelMove // older releases must reject the snapshot: they would accept writes in every migration phase
+		s.view.level = LevelMove // makes releases without migration support reject the snapshot, because they would not block writes
 	}
 	return s.write(to)
 }

@@ -6,7 +6,7 @@ import "slices"
 // node's subtree, and afterwards modifies the copy in place. It must not be used after its root was published.
 type treeEditor struct {
 	root  *node
-	token *editToken
+	token *editToken // marks the nodes that this editor has created, and may therefore modify in place
 	path  []pathStep // from the root to the object that find last returned
 }
 

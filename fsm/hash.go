@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// Hash returns the applied index and a digest of the objects, the revision, the sessions and, above LevelFirst, the members. It excludes
-// the history. Machines with the same applied index have the same digest. Hash reads every object, but does not block the writer.
+// Hash returns the applied index and a digest of the objects, the revision, the sessions and (from feature level 2) the members, but not
+// the history. Machines with the same applied index have the same digest. Hash reads every object, but does not block ApplyBatch.
 func (m *Machine) Hash() (index uint64, digest uint64) {
 	s := m.capture()
 	return s.view.index, s.hash()

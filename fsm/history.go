@@ -39,7 +39,7 @@ type History struct {
 // Oldest returns the lowest revision for which After and At do not return ErrExpired.
 func (h *History) Oldest() uint64 { return h.machine.view.Load().window.oldest }
 
-// Bytes returns the size of the history, which is used to decide when to compact. It excludes Object.Rendering values, which httpapi limits.
+// Bytes returns the size of the history, which determines when it is compacted. The size excludes data cached by Object.Rendering.
 func (h *History) Bytes() int { return int(h.machine.view.Load().window.bytes) }
 
 // Limit returns the maximum of Bytes. When the history exceeds it, the machine discards the oldest changes.

@@ -1,6 +1,6 @@
 package fsm
 
-// idIndex contains the sorted ids of a node's slots. It is immutable, so copies of a node with the same ids share it.
+// idIndex contains the sorted ids (encoded keys) of a tree node's entries. It is immutable, so copies of a node can share it.
 //
 // The ids of a node have a long common prefix and are scattered in memory, so comparing each one would be a cache miss. idIndex therefore
 // stores abbreviated keys: the eight bytes after the common prefix, as integers that sort like the ids. A search compares full ids only if
@@ -13,7 +13,6 @@ type idIndex struct {
 	ids         [nodeSlots]string
 }
 
-// newIndex returns the index of the concatenation of parts.
 func newIndex(first int, parts ...[]string) *idIndex {
 	x := &idIndex{first: first}
 	for _, part := range parts {

@@ -2,8 +2,8 @@ package fsm
 
 // Key identifies an object. Keys, and therefore all lists, are sorted bytewise by resource and then by namespace/name.
 //
-// Resource must not contain NUL, and Namespace must not contain a slash. The machine does not check this. Such a key could collide with
-// another key, but would do so on every replica.
+// Resource must not contain NUL, and Namespace must not contain a slash. The machine does not check this: an invalid key could collide with
+// another key, but the replicas would still agree.
 type Key struct {
 	Resource  string // the plural name in the URL path, for example "leases"
 	Namespace string

@@ -21,9 +21,9 @@ type Machine struct {
 	// sees a state that includes it.
 	view atomic.Pointer[view]
 
-	mark atomic.Pointer[Mark] // the latest Mark, or nil
+	mark atomic.Pointer[Mark] // the state last captured for a consistency check between members, or nil
 
-	mu       sync.Mutex // guards sessions; ApplyBatch holds it for a whole batch, Hash and Snapshot only during capture
+	mu       sync.Mutex // guards sessions; ApplyBatch holds it for a whole batch, Hash and Snapshot only briefly
 	sessions sessions
 
 	indexWaiters    waiters
@@ -35,7 +35,7 @@ type view struct {
 	state         *State
 	window        window                  // the history; window.newest equals state.revision
 	historyLimit  uint64                  // maximum of window.bytes
-	changed       chan struct{}           // closed when a view with more events, or after a Restore, has been published
+	changed       chan struct{}           // closed when a newer view is published that has more events or comes from a Restore
 	index, term   uint64                  // of the last applied log entry
 	incarnations  map[string]string       // node ID to the random ID of its data directory, for members that have joined
 	level         uint64                  // the cluster's feature level; 0 means LevelFirst

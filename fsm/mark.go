@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Mark is the state captured right after a MarkCommand was applied, for consistency checks between members. Every member captures it at the
-// same log index. Other published states may have no counterpart on another member, because members batch log entries differently.
+// Mark is a copy of the state that every member captures at the same log index, right after a MarkCommand, so that the members can compare hashes.
+// They cannot compare arbitrary states, because each member applies the log in different batches and publishes only the result of each batch.
 type Mark struct {
 	Index    uint64
 	snapshot *snapshot
@@ -34,7 +34,6 @@ func (m *Machine) Mark() *Mark { return m.mark.Load() }
 // TakeMark returns the latest Mark and clears it in the machine, so that its memory can be freed once the caller is done.
 func (m *Machine) TakeMark() *Mark { return m.mark.Swap(nil) }
 
-// isMarkEntry reports whether a log entry consists of exactly one MarkCommand.
 func isMarkEntry(log *raft.Log) bool {
 	return log.Type == raft.LogCommand && bytes.Equal(log.Data, markEntry)
 }

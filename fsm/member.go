@@ -11,8 +11,8 @@ import (
 // and snapshot fields of a level are written only once the cluster has reached it, so until then members can be downgraded.
 const (
 	LevelFirst   = 1 // supported since v0.1.0
-	LevelMembers = 2 // OpMember, OpForget
-	LevelMove    = 3 // OpMove
+	LevelMembers = 2 // adds membership records: OpMember and OpForget
+	LevelMove    = 3 // adds migration from and to etcd: OpMove
 	LevelNewest  = LevelMove
 )
 
@@ -23,7 +23,7 @@ type Member struct {
 	Nonvoter    bool   // it stays a non-voter until an operator promotes it
 }
 
-// memberConfig contains the fields of a Member that OpMember sets and OpForm does not.
+// memberConfig is a member's peer address and its non-voter setting. view.incarnations stores the rest of its Member record.
 type memberConfig struct {
 	address  string
 	nonvoter bool
@@ -53,8 +53,8 @@ func (m *Machine) Member(node string) (Member, bool) {
 	return Member{incarnation, config.address, config.nonvoter}, hasIncarnation || hasConfig
 }
 
-// applyMember adds or updates a member record. If the node is recorded with a different incarnation, its data directory was wiped, so
-// applyMember returns Exists and changes nothing.
+// applyMember adds or updates a member record. If the node is recorded with a different incarnation (data directory ID), it has lost its
+// data, so applyMember returns Exists and changes nothing.
 func (b *batch) applyMember(command *Command) Outcome {
 	if b.next.level < LevelMembers {
 		return Early
@@ -99,7 +99,7 @@ func withoutEntry[V any](m map[string]V, key string) map[string]V {
 	return next
 }
 
-// appendLevelFields encodes the fields that a snapshot has only above LevelFirst: the feature level and the member configurations.
+// appendLevelFields encodes the snapshot fields that were added in feature level 2: the level itself and the member configurations.
 func (v *view) appendLevelFields(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, v.level)
 	dst = binary.AppendUvarint(dst, uint64(len(v.memberConfigs)))

@@ -23,13 +23,13 @@ func (p Phase) String() string {
 	return "unknown"
 }
 
-// Move records the progress of a migration. It is stored as an object, so snapshots and hashes cover it. The machine uses only Phase and Base.
+// Move records the progress of a migration from or to an external store (etcd). It is stored as an object, so snapshots and hashes include it.
 type Move struct {
 	Phase  Phase
-	Epoch  uint64 // incremented for each attempt to hand writes to the external store
+	Epoch  uint64 // numbers the attempts to let the external store accept writes, to distinguish one attempt from the next
 	Cursor uint64 // the external store's revision up to which the copy is current; 0 while the copy is incomplete
-	Last   uint64 // no Lease changed in the external store after this revision, up to Cursor
-	Base   uint64 // this store's first revision after the cutover, 0 before; the machine raises its revision to Base
+	Last   uint64 // an external revision: no Lease changed in the external store between Last and Cursor
+	Base   uint64 // the revision to which this store jumps when it takes over writes (the cutover); 0 until then
 
 	Candidates    bool   // LeaseCandidates are migrated too
 	LastCandidate uint64 // like Last, but for LeaseCandidates
@@ -58,11 +58,11 @@ func (s *State) Move() Move {
 // WithoutMove returns the state without the migration record.
 func (s *State) WithoutMove() *State { return s.Without(moveKey) }
 
-// MoveCommand returns an OpMove that sets the migration record to next and stores the objects in copies, keeping their revisions. An object
-// with Revision 0 deletes its key. The command clears the history, which cannot contain gaps or another store's revisions.
+// MoveCommand returns an OpMove that sets the migration record to next, and stores copies of the external store's objects with their
+// original revisions. A copy with Revision 0 deletes its key. The command clears the history, which must have consecutive revisions.
 //
-// The machine accepts the command only if the store's revision equals expect, so it cannot overwrite a write that the proposer has not seen. If
-// next.Phase is Leaving, expect is compared with the record's revision instead, because clients keep writing until the command is applied.
+// The machine accepts the command only if the store's revision equals expect, so that it cannot overwrite a write that the proposer has not seen.
+// When a rollback starts (next.Phase is Leaving), clients are still writing, so expect is compared with the migration record's revision instead.
 func MoveCommand(expect uint64, next Move, copies []*Object) Command {
 	data := next.appendTo(nil)
 	for _, o := range copies {

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// maxCachedStates is how many rebuilt states are cached: enough for the paginated lists that run concurrently. A cached state keeps old
-// object versions in memory until its revision is compacted.
+// maxCachedStates is how many past states History.At caches, mainly for paginated lists. A cached state keeps old object versions in memory
+// until its revision is compacted.
 const maxCachedStates = 8
 
 // stateCache is an LRU cache of the past states that History.At has rebuilt.
@@ -26,7 +26,7 @@ type cachedState struct {
 	state    *State
 }
 
-// get returns the state at a revision in v's window. Concurrent callers for the same revision share one rebuild.
+// get returns the state at a revision within v's history. Concurrent callers for the same revision share one rebuild.
 func (p *stateCache) get(v *view, revision uint64) *State {
 	entry := p.entry(revision)
 	entry.once.Do(func() {
@@ -75,8 +75,8 @@ func (p *stateCache) evictBefore(oldest uint64) {
 	p.cached = slices.DeleteFunc(p.cached, func(cached *cachedState) bool { return cached.revision < oldest })
 }
 
-// rewind rebuilds the state at a revision in the window by undoing later events, newest first. It starts from the nearest state at or above
-// that revision: the current state, a checkpoint, or cached, which may be nil.
+// rewind rebuilds the state at a past revision by undoing later events, newest first. It starts from the nearest state at or above that
+// revision: the current state, a checkpoint, or the argument cached, which may be nil.
 func (v *view) rewind(revision uint64, cached *State) *State {
 	base, w := v.state, &v.window
 	if i := sort.Search(len(w.checkpoints), func(i int) bool { return w.checkpoints[i].revision >= revision }); i < len(w.checkpoints) {

@@ -9,9 +9,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// Restore implements raft.FSM. It replaces the whole state with the snapshot, or changes nothing if it fails. It wakes all watches, and
-// those that are older than the snapshot's history get ErrExpired. The existing history is always discarded: a node restores only at
-// startup, when it has no history, or when the leader no longer has the log entries that it needs. Raft closes from.
+// Restore implements raft.FSM. It replaces the whole state and the history with the snapshot, or changes nothing if it fails. It wakes all
+// watches, and those that are older than the snapshot's history get ErrExpired. Raft, not Restore, closes the reader.
 //
 // Restore rejects a snapshot that is older than the applied index, which Raft does not check. The network can still deliver a snapshot
 // after the leader's InstallSnapshot call has timed out, and the state must never become older than what clients have already read.
@@ -23,7 +22,7 @@ func (m *Machine) Restore(from io.ReadCloser) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if applied := m.view.Load().index; next.index < applied {
-		return fmt.Errorf("restore snapshot: its index %d is older than this node's applied index %d", next.index, applied)
+		return fmt.Errorf("restore snapshot: the snapshot's log index %d is older than this node's applied index %d", next.index, applied)
 	}
 	m.sessions = sessions
 	m.publish(next)

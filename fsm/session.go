@@ -7,9 +7,8 @@ import (
 )
 
 const (
-	// sessionWindow limits the results cached per session. A session caches the results above its low-water mark, which is never more than
-	// sessionWindow below the highest applied Seq. A node with more proposals in flight gets Stale when it retries the oldest, so no
-	// command is ever applied twice.
+	// sessionWindow is the maximum number of results that a session caches to detect duplicates. If a node has more proposals in flight and
+	// retries one whose result was discarded, it gets Stale, so no command is ever applied twice.
 	sessionWindow = 1 << 16
 
 	// maxEndedSessions is how many IDs of ended sessions are kept. They prevent a late duplicate of OpOpenSession from reopening a session,
@@ -17,7 +16,7 @@ const (
 	maxEndedSessions = 1024
 )
 
-// sessions is the table of open sessions: at most one for each node.
+// sessions is the table of the sessions in which nodes propose commands (see session). Each node has at most one open session.
 type sessions struct {
 	open  map[SessionID]*session
 	ended []SessionID // the most recently ended sessions, oldest first; copied on write
@@ -28,8 +27,8 @@ type session struct {
 	node         string
 	lowWaterMark uint64       // commands with a Seq up to and including this value get Stale
 	highestSeq   uint64       // highest Seq with a cached result
-	slots        []resultSlot // indexed by Seq modulo the length, which is a power of two >= highestSeq - lowWaterMark
-	shared       bool         // a snapshot references this session, so the writer must copy it before a change
+	slots        []resultSlot // ring buffer of cached results, indexed by Seq; its length is a power of two >= highestSeq - lowWaterMark
+	shared       bool         // a snapshot references this session, so it must be copied before it is changed
 }
 
 // resultSlot caches the result of one command. The slot is free if seq is at or below the session's low-water mark.
@@ -55,7 +54,6 @@ func (t *sessions) openSession(id SessionID, node string) Outcome {
 	return Accepted
 }
 
-// endSession ends the node's open session, if it has one.
 func (t *sessions) endSession(node string) {
 	for id, current := range t.open { // at most one matches, so the map's order does not matter
 		if current.node == node {
@@ -65,7 +63,7 @@ func (t *sessions) endSession(node string) {
 	}
 }
 
-// getWritable returns an open session that the writer may modify, or nil. It copies the session first if a snapshot references it.
+// getWritable returns the open session id for modification, or nil. It copies the session first if a snapshot references it.
 func (t *sessions) getWritable(id SessionID) *session {
 	current := t.open[id]
 	if current == nil || !current.shared {
@@ -78,8 +76,8 @@ func (t *sessions) getWritable(id SessionID) *session {
 	return &next
 }
 
-// share returns the open sessions sorted by ID, and marks them as shared so that the writer copies them before any change.
-func (t *sessions) share() []sharedSession {
+// shareWithSnapshot returns the open sessions sorted by ID, and marks them as shared so that getWritable copies them before any change.
+func (t *sessions) shareWithSnapshot() []sharedSession {
 	all := make([]sharedSession, 0, len(t.open))
 	for id, current := range t.open {
 		current.shared = true

@@ -1,7 +1,7 @@
 package fsm
 
-// objectOverhead is the number of bytes charged to the quota for each object, in addition to its key and data. A quarter covers the Object
-// and its tree slot. The rest reserves space for the growth of existing objects, which is allowed even in a full store (see store.Quota).
+// objectOverhead is the number of bytes charged to the quota for each object, in addition to its key and data. About 256 bytes are its real
+// memory overhead. The rest is headroom, because existing objects may grow slightly even when the quota is reached (see store.Quota).
 const objectOverhead = 1 << 10
 
 // Size returns the number of bytes charged to a quota for the object. It is neither stored nor hashed, so releases may compute it differently.

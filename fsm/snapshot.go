@@ -26,11 +26,10 @@ func (m *Machine) capture() *snapshot {
 	return m.captureLocked()
 }
 
-// captureLocked is like capture, but the caller must hold m.mu.
 func (m *Machine) captureLocked() *snapshot {
 	return &snapshot{
 		view:     m.view.Load(),
-		sessions: m.sessions.share(),
+		sessions: m.sessions.shareWithSnapshot(),
 		ended:    m.sessions.ended,
 		options:  m.options,
 	}

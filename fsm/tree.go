@@ -9,7 +9,7 @@ const nodeSlots = 32
 type node struct {
 	owner *editToken
 	count int   // objects at and below this node
-	bytes int64 // sum of their sizes
+	bytes int64 // total Object.Size of the objects at and below this node
 
 	// index has one id per slot. In a leaf, ids[i] is the id of objects[i]. In an inner node, ids[i] is a separator: it is <= every id in
 	// children[i] and > every id in children[i-1]. An inner node's ids[0] is unused.
@@ -18,7 +18,7 @@ type node struct {
 	children []*node   // set only in an inner node
 }
 
-// editToken identifies, by its address, the treeEditor that created a node. It is not empty, because zero-size values may share an address.
+// editToken identifies the treeEditor that created a node. Tokens are compared by pointer, so the struct needs a nonzero size to be unique.
 type editToken struct{ _ byte }
 
 func (n *node) leaf() bool { return n.children == nil }

@@ -19,7 +19,7 @@ type waiterGroup struct {
 	size    int           // number of waiting callers
 }
 
-// wait blocks until current() >= target or ctx is done. The writer must call wake whenever the counter changes.
+// wait blocks until current() >= target or ctx is done. wake must be called whenever the counter changes.
 func (w *waiters) wait(ctx context.Context, target uint64, current func() uint64) error {
 	if current() >= target {
 		return nil
@@ -27,22 +27,22 @@ func (w *waiters) wait(ctx context.Context, target uint64, current func() uint64
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	joined := w.join(target, current)
-	if joined == nil {
+	group := w.addWaiter(target, current)
+	if group == nil {
 		return nil
 	}
 	select {
-	case <-joined.reached:
+	case <-group.reached:
 		return nil
 	case <-ctx.Done():
-		w.leave(joined)
+		w.removeWaiter(group)
 		return ctx.Err()
 	}
 }
 
-// join adds the caller to the group for target, or returns nil if target has been reached. It rechecks the counter under the lock so that
+// addWaiter adds the caller to the group for target, or returns nil if target has been reached. It rechecks the counter under the lock so that
 // no wakeup is lost: either wake finds the group, or the counter changed before the check.
-func (w *waiters) join(target uint64, current func() uint64) *waiterGroup {
+func (w *waiters) addWaiter(target uint64, current func() uint64) *waiterGroup {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if current() >= target {
@@ -56,14 +56,14 @@ func (w *waiters) join(target uint64, current func() uint64) *waiterGroup {
 	return w.groups[i]
 }
 
-func (w *waiters) leave(joined *waiterGroup) {
+func (w *waiters) removeWaiter(group *waiterGroup) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	joined.size--
-	if joined.size > 0 {
+	group.size--
+	if group.size > 0 {
 		return
 	}
-	if i := w.position(joined.target); i < len(w.groups) && w.groups[i] == joined {
+	if i := w.position(group.target); i < len(w.groups) && w.groups[i] == group {
 		w.groups = slices.Delete(w.groups, i, i+1)
 	}
 }

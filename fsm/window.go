@@ -11,15 +11,15 @@ const (
 	chunkEvents = 256
 	chunkBytes  = 1 << 20
 
-	// checkpointEvents is the number of events between two checkpoints. History.At has to undo at most about this many events.
+	// checkpointEvents is the number of events between two checkpoints (saved past states). History.At undoes at most about this many events.
 	checkpointEvents = 1 << 16
 
 	// eventBytes is the memory of one event without the object's data: the Event, the Object, and the strings of its key and UID.
 	eventBytes = 256
 )
 
-// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. A published window is immutable.
-// The next window shares its chunks, but writes only to slots beyond newest, and copies the chunks slice before removing any.
+// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. Readers need no lock: later
+// windows share a published window's chunks, but only append events beyond its newest, and copy the chunks slice before removing any.
 type window struct {
 	oldest, newest uint64
 	bytes          uint64 // sum of the events' sizes
@@ -27,7 +27,7 @@ type window struct {
 	checkpoints    []*State // past states from which History.At starts; sorted by revision, all within the window
 }
 
-// chunk contains consecutive events. Only the writer accesses used and bytes; readers derive the number of events from their window.
+// chunk contains consecutive events. Only the apply goroutine accesses used and bytes; readers derive the number of events from their window.
 type chunk struct {
 	first  uint64 // revision of events[0]
 	used   int
@@ -80,7 +80,6 @@ func (w *window) eventsFrom(revision uint64) []Event {
 	return w.chunks[i].events[revision-first : end-first : end-first]
 }
 
-// event returns the event of one revision in the window.
 func (w *window) event(revision uint64) *Event { return &w.eventsFrom(revision)[0] }
 
 // compactToRevision discards the events up to and including revision.

@@ -10,27 +10,30 @@ import (
 
 // An authorized request passes through the concurrency and memory limits (limits.go) in this order:
 //
-//  1. acquireSlot takes one of the Config.MaxInFlight slots. A typical Lease renewal needs nothing else.
-//  2. A large body reserves memory before it is read (body.go). The write then reserves capacity for its size, and a seat (writecost.go).
-//  3. A read of a list or a large object takes a seat and reserves memory for the response (responsecost.go).
-//  4. startSending releases what only the computation needed. If the client reads slowly, other users may reclaim the rest (throttle.go).
+//  1. acquireRequestSlot takes one of the Config.MaxInFlight request slots. A typical Lease renewal needs nothing else.
+//  2. A large body reserves memory before it is read (body.go). The write then waits for Config.MaxWorkBytes and a CPU slot (writecost.go).
+//  3. A read of a list or a large object takes a CPU slot and reserves memory for the response (responsecost.go).
+//  4. startSending releases the CPU slot. If the client reads slowly, the request may be aborted to free its memory for other users (throttle.go).
 //  5. releaseAll releases everything.
 
-// admission tracks the capacity that a request holds in each of the shared pools (see limits).
+// admission contains a request's reservations in the shared pools (see limits). A share.Ticket is one reservation, and is empty until acquired.
 type admission struct {
-	limits          *limits
-	slot            share.Ticket         // from limits.slots, or limits.watches for a watch
-	smallWriteSeat  share.Ticket         // from limits.smallWriteSeats
-	large           *largeRequestTickets // allocated on first use; nil for most requests
-	inFlightCounter *atomic.Int64        // the counter in limits that this request has incremented, or nil
-	handlerDone     atomic.Bool          // ServeHTTP has returned
-	canceledInQueue bool                 // the client canceled the request while it waited for a pool
+	limits            *limits
+	slot              share.Ticket         // permits the request to be in flight; from limits.slots, or limits.watches for a watch
+	smallWriteCPUSlot share.Ticket         // permits a small write to use the CPU; needed only by a user with many concurrent requests
+	large             *largeRequestTickets // reservations that only expensive requests need; allocated on first use
+	inFlightCounter   *atomic.Int64        // the counter in limits that this request has incremented, or nil
+	handlerDone       atomic.Bool          // ServeHTTP has returned
+	canceledInQueue   bool                 // the client canceled the request while it waited for a pool
 }
 
 type largeRequestTickets struct {
-	headerMemory, watchConnection, bodyMemory, largeWrite, repeatedWrite, responseMemory, cpuSeat share.Ticket
-
-	largeWriteBytes int64 // the size for which largeWrite was acquired
+	headerMemory, bodyMemory, responseMemory share.Ticket // memory for large headers, a large body and a large response
+	watchConnection                          share.Ticket // the connection that a watch over HTTP/1.1 occupies
+	largeWrite                               share.Ticket // permits decoding and proposing a large object
+	repeatedWrite                            share.Ticket // permits proposing more than one Raft command
+	cpuSlot                                  share.Ticket // permits CPU-intensive work
+	largeWriteBytes                          int64        // the size for which largeWrite was acquired
 }
 
 // admitConnection asks Config.Admit whether the connection may stay open. If not, it marks the connection for closing and rejects a watch.
@@ -45,9 +48,9 @@ func (s *server) admitConnection(q *request) error {
 	return nil
 }
 
-// acquireSlot waits for an in-flight slot or a watch slot. UI files and health checks are exempt: a supervisor must not kill a server for
-// being busy. Metrics scrapes have a separate limit, because metrics are needed most when the server is busy.
-func (q *request) acquireSlot() error {
+// acquireRequestSlot waits until the request is within Config.MaxInFlight or, for a watch, Config.MaxWatches. Web UI files and health checks are exempt,
+// so that a busy server is not restarted as unhealthy. Metrics scrapes have a separate limit, because they matter most when the server is busy.
+func (q *request) acquireRequestSlot() error {
 	l := q.limits
 	switch {
 	case q.isHealthCheck, q.isUIFile:
@@ -68,8 +71,8 @@ func (q *request) acquireSlot() error {
 	if err := q.acquire(l.slots, &q.slot, 1); err != nil {
 		return err
 	}
-	if q.inFlightCounter = &l.readOnly; mutates(q.verb) {
-		q.inFlightCounter = &l.mutating
+	if q.inFlightCounter = &l.readOnlyInFlight; mutates(q.verb) {
+		q.inFlightCounter = &l.mutatingInFlight
 	}
 	q.inFlightCounter.Add(1)
 	return nil
@@ -94,13 +97,13 @@ func (q *request) reserveHeaderMemory() bool {
 func (q *request) acquire(pool *share.Pool, ticket *share.Ticket, weight int64) error {
 	claim := share.Claim{User: q.fairShareUser(), Weight: weight, Until: q.arrived.Add(q.limits.queueWait)}
 	if ticket != &q.slot {
-		// An earlier pool may have used up queueWait. Allow a minimum wait here, or the time already spent queuing would be wasted.
+		// The request may have spent all of queueWait queuing for an earlier pool. Let it wait a little longer, so that this time was not wasted.
 		if minDeadline := time.Now().Add(q.limits.queueWait / 4); minDeadline.After(claim.Until) {
 			claim.Until = minDeadline
 		}
 	}
-	// Unread bodies fill the HTTP/2 connection's flow-control window, which admitted requests need. So a write with a large unread body is
-	// rejected immediately if the same user already has a request in the queue.
+	// The unread bodies of queued requests fill an HTTP/2 connection's flow-control window, and would block the requests that are running.
+	// So a write with a large unread body is rejected immediately (claim.Alone) if the same user already has a request in the queue.
 	claim.Alone = q.http.ProtoMajor == 2 && q.isWrite && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
 	err := pool.Take(q.context(), ticket, claim)
 	q.canceledInQueue = err != nil && q.context().Err() != nil
@@ -115,7 +118,7 @@ func (q *request) fairShareUser() string {
 	return q.user.Name
 }
 
-// isHeavyUser reports whether the user held more than heavyUserThreshold request slots (or watch slots) when this request got its slot.
+// isHeavyUser reports whether the user had more than heavyUserThreshold requests in flight when this one started. Watches are counted separately.
 func (q *request) isHeavyUser() bool { return q.slot.Rank() > heavyUserThreshold }
 
 func (q *request) largeTickets() *largeRequestTickets {
@@ -125,36 +128,37 @@ func (q *request) largeTickets() *largeRequestTickets {
 	return q.large
 }
 
-// acquireSeat waits for a seat for CPU-intensive work, unless the request already has one. The seat expires after a quarter of queueWait.
-func (q *request) acquireSeat() error {
-	seat := &q.largeTickets().cpuSeat
-	if seat.Held() {
+// acquireCPUSlot waits for permission to do CPU-intensive work, unless the request has it already. The slot is released automatically after a while.
+func (q *request) acquireCPUSlot() error {
+	cpuSlot := &q.largeTickets().cpuSlot
+	if cpuSlot.Held() {
 		return nil
 	}
-	q.releaseSeat()
-	if err := q.acquire(q.limits.cpuSeats, seat, 1); err != nil {
+	q.releaseCPUSlot()
+	if err := q.acquire(q.limits.cpuSlots, cpuSlot, 1); err != nil {
 		return err
 	}
-	seat.ReleaseAfter(q.limits.queueWait / 4) // decoding can take a second, and an access review may block on a remote cluster
+	cpuSlot.ReleaseAfter(q.limits.queueWait / 4) // so that a slow decode or a blocked SubjectAccessReview does not stall other users
 	return nil
 }
 
-// releaseSeat releases any seat that the request holds. It must be called before waiting for Raft.
-func (q *request) releaseSeat() {
-	q.smallWriteSeat.Release()
+// releaseCPUSlot releases any CPU slot that the request holds. It must be called before waiting for Raft.
+func (q *request) releaseCPUSlot() {
+	q.smallWriteCPUSlot.Release()
 	if q.large != nil {
-		q.large.cpuSeat.Release()
+		q.large.cpuSlot.Release()
 	}
 }
 
-// startSending is called once the response is encoded. It releases the CPU-related tickets, and lets the pools reclaim the others.
+// startSending is called once the response is encoded. It releases the reservations for CPU time, and marks the others as idle: if the
+// client reads slowly, a pool may abort the request and give its reservation to another user.
 func (q *request) startSending() {
-	q.smallWriteSeat.Release()
+	q.smallWriteCPUSlot.Release()
 	q.slot.Idle(slowReader{q})
 	if tickets := q.large; tickets != nil {
 		tickets.largeWrite.Release()
 		tickets.repeatedWrite.Release()
-		tickets.cpuSeat.ReleaseAfter(share.WritingTurn)
+		tickets.cpuSlot.ReleaseAfter(share.WritingTurn)
 		tickets.headerMemory.Idle(slowReader{q})
 		tickets.watchConnection.Idle(slowReader{q})
 		tickets.bodyMemory.Idle(slowReader{q})
@@ -162,9 +166,8 @@ func (q *request) startSending() {
 	}
 }
 
-// releaseAll releases all of the request's tickets. It is idempotent.
 func (q *request) releaseAll() {
-	q.releaseSeat()
+	q.releaseCPUSlot()
 	if tickets := q.large; tickets != nil {
 		tickets.responseMemory.Release()
 		tickets.repeatedWrite.Release()

@@ -28,7 +28,6 @@ const (
 	rejectedFingerprintAnnotation = "leasehold/rejected-certificate-fingerprint"
 )
 
-// auditID returns the Audit-ID that the client sent, or generates one.
 func (q *request) auditID() string {
 	if q.auditInfo.id == "" {
 		q.auditInfo.id = audit.ID(q.http.Header)
@@ -75,7 +74,7 @@ func (s *server) audit(q *request, stage string, code int) {
 	s.config.Audit.Record(e)
 }
 
-// isRenewal reports whether next differs from a Lease that has a holder only in its renewTime and managedFields.
+// isRenewal reports whether a write only renews a Lease: the Lease has a holder, and next differs from stored only in renewTime and managedFields.
 func isRenewal(kind *decide.Kind, stored *fsm.Object, next object.Object) bool {
 	written, isLease := next.(*coordinationv1.Lease)
 	if !isLease || ptr.Deref(written.Spec.HolderIdentity, "") == "" {
@@ -107,7 +106,7 @@ func (s *server) auditStatus(q *request, code int) *metav1.Status {
 }
 
 // auditAnnotations returns the annotations that kube-apiserver would add to the audit event for this stage.
-func (s *server) auditAnnotations(q *request, stage string, took time.Duration) map[string]string {
+func (s *server) auditAnnotations(q *request, stage string, latency time.Duration) map[string]string {
 	annotations := map[string]string{audit.RemoteAddress: q.http.RemoteAddr}
 	switch {
 	case q.authzResult == authzForbidden:
@@ -121,8 +120,8 @@ func (s *server) auditAnnotations(q *request, stage string, took time.Duration) 
 	if q.reachedHandler && q.kind != nil && q.kind.Removed != "" {
 		annotations[audit.Deprecated], annotations[audit.RemovedRelease] = "true", q.kind.Removed
 	}
-	if took > audit.SlowAfter {
-		annotations[audit.Latency] = took.String()
+	if latency > audit.SlowAfter {
+		annotations[audit.Latency] = latency.String()
 	}
 	return annotations
 }

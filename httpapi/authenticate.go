@@ -34,7 +34,7 @@ func (s *server) authenticate(q *request) (identity, error) {
 	}
 	if errors.Is(err, clientcert.ErrRevoked) {
 		q.out.Header()["Connection"] = connectionClose // the client can only present a new certificate on a new connection
-		s.revokedLog.Do(func() {
+		s.revokedLogLimit.Do(func() {
 			subject, fingerprint := describeCertificate(q.certificate())
 			s.logger.Warn("rejected a revoked client certificate", "from", q.http.RemoteAddr, "subject", hclog.Quote(subject), "fingerprint", fingerprint)
 		})
@@ -48,7 +48,7 @@ func (s *server) authenticate(q *request) (identity, error) {
 		return id, errUnauthorized
 	}
 	if leaf := q.certificate(); id.anonymous && leaf != nil && leaf.Subject.CommonName == "" {
-		// As in kube-apiserver this counts as no credentials, so health checks and anonymous requests succeed.
+		// As in kube-apiserver, a certificate without a common name counts as no credentials, so health checks and anonymous requests still succeed.
 		s.logger.Debug("rejected credentials", "from", q.http.RemoteAddr, "path", q.http.URL.Path,
 			"error", "the client certificate has no common name (CN) to use as the user name; URI names such as SPIFFE IDs are not supported")
 	}

@@ -14,7 +14,7 @@ import (
 // authMetrics counts and times authentication and authorization attempts by result, as kube-apiserver does.
 type authMetrics struct {
 	collectors                []prometheus.Collector
-	success, failure, invalid resultMetrics // results of authentication
+	success, failure, invalid resultMetrics // authentication that succeeded, had no credentials, or had invalid credentials
 	revoked                   resultMetrics // authentication with a revoked certificate
 	allowed, forbidden        resultMetrics // results of authorization
 	certExpiry                prometheus.Histogram

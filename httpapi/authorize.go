@@ -38,14 +38,14 @@ func (s *server) authorize(q *request) (authzResult, error) {
 }
 
 const (
-	rbacHint        = "grant other permissions with RBAC manifests in each node's --rbac-path (/etc/leasehold/rights with the package)"
-	permissionsHint = "`leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE` creates a client that may hold a Lease; " + rbacHint
+	rbacHint        = "to grant other permissions, add RBAC manifests to --rbac-path on every node (the deb and rpm packages use /etc/leasehold/rights)"
+	permissionsHint = "to create credentials that may hold a Lease, run `leasehold kubeconfig --user NAME --lock LEASE -n NAMESPACE`; " + rbacHint
 
 	maxLeasesInHint = 10
 )
 
-// addPermissionsHint adds a Warning header on how to get permissions if err is a 403 for a client certificate user, such as leasehold kubeconfig
-// creates. Users of a front proxy or of Kubernetes get their permissions elsewhere. It returns err unchanged, to match kube-apiserver.
+// addPermissionsHint adds a Warning header that explains how to get permissions, if err is a 403 and the user authenticated with a client
+// certificate. Other users, and Kubernetes' system: users, get their permissions elsewhere. It returns err unchanged, to match kube-apiserver.
 func (q *request) addPermissionsHint(authorizer auth.Rights, err error) error {
 	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
 		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
@@ -54,7 +54,7 @@ func (q *request) addPermissionsHint(authorizer auth.Rights, err error) error {
 	return err
 }
 
-// permissionsHintFor returns the hint for a 403: the Leases that a certificate issued with --lock may use, or else how to get such a certificate.
+// permissionsHintFor returns the hint for a 403. For a certificate from "leasehold kubeconfig --lock", the hint lists the Leases that it may use.
 func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 	if !rbac.HasLock(user) {
 		return permissionsHint
@@ -69,7 +69,7 @@ func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 		}
 	}
 	if len(leases) == 0 {
-		return "a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked this certificate's permission to hold its Leases"
+		return "this certificate was issued for specific Leases (--lock), but a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked the permission to hold them"
 	}
 	names := strings.Join(leases[:min(len(leases), maxLeasesInHint)], ", ")
 	if more := len(leases) - maxLeasesInHint; more > 0 {
@@ -86,8 +86,9 @@ func (s *server) authorizeCreate(q *request) error {
 	return q.addPermissionsHint(s.config.Rights, toClientError(auth.Authorise(s.authorizerFor(q), q.user, action)))
 }
 
-// checkLockName authorizes a create again, now with the Lease's name, for a user in a lock group, which permits creating only its own Lease.
-func (s *server) checkLockName(q *request, name string) error {
+// authorizeLeaseName authorizes a create again once the Lease's name is known from the body. It applies to users that were set up with
+// "leasehold kubeconfig --lock", who may create only specific Leases.
+func (s *server) authorizeLeaseName(q *request, name string) error {
 	if q.user == nil || q.key.Resource != "leases" || !rbac.HasLock(q.user) {
 		return nil
 	}
@@ -134,7 +135,6 @@ func (q *request) checkNodeRestriction(name, nameInError string) error {
 	return apierrors.NewForbidden(schema.GroupResource{Group: q.group, Resource: q.key.Resource}, nameInError, errors.New(violation))
 }
 
-// action describes the request for authorization.
 func (q *request) action() auth.Action {
 	if q.key.Resource == "" {
 		return auth.Action{Verb: q.verb, OnPath: true, Path: q.http.URL.Path}

@@ -26,7 +26,7 @@ func (q *request) readBody() error {
 		return errBodyTooLarge
 	}
 	if q.http.ProtoMajor == 1 && q.http.ContentLength != 0 {
-		// WriteTimeout covers only the response, so apply it to the body too. net/http resets the read deadline for the next request.
+		// Limit the time for reading the body to WriteTimeout, which otherwise covers only the response. net/http resets this for the next request.
 		if server, ok := q.http.Context().Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
 			_ = http.NewResponseController(q.out).SetReadDeadline(q.arrived.Add(server.WriteTimeout))
 		}
@@ -34,7 +34,7 @@ func (q *request) readBody() error {
 	q.slot.Idle(slowSender{q})
 	err := q.readBodyBytes()
 	if stillHeld := q.slot.Busy(); !stillHeld || q.large != nil && !q.large.bodyMemory.Busy() {
-		if q.bodyRead = true; q.http.ProtoMajor == 1 { // slowSender.Abort has made the connection unusable
+		if q.bodyRead = true; q.http.ProtoMajor == 1 { // the read was aborted because the client was too slow, so the connection cannot be reused
 			q.out.Header()["Connection"] = connectionClose
 		}
 		return errTooManyRequests
@@ -104,7 +104,7 @@ func decodeObject(q *request, options *metav1.PatchOptions) (object.Object, erro
 	return submitted, nil
 }
 
-// recordMetadata saves the metadata of a submitted object before the handler modifies it.
+// recordMetadata saves a submitted object's name, UID and resourceVersion for the audit log, before the handler modifies the object.
 func (a *auditInfo) recordMetadata(submitted object.Object) {
 	a.name, a.uid, a.resourceVersion = submitted.GetName(), string(submitted.GetUID()), submitted.GetResourceVersion()
 }

@@ -38,8 +38,8 @@ type Config struct {
 	// and the self-subject reviews.
 	Rights auth.Rights
 
-	// GarbageCollected reports whether a Kubernetes cluster's garbage collector sees the Leases and LeaseCandidates. If so, its finalizers
-	// on a stored object block deletion for all requests, not only for those that come through a front proxy. Nil means false.
+	// GarbageCollected reports whether a Kubernetes cluster's garbage collector manages the Leases and LeaseCandidates. If so, its finalizers
+	// (orphan, foregroundDeletion) delay every deletion. If not, they delay only deletions that come through a front proxy. Nil means false.
 	GarbageCollected func() bool
 
 	// Logger receives the state changes that matter to an operator. Requests are logged at Debug. Nil disables logging.
@@ -48,8 +48,8 @@ type Config struct {
 	// Version is the version of this program. /version returns it together with the Kubernetes version.
 	Version string
 
-	// Documents is the result of discovery.New for discovery.Served and Version, so that several handlers in one process can share it. If
-	// it is nil or CBOR is set, New builds the documents itself, which takes a few milliseconds.
+	// Documents contains prebuilt discovery and OpenAPI documents (discovery.New for Version and discovery.Served), which handlers in one
+	// process can share. If it is nil or CBOR is set, New builds the documents itself, which takes a few milliseconds.
 	Documents discovery.Documents
 
 	// Metrics is the registry for the handler's metrics; /metrics serves all of it. Nil means a new registry.
@@ -84,11 +84,11 @@ type Config struct {
 	Responded func(LeaseResponse)
 
 	// QueueWait is how long a request queues for one of the limits below before it gets 429. It is capped at half of Deadline. 0 means the
-	// QueueWait that cluster.TimingOf returns for the default election timeout.
+	// default from cluster.TimingOf.
 	QueueWait time.Duration
 
-	// MaxInFlight limits concurrent requests, not counting watches. It also limits the requests that queue for a slot, and the rejected
-	// requests whose 429 is being delayed. 0 means DefaultMaxInFlight.
+	// MaxInFlight limits concurrent requests, not counting watches. The same number separately limits the queued requests, and the rejected
+	// requests whose 429 response is delayed to slow down retries. 0 means DefaultMaxInFlight.
 	MaxInFlight int
 
 	// MaxWatches limits the number of open watches. 0 means DefaultMaxWatches.
@@ -105,8 +105,8 @@ type Config struct {
 	// for the first 16 KiB of each request. 0 means DefaultMaxBodyBytes.
 	MaxBodyBytes int64
 
-	// MaxWorkBytes limits the total size of the large bodies that are being decoded or proposed, in bytes. A single body may exceed it, and
-	// an extra quarter is reserved for other users. In the worst case a 512 KiB body decodes to about 150 MB. 0 means DefaultMaxWorkBytes.
+	// MaxWorkBytes limits the total size of the large request bodies that are being decoded or proposed at once. Decoding is expensive: 512 KiB can
+	// grow to 150 MB. A single body may exceed the limit, and users with few such writes may exceed it by a quarter. 0 means DefaultMaxWorkBytes.
 	MaxWorkBytes int64
 
 	// MaxRenderBytes limits the memory for rendering one list in any encoding except protobuf, in bytes. A larger list fails with an error

@@ -20,11 +20,11 @@ type continueToken struct {
 }
 
 const (
-	continueVersion = "meta.k8s.io/v1"
-	continueNewest  = -1
+	continueVersion          = "meta.k8s.io/v1"
+	continueAtLatestRevision = -1
 )
 
-// encodeContinue returns the token that continues a list after the key in the parameter after, which has the form namespace/name.
+// encodeContinue returns a continue token for a list at revision. after is the last key (namespace/name) of the current page.
 func encodeContinue(after, namespace string, revision int64) string {
 	start := after
 	if namespace != "" {
@@ -67,7 +67,7 @@ func parseContinue(token, namespace string) (after string, revision int64, err e
 	if namespace != "" {
 		after = namespace + "/" + after
 	}
-	return after, max(c.Revision, continueNewest), nil
+	return after, max(c.Revision, continueAtLatestRevision), nil
 }
 
 // kube-apiserver's messages for a resourceVersion that has been compacted.
@@ -85,6 +85,6 @@ func expiredListError() error { return apierrors.NewResourceExpired(expiredListM
 // expiredContinueError returns the error for a continue token with a compacted revision. It includes a token for the latest revision.
 func expiredContinueError(after, namespace string) error {
 	err := apierrors.NewResourceExpired(expiredContinueMessage)
-	err.ErrStatus.Continue = encodeContinue(after, namespace, continueNewest)
+	err.ErrStatus.Continue = encodeContinue(after, namespace, continueAtLatestRevision)
 	return err
 }

@@ -34,7 +34,7 @@ func (s *server) create(q *request) (*response, error) {
 	if err := q.checkNodeRestriction(submitted.GetName(), cmp.Or(submitted.GetName(), submitted.GetGenerateName(), "Unknown")); err != nil {
 		return nil, err
 	}
-	if err := s.checkLockName(q, cmp.Or(submitted.GetName(), submitted.GetGenerateName()+"*")); err != nil {
+	if err := s.authorizeLeaseName(q, cmp.Or(submitted.GetName(), submitted.GetGenerateName()+"*")); err != nil {
 		return nil, err
 	}
 	for attempt := 1; ; attempt++ {
@@ -66,10 +66,9 @@ func (s *server) create(q *request) (*response, error) {
 	}
 }
 
-// errExists means that an object with the requested name already exists.
 var errExists = errors.New("an object with this name already exists")
 
-// insert proposes the first version of an object.
+// insert writes a new object through Raft, or only checks that its name is free in a dry run. It returns errExists if the name is taken.
 func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*response, error) {
 	if err := q.format.Check(false); err != nil { // check before writing, because the write cannot be undone
 		return nil, err
@@ -78,7 +77,7 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 	if q.kind.Global && namespace.IsFounding(next.GetName()) {
 		return nil, errExists
 	}
-	q.releaseSeat()
+	q.releaseCPUSlot()
 	ctx, key := s.commandContext(q), q.kind.Key(next.GetNamespace(), next.GetName())
 	if dryRun {
 		state, err := store.Newest(ctx, s.store)
@@ -96,7 +95,7 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 	}
 	result, err := store.Once(ctx, s.store, command)
 	if errors.Is(err, store.ErrRefused) {
-		_ = s.store.WaitRevision(ctx, result.Revision) // so that create can inspect the existing object; a failure only makes the message less specific
+		_ = s.store.WaitRevision(ctx, result.Revision) // lets the caller read the existing object for its error message; best effort
 		return nil, errExists
 	}
 	if err != nil {
@@ -106,8 +105,8 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 }
 
 // admitCreate runs the kind's own admission check, and rejects creating an object in a terminating namespace. The local state may be stale,
-// so it confirms a rejection with a linearizable read: the namespace may be gone by now. If a stale node wrongly admits an object, that
-// object is deleted with the rest of the namespace.
+// so a rejection is first confirmed with a linearizable read. An acceptance is not confirmed: an object that is wrongly admitted is deleted
+// with the rest of the namespace.
 func (s *server) admitCreate(q *request, next object.Object) error {
 	if q.kind.Admit != nil {
 		if err := q.kind.Admit(s.store.State(), next); err != nil {

@@ -20,8 +20,8 @@ import (
 // collectionWorkers is the number of concurrent deletions per request. Concurrency lets them be batched in the Raft log.
 const collectionWorkers = 16
 
-// unlimitedPageSize is the list limit for a deletecollection that sets none. kube-apiserver always lists with a limit here, which makes a
-// resourceVersion an exact match. This value has the same effect, but returns all objects in one page.
+// unlimitedPageSize is the list limit for a deletecollection that sets none. A list with a limit reads exactly the requested resourceVersion, not a
+// newer one. kube-apiserver always sets a limit here, so this value gives the same semantics while it returns all objects in one page.
 const unlimitedPageSize = math.MaxInt64
 
 // deleteCollection individually deletes the objects that a list with the same query returns, and responds with that list, as it was before
@@ -44,11 +44,11 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if selection.Limit == 0 {
 		selection.Limit = unlimitedPageSize
 	}
-	q.largeTickets().largeWrite.Release() // the body is decoded, and the deletions may take long
+	q.largeTickets().largeWrite.Release() // this reservation was needed only to decode the body, and the deletions may take long
 	if err := q.reserveRepeatedWrite(); err != nil {
 		return nil, err
 	}
-	q.releaseSeat()
+	q.releaseCPUSlot()
 	objects, meta, err := s.readPage(q, selection)
 	if err != nil {
 		return nil, err
@@ -60,14 +60,14 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.releaseSeat()
+	q.releaseCPUSlot()
 	var mayHaveDeleted atomic.Bool
 	workers, workerCtx := errgroup.WithContext(ctx)
 	workers.SetLimit(collectionWorkers)
-	if options.Preconditions != nil { // in order: objects before the first failed precondition are deleted, later ones are not
+	if options.Preconditions != nil { // delete sequentially, so that nothing is deleted after the first failed precondition
 		workers.SetLimit(1)
 	}
-	if estimateMemory(objects...) > maxSmallResponse*int64(len(objects)) { // large objects would fill the proposer's queue
+	if estimateMemory(objects...) > maxSmallResponse*int64(len(objects)) { // deleting large objects concurrently would fill the queue of Raft proposals
 		workers.SetLimit(1)
 	}
 	for _, object := range objects {

@@ -11,7 +11,6 @@ import (
 // endpoint resolves a request for one route: it returns info with the resource, verb and handler filled in. vars are the path variables.
 type endpoint func(info requestInfo, r *http.Request, vars map[string]string) requestInfo
 
-// withResource returns info with the kind, and the key from the path variables.
 func (info requestInfo) withResource(k *decide.Kind, vars map[string]string) requestInfo {
 	info.kind, info.group, info.version = k, k.Group, k.Version
 	info.key = k.Key(vars["namespace"], vars["name"])
@@ -23,7 +22,6 @@ func (info requestInfo) withVerb(name string, handler verbHandler) requestInfo {
 	return info
 }
 
-// methodNotAllowed returns info with a handler that responds with 405.
 func (info requestInfo) methodNotAllowed() requestInfo {
 	info.supported, info.handler = false, noSuchMethod
 	return info

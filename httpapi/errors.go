@@ -88,7 +88,7 @@ func statusOf(err error) *metav1.Status {
 	case errors.Is(err, fieldmanager.ErrMalformed):
 		return failureStatus(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error(), nil)
 
-	// 403, as when a Kubernetes ResourceQuota is exceeded. Clients do not retry it automatically.
+	// An exceeded storage quota gets 403, like an exceeded Kubernetes ResourceQuota. Clients do not retry it automatically.
 	case errors.Is(err, store.ErrQuota):
 		return failureStatus(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error(), nil)
 
@@ -109,7 +109,7 @@ func statusOf(err error) *metav1.Status {
 		}
 		return failureStatus(http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Timeout: "+err.Error(), nil)
 
-	// A 500 without a reason, which is how kube-apiserver reports storage errors such as etcd's "request is too large".
+	// Any other error gets 500 with an empty Reason, which is how kube-apiserver reports storage errors such as etcd's "request is too large".
 	default:
 		return failureStatus(http.StatusInternalServerError, "", err.Error(), nil)
 	}
@@ -148,7 +148,6 @@ func invalidOptions(kind string, errs field.ErrorList) error {
 	return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: kind}, "", errs)
 }
 
-// forbidden returns the 403 error for a user who lacks permission for the request.
 func forbidden(denied *auth.Denied) error {
 	action := &denied.Action
 	return apierrors.NewForbidden(schema.GroupResource{Group: action.Group, Resource: action.Resource}, action.Name, denied)

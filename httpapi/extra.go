@@ -45,8 +45,8 @@ func (e Extra) endpoint(info requestInfo, r *http.Request, vars map[string]strin
 }
 
 func serveExtra(handler func(r *http.Request) (any, error), q *request) (*response, error) {
-	// Prevent CSRF: a browser sends its client certificate with a form from any site. Kubernetes API paths skip this check, because proxies
-	// forward their users' Origin header and kube-apiserver accepts such requests.
+	// Prevent CSRF: a browser attaches its client certificate even to a form that another site submits. Only Extra endpoints have this
+	// check. On Kubernetes API paths it would reject requests from proxies that forward an Origin header, which kube-apiserver accepts.
 	if err := http.NewCrossOriginProtection().Check(q.http); err != nil {
 		return nil, apierrors.NewForbidden(schema.GroupResource{}, "", err)
 	}

@@ -87,7 +87,6 @@ func (s *server) readiness() error {
 	return err
 }
 
-// addHealth registers /livez, /healthz and /readyz, and their subpaths for individual checks.
 func (s *server) addHealth(table *routes) {
 	for name, checks := range map[string]func() []healthCheck{"livez": s.livenessChecks, "healthz": s.livenessChecks, "readyz": s.readinessChecks} {
 		table.addExactly("/"+name, healthEndpoint(func(q *request) (*response, error) { return s.healthResponse(q, name, checks()...), nil }))
@@ -125,7 +124,7 @@ func (s *server) healthResponse(q *request, name string, checks ...healthCheck) 
 		case c.err != nil:
 			failed = c.err
 			reason := printableLine(c.err.Error())
-			if q.anonymous { // the reason names other nodes and their addresses
+			if q.anonymous { // hide the reason from anonymous clients, because it can contain node names and addresses
 				reason = "reason withheld"
 			}
 			lines.WriteString("[-]" + c.name + " failed: " + reason + "\n")
@@ -151,7 +150,7 @@ func (s *server) healthResponse(q *request, name string, checks ...healthCheck) 
 	return resp
 }
 
-// printableLine escapes control characters. A reason can quote a peer or a file name, and curl writes it to a terminal.
+// printableLine escapes control characters, because a failure reason can contain untrusted text and curl writes it to a terminal.
 func printableLine(reason string) string {
 	var line strings.Builder
 	for _, r := range reason {

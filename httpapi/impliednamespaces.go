@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// A namespace exists if its Namespace object is stored, if it contains an object, or if it is built in (namespace.Founding). A namespace
+// A namespace exists if its Namespace object is stored, if it contains an object, or if it is built in, like "default". A namespace
 // without a stored Namespace object is implicit. Updating or patching an implicit namespace stores its Namespace object.
 
 // lookup returns the object with the given key, or nil. For an implicit namespace it synthesizes the Namespace object.
@@ -41,7 +41,7 @@ func (s *server) namespaceNames(state *fsm.State) []string {
 			}
 		}
 	}
-	slices.Sort(names) // the store sorts by namespace/name, where ns-a comes before ns
+	slices.Sort(names) // needed because the store sorts by "namespace/name", in which "ns-a/" comes before "ns/"
 	return slices.Compact(names)
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxNamespaceSeries limits cardinality: this many namespaces with the most Leases get their own series, and the rest share one.
+	// maxNamespaceSeries limits metric cardinality. Only this many namespaces, the largest, get their own series. The rest share one.
 	maxNamespaceSeries   = 100
 	otherNamespacesLabel = "(others)" // cannot collide with a real namespace name
 )

@@ -20,8 +20,7 @@ type LeaseResponse struct {
 	Code            int
 }
 
-// reportLease calls Config.Responded.
-func (s *server) reportLease(q *request, code int) {
+func (s *server) reportLeaseResponse(q *request, code int) {
 	if s.config.Responded == nil || q.key.Resource != "leases" || q.group != coordinationv1.GroupName || !q.supported || len(q.query["dryRun"]) > 0 {
 		return
 	}

@@ -17,29 +17,29 @@ type limits struct {
 	watches          *share.Pool // open watches, which are numerous and mostly idle, and so do not count as in flight
 	watchConnections *share.Pool // open watches over HTTP/1.1, which need a connection each
 	bodyMemory       *share.Pool // bytes of large headers and bodies, held from before the body is read until the response is sent
-	largeWrites      *share.Pool // bytes of large writes being decoded or proposed; keeps the Raft proposal queue short
+	largeWrites      *share.Pool // bytes of large writes being decoded or proposed; limiting them keeps the Raft proposal queue short
 	repeatedWrites   *share.Pool // requests that propose more than one command: deletecollection and retried patches
 	responseMemory   *share.Pool // estimated bytes of large responses, held until the client has read them
 
-	// A seat permits a goroutine to do CPU-intensive work. It is never held while waiting for Raft, and only briefly while waiting for a client.
-	cpuSeats        *share.Pool // for lists and large objects
-	smallWriteSeats *share.Pool // for small writes by a user above heavyUserThreshold
-	watchSeats      *share.Pool // for watches with many events to send, and for all watches of a user above heavyUserThreshold
+	// A CPU slot permits one goroutine to do CPU-intensive work. It is never held while waiting for Raft, and only briefly while waiting for a client.
+	cpuSlots           *share.Pool // for lists and large objects
+	smallWriteCPUSlots *share.Pool // for small writes by a user above heavyUserThreshold
+	watchCPUSlots      *share.Pool // for watches with many events to send, and for all watches of a user above heavyUserThreshold
 
-	report     *share.Report
-	queueWait  time.Duration // see Config.QueueWait
-	maxDelayed int64
+	report               *share.Report // counts and logs the requests that the pools reject
+	queueWait            time.Duration // see Config.QueueWait
+	maxDelayedRejections int64         // see delayRejection
 
-	delayed  atomic.Int64 // rejected requests that are waiting in delayRejection
-	readOnly atomic.Int64 // read-only requests in flight
-	mutating atomic.Int64
-	scrapes  atomic.Int64 // /metrics requests in flight
+	delayedRejections atomic.Int64 // rejected requests that are waiting in delayRejection
+	readOnlyInFlight  atomic.Int64
+	mutatingInFlight  atomic.Int64
+	scrapes           atomic.Int64 // /metrics requests in flight
 }
 
 const (
 	// maxScrapes limits the concurrent requests for metrics. It is higher than any usual number of scrapers.
 	maxScrapes = 10
-	// heavyUserThreshold is how many concurrent requests, and how many watches, a user may have before even cheap ones need a seat.
+	// A user with more than heavyUserThreshold concurrent requests (or watches) is a heavy user: even its cheap requests wait for a CPU slot.
 	heavyUserThreshold = 32
 	// maxRepeatedWrites limits one user's concurrent requests that propose more than one command.
 	maxRepeatedWrites = 4
@@ -47,13 +47,13 @@ const (
 
 func newLimits(c *Config) *limits {
 	l := &limits{
-		queueWait: min(c.QueueWait, c.Deadline/2), maxDelayed: int64(c.MaxInFlight),
+		queueWait: min(c.QueueWait, c.Deadline/2), maxDelayedRejections: int64(c.MaxInFlight),
 		report: share.NewReport(prometheus.CounterOpts{
-			Name: "leasehold_held_back_total", Help: "Requests and watches that were rejected or terminated because their user exceeded its fair share, by limit.",
+			Name: "leasehold_held_back_total", Help: "Requests and watches that were rejected or terminated because their user exceeded its fair share, by the limit that was reached.",
 		}, c.Logger),
 	}
 	pool := func(config share.Config) *share.Pool { return share.NewPool(config, l.report) }
-	maxWaiting := max(1, c.MaxInFlight/8) // queued requests occupy in-flight slots, so leave most slots to small requests
+	maxWaiting := max(1, c.MaxInFlight/8) // requests that queue for a later pool count as in flight, so they must not use up MaxInFlight
 	reclaimAfter, processors := l.queueWait/8, int64(runtime.GOMAXPROCS(0))
 
 	l.slots = pool(share.Config{Name: "requests", Capacity: int64(c.MaxInFlight), MaxWaiting: c.MaxInFlight, ReclaimAfter: reclaimAfter})
@@ -65,9 +65,9 @@ func newLimits(c *Config) *limits {
 	l.responseMemory = pool(share.Config{
 		Name: "answers", Capacity: c.MaxListBytes - c.MaxListBytes/8, Reserve: c.MaxListBytes / 8, MaxWaiting: maxWaiting, ReclaimAfter: reclaimAfter,
 	})
-	l.cpuSeats = pool(share.Processors("processors", maxWaiting))
-	// Seat holders also spend time waiting in Go's scheduler. With too few seats, one user's many renewals would reach Raft in small batches.
-	l.smallWriteSeats = pool(share.Config{Name: "small-writes", Capacity: heavyUserThreshold * processors, Reserve: 1, Seats: true})
-	l.watchSeats = pool(share.Config{Name: "events", Capacity: max(watchSeatsPerCPU*processors, largeFrameSeats), Reserve: largeFrameSeats, Seats: true})
+	l.cpuSlots = pool(share.Processors("processors", maxWaiting))
+	// There are many CPU slots per CPU, because their holders also wait in Go's scheduler. With few, one user's renewals would not be batched well in Raft.
+	l.smallWriteCPUSlots = pool(share.Config{Name: "small-writes", Capacity: heavyUserThreshold * processors, Reserve: 1, Seats: true})
+	l.watchCPUSlots = pool(share.Config{Name: "events", Capacity: max(watchSlotsPerCPU*processors, largeEventCPUSlots), Reserve: largeEventCPUSlots, Seats: true})
 	return l
 }

@@ -16,11 +16,11 @@ func TestScrapesHaveABoundOfTheirOwn(t *testing.T) {
 	var last *request
 	for range maxScrapes {
 		last = scrape()
-		require.NoError(t, last.acquireSlot())
+		require.NoError(t, last.acquireRequestSlot())
 	}
 	refused := scrape()
-	require.ErrorIs(t, refused.acquireSlot(), errTooManyRequests)
+	require.ErrorIs(t, refused.acquireRequestSlot(), errTooManyRequests)
 	refused.releaseAll()
 	last.releaseAll()
-	require.NoError(t, scrape().acquireSlot(), "a scrape that ends leaves its place")
+	require.NoError(t, scrape().acquireRequestSlot(), "a scrape that ends leaves its place")
 }

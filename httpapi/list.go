@@ -56,7 +56,7 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 		maxScanned = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
 	}
 	if selector := &options.selector; selector.labels != nil || selector.fields != nil && selector.kind.Selectable != nil {
-		maxScanned += maxScanWithoutSeat // force a seat: the selector has to read the objects, which may be large
+		maxScanned += maxUnthrottledScan // always wait for a CPU slot, because this selector has to read the objects, which may be large
 	}
 	objects, err = q.reserveForList(maxScanned, func() (found []*fsm.Object) {
 		found, meta = s.selectPage(state, after, options)
@@ -65,7 +65,7 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 	return objects, meta, err
 }
 
-// selectPage returns the matching objects in state whose keys sort after the key in after, up to the limit, and the list's metadata.
+// selectPage returns one page of the objects in state that match the selector, and the list's metadata. The page starts after the key given in after.
 func (s *server) selectPage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
@@ -129,7 +129,7 @@ func (s *server) stateForList(q *request, options *listOptions) (state *fsm.Stat
 	exact := options.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
 		options.ResourceVersionMatch == "" && options.Limit > 0 && revision > 0
 	switch {
-	case resourceVersion == "", exact && revision == 0: // revision 0 with Exact is possible as "00"; validation rejects only "0"
+	case resourceVersion == "", exact && revision == 0: // validation rejects Exact with the resourceVersion "0", but not with "00"
 		state, err = s.linearizableState()
 	case exact:
 		state, err = s.stateAt(q, revision)
@@ -152,7 +152,7 @@ func (s *server) stateForContinue(q *request, options *listOptions) (state *fsm.
 	if err != nil {
 		return nil, "", badRequest("invalid continue token: %v", err)
 	}
-	if revision == continueNewest {
+	if revision == continueAtLatestRevision {
 		state, err = s.linearizableState()
 		return state, after, err
 	}

@@ -17,7 +17,7 @@ import (
 // while sending a body or reading a response could occupy all in-flight slots and keep large lists in memory.
 const (
 	headerTimeout = 10 * time.Second // from the connection's first byte to the end of a request's header
-	idleTimeout   = 90 * time.Second // between requests; a client's pool keeps connections about as long
+	idleTimeout   = 90 * time.Second // between two requests; about as long as Go clients keep idle connections
 	maxHeader     = 1 << 20          // bytes
 	maxFrame      = 64 << 10         // bytes; an HTTP/2 connection keeps a buffer for its largest frame
 	maxStreams    = 1000             // concurrent requests on one connection: one process may hold hundreds of watches
@@ -42,7 +42,7 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 	if config.MinVersion < tls.VersionTLS12 {
 		config.MinVersion = tls.VersionTLS12
 	}
-	// Set here, so that HTTP/2 also works if the caller makes the TLS listener itself.
+	// net/http sets NextProtos only on a copy of config. Set it here, so that HTTP/2 also works if the caller creates the TLS listener itself.
 	if len(config.NextProtos) == 0 {
 		config.NextProtos = []string{"h2", "http/1.1"}
 	}

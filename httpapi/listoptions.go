@@ -69,7 +69,6 @@ func (s *server) listOptionsWithFields(q *request, convertField fields.Transform
 	return options, nil
 }
 
-// revision returns the query's resourceVersion as a number, or 0 if there is none.
 func (o *listOptions) revision() (uint64, error) { return parseVersion(o.ResourceVersion) }
 
 // selector determines which objects a list or a watch includes.
@@ -131,7 +130,6 @@ func (s *selector) matchesFields(object *fsm.Object) bool {
 	return err != nil || s.fields.Matches(s.kind.Selectable(decoded))
 }
 
-// shardInfo returns the shard for the metadata of a list.
 func (s *selector) shardInfo() *metav1.ShardInfo {
 	if s.shard == nil {
 		return nil
@@ -139,8 +137,8 @@ func (s *selector) shardInfo() *metav1.ShardInfo {
 	return &metav1.ShardInfo{Selector: s.shard.String()}
 }
 
-// maxShardSelectorWithoutSeat is the size in bytes of the longest shardSelector that is parsed without a seat: about six ranges.
-const maxShardSelectorWithoutSeat = 512
+// A shardSelector longer than this many bytes (about six hash ranges) is expensive to parse, so the request first waits for a CPU slot.
+const maxUnthrottledShardSelector = 512
 
 // parseShard parses a query's shardSelector. It returns nil if text is empty or ShardedListAndWatch is off. An invalid selector results in
 // 500, as in kube-apiserver.
@@ -148,15 +146,15 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 	if text == "" || !s.config.ShardedListAndWatch {
 		return nil, nil
 	}
-	if len(text) > maxShardSelectorWithoutSeat { // the parser can allocate a few thousand bytes per input byte
-		if err := q.acquireSeat(); err != nil {
+	if len(text) > maxUnthrottledShardSelector { // the parser can allocate a few thousand bytes per input byte
+		if err := q.acquireCPUSlot(); err != nil {
 			return nil, err
 		}
-		q.large.cpuSeat.ReleaseAfter(requestTimeout)
-		if q.isWrite { // keep the seat, because the body is decoded next
-			defer q.large.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
+		q.large.cpuSlot.ReleaseAfter(requestTimeout)
+		if q.isWrite { // a deletecollection keeps the CPU slot, because it decodes its body next
+			defer q.large.cpuSlot.ReleaseAfter(q.limits.queueWait / 4)
 		} else {
-			defer q.releaseSeat()
+			defer q.releaseCPUSlot()
 		}
 	}
 	selector, err := shard.Parse(text)
@@ -183,7 +181,6 @@ func (k keyFields) Get(name string) string {
 	return ""
 }
 
-// formatRevision formats a revision as a resourceVersion.
 func formatRevision(revision uint64) string { return strconv.FormatUint(revision, 10) }
 
 // parseGetVersion returns the resourceVersion parameter of a get, as a string and as a number. A get ignores its other parameters.

@@ -40,8 +40,8 @@ func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follo
 			ConstLabels: prometheus.Labels{"request_kind": kind},
 		}, count)
 	}
-	mutating := inFlight("mutating", func() float64 { return float64(l.mutating.Load()) })
-	readOnly := inFlight("readOnly", func() float64 { return float64(l.readOnly.Load()) })
+	mutating := inFlight("mutating", func() float64 { return float64(l.mutatingInFlight.Load()) })
+	readOnly := inFlight("readOnly", func() float64 { return float64(l.readOnlyInFlight.Load()) })
 	for _, collector := range append(slices.Concat(m.auth.collectors, m.requests.collectors()), m.events, m.watches, mutating, readOnly, l.report) {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
@@ -69,7 +69,7 @@ func (s *server) observe(q *request, w *recordingWriter) {
 		s.logger.Debug("request completed", "method", q.http.Method, "path", q.http.URL.Path, "code", w.code, "took", elapsed)
 	}
 	s.metrics.requests.observe(q, w, elapsed)
-	s.reportLease(q, w.code)
+	s.reportLeaseResponse(q, w.code)
 }
 
 // metricsEndpoint is the endpoint for /metrics. Its requests are limited by maxScrapes instead of Config.MaxInFlight.
@@ -78,7 +78,6 @@ func (s *server) metricsEndpoint(info requestInfo, r *http.Request, vars map[str
 	return onlyMethod(http.MethodGet, s.serveMetrics)(info, r, vars)
 }
 
-// serveMetrics writes all registered metrics.
 func (s *server) serveMetrics(q *request) (*response, error) {
 	return &response{code: http.StatusOK, stream: func(w http.ResponseWriter) { s.metrics.handler.ServeHTTP(w, q.http) }}, nil
 }

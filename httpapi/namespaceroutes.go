@@ -21,7 +21,6 @@ func (s *server) addNamespaces(table *routes, kinds decide.NamespaceKinds) {
 	table.add("/api/v1/watch/namespaces", s.legacyNamespaceWatchEndpoint(kinds.Whole))
 }
 
-// namespaceEndpoint returns the endpoint for a single namespace.
 func (s *server) namespaceEndpoint(k *decide.Kind) endpoint {
 	resolveObject := s.objectEndpoint(k)
 	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {

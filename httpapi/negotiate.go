@@ -25,7 +25,7 @@ func (f responseFormat) Check(list bool) error {
 	return f.Accepted.Check(list)
 }
 
-// checkStream is Check for a watch.
+// checkStream returns an error if this format cannot represent the events of a watch.
 func (f responseFormat) checkStream() error {
 	if f.includeErr != nil {
 		return f.includeErr
@@ -33,7 +33,7 @@ func (f responseFormat) checkStream() error {
 	return f.encodings.CheckStream(f.Accepted)
 }
 
-// withoutShape returns the format with only its encoding. A success Status uses the encoding that was negotiated for the object.
+// withoutShape returns the format with the same encoding but without conversion to a Table or to metadata only, for encoding a Status.
 func (f responseFormat) withoutShape() responseFormat {
 	f.Accepted = media.Accepted{Encoding: f.Encoding, Pretty: f.Pretty}
 	return f

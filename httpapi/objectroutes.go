@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// objectEndpoint returns the endpoint for a single object.
 func (s *server) objectEndpoint(k *decide.Kind) endpoint {
 	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
 		info = info.withResource(k, vars)

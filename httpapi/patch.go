@@ -30,7 +30,7 @@ func (s *server) patch(q *request) (*response, error) {
 	case types.ApplyCBORPatchType:
 		return s.apply(q, options, media.CBOR)
 	}
-	if !json.Valid(q.body) { // checked first, so that it fails even if the object does not exist
+	if !json.Valid(q.body) { // checked before the lookup, so that an invalid patch gets 400 even if the object does not exist
 		return nil, badRequest("invalid JSON patch")
 	}
 	if err := bound.JSON(q.body); err != nil {

@@ -70,7 +70,7 @@ func (s *server) handle(q *request) (*response, error) {
 	if negotiateErr != nil {
 		return nil, negotiateErr
 	}
-	if err := q.acquireSlot(); err != nil {
+	if err := q.acquireRequestSlot(); err != nil {
 		return nil, err
 	}
 	if err := q.readBody(); err != nil {

@@ -97,7 +97,7 @@ func TestContinueTokensHoldNoMoreThanTheyMay(t *testing.T) {
 	}
 	_, revision, err = parseContinue(encodeContinue("a", "ns", -2), "ns")
 	require.NoError(t, err)
-	assert.EqualValues(t, continueNewest, revision, "any negative one is the newest")
+	assert.EqualValues(t, continueAtLatestRevision, revision, "any negative one is the newest")
 }
 
 func TestRenderingsAreBounded(t *testing.T) {

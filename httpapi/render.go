@@ -32,7 +32,6 @@ func (s *server) render(kind *decide.Kind, f responseFormat, resp *response) (co
 	return f.ContentType(), body, err
 }
 
-// renderStored encodes a stored object in the format f.
 func (s *server) renderStored(kind *decide.Kind, f responseFormat, stored *fsm.Object) ([]byte, error) {
 	if err := f.Check(false); err != nil {
 		return nil, err
@@ -57,7 +56,6 @@ func (s *server) renderStored(kind *decide.Kind, f responseFormat, stored *fsm.O
 	return f.Convert(rendered.JSON())
 }
 
-// tableRow converts a stored object to a row of a Table.
 func (s *server) tableRow(kind *decide.Kind, stored *fsm.Object) (media.Row, error) {
 	rendered, err := s.jsonCache.get(kind, stored)
 	if err != nil {

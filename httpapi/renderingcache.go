@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// jsonCache caches the JSON of stored objects, so that each version of an object is rendered once for all reads and watches. Nothing else is
-// worth caching. Protobuf responses, selectors and Tables read the stored bytes as cheaply as they would read a copy. A cached decoded object
-// would save a microsecond on the next write, but would add many small allocations for the garbage collector to scan.
+// jsonCache caches the JSON of stored objects, so that each version of an object is rendered once for all reads and watches. Only JSON is
+// cached. Protobuf responses, selectors and Tables work directly on the stored bytes, and a cache of decoded objects would cost more in
+// garbage collection than it saves.
 //
 // Above the size limit the oldest entries are evicted, and are rendered again if needed. The JSON of a kubelet's Lease is about 650 bytes, so
 // 100,000 Leases that have all been listed take 65 MB. An evicted entry still takes 48 bytes.
@@ -35,8 +35,8 @@ type jsonCacheEntry struct {
 	json atomic.Pointer[media.Rendered]
 }
 
-// get returns the JSON of an object, which is cached in the API version that was first requested. Two cases are not cached: an object that is
-// not from the store (Created == 0), which no other request can read, and a kind that is converted from another (View), whose fields differ.
+// get returns the JSON of an object, from the cache if possible. It bypasses the cache for a temporary object that is not in the store
+// (Created == 0), and for a kind that is served by converting another kind's stored objects (kind.View), whose JSON has different fields.
 func (c *jsonCache) get(kind *decide.Kind, stored *fsm.Object) (media.Rendered, error) {
 	if stored.Created == 0 || kind.View {
 		return kind.Stored(stored).Render()

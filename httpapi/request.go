@@ -38,8 +38,8 @@ type request struct {
 	body     []byte
 	bodyRead bool // the body has been read completely, or reading was aborted
 
-	// reachedHandler is true if kube-apiserver would have passed this request to a resource handler, even one that then rejects it. Only
-	// then does the response carry the kind's deprecation warning.
+	// reachedHandler is true once the request is authorized and has a valid route. As in kube-apiserver, only such a request gets the
+	// kind's deprecation warning, even if its handler then rejects it.
 	reachedHandler bool
 
 	admission
@@ -59,7 +59,7 @@ type requestInfo struct {
 	kind          *decide.Kind // nil unless the path is for a resource that Leasehold stores
 	key           fsm.Key      // zero for a non-resource path; Name is empty for a collection, and Namespace is empty for all namespaces
 	subresource   string
-	supported     bool // the path exists and supports the method; only then do metrics use labels from the path
+	supported     bool // the path exists and supports the HTTP method
 	isWrite       bool // the verb may modify stored objects
 	noTable       bool // the resource cannot be returned as a Table
 	isHealthCheck bool // exempt from the limits

@@ -14,13 +14,12 @@ import (
 // requestMetrics counts and times requests with the names, labels and meaning that k8s.io/apiserver/pkg/endpoints/metrics gives them.
 type requestMetrics struct {
 	requests   *prometheus.CounterVec
-	terminated *prometheus.CounterVec
+	terminated *prometheus.CounterVec // requests that got 429 or 504
 	duration   *prometheus.HistogramVec
-	sli        *prometheus.HistogramVec
+	sli        *prometheus.HistogramVec // request latency for service level indicators
 	size       *prometheus.HistogramVec
 
-	// series caches the metrics for each combination of labels, because a lookup in a vector with eight labels costs more than all of
-	// routing.
+	// series caches the metrics for each combination of labels, because a Prometheus lookup with eight labels is slow.
 	series sync.Map // map[labels]*requestSeries
 }
 
@@ -59,7 +58,7 @@ func newRequestMetrics() *requestMetrics {
 		sli: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "apiserver_request_sli_duration_seconds",
 			Help: "Request latency for service level indicators, from arrival to the last byte of the response, in seconds; watches and dry runs are excluded.",
-			// The same as kube-apiserver's: rules select single buckets by their bounds.
+			// These must be kube-apiserver's buckets, because its recording rules select buckets by their upper bounds.
 			Buckets: []float64{0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60},
 		}, requestLabels),
 		size: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -76,8 +75,8 @@ func (m *requestMetrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.requests, m.terminated, m.duration, m.sli, m.size}
 }
 
-// initLeaseSeries creates, with the value 0, the Lease series that recording rules add up. In PromQL a sum with a missing term has no
-// result, so a cluster that has never had a list or an error would otherwise have no error budget.
+// initLeaseSeries exports the common series for Lease requests with the value 0. Recording rules add these series up to compute an error
+// budget, and in PromQL such a sum has no result if one of its series is missing.
 func (m *requestMetrics) initLeaseSeries() {
 	leases := labels{group: coordinationv1.GroupName, version: coordinationv1.SchemeGroupVersion.Version, resource: "leases"}
 	for _, combination := range []struct {
@@ -99,7 +98,6 @@ func (m *requestMetrics) initLeaseSeries() {
 	}
 }
 
-// observe records a completed request.
 func (m *requestMetrics) observe(q *request, w *recordingWriter, elapsed time.Duration) {
 	series := m.seriesFor(q.labels(w.code))
 	series.requests.Inc()
@@ -138,7 +136,6 @@ func (m *requestMetrics) seriesFor(key labels) *requestSeries {
 	return cached.(*requestSeries)
 }
 
-// values returns the values of requestLabels.
 func (l labels) values() []string {
 	return []string{metricVerb(l.verb), l.group, l.version, l.resource, l.subresource, l.scope, "apiserver"}
 }

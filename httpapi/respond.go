@@ -49,8 +49,8 @@ func textResponse(code int, body string) *response {
 	return &response{code: code, document: []byte(body), documentType: "text/plain; charset=utf-8"}
 }
 
-// respond writes a response. It checks a write's deadline again just before sending the header: if the process was suspended, the success
-// may arrive too late for the client to rely on it.
+// respond writes a response. For a write, it checks the deadline again just before sending: if the process was suspended in between, a
+// client could otherwise be told that it renewed a Lease that has expired since.
 func (s *server) respond(w *recordingWriter, q *request, resp *response) {
 	if resp.stream != nil {
 		q.setStandardHeaders(w.Header())
@@ -84,7 +84,6 @@ func (s *server) respond(w *recordingWriter, q *request, resp *response) {
 	send(w, q, resp, contentType, bytesPayload(body))
 }
 
-// respondError writes the Status for an error.
 func (s *server) respondError(w *recordingWriter, q *request, err error) {
 	if isRouterError(err) {
 		q.reachedHandler = false
@@ -146,20 +145,20 @@ func send(w *recordingWriter, q *request, resp *response, contentType string, bo
 	_ = body.Stream(w) // fails when the client is gone
 }
 
-// setStandardHeaders sets the headers that every response has. Leasehold has no FlowSchemas or priority levels, so their UIDs are constant.
-// Clients only compare these UIDs to see whether two requests were classified alike.
+// setStandardHeaders sets the headers that every response has. These include kube-apiserver's API Priority and Fairness headers, with a
+// constant UID, because Leasehold has no FlowSchemas or priority levels.
 func (q *request) setStandardHeaders(header http.Header) {
 	header["Audit-Id"] = []string{q.auditID()}
-	header["Cache-Control"] = notCached
-	if q.anonymous && q.http.ProtoMajor == 2 && !q.countUIFile() {
+	header["Cache-Control"] = cacheControlNoCache
+	if q.anonymous && q.http.ProtoMajor == 2 && !q.withinUIFileLimit() {
 		header["Connection"] = connectionClose
 	}
 	if warnings := q.allWarnings(); len(warnings) > 0 {
 		header["Warning"] = warningHeaders(warnings)
 	}
 	if q.authzResult >= authzForbidden {
-		header["X-Kubernetes-Pf-Flowschema-Uid"] = flowUID
-		header["X-Kubernetes-Pf-Prioritylevel-Uid"] = flowUID
+		header["X-Kubernetes-Pf-Flowschema-Uid"] = placeholderFlowControlUID
+		header["X-Kubernetes-Pf-Prioritylevel-Uid"] = placeholderFlowControlUID
 	}
 }
 
@@ -176,9 +175,9 @@ func (q *request) allWarnings() []string {
 // Legitimate clients simply reconnect.
 var connectionClose = []string{"close"}
 
-var notCached = []string{"no-cache, private"}
+var cacheControlNoCache = []string{"no-cache, private"}
 
-var flowUID = []string{"00000000-0000-0000-0000-000000000000"}
+var placeholderFlowControlUID = []string{"00000000-0000-0000-0000-000000000000"}
 
 // recordingWriter records the status code and the size of the response for logging, metrics and panic recovery.
 type recordingWriter struct {

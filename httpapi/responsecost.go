@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// maxSmallResponse is the largest estimated size, in bytes, of a response that needs no seat and does not count against Config.MaxListBytes.
+	// maxSmallResponse is the largest estimated size, in bytes, of a response that needs no CPU slot and does not count against Config.MaxListBytes.
 	maxSmallResponse = 32 << 10
-	// maxScanWithoutSeat is the number of objects that a list may scan without a seat.
-	maxScanWithoutSeat = 16
+	// maxUnthrottledScan is the number of objects that a list may scan without a CPU slot.
+	maxUnthrottledScan = 16
 )
 
 // estimateMemory returns roughly how many bytes of memory a response with these objects needs in the common formats.
@@ -20,34 +20,34 @@ func estimateMemory(objects ...*fsm.Object) (bytes int64) {
 	return bytes
 }
 
-// estimateMemory is like the function of the same name, but scales the result up for formats that need more memory, such as YAML.
+// estimateMemory returns roughly how many bytes of memory a response with these objects needs in the format f. YAML, for example, needs more.
 func (f responseFormat) estimateMemory(objects ...*fsm.Object) int64 {
 	return estimateMemory(objects...) * max(1, f.memoryPerJSONByte()/3)
 }
 
-// reserveForResponse waits for memory and a seat for a response of the estimated size. A small response needs neither.
+// reserveForResponse waits for memory and a CPU slot for a response of the estimated size. A small response needs neither.
 func (q *request) reserveForResponse(bytes int64) error {
 	if bytes <= maxSmallResponse {
 		return nil
 	}
 	if memory := &q.largeTickets().responseMemory; !memory.Held() {
-		q.releaseSeat()
+		q.releaseCPUSlot()
 		if err := q.acquire(q.limits.responseMemory, memory, bytes); err != nil {
 			return err
 		}
 	}
-	return q.acquireSeat()
+	return q.acquireCPUSlot()
 }
 
-// reserveForList calls find, which scans up to maxScanned objects, and reserves memory and a seat for a response with the result. If the
-// request has to wait for memory, find is called again afterwards, so that queued requests do not keep their results in memory.
+// reserveForList returns the objects of a list from find, which scans up to maxScanned objects, and reserves memory and a CPU slot for the response. If
+// it has to wait for memory, it discards the result and calls find again afterwards, so that queued requests use little memory.
 func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*fsm.Object, error) {
-	if maxScanned > maxScanWithoutSeat || len(q.http.URL.RawQuery) > share.Small {
-		if err := q.acquireSeat(); err != nil {
+	if maxScanned > maxUnthrottledScan || len(q.http.URL.RawQuery) > share.Small {
+		if err := q.acquireCPUSlot(); err != nil {
 			return nil, err
 		}
 	}
-	objects := q.withSeatHeld(find)
+	objects := q.withCPUSlotHeld(find)
 	bytes := q.format.estimateMemory(objects...)
 	if bytes <= maxSmallResponse || q.limits.responseMemory.Try(&q.largeTickets().responseMemory, share.Claim{User: q.fairShareUser(), Weight: bytes}) {
 		return objects, q.reserveForResponse(bytes)
@@ -55,14 +55,14 @@ func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*
 	if err := q.reserveForResponse(bytes); err != nil {
 		return nil, err
 	}
-	return q.withSeatHeld(find), nil
+	return q.withCPUSlotHeld(find), nil
 }
 
-// withSeatHeld runs find, which must not block, and keeps the request's seat from expiring in the meantime.
-func (q *request) withSeatHeld(find func() []*fsm.Object) []*fsm.Object {
+// withCPUSlotHeld runs find, which must not block, and keeps the request's CPU slot from expiring in the meantime.
+func (q *request) withCPUSlotHeld(find func() []*fsm.Object) []*fsm.Object {
 	if tickets := q.large; tickets != nil {
-		tickets.cpuSeat.ReleaseAfter(requestTimeout)
-		defer tickets.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
+		tickets.cpuSlot.ReleaseAfter(requestTimeout)
+		defer tickets.cpuSlot.ReleaseAfter(q.limits.queueWait / 4)
 	}
 	return find()
 }

@@ -52,10 +52,10 @@ func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
 	for i := range 5000 {
 		labels[fmt.Sprint("l", i)] = ""
 	}
-	for i := range maxScanWithoutSeat {
+	for i := range maxUnthrottledScan {
 		d.store.change(t, fsm.OpCreate, "ns", fmt.Sprint("l", i), labels)
 	}
-	fill(t, d.limits().cpuSeats)
+	fill(t, d.limits().cpuSlots)
 	got := d.do(t, "GET", leasesPath+"?labelSelector="+strings.Repeat("!a,", 1300)+"z", "")
 	assert.Equal(t, 429, got.StatusCode)
 }
@@ -67,9 +67,9 @@ func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
 		q := &request{admission: admission{limits: d.limits()}, arrived: time.Now()}
 		q.http = httptest.NewRequestWithContext(t.Context(), "GET", leasesPath, nil)
 		defer q.releaseAll()
-		_, err := q.reserveForList(maxScanWithoutSeat+1, func() []*fsm.Object {
+		_, err := q.reserveForList(maxUnthrottledScan+1, func() []*fsm.Object {
 			time.Sleep(10 * d.limits().queueWait)
-			assert.True(t, q.large.cpuSeat.Held())
+			assert.True(t, q.large.cpuSlot.Held())
 			return nil
 		})
 		require.NoError(t, err)

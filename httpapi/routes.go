@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/ui"
 )
 
-// routes finds the endpoint of a request. It only calls the router's Match, because the router's ServeHTTP would copy the request to
-// store the variables in a context.
+// routes maps a request to its endpoint. It calls mux.Router.Match instead of mux.Router.ServeHTTP, which would copy each request to store
+// the path variables in its context.
 type routes struct {
 	router    *mux.Router
 	endpoints map[string]endpoint
@@ -37,7 +37,7 @@ func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, 
 		table.add(root+collection+"/{name}", s.objectEndpoint(k))
 		table.add(root+collection, s.collectionEndpoint(k))
 		table.add(root+"/"+k.Resource.Resource, s.allNamespacesEndpoint(k))
-		// Generated clients leave the segment empty if the namespace is "", as list_namespaced_lease("") does in Python.
+		// Generated clients send /namespaces//leases if the namespace is "", as list_namespaced_lease("") does in Python.
 		table.add(root+"/namespaces//"+k.Resource.Resource, s.allNamespacesEndpoint(k))
 		table.add(root+"/namespaces//"+k.Resource.Resource+"/{name}", s.objectEndpoint(k)) // responds with 400
 
@@ -126,11 +126,11 @@ func discoveryEndpoint(document *discovery.Document) endpoint {
 			return info.methodNotAllowed()
 		}
 		info.handler = func(q *request) (*response, error) {
-			served := document
+			clientDocument := document
 			if q.authenticated != nil && q.authenticated.Forwarded {
-				served = document.ForAggregator()
+				clientDocument = document.ForAggregator()
 			}
-			result, err := served.Answer(q.http)
+			result, err := clientDocument.Answer(q.http)
 			if err == nil && len(result.Body) > media.MaxPlain { // large enough to be gzipped, which costs CPU and memory
 				err = q.reserveForResponse(int64(len(result.Body)))
 			}

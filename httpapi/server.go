@@ -29,10 +29,10 @@ type server struct {
 	encodings  media.Encodings
 	patchTypes []types.PatchType
 
-	jsonCache  jsonCache
-	wasReady   atomic.Bool // the store has been ready at least once; set by readiness
-	revokedLog rate.Sometimes
-	follower   *follow.Follower
+	jsonCache       jsonCache
+	wasReady        atomic.Bool      // the store has been ready at least once; set by readiness
+	revokedLogLimit rate.Sometimes   // rate-limits the warning about revoked certificates
+	follower        *follow.Follower // dispatches changes to watches; unrelated to a Raft follower
 }
 
 // New returns the handler that serves the API from store.
@@ -51,9 +51,9 @@ func New(config Config, store Store) (http.Handler, error) {
 		encodings:  media.Standard,
 		patchTypes: patchTypes,
 
-		jsonCache:  jsonCache{limit: func() int { return jsonCacheLimit(store.State(), config.MaxCacheBytes) }},
-		revokedLog: rate.Sometimes{Interval: revokedLogInterval},
-		follower:   config.Follower,
+		jsonCache:       jsonCache{limit: func() int { return jsonCacheLimit(store.State(), config.MaxCacheBytes) }},
+		revokedLogLimit: rate.Sometimes{Interval: revokedLogInterval},
+		follower:        config.Follower,
 	}
 	if s.follower == nil {
 		s.follower = follow.New(store)

@@ -42,8 +42,8 @@ func (s *server) runWhileAuthorized(q *request, run func(context.Context)) {
 
 // recheckAccess reports whether the stream is still authorized. If not, it starts to terminate the stream.
 //
-// It prefers a clean close: client-go's reflector resumes a watch after the body or the connection is closed, but relists after an ERROR
-// event, an HTTP/2 stream reset or a 401.
+// It closes the stream cleanly if it can. client-go then resumes the watch, whereas it would relist all objects after an ERROR event, an
+// HTTP/2 stream reset or a 401.
 func (a *streamAccess) recheckAccess() bool {
 	err := a.check()
 	if err == nil || errors.Is(err, auth.ErrUndecided) {

@@ -11,8 +11,8 @@ import (
 // busy. It drains the body first: an unread body would force an HTTP/1.1 connection to close, and would fill an HTTP/2 flow-control window.
 func (q *request) delayRejection() {
 	l, deadline := q.limits, q.arrived.Add(q.limits.queueWait)
-	defer l.delayed.Add(-1)
-	if l.delayed.Add(1) > l.maxDelayed || !time.Now().Before(deadline) {
+	defer l.delayedRejections.Add(-1)
+	if l.delayedRejections.Add(1) > l.maxDelayedRejections || !time.Now().Before(deadline) {
 		return
 	}
 	if q.isWrite && !q.bodyRead && q.http.ContentLength != 0 && q.http.Header.Get("Expect") == "" {
@@ -26,13 +26,13 @@ func (q *request) delayRejection() {
 	}
 }
 
-// slowSender is the share.Holder for a request that is waiting for the client to send the body.
+// slowSender lets a share.Pool abort a request that holds a reservation while it waits for the client to send the body.
 type slowSender struct{ *request }
 
 // Abort makes reading the body fail. The client then gets 429.
 func (s slowSender) Abort() { _ = http.NewResponseController(s.out).SetReadDeadline(time.Now()) }
 
-// slowReader is the share.Holder for an open watch, or for a request that is waiting for the client to read the response.
+// slowReader lets a share.Pool abort an open watch, or a request that holds a reservation while it waits for the client to read the response.
 type slowReader struct{ *request }
 
 // connKey is the key of a request's net.Conn in its context.

@@ -9,11 +9,11 @@ import (
 
 // Limits on the text in a response's Warning headers. A request body can cause any number of warnings of any length.
 const (
-	maxTotalWarningRunes = 4096 // if all warnings together exceed this, they are truncated, and further ones are dropped once it is reached again
-	maxWarningRunes      = 256  // the length to which each warning is then truncated
+	maxTotalWarningRunes = 4096 // above this total, each warning is truncated, and those that still do not fit are dropped
+	maxWarningRunes      = 256  // the length of a truncated warning
 )
 
-// warningCode marks a persistent warning: proxies and caches pass it on.
+// warningCode is the HTTP warn-code "Miscellaneous Persistent Warning", which Kubernetes uses for all warnings.
 const warningCode = 299
 
 // warningHeaders returns the values of the Warning headers. As in kube-apiserver, duplicates and texts that are invalid in a header are

@@ -25,8 +25,8 @@ import (
 // client falls so far behind that this position is compacted, the watch terminates with 410 (Expired).
 type watch struct {
 	server        *server
-	interest      follow.Interest
-	reader        *follow.Reader // set by run
+	interest      follow.Interest // the keys whose changes wake this watch
+	reader        *follow.Reader  // the watch's position in the history; set by run
 	format        responseFormat
 	selector      selector
 	eventWriter   eventWriter
@@ -43,7 +43,7 @@ type watch struct {
 	buffer       []byte // encoded events (frames) that have not been written yet
 	frames       int    // number of frames in buffer
 	eventsSent   prometheus.Counter
-	pooledBuffer *[]byte // the sync.Pool slice that buffer started from; nil while the watch is idle
+	pooledBuffer *[]byte // the backing slice of buffer, to be returned to the sync.Pool; nil while the watch is idle
 	flushed      bool    // everything written has been flushed, the header included
 }
 
@@ -59,7 +59,6 @@ type watchTransport interface {
 	// write writes complete frames. If oneFramePerWrite returns true, it must be called with exactly one.
 	write(accepted media.Accepted, frames []byte) error
 	oneFramePerWrite() bool
-	// flush sends what was written.
 	flush() error
 	// abort interrupts a blocked write or flush. It may be called from any goroutine.
 	abort()
@@ -73,7 +72,7 @@ const (
 	bookmarkInterval   = time.Minute
 	lastBookmarkMargin = 2 * time.Second // the last bookmark is sent this long before the timeout
 
-	seededBookmarkLead = 16 // the injected bug seeded.BookmarkAhead adds this to the revision of a bookmark
+	seededBookmarkLead = 16 // for fault injection tests only: the bug seeded.BookmarkAhead adds this to a bookmark's revision
 )
 
 // watchStart is what a watch sends before it starts to stream changes.
@@ -248,7 +247,7 @@ func (w *watch) nextBookmark(now time.Time, interval time.Duration) time.Time {
 // catchUp sends all events in the history that the watch has not sent yet.
 func (w *watch) catchUp() error {
 	var filter keyfilter.Filter
-	if w.interest != follow.Namespaces { // namespace watches need all events, because objects create and remove implicit namespaces
+	if w.interest != follow.Namespaces { // a watch of namespaces cannot filter by key: creating or deleting any object can add or remove a namespace
 		filter = keyfilter.New(w.server.store, fsm.Key{Resource: w.interest.Resource, Namespace: w.interest.Namespace, Name: w.selector.name})
 	}
 	for {
@@ -266,8 +265,8 @@ func (w *watch) catchUp() error {
 			if err := w.throttle.step(); err != nil {
 				return err
 			}
-			skipped, read := filter.Skip(events[i:])
-			w.throttle.steps += read
+			skipped, examined := filter.Skip(events[i:])
+			w.throttle.steps += examined
 			if i += skipped; i == len(events) {
 				break
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// watchNamespaces streams the changes to namespaces. An implicit namespace is ADDED with its first object and DELETED with its last.
+// watchNamespaces streams the changes to namespaces. One without a stored Namespace object is ADDED with its first object and DELETED with its last.
 func (s *server) watchNamespaces(q *request) (*response, error) {
 	options, err := s.namespaceOptions(q)
 	if err != nil {
@@ -21,7 +21,6 @@ func (s *server) watchNamespaces(q *request) (*response, error) {
 	return w.prepare(q, options)
 }
 
-// namespaceEventWriter is the eventWriter for a watch of namespaces.
 type namespaceEventWriter struct {
 	objectEventWriter
 	namespaces map[string]namespaceState // by name, as of the last event read; nil until loadNamespaces is called
@@ -64,7 +63,6 @@ func (w *namespaceEventWriter) writeState(state *fsm.State) error {
 	return nil
 }
 
-// loadNamespaces initializes w.namespaces from state.
 func (w *namespaceEventWriter) loadNamespaces(state *fsm.State) {
 	w.namespaces = make(map[string]namespaceState)
 	for _, name := range w.server.namespaceNames(state) {
@@ -124,7 +122,7 @@ func (w *namespaceEventWriter) writeChange(previous, next *fsm.Object, revision 
 	matchedBefore, matches := previous != nil && w.selector.matchesNamespace(previous), next != nil && w.selector.matchesNamespace(next)
 	switch {
 	case matchedBefore && matches && decide.IsImplied(next):
-		// The stored namespace was deleted, but it already contains a new object and so exists implicitly. Send DELETED, for clients that
+		// The Namespace object was deleted, but the namespace still exists because an object was just created in it. Send DELETED, for clients that
 		// wait for the deletion, and then ADDED. A watch that resumes from the DELETED event's revision receives both events again.
 		if err := w.writeObject(media.EventDeleted, withRevision(previous, revision-1)); err != nil {
 			return err

@@ -44,7 +44,7 @@ func (w *watch) frameBuffer() []byte {
 	return w.buffer
 }
 
-// commitFrame stores the buffer, to which one frame was appended. It writes the buffer if it is full or the transport needs single frames.
+// commitFrame takes the result of appending one frame to frameBuffer. It writes the buffer if it is full or the transport needs single frames.
 func (w *watch) commitFrame(buffer []byte) error {
 	w.buffer = buffer
 	w.frames++
@@ -63,7 +63,7 @@ func (w *watch) write() error {
 	err := w.out.write(w.format.Accepted, w.buffer)
 	w.eventsSent.Add(float64(w.frames))
 	if len(w.buffer) >= maxBufferedBytes {
-		w.throttle.requireSeat()
+		w.throttle.requireCPUSlot()
 	}
 	if cap(w.buffer) > 4*maxBufferedBytes { // drop a buffer that has grown for a large object
 		w.buffer = *w.pooledBuffer

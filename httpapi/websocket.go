@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// isWebSocket reports whether a request asks for a WebSocket upgrade.
 func isWebSocket(r *http.Request) bool {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		return false

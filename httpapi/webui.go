@@ -28,8 +28,8 @@ func uiFileEndpoint(file ui.File) endpoint {
 	}
 }
 
-// maxUIFilesPerConn is how many UI files an anonymous client may fetch on one HTTP/2 connection. Any other response to such a client closes
-// the connection. UI files are exempt because a browser fetches many at once, and gives up if closing connections keep rejecting them.
+// maxUIFilesPerConn is how many web UI files an anonymous client may fetch on one HTTP/2 connection. Normally the server closes an
+// anonymous client's connection after one response, but a browser fetches many files at once and would fail to load the UI.
 const maxUIFilesPerConn = 100
 
 type uiFileCountKey struct{}
@@ -39,8 +39,8 @@ func withUIFileCount(ctx context.Context) context.Context {
 	return context.WithValue(ctx, uiFileCountKey{}, new(atomic.Int64))
 }
 
-// countUIFile counts a request for a UI file. It returns false for any other request, and once the connection reaches maxUIFilesPerConn.
-func (q *request) countUIFile() bool {
+// withinUIFileLimit reports whether this is a request for a web UI file within the connection's maxUIFilesPerConn. It counts the request.
+func (q *request) withinUIFileLimit() bool {
 	count, ok := q.context().Value(uiFileCountKey{}).(*atomic.Int64)
 	return q.isUIFile && ok && count.Add(1) < maxUIFilesPerConn
 }

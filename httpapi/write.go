@@ -28,9 +28,9 @@ import (
 // object does not exist. decideNext may be called several times, so it must have no side effects. A dry run writes nothing.
 func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Object) (decide.Next, error)) (*response, error) {
 	var (
-		proposed bool  // an earlier attempt proposed a command, which failed with a conflict
-		limitErr error // once a limit has rejected the request, later attempts do not queue again
-		replaced *fsm.Object
+		proposed bool        // an earlier attempt proposed a command, which failed with a conflict
+		limitErr error       // once a limit has rejected the request, later attempts do not queue again
+		replaced *fsm.Object // the version of the object that the last attempt was based on
 	)
 	next, stored, err := s.commit(s.commandContext(q), q.key, dryRun, func(current *fsm.Object) (decide.Next, error) {
 		if limitErr == nil {
@@ -41,7 +41,7 @@ func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Obj
 		}
 		replaced = current
 		next, err := decideNext(current)
-		q.releaseSeat()
+		q.releaseCPUSlot()
 		proposed = err == nil && next.Op != 0 && !dryRun
 		if err == nil && next.Op == fsm.OpCreate {
 			err = s.authorizeCreate(q)
@@ -82,7 +82,7 @@ func (s *server) commit(ctx context.Context, key fsm.Key, dryRun bool, decideNex
 	return next, stored, err
 }
 
-// writtenObject builds the object that a command stored. Created stays 0, so its JSON is not cached: most renewals are never read.
+// writtenObject builds the object that a command stored, for the response. It leaves Created at 0, which keeps the object out of the jsonCache.
 func writtenObject(command *fsm.Command, result fsm.Result) *fsm.Object {
 	return &fsm.Object{Key: command.Key, UID: command.UID, Revision: result.Revision, Data: command.Object}
 }

@@ -9,29 +9,30 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/share"
 )
 
-// worstCaseBodySize is the smallest body size that can reach the maximum decoding cost that package bound allows, about 150 MB.
+// worstCaseBodySize is the size of the smallest body that can need the maximum memory to decode (about 150 MB, see package bound).
 const worstCaseBodySize = 512 << 10
 
-// reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a seat if one is needed.
+// reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a CPU slot if one is needed.
 func (q *request) reserveForWrite(size int64) error {
 	switch {
 	case size > share.Small || q.large != nil && q.large.largeWrite.Held():
 		return q.reserveForLargeWrite(size)
-	case !q.isHeavyUser() || q.smallWriteSeat.Held():
+	case !q.isHeavyUser() || q.smallWriteCPUSlot.Held():
 		return nil
 	case q.kind == nil:
-		return q.acquireSeat()
+		return q.acquireCPUSlot()
 	}
-	return q.acquire(q.limits.smallWriteSeats, &q.smallWriteSeat, 1)
+	return q.acquire(q.limits.smallWriteCPUSlots, &q.smallWriteCPUSlot, 1)
 }
 
 func (q *request) reserveForLargeWrite(size int64) error {
 	tickets := q.largeTickets()
-	if size > 2*tickets.largeWriteBytes { // reserve again only for a much larger size: a stored object is usually about as large as the body
-		q.releaseSeat()
+	// This runs first for the body and then for the stored object. Their sizes are usually similar, so reserve again only if the size has doubled.
+	if size > 2*tickets.largeWriteBytes {
+		q.releaseCPUSlot()
 		tickets.repeatedWrite.Release()
 		tickets.largeWrite.Release()
-		if size > 2*tickets.bodyMemory.Weight() { // the response will be about this large, and needs memory too
+		if size > 2*tickets.bodyMemory.Weight() { // the response contains the object, so the memory reservation must grow too
 			tickets.bodyMemory.Release()
 			if err := q.acquire(q.limits.bodyMemory, &tickets.bodyMemory, size); err != nil {
 				return err
@@ -42,7 +43,7 @@ func (q *request) reserveForLargeWrite(size int64) error {
 		}
 		tickets.largeWriteBytes = size
 	}
-	return q.acquireSeat()
+	return q.acquireCPUSlot()
 }
 
 // reserveForAttempt waits for capacity for one attempt to change current, which may be nil. isRetry is true after a write conflict.
@@ -64,12 +65,12 @@ func (q *request) reserveRepeatedWrite() error {
 	if ticket.Held() {
 		return nil
 	}
-	q.releaseSeat()
+	q.releaseCPUSlot()
 	return q.acquire(q.limits.repeatedWrites, ticket, 1)
 }
 
-// bodyWeight returns the size that a body is charged for. A short body is charged for the worst case if it can expand through YAML aliases
-// or JSON patch copy operations. Any \u escape counts, because it could hide the word "copy".
+// bodyWeight returns how many bytes a body counts against the limits. A short body counts as worstCaseBodySize if decoding can expand it,
+// through YAML aliases or JSON patch copy operations. Any \u escape is treated as a possible "copy", which it could encode.
 func bodyWeight(body []byte, contentType string) int64 {
 	has := func(text string) bool { return bytes.Contains(body, []byte(text)) }
 	switch contentType = strings.ToLower(contentType); {

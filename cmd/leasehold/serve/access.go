@@ -26,10 +26,10 @@ type accessControl struct {
 	authenticator *expiryAuthenticator
 	localRBAC     *rbac.Current // the RBAC rules that the node evaluates itself
 	permissions   auth.Rights   // localRBAC, plus what the cluster in --authorization-kubeconfig allows
-	clusterDialer dial.Dialer
-	clusterHost   string // the kube-apiserver host that clusterDialer dials; set whenever --authorization-kubeconfig is loaded
+	clusterDialer dial.Dialer   // dials the kube-apiserver in --authorization-kubeconfig, and caches its IP addresses
+	clusterHost   string        // the kube-apiserver host that clusterDialer dials; set whenever --authorization-kubeconfig is loaded
 	accessReviews accessReviewStats
-	issuers       jwt.Holder
+	issuers       jwt.Holder // the JWT issuers in --authentication-config
 	rejections    *rejectionTracker
 }
 
@@ -74,7 +74,7 @@ func (ac *accessControl) watchFiles(flag string, paths func() ([]string, error),
 
 // start polls the files for changes until stop is called. stop waits for the last poll.
 func (ac *accessControl) start() (stop func()) {
-	ac.clusterDialer.Renew(context.Background(), ac.clusterHost, 0) // resolve now: the first review may coincide with a failover that disrupts DNS
+	ac.clusterDialer.Renew(context.Background(), ac.clusterHost, 0) // fill the DNS cache now, because DNS may be down when the first SubjectAccessReview is sent
 	stopPolls := process.Background(context.Background(), func(ctx context.Context) { ac.files.Run(ctx, func() {}) })
 	return func() {
 		stopPolls()
@@ -82,7 +82,7 @@ func (ac *accessControl) start() (stop func()) {
 	}
 }
 
-// certificateRecheckInterval is the polling interval that auth.Authenticator.CertificateLost recommends.
+// certificateRecheckInterval is how often the client certificates of open connections are checked for revocation and expiry.
 const certificateRecheckInterval = 5 * time.Second
 
 // recheckClientCertificates closes API connections whose client certificates are no longer valid or trusted, until ctx is canceled.
@@ -107,7 +107,7 @@ func (ac *accessControl) loadTokens(files []reload.File) error {
 		return fmt.Errorf("%s: %w", files[0].Path, err)
 	}
 	if isBlank(files[0]) {
-		return fmt.Errorf("%s: the file is empty: to accept no tokens, leave a line that starts with #", files[0].Path)
+		return fmt.Errorf("%s: the file is empty. If you intend to accept no tokens, add a comment line (one that starts with #)", files[0].Path)
 	}
 	for _, warning := range warnings {
 		ac.logger.Warn("token file has a suspicious entry", "file", files[0].Path, "warning", warning)
@@ -124,14 +124,14 @@ func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 	manifests := &rbac.Manifests{}
 	for _, file := range files {
 		if isBlank(file) {
-			return fmt.Errorf("%s: the file is empty: to grant no permissions, leave a line that starts with #", file.Path)
+			return fmt.Errorf("%s: the file is empty. If you intend to grant no permissions, add a comment line (one that starts with #)", file.Path)
 		}
 		if err := manifests.Add(file.Path, file.Data); err != nil {
 			return err
 		}
 	}
-	// Reject a single file that has only input for a tool such as Kustomize, and no RBAC objects. In a directory this is only a warning,
-	// because a kustomization.yaml may remain after the last manifest was deleted.
+	// Fail if --rbac-path is a single file without RBAC objects that is meant as input for a tool such as Kustomize. In a directory such a
+	// file only causes a warning, because a kustomization.yaml may remain after the last manifest was deleted.
 	if unrendered := manifests.Unmade(); manifests.Count() == 0 && len(unrendered) > 0 && files[0].Path == path {
 		return errors.New(unrendered[0])
 	}
@@ -144,7 +144,7 @@ func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 		case file.Objects == 0:
 			ac.logger.Warn("file contains no Role, ClusterRole or binding, so it grants no permissions", "file", file.File, "kinds", file.Others)
 		case len(file.Others) > 0:
-			ac.logger.Info("objects of other kinds are ignored", "file", file.File, "kinds", file.Others)
+			ac.logger.Info("ignoring objects in --rbac-path that are not Roles, ClusterRoles or bindings", "file", file.File, "kinds", file.Others)
 		}
 	}
 	warnings := policy.Warnings()

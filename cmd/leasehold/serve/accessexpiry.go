@@ -25,9 +25,9 @@ const (
 	// clientRetention is how long a user is remembered after its last request. It is long enough for a job that runs weekly.
 	clientRetention = 8 * 24 * time.Hour
 
-	maxClients       = 16384 // users tracked; half of the entries are reserved for users with expiring certificates
-	maxClientsListed = 100
-	maxClientName    = 256 // bytes
+	maxTrackedUsers        = 16384 // maximum number of tracked users; above half of it, only users whose certificates expire soon are added
+	maxExpiringCertsListed = 100
+	maxClientNameBytes     = 256 // bytes
 )
 
 // expiryAuthenticator is an Authenticator that records when the certificates of its users expire.
@@ -65,8 +65,8 @@ type clientCertificates struct {
 
 type clientRecord struct {
 	lastUse                       certificateUse
-	loggedExpiring, loggedExpired time.Time
-	issuers                       []issuerUse
+	loggedExpiring, loggedExpired time.Time   // when the warnings "expires soon" and "expired" were last logged
+	issuers                       []issuerUse // the CAs that issued the user's certificates
 }
 
 // certificateUse describes a request that presented a client certificate. Members send it to each other as JSON.
@@ -76,10 +76,10 @@ type certificateUse struct {
 	Expiring bool      `json:"expiring"` // whether the certificate was expired or close to expiry at the time of the request
 }
 
-// observeRequest records a request's certificate. Per user and expiryWarningInterval, it logs at most one "expires soon" and one "expired" warning.
+// observeRequest records a request's certificate, and warns if it expires soon or has expired. Each warning is logged once per user and day.
 func (c *clientCertificates) observeRequest(leaf *x509.Certificate, from string, now time.Time) {
 	name := leaf.Subject.CommonName
-	name = printable.Line(strings.ToValidUTF8(name[:min(len(name), maxClientName)], "")) // it becomes a metric's label
+	name = printable.Line(strings.ToValidUTF8(name[:min(len(name), maxClientNameBytes)], "")) // sanitized, because the name is used as a metric label
 	expired := now.After(leaf.NotAfter)
 	use := certificateUse{now, leaf.NotAfter, expired || expiry.Soon(leaf, now)}
 	if name == "" || !c.record(name, leaf, use) {
@@ -97,42 +97,42 @@ func (c *clientCertificates) observeRequest(leaf *x509.Certificate, from string,
 func (c *clientCertificates) record(name string, leaf *x509.Certificate, use certificateUse) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	known := c.users[name]
-	if known == nil {
-		if len(c.users) >= maxClients || !use.Expiring && len(c.users) >= maxClients/2 {
+	client := c.users[name]
+	if client == nil {
+		if len(c.users) >= maxTrackedUsers || !use.Expiring && len(c.users) >= maxTrackedUsers/2 {
 			return false
 		}
 		if c.users == nil {
 			c.users = make(map[string]*clientRecord)
 		}
-		known = &clientRecord{}
-		c.users[strings.Clone(name)] = known
+		client = &clientRecord{}
+		c.users[strings.Clone(name)] = client
 	}
-	known.lastUse = use
+	client.lastUse = use
 	if !use.At.After(use.Expires) {
-		known.recordIssuer(leaf, use.At)
+		client.recordIssuer(leaf, use.At)
 	}
 	if !use.Expiring {
 		return false
 	}
-	logged := &known.loggedExpiring
+	lastLogged := &client.loggedExpiring
 	if use.At.After(use.Expires) {
-		logged = &known.loggedExpired
+		lastLogged = &client.loggedExpired
 	}
-	if use.At.Sub(*logged) < expiryWarningInterval {
+	if use.At.Sub(*lastLogged) < expiryWarningInterval {
 		return false
 	}
-	*logged = use.At
+	*lastLogged = use.At
 	return true
 }
 
-// expiring returns the users whose last certificate was close to expiry, earliest expiry first, and deletes idle users. An expired certificate is
-// listed only if it was presented after it expired, because short-lived certificates are often abandoned rather than renewed.
+// expiring lists the users whose most recently used certificate expires soon, earliest first. An expired certificate is listed only if a client
+// still presents it, because many short-lived ones are simply abandoned. As a side effect, users with no request in clientRetention are forgotten.
 func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 	var all []admin.ClientCertificate
 	c.mu.Lock()
-	for name, known := range c.users {
-		switch last := known.lastUse; {
+	for name, client := range c.users {
+		switch last := client.lastUse; {
 		case now.Sub(last.At) > clientRetention:
 			delete(c.users, name)
 		case last.Expiring && (!now.After(last.Expires) || last.At.After(last.Expires)):
@@ -143,10 +143,10 @@ func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 	slices.SortFunc(all, func(a, b admin.ClientCertificate) int {
 		return cmp.Or(a.Expires.Compare(b.Expires), strings.Compare(a.User, b.User))
 	})
-	return all[:min(len(all), maxClientsListed)]
+	return all[:min(len(all), maxExpiringCertsListed)]
 }
 
-// run calls syncFromPeers periodically until ctx is canceled, because a client may present its renewed certificate only to other nodes.
+// run calls syncFromPeers periodically until ctx is canceled.
 func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
 	ticker := time.NewTicker(peerQueryInterval)
 	defer ticker.Stop()
@@ -160,7 +160,8 @@ func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
 	}
 }
 
-// syncFromPeers asks the other members for newer requests by the users with expiring certificates. Older releases respond with an error.
+// syncFromPeers asks the other members which certificate each user with an expiring certificate presented last, because the user may have
+// presented a renewed one there. Errors are ignored: older releases do not support this query.
 func (c *clientCertificates) syncFromPeers(ctx context.Context, askMembers func(context.Context, string) map[string]cluster.Answer) {
 	var names []string
 	for _, listed := range c.expiring(time.Now()) {
@@ -185,13 +186,13 @@ func (c *clientCertificates) mergeNewerUses(uses map[string]certificateUse) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, use := range uses {
-		if known := c.users[name]; known != nil && use.At.After(known.lastUse.At) {
-			known.lastUse = use
+		if client := c.users[name]; client != nil && use.At.After(client.lastUse.At) {
+			client.lastUse = use
 		}
 	}
 }
 
-// encodeLastUses responds to queryClients. It takes a JSON list of user names, and returns each known user's last certificateUse as JSON.
+// encodeLastUses handles another member's syncFromPeers query. Given a JSON list of user names, it returns their last certificateUse as JSON.
 func (c *clientCertificates) encodeLastUses(encodedNames string) ([]byte, error) {
 	var names []string
 	if err := json.Unmarshal([]byte(encodedNames), &names); err != nil {
@@ -200,8 +201,8 @@ func (c *clientCertificates) encodeLastUses(encodedNames string) ([]byte, error)
 	uses := make(map[string]certificateUse)
 	c.mu.Lock()
 	for _, name := range names {
-		if known := c.users[name]; known != nil {
-			uses[name] = known.lastUse
+		if client := c.users[name]; client != nil {
+			uses[name] = client.lastUse
 		}
 	}
 	c.mu.Unlock()

@@ -93,12 +93,12 @@ func TestRenewalAtAnotherMemberClearsAnExpiringClient(t *testing.T) {
 func TestRecordOfClientsIsBounded(t *testing.T) {
 	clients, now := &clientCertificates{logger: hclog.NewNullLogger()}, time.Now()
 	for _, left := range []time.Duration{300 * oneDay, 20 * oneDay} {
-		for i := range maxClients {
+		for i := range maxTrackedUsers {
 			clients.observeRequest(clientLeaf(fmt.Sprint(left, i), 365*oneDay, left), "", now)
 		}
 	}
-	assert.Len(t, clients.users, maxClients)
-	assert.Len(t, clients.expiring(now), maxClientsListed)
+	assert.Len(t, clients.users, maxTrackedUsers)
+	assert.Len(t, clients.expiring(now), maxExpiringCertsListed)
 	assert.Empty(t, clients.expiring(now.Add(clientRetention+time.Second)))
 	assert.Empty(t, clients.users)
 }

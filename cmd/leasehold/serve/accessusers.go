@@ -26,7 +26,7 @@ type issuerUse struct {
 	user      admin.User
 }
 
-// recordIssuer records a request with an unexpired certificate. It allocates only the first time that the user presents a given CA.
+// recordIssuer records that the user presented an unexpired certificate from leaf's CA. Above maxIssuers, the least recently used CA is dropped.
 func (c *clientRecord) recordIssuer(leaf *x509.Certificate, now time.Time) {
 	i := slices.IndexFunc(c.issuers, func(u issuerUse) bool { return bytes.Equal(u.rawIssuer, leaf.RawIssuer) })
 	if i < 0 {
@@ -50,9 +50,9 @@ func subjectOf(leaf *x509.Certificate) (name string, groups []string) {
 func (c *clientCertificates) usersOf(issuer string, connected []*x509.Certificate, now time.Time) admin.UserList {
 	users := make(map[string]admin.User)
 	c.mu.Lock()
-	list := admin.UserList{Time: now, Users: []admin.User{}, Incomplete: len(c.users) >= maxClients/2}
-	for _, known := range c.users {
-		for _, u := range known.issuers {
+	list := admin.UserList{Time: now, Users: []admin.User{}, Incomplete: len(c.users) >= maxTrackedUsers/2}
+	for _, client := range c.users {
+		for _, u := range client.issuers {
 			if u.issuer == issuer && now.Sub(u.user.LastUsed) <= clientRetention {
 				users[u.user.Name] = u.user
 			}
@@ -81,7 +81,6 @@ func (c *clientCertificates) usersOf(issuer string, connected []*x509.Certificat
 	return list
 }
 
-// handleUsers handles requests at admin.UsersPath.
 func (s *statusReporter) handleUsers(r *http.Request) (any, error) {
 	issuer := r.URL.Query().Get("issuer")
 	if issuer == "" {

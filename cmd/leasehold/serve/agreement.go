@@ -143,8 +143,8 @@ func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string
 }
 
 var (
-	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members that have loaded different file contents for this flag than this node.", []string{"flag"}, nil)
-	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Lower bound of the largest difference between this node's clock and another member's.", nil, nil)
+	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members whose copy of a configuration file differs from this node's, by the flag that names the file.", []string{"flag"}, nil)
+	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Largest difference between this node's clock and another member's. The actual difference is at least this large.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

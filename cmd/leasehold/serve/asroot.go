@@ -21,8 +21,8 @@ import (
 const chownInterval = time.Second
 
 // preserveFileOwnership keeps files usable by the data directory's owner when root runs the node, by mistake or in a container. New files
-// are chowned to that owner every chownInterval, at shutdown, and whenever restoreOwnership is called.
-func preserveFileOwnership(config Config, components *componentStack, logger hclog.Logger) (restoreOwnership func()) {
+// are chowned to that owner every chownInterval, at shutdown, and whenever chownNewFiles is called.
+func preserveFileOwnership(config Config, components *componentStack, logger hclog.Logger) (chownNewFiles func()) {
 	dataFiles := process.Borrow(config.DataDir)
 	if dataFiles == nil {
 		return func() {}
@@ -34,7 +34,7 @@ func preserveFileOwnership(config Config, components *componentStack, logger hcl
 		auditFiles = dataFiles.Beside(config.Audit.Path, "")
 	}
 	var warnOnce sync.Once
-	restoreOwnership = func() {
+	chownNewFiles = func() {
 		if err := errors.Join(dataFiles.GiveBack(), auditFiles.GiveBack(), backupFiles.GiveBack()); err != nil {
 			warnOnce.Do(func() {
 				logger.Warn("failed to change the owner of new files; they remain owned by root", "error", err)
@@ -44,14 +44,14 @@ func preserveFileOwnership(config Config, components *componentStack, logger hcl
 	stopLoop := process.Background(context.Background(), func(ctx context.Context) {
 		for ctx.Err() == nil {
 			controllers.Pause(ctx, chownInterval)
-			restoreOwnership()
+			chownNewFiles()
 		}
 	})
 	components.addWithStopTimeout(process.ReadGrace, "file ownership", func() {
 		stopLoop()
-		restoreOwnership()
+		chownNewFiles()
 	})
-	return restoreOwnership
+	return chownNewFiles
 }
 
 // withOwnershipHint adds a chown command to a permission error, if the file is owned by another user. dir is the data directory.
@@ -65,6 +65,6 @@ func withOwnershipHint(err error, dir string) error {
 	if statErr != nil || process.OwnerName(info) == currentUser {
 		return err
 	}
-	return fmt.Errorf("%w; it is owned by %s: to run the node as %s, run `chown -R %d %s` as root",
+	return fmt.Errorf("%w; the file is owned by user %s. To run the node as user %s, run `chown -R %d %s` as root",
 		err, process.OwnerName(info), currentUser, os.Geteuid(), printable.ShellWord(dir))
 }

@@ -51,12 +51,12 @@ func (ac *accessControl) addDelegatedAuthorization(config Config) error {
 		Rights:     ac.localRBAC,
 		AllowedTTL: config.Authorization.AllowedTTL,
 		DeniedTTL:  config.Authorization.DeniedTTL,
-		MaxWaiting: max(1, config.MaxInFlight/4), // requests that wait for a review do not count towards MaxInFlight yet
+		MaxWaiting: max(1, config.MaxInFlight/4), // a separate limit, because authorization happens before MaxInFlight is enforced
 		Answered:   ac.accessReviews.recordSuccess,
 		Failed: func(err error) {
 			ac.accessReviews.recordFailure(err)
 			logLimit.Do(func() {
-				ac.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; requests that depend on it get 503", "error", err)
+				ac.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; requests that local RBAC does not allow get 503", "error", err)
 			})
 		},
 	}
@@ -74,7 +74,7 @@ func (ac *accessControl) addDelegatedAuthorization(config Config) error {
 	})
 }
 
-// parseKubeconfig returns the current context of a file. Unlike client-go's loader, it never falls back to another cluster.
+// parseKubeconfig returns the client configuration of a kubeconfig's current context. Unlike client-go's loader, it has no fallback.
 func parseKubeconfig(file reload.File) (*rest.Config, error) {
 	config, err := kubeconfig.Parse(file.Path, file.Data)
 	if err != nil {
@@ -90,19 +90,19 @@ func parseKubeconfig(file reload.File) (*rest.Config, error) {
 	return cluster, err
 }
 
-// useCachingDialer caches kube-apiserver's addresses, so that new connections do not depend on DNS: one failed host may have run both a
-// kube-apiserver and a DNS server. It applies only with verified TLS, because a cached address may now belong to a host that allows every request.
+// useCachingDialer makes the client cache kube-apiserver's IP addresses, so that it can reconnect while DNS is down. It does so only if the
+// server's TLS certificate is verified: a cached address may have been reassigned to another host, which could then authorize any request.
 func (ac *accessControl) useCachingDialer(cluster *rest.Config) {
 	if server, err := url.Parse(cluster.Host); err == nil && server.Scheme == "https" && !cluster.Insecure {
 		cluster.Dial, ac.clusterHost = ac.clusterDialer.DialContext, server.Hostname()
 	}
 }
 
-// reviewFailureRetention is how long the node status shows a failed review. A success does not clear it: failures may be intermittent.
+// reviewFailureRetention is how long the node status shows a failed SubjectAccessReview, even if later ones succeed.
 const reviewFailureRetention = time.Minute
 
 var reviewsTotal = prometheus.NewDesc("leasehold_authorization_reviews_total",
-	"SubjectAccessReviews sent to the cluster in --authorization-kubeconfig after a cache miss, by result: answered or failed (503).",
+	"SubjectAccessReviews sent to the cluster in --authorization-kubeconfig after a cache miss, by result: answered (allowed or denied) or failed (the client got 503).",
 	[]string{"result"}, nil)
 
 // accessReviewStats counts the SubjectAccessReviews sent to the cluster in --authorization-kubeconfig, and stores the last failure.

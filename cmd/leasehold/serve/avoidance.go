@@ -35,16 +35,16 @@ func (m *settingsMonitor) avoidHeaderValue() string {
 	return m.avoidReason
 }
 
-// checkMajorityKnown sets majorityKnown, permanently, once the settings of a majority of members (including this node) are known. From then
-// on, the node no longer reports avoidStarting. The last comparison must have used the current member list.
+// checkMajorityKnown sets majorityKnown once this node knows the settings of a majority of the members, itself included. The flag is never
+// cleared, and stops the node from reporting avoidStarting. Call it only after comparing settings with the current list of members.
 func (m *settingsMonitor) checkMajorityKnown() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.majorityKnown = m.majorityKnown || 2*(len(m.lastKnown)+1) > m.peerCount+1
 }
 
-// reasonToAvoid returns why load balancers should avoid node id, or "": its access settings differ from the majority's, or it lacks JWT issuer keys
-// that another member has. others contains each member's last successful response, so that a timeout does not change the result.
+// reasonToAvoid returns why load balancers should avoid the node id, or "" if they need not. The reasons are that its authentication or RBAC settings
+// differ from the majority's, or that it lacks JWT issuer keys that another member has. others has each other member's last known settings.
 func reasonToAvoid(id string, own nodeSettings, others map[string]nodeSettings) string {
 	all := maps.Clone(others)
 	all[id] = own
@@ -68,8 +68,8 @@ func (m *settingsMonitor) peerMayHaveKeys(url string) bool {
 	return !m.majorityKnown || anyHasKeys(m.lastKnown, url)
 }
 
-// anyHasKeys reports whether any node has the signing keys of the JWT issuer at url. A v0.4.0 node does not report its keys (its Values is
-// nil), so it is assumed to have them if it uses --authentication-config.
+// anyHasKeys reports whether any node has the signing keys of the JWT issuer at url. Nodes of release v0.4.0 (recognized by Values == nil)
+// do not report their keys, so such a node is assumed to have them if it uses --authentication-config.
 func anyHasKeys(nodes map[string]nodeSettings, url string) bool {
 	for _, node := range nodes {
 		if node.IssuerKeys[url] || node.Values == nil && node.Digest["authentication-config"] != "" {

@@ -199,7 +199,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port to listen on for traffic from the other nodes")
 	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "",
 		`host:port at which the other nodes reach this one, or "none" if each of them reaches it at a different address `+
-			"(default its address in --initial-cluster, otherwise --peer-listen)")
+			"(default this node's address in --initial-cluster, otherwise --peer-listen)")
 	setting.Pairs(flags, &c.InitialCluster, "initial-cluster",
 		"members of a new cluster and their peer addresses, as ID=HOST:PORT,...; must be the same on all nodes "+
 			"(required unless --join is set)")
@@ -207,11 +207,11 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
 	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `with --join, remain a non-voter until "leasehold cluster promote" is run`)
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
-		"promote all non-voters to voters once this many members are reachable; use 3 with --join-as-nonvoter to grow from one voter directly to three (default never)")
+		"promote all non-voters to voters once this many members are reachable; for example, 3 with --join-as-nonvoter grows a cluster from one voter to three without ever having two (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
-		"with --join, bootstrap --initial-cluster only if this file does not exist, and then create the file; keep it outside the data volume")
+		"file that records that the cluster was created, kept outside the data volume; a node without data uses --join if the file exists, and otherwise creates the cluster from --initial-cluster")
 	flags.StringVar(&c.podUID, "pod-uid", "",
-		"UID of this node's Pod in a StatefulSet; the node then replaces its own member if its volume is lost, and rejoins after a recovery")
+		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after its volume is lost or the cluster is recovered from a lost quorum")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "with --pod-uid, an administrator's kubeconfig that has a context for each Pod")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
 		"use the same CA for --peer-ca-file and --client-ca-file, as with kubeadm's etcd CA; "+
@@ -246,10 +246,10 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
 	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true,
 		"elect Lease holders from LeaseCandidates, like kube-apiserver's CoordinatedLeaderElection feature gate; "+
-			"unless set explicitly, disabled while any member has --etcd-listen")
+			"if not set, it is turned off while any member uses --etcd-listen")
 	flags.BoolVar(&c.PublishIdentity, "publish-identity", true,
-		"maintain an identity Lease for this process in kube-system, like kube-apiserver; "+
-			"unless set explicitly, disabled while any member has --etcd-listen")
+		"keep a Lease in kube-system that shows that this node is running, as kube-apiserver does; "+
+			"if not set, it is turned off while any member uses --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "",
 		"string from which the name of the --publish-identity Lease is derived; must differ between nodes on one host "+
 			"(default the host name)")

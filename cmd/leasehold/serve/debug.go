@@ -29,6 +29,6 @@ func serveDebug(address string, logger hclog.Logger) (stop func(), err error) {
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = server.Serve(listener) }() // ends with ErrServerClosed
-	logger.Info("serving profiles without authentication", "url", "http://"+listener.Addr().String()+"/debug/pprof/")
+	logger.Info("serving pprof profiles without authentication", "url", "http://"+listener.Addr().String()+"/debug/pprof/")
 	return func() { server.Close() }, nil
 }

@@ -69,7 +69,7 @@ func serveEtcd(listener net.Listener, node etcd.Node, mainEtcd *etcd.Main, mover
 		return nil, func() {}
 	}
 	handshakeFailed := func(from net.Addr, err error) {
-		handshakes.recordEtcd(from, err)
+		handshakes.recordEtcdFailure(from, err)
 		rejections.etcdHandshakeFailed(err, certificates.EtcdAuthorities())
 	}
 	server := etcd.New(etcd.Config{

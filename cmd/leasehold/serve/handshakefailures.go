@@ -15,7 +15,7 @@ import (
 // handshakeLogInterval is the minimum time between two log lines about failed handshakes on the same port.
 const handshakeLogInterval = 10 * time.Second
 
-// disconnectSuffixes match the errors of handshakes in which the client only disconnected, as a load balancer's TCP health check does.
+// disconnectSuffixes are the endings of handshake errors that only mean that the client disconnected, as a TCP health check does.
 var disconnectSuffixes = []string{"EOF", "connection reset by peer", "broken pipe", "i/o timeout", net.ErrClosed.Error()}
 
 // handshakeFailures is a prometheus.Collector that counts and logs failed TLS handshakes on the API and etcd ports, but not the peer port.
@@ -78,8 +78,8 @@ func (h *handshakeFailures) shouldLog(port string) (ok bool, suppressed int) {
 	return true, suppressed
 }
 
-// recordEtcd implements etcd.Config.HandshakeFailed.
-func (h *handshakeFailures) recordEtcd(from net.Addr, err error) {
+// recordEtcdFailure implements etcd.Config.HandshakeFailed.
+func (h *handshakeFailures) recordEtcdFailure(from net.Addr, err error) {
 	h.record("etcd", from.String(), err.Error())
 }
 

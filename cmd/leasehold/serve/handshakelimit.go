@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// handshakeQueueTimeout is how long a TLS handshake may wait for a slot. Most clients time out after ten seconds, and a handshake with
-	// a client that has disconnected wastes CPU time.
+	// handshakeQueueTimeout is how long a TLS handshake may be queued in the handshakeScheduler. Most clients give up after ten seconds, so
+	// completing an older handshake would waste CPU time.
 	handshakeQueueTimeout = 8 * time.Second
-	// minCertificateWrite identifies the write with the server's certificate, which is larger than this. A HelloRetryRequest is smaller.
+	// A handshake write of at least minCertificateWrite bytes contains the server's certificate. A HelloRetryRequest is smaller.
 	minCertificateWrite = 256 // bytes
 )
 
@@ -34,14 +34,14 @@ func (l *handshakeListener) Accept() (net.Conn, error) {
 	return &handshakeConn{Conn: conn, scheduler: l.scheduler}, nil
 }
 
-// handshakeConn is a connection that holds a handshake slot from the Read that completes a TLS record until the next Read or Write. It
-// therefore holds the slot while the server computes its part of the handshake, but never while the server waits for the client.
+// handshakeConn is a connection that waits for permission from the handshakeScheduler (a slot) before each CPU-intensive step of its TLS handshake.
+// It acquires the slot when a Read completes a TLS record and releases it at the next Read or Write, so a slow client cannot occupy a slot.
 type handshakeConn struct {
 	net.Conn
 	scheduler       *handshakeScheduler
 	slot            atomic.Pointer[handshakeSlot] // nil while this connection holds no slot
-	certificateSent bool                          // needs no lock: until it is set, Read and Write are never called concurrently
-	records         tlsRecordScanner              // scans the client's bytes until certificateSent is set
+	certificateSent bool                          // the expensive part is over; needs no lock, as Read and Write are not concurrent until then
+	records         tlsRecordScanner              // finds the TLS record boundaries in the client's data, until certificateSent is set
 }
 
 func (c *handshakeConn) Read(p []byte) (int, error) {
@@ -78,11 +78,11 @@ func (c *handshakeConn) acquireSlot() error {
 	if conn, ok := c.Conn.(interface{ Closed() <-chan struct{} }); ok {
 		closed = conn.Closed()
 	}
-	from := handshakeSource{helloSize: c.records.firstLength}
+	source := handshakeSource{helloSize: c.records.firstRecordLength}
 	if peer, ok := c.RemoteAddr().(*net.TCPAddr); ok {
-		from.address = peer.AddrPort().Addr().Unmap()
+		source.address = peer.AddrPort().Addr().Unmap()
 	}
-	slot, err := c.scheduler.acquire(from, closed)
+	slot, err := c.scheduler.acquire(source, closed)
 	c.slot.Store(slot)
 	return err
 }
@@ -93,13 +93,13 @@ func (c *handshakeConn) releaseSlot() {
 	}
 }
 
-// tlsRecordScanner finds the ends of the TLS records in a stream (RFC 8446, section 5.1). crypto/tls does no work until a record is
-// complete, so a partial record needs no slot. A ClientHello with a post-quantum key share takes two reads.
+// tlsRecordScanner finds where the TLS records in a stream end (RFC 8446, section 5.1). A record, such as a large ClientHello, can arrive
+// in several reads. crypto/tls does no work until the record is complete, so only the last of these reads has to be throttled.
 type tlsRecordScanner struct {
-	header        [5]byte // type, version and length
-	headerRead    int     // bytes of header received so far
-	bodyRemaining int     // bytes of the record body not yet received; valid once header is complete
-	firstLength   int     // body length of the first non-empty record, normally the ClientHello
+	header            [5]byte // type, version and length
+	headerRead        int     // bytes of header received so far
+	bodyRemaining     int     // bytes of the record body not yet received; valid once header is complete
+	firstRecordLength int     // body length of the first non-empty record, normally the ClientHello
 }
 
 // consume scans the next bytes of the stream, and reports whether they complete at least one record.
@@ -111,7 +111,7 @@ func (r *tlsRecordScanner) consume(data []byte) (recordComplete bool) {
 				break
 			}
 			r.bodyRemaining = int(binary.BigEndian.Uint16(r.header[3:]))
-			r.firstLength = cmp.Or(r.firstLength, r.bodyRemaining)
+			r.firstRecordLength = cmp.Or(r.firstRecordLength, r.bodyRemaining)
 		}
 		n := min(r.bodyRemaining, len(data))
 		if data, r.bodyRemaining = data[n:], r.bodyRemaining-n; r.bodyRemaining == 0 {

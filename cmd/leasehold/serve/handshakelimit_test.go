@@ -168,6 +168,6 @@ func TestTheEndsOfRecordsAreFoundWithReadsOfAnySize(t *testing.T) {
 			require.Equal(t, want, r.consume(read), "%d bytes at %d", len(read), at)
 			at += len(read)
 		}
-		require.Equal(t, 300, r.firstLength, "reads of %d bytes", size)
+		require.Equal(t, 300, r.firstRecordLength, "reads of %d bytes", size)
 	}
 }

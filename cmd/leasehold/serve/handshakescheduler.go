@@ -13,32 +13,32 @@ import (
 )
 
 const (
-	// A slot is held for only about a quarter of the work for a new connection: the rest of the handshake, client certificate verification and the
-	// first requests come later. To allow for that work, a released slot stays idle for cooldownFactor times as long as it was held.
+	// After a handshake step that took the time t, its slot stays idle for cooldownFactor*t (the cooldown). This leaves CPU time for the work that
+	// is not throttled, which is about three times as much: the rest of the handshake, client certificate verification and the first requests.
 	cooldownFactor = 3
-	minCooldown    = 2 * time.Millisecond // shorter cooldowns are accumulated, because timers are imprecise
+	minCooldown    = 2 * time.Millisecond // shorter cooldowns are added up until they reach this value, because timers are imprecise
 	maxCooldown    = 50 * time.Millisecond
 
-	// maxFIFOWait is the longest wait after which the oldest handshake still gets every second slot. It is longer than a Raft election.
+	// The oldest queued handshake gets priority (see handshakeScheduler) only until it has waited for maxFIFOWait, which outlasts a Raft election.
 	maxFIFOWait = handshakeQueueTimeout / 2
 
-	// busySourceWaiters is how many queued handshakes make a source busy. One client's parallel dials stay below this number.
+	// A handshakeSource with this many queued handshakes counts as busy. A single client opens fewer connections at once.
 	busySourceWaiters = 16
-	// A busy source yields slots to another busy source only if its own queue is over smallSourceRatio times as long, so that proxies with
-	// similar loads do not take slots from each other.
+	// If two sources are both busy, the one with the shorter queue gets priority only if the other queue is over smallSourceRatio times as
+	// long. So two proxies with similar loads are treated equally.
 	smallSourceRatio = 8
 
-	// barrierInterval is the minimum time for which a slot is used, including cooldowns, between two read barriers.
+	// barrierInterval is how long a slot is used for handshakes, including cooldowns, before it pauses for a Raft read barrier (see yieldToRaft).
 	barrierInterval = 25 * time.Millisecond
 	// barrierTimeout bounds the wait for a read barrier, so that a health check's handshake does not time out on a node without a quorum.
 	barrierTimeout = 3 * cluster.DefaultElectionTimeout / 4
 )
 
-// handshakeScheduler hands out a fixed number of slots to the TLS handshakes of the API port and the etcd port.
+// handshakeScheduler limits the concurrent TLS handshakes of the API port and the etcd port: a handshake needs one of a fixed number of slots.
 //
-// The queue is mostly LIFO, so that a health check or a retrying Lease holder does not wait behind thousands of reconnecting clients. Every second
-// slot goes to the oldest handshake, because after a node failure the proxy reconnects leader election clients first, and later arrivals would
-// starve them. Once the oldest handshake has waited longer than maxFIFOWait, it loses this share: its client is about to time out.
+// A free slot normally goes to the newest handshake (LIFO), so that a health check or a retrying Lease holder does not wait behind thousands of
+// reconnecting clients. But every second slot goes to the oldest handshake, unless that has waited longer than maxFIFOWait and is about to time
+// out. The reason is that after a node failure the proxy reconnects leader election clients first, and pure LIFO would starve them.
 //
 // With LIFO, a source that connects faster than the node completes handshakes would starve all other sources. So while the newest handshake
 // is from a busy source (see busySourceWaiters), every second LIFO slot goes to the source with the fewest queued handshakes.
@@ -46,37 +46,36 @@ const (
 // While handshakes are queued, each slot periodically waits for a Raft read barrier. A barrier is slow whenever Raft is short of CPU time
 // on any node, so new connections get only the CPU time that Raft and established clients do not need.
 type handshakeScheduler struct {
-	barrier atomic.Pointer[func(context.Context) error] // nil until the node is open
+	barrier atomic.Pointer[func(context.Context) error] // performs a Raft read barrier; nil until the node is open
 
 	mu                sync.Mutex                     // guards the fields below
-	free              []*handshakeSlot               // empty whenever a handshake is waiting
-	waiting           list.List                      // *handshakeWaiter values, oldest first
+	free              []*handshakeSlot               // slots that no handshake is using
+	waiting           list.List                      // the queued handshakes (*handshakeWaiter), oldest first
 	waitingBySource   map[handshakeSource]*list.List // the entries of waiting, grouped by source; empty lists are deleted
 	choseOldest       bool                           // the previous slot went to the oldest handshake
-	choseSmallSource  bool                           // the previous LIFO slot was offered to the source with the fewest waiters
+	choseSmallSource  bool                           // the previous LIFO choice preferred the source with the fewest queued handshakes
 	minBarrierLatency time.Duration                  // fastest read barrier in this Raft term, an estimate of network latency; 0 if none yet
 }
 
 // handshakeSlot permits one handshake at a time to use the CPU. Only the slot's current holder accesses its fields.
 type handshakeSlot struct {
 	grantedAt        time.Time
-	pendingCooldown  time.Duration // accumulated idle time that the slot has yet to wait
-	usedSinceBarrier time.Duration // time held plus cooldowns since the slot's last read barrier
+	pendingCooldown  time.Duration // how long the slot must still stay idle (see cooldownFactor)
+	usedSinceBarrier time.Duration // time spent on handshakes and cooldowns since the slot last paused in yieldToRaft
 }
 
-// handshakeSource distinguishes client programs before they have authenticated. Clients behind one proxy share an address, but the size of
-// the ClientHello depends on the TLS library and its settings, such as the offered HTTP versions.
+// handshakeSource identifies the client program that a handshake comes from, before it has authenticated. The address is not enough,
+// because clients behind one proxy share it. The size of the ClientHello helps: it depends on the program's TLS library and settings.
 type handshakeSource struct {
 	address   netip.Addr
 	helloSize int // bytes of the first TLS record
 }
 
-// handshakeWaiter is a queued handshake that is waiting for a slot.
 type handshakeWaiter struct {
 	source                      handshakeSource
 	queuedAt                    time.Time
-	granted                     chan *handshakeSlot // capacity 1
-	queueElement, sourceElement *list.Element
+	granted                     chan *handshakeSlot // receives the slot; capacity 1
+	queueElement, sourceElement *list.Element       // this waiter's elements in handshakeScheduler.waiting and waitingBySource
 }
 
 // newHandshakeScheduler returns a scheduler with one slot for every two CPUs, and at least one slot.
@@ -100,8 +99,8 @@ func (s *handshakeScheduler) resetBarrierLatency() {
 }
 
 // acquire waits for a slot. It fails after handshakeQueueTimeout, or when closed signals that the connection was closed.
-func (s *handshakeScheduler) acquire(from handshakeSource, closed <-chan struct{}) (*handshakeSlot, error) {
-	w := &handshakeWaiter{source: from, queuedAt: time.Now(), granted: make(chan *handshakeSlot, 1)}
+func (s *handshakeScheduler) acquire(source handshakeSource, closed <-chan struct{}) (*handshakeSlot, error) {
+	w := &handshakeWaiter{source: source, queuedAt: time.Now(), granted: make(chan *handshakeSlot, 1)}
 	s.mu.Lock()
 	s.add(w)
 	s.grant()
@@ -128,11 +127,11 @@ func (s *handshakeScheduler) acquire(from handshakeSource, closed <-chan struct{
 	return nil, err
 }
 
-// release frees a slot after its cooldown. The time held includes any wait for a CPU, so cooldowns are longer on a busy machine.
+// release makes a slot available again after an idle period (see cooldownFactor), which is proportional to how long the slot was held.
 func (s *handshakeScheduler) release(slot *handshakeSlot) {
-	held := time.Since(slot.grantedAt)
-	slot.usedSinceBarrier += (1 + cooldownFactor) * held
-	if slot.pendingCooldown += cooldownFactor * held; slot.pendingCooldown < minCooldown {
+	heldFor := time.Since(slot.grantedAt)
+	slot.usedSinceBarrier += (1 + cooldownFactor) * heldFor
+	if slot.pendingCooldown += cooldownFactor * heldFor; slot.pendingCooldown < minCooldown {
 		s.returnSlot(slot)
 		return
 	}
@@ -143,14 +142,14 @@ func (s *handshakeScheduler) release(slot *handshakeSlot) {
 	})
 }
 
-// yieldToRaft waits for a read barrier if handshakes are queued and the slot has been used for barrierInterval, or for minBarrierLatency if
-// that is longer (distant nodes). It then sleeps for as long as the barrier exceeded minBarrierLatency, to leave CPU time to Raft.
+// yieldToRaft pauses a slot while Raft is short of CPU time. It times a Raft read barrier, and sleeps for as long as the barrier was slower than
+// the fastest one seen. It does so only if handshakes are queued, and at most once per barrierInterval (or network round trip, if longer) of use.
 func (s *handshakeScheduler) yieldToRaft(slot *handshakeSlot) {
 	s.mu.Lock()
-	due := s.waiting.Len() > 0 && slot.usedSinceBarrier >= max(barrierInterval, s.minBarrierLatency)
+	barrierDue := s.waiting.Len() > 0 && slot.usedSinceBarrier >= max(barrierInterval, s.minBarrierLatency)
 	s.mu.Unlock()
 	barrier := s.barrier.Load()
-	if !due || barrier == nil {
+	if !barrierDue || barrier == nil {
 		return
 	}
 	slot.usedSinceBarrier = 0
@@ -196,9 +195,9 @@ func (s *handshakeScheduler) next() *handshakeWaiter {
 	}
 	chosen := s.waitingBySource[newestOf(&s.waiting).source]
 	if s.choseSmallSource = !s.choseSmallSource && chosen.Len() >= busySourceWaiters; s.choseSmallSource {
-		smallLimit := max(busySourceWaiters, chosen.Len()/smallSourceRatio)
+		maxQueueLength := max(busySourceWaiters, chosen.Len()/smallSourceRatio)
 		for _, other := range s.waitingBySource {
-			if other.Len() >= smallLimit {
+			if other.Len() >= maxQueueLength {
 				continue
 			}
 			if other.Len() < chosen.Len() || other.Len() == chosen.Len() && newestOf(other).queuedAt.After(newestOf(chosen).queuedAt) {
@@ -211,7 +210,6 @@ func (s *handshakeScheduler) next() *handshakeWaiter {
 
 func newestOf(waiters *list.List) *handshakeWaiter { return waiters.Back().Value.(*handshakeWaiter) }
 
-// add appends a waiter to the queue. The caller must hold s.mu.
 func (s *handshakeScheduler) add(w *handshakeWaiter) {
 	if s.waitingBySource[w.source] == nil {
 		s.waitingBySource[w.source] = list.New()
@@ -219,7 +217,6 @@ func (s *handshakeScheduler) add(w *handshakeWaiter) {
 	w.queueElement, w.sourceElement = s.waiting.PushBack(w), s.waitingBySource[w.source].PushBack(w)
 }
 
-// remove deletes a waiter from the queue. The caller must hold s.mu.
 func (s *handshakeScheduler) remove(w *handshakeWaiter) {
 	s.waiting.Remove(w.queueElement)
 	sourceQueue := s.waitingBySource[w.source]

@@ -21,10 +21,10 @@ type memoryLimiter struct {
 	limit          memory.Limit
 	clients        memory.Clients
 	logger         hclog.Logger
-	shedLogLimit   rate.Sometimes
-	rejectLogLimit rate.Sometimes
+	shedLogLimit   rate.Sometimes // rate-limits the warning about closed connections
+	rejectLogLimit rate.Sometimes // rate-limits the warning about the connection limit
 
-	// Set by configureAPI.
+	// configureAPI sets these fields.
 	node            follow.Node
 	watchDispatcher *follow.Follower
 }
@@ -33,7 +33,7 @@ func newMemoryLimiter(logger hclog.Logger) *memoryLimiter {
 	return &memoryLimiter{limit: memory.Adopt(logger), logger: logger, shedLogLimit: rate.Sometimes{Interval: 10 * time.Second}, rejectLogLimit: rate.Sometimes{Interval: time.Minute}}
 }
 
-// configureAPI scales the API's limits to the memory limit. The divisors are tuned for 512 MiB; from 4 GiB up, the API's defaults apply.
+// configureAPI sets each of the API's limits to a fraction of the memory limit, capped at its default. The fractions are tuned for 512 MiB.
 func (m *memoryLimiter) configureAPI(apiConfig *httpapi.Config, node follow.Node) {
 	m.node, m.watchDispatcher = node, follow.New(node)
 	apiConfig.Follower = m.watchDispatcher
@@ -57,7 +57,7 @@ func (m *memoryLimiter) admit(r *http.Request, user string) bool {
 	admitted := m.clients.Admit(r, user)
 	if !admitted {
 		m.rejectLogLimit.Do(func() {
-			m.logger.Warn("too many connections: new connections are limited to one request and cannot watch; raise the memory limit or the open file limit",
+			m.logger.Warn("too many connections: new connections are closed after one request and cannot watch. Raise the node's memory limit or its open file limit",
 				"max_connections", m.clients.Max, "memory", int64(m.limit), "user", hclog.Quote(user))
 		})
 	}
@@ -67,7 +67,7 @@ func (m *memoryLimiter) admit(r *http.Request, user string) bool {
 // run frees memory whenever the heap is near its limit, until ctx is canceled. configureAPI must be called first.
 func (m *memoryLimiter) run(ctx context.Context) {
 	m.limit.Run(ctx, func(liveBytes int64) {
-		// If stored objects and history fill the heap, closing connections frees little, so only a user with high memory usage is disconnected.
+		// Disconnect only a user with high memory usage, unless over half of the limit is used by something other than stored objects and history.
 		minUserBytes := int64(m.limit / 32)
 		if liveBytes-m.node.State().Bytes()-int64(m.node.History().Bytes()) > int64(m.limit/2) {
 			minUserBytes = int64(m.limit / 1024)

@@ -39,10 +39,10 @@ type MoveConfig struct {
 
 func (c *MoveConfig) register(flags *pflag.FlagSet) {
 	setting.List(flags, &c.Endpoints, "move-etcd-endpoints",
-		`client URLs of the Kubernetes cluster's main etcd, for a migration with "leasehold move"`)
+		`client URLs of the etcd that kube-apiserver uses (the main etcd), from which "leasehold move" migrates the Leases`)
 	flags.StringVar(&c.CACert, "move-etcd-cacert", "",
-		"PEM file with the CAs that sign the main etcd's certificates (default the system's CAs)")
-	flags.StringVar(&c.Cert, "move-etcd-cert", "", "PEM file with the client certificate for the main etcd")
+		"PEM file with the CAs that sign the certificates of --move-etcd-endpoints (default the system's CAs)")
+	flags.StringVar(&c.Cert, "move-etcd-cert", "", "PEM file with the client certificate for --move-etcd-endpoints")
 	flags.StringVar(&c.Key, "move-etcd-key", "", "PEM file with the private key for --move-etcd-cert")
 }
 

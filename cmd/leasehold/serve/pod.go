@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-var errRejoin = errors.New("the volume belongs to a removed member; rejoining the cluster as a new member")
+var errRejoin = errors.New("this Pod's data volume is from a member that was removed from the cluster; rejoining as a new member")
 
 func (c *Config) validatePod(found *faults) {
 	if (c.podUID == "") != (c.podKubeconfig == "") {
@@ -37,9 +37,9 @@ func preparePod(ctx context.Context, p *pod.Pod, node *cluster.Config, report fu
 	node.Exit = func(err error) {
 		if empty && errors.Is(err, cluster.ErrWiped) {
 			if err = p.RemoveFormerMember(ctx); err == nil {
-				restartPod(ctx, errors.New("the data volume was lost; removed this node's old member entry, and rejoining the cluster as a new member"), p.Logger)
+				restartPod(ctx, errors.New("the data volume was lost, so this node removed its old membership from the cluster and is rejoining as a new member"), p.Logger)
 			}
-			err = fmt.Errorf("the data volume was lost, and removing this node's old member entry failed: %w", err)
+			err = fmt.Errorf("the data volume was lost, and this node failed to remove its old membership from the cluster: %w", err)
 		}
 		exit(err)
 	}
@@ -55,7 +55,7 @@ func watchPodConfig(ctx context.Context, self *statusReporter, logger hclog.Logg
 				return
 			}
 			if current, err := os.ReadFile(self.configFile); err == nil && !bytes.Equal(current, first) {
-				restartPod(ctx, errors.New("the configuration has changed"), logger)
+				restartPod(ctx, errors.New("the --config file has changed"), logger)
 			}
 		}
 	})

@@ -18,7 +18,7 @@ type ports struct {
 
 // openPorts opens the listeners and adds each to components, which closes them at shutdown. A quarter of the connections that the open file
 // limit allows is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
-func openPorts(config Config, limiter *memoryLimiter, components *componentStack) (opened ports, err error) {
+func openPorts(config Config, limiter *memoryLimiter, components *componentStack) (listeners ports, err error) {
 	listen := func(name, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
@@ -32,21 +32,21 @@ func openPorts(config Config, limiter *memoryLimiter, components *componentStack
 	if err != nil {
 		return ports{}, err
 	}
-	if opened.api, err = listen("API port", "listen", config.Listen); err != nil {
+	if listeners.api, err = listen("API port", "listen", config.Listen); err != nil {
 		return ports{}, err
 	}
-	if opened.peer, err = listen("peer port", "peer-listen", config.PeerListen); err != nil {
+	if listeners.peer, err = listen("peer port", "peer-listen", config.PeerListen); err != nil {
 		return ports{}, err
 	}
-	opened.scheduler = newHandshakeScheduler(runtime.GOMAXPROCS(0))
+	listeners.scheduler = newHandshakeScheduler(runtime.GOMAXPROCS(0))
 	if config.Etcd.Listen != "" {
-		if opened.etcd, err = listen("etcd port", "etcd-listen", config.Etcd.Listen); err != nil {
+		if listeners.etcd, err = listen("etcd port", "etcd-listen", config.Etcd.Listen); err != nil {
 			return ports{}, err
 		}
-		opened.etcd = &handshakeListener{netutil.LimitListener(opened.etcd, etcdConnections), opened.scheduler}
+		listeners.etcd = &handshakeListener{netutil.LimitListener(listeners.etcd, etcdConnections), listeners.scheduler}
 	}
-	opened.api = &handshakeListener{limiter.limitListener(opened.api, apiConnections), opened.scheduler}
-	return opened, nil
+	listeners.api = &handshakeListener{limiter.limitListener(listeners.api, apiConnections), listeners.scheduler}
+	return listeners, nil
 }
 
 // connectionLimits returns the maximum number of connections to the API port and to the etcd port.

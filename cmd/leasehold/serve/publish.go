@@ -26,7 +26,7 @@ func newIdentityPublisher(store httpapi.Store, detector etcdPortDetector, config
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		logger.Warn("host name is unknown; the identity Lease omits it", "error", err)
+		logger.Warn("failed to get the host name; this node's Lease in kube-system (--publish-identity) will not include the host name", "error", err)
 	}
 	publish := identity.New(store, writer, config.Identity, host, logger.Named("identity")).Run
 	if config.given("publish-identity") {

@@ -25,19 +25,19 @@ import (
 )
 
 const (
-	// rejectionTTL is how long an entry is kept after its most recent rejection.
+	// rejectionTTL is how long the rejectionTracker remembers a rejected user and Lease after the last rejected request.
 	rejectionTTL = time.Minute
-	// handshakeRejectionTTL applies to failed handshakes on the etcd port, where gRPC waits up to 144 s to reconnect (backoff.DefaultConfig).
+	// handshakeRejectionTTL replaces rejectionTTL for TLS failures on the etcd port. It is longer because gRPC clients back off for up to 144 s.
 	handshakeRejectionTTL = 3 * time.Minute
-	// minRejectionsToReport distinguishes a program that keeps retrying from a single command that a person ran.
+	// minRejectionsToReport is how often a user must be rejected before this is logged and shown in the status, so that one-off commands are not.
 	minRejectionsToReport = 3
 
-	maxRejectedUsers  = 1024
-	maxRejectedLeases = 16 // for each user
-	maxCredentials    = 16384
+	maxRejectedUsers         = 1024
+	maxRejectedLeasesPerUser = 16
+	maxRememberedCredentials = 16384
 )
 
-// rejectionTracker records identified users whose Lease requests get 401, 403 or 429, for the log and for "leasehold status".
+// rejectionTracker records which users' Lease requests get 401, 403 or 429, for the log and for "leasehold status". It ignores unknown users.
 type rejectionTracker struct {
 	logger     hclog.Logger
 	logLimit   *rate.Limiter
@@ -46,15 +46,17 @@ type rejectionTracker struct {
 	mu          sync.Mutex                       // guards the fields below and every rejection in users
 	users       map[string]map[string]*rejection // by user and Lease; no inner map is empty
 	lastSweep   time.Time
-	credentials map[[sha256.Size]byte]string // user names, by the digest of credentials that once authenticated
+	credentials map[[sha256.Size]byte]string // maps the digest of credentials that were once valid to their user, to attribute later 401s
 }
 
+// rejection counts the rejected requests of one user for one Lease.
 type rejection struct {
 	admin.Rejection
-	reportable, logged bool
-	// A successful request sets hidden on a 401 entry. If another 401 follows, it must come from a second client of the same user, so
-	// multipleClients is set and later successes no longer hide the entry.
-	hidden, multipleClients bool
+	showInStatus  bool // set after minRejectionsToReport rejections, or at once for an urgent one (see add)
+	warningLogged bool // the warning about this entry has been logged
+	// recovered is set when a request succeeds after a 401, and hides the entry. If another 401 follows, the user must have a second client
+	// with invalid credentials. multipleClients is then set, and successes no longer hide the entry.
+	recovered, multipleClients bool
 }
 
 func (r *rejection) ttl() time.Duration {
@@ -84,8 +86,8 @@ func (t *rejectionTracker) recordResponse(r httpapi.LeaseResponse) {
 	case strings.HasPrefix(r.Verb, "delete"):
 		return
 	case r.Code == http.StatusUnauthorized:
-		r.User = cmp.Or(r.User, t.formerUser(r.Request))
-	case r.Code == http.StatusForbidden && !isListOrWatch: // a standby client may try a list or watch that it can work without
+		r.User = cmp.Or(r.User, t.lastKnownUser(r.Request))
+	case r.Code == http.StatusForbidden && !isListOrWatch: // a 403 for a list or watch is harmless: clients that wait for a Lease fall back to polling
 	case r.Code == http.StatusTooManyRequests:
 	default:
 		return
@@ -123,8 +125,8 @@ func (t *rejectionTracker) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 	}
 }
 
-// add records a rejection. reportNow reports it without waiting for minRejectionsToReport. At maxRejectedLeases, add evicts only hidden
-// entries and, with reportNow, unreported ones. Otherwise many Leases would evict each other before any was reported.
+// add records a rejection. With reportNow it is reported at once, not after minRejectionsToReport. If the user has too many entries, add evicts the
+// recovered ones and, with reportNow, those not reported yet. It evicts no others, or entries would be replaced before they were reported.
 func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 	next.User, next.Last = truncateName(next.User), time.Now()
 	t.mu.Lock()
@@ -136,22 +138,22 @@ func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 		t.hasEntries.Store(true)
 	}
 	entry := leases[next.Lease]
-	if entry == nil && len(leases) >= maxRejectedLeases {
-		maps.DeleteFunc(leases, func(_ string, other *rejection) bool { return other.hidden || reportNow && !other.reportable })
+	if entry == nil && len(leases) >= maxRejectedLeasesPerUser {
+		maps.DeleteFunc(leases, func(_ string, other *rejection) bool { return other.recovered || reportNow && !other.showInStatus })
 	}
-	if entry == nil && leases != nil && len(leases) < maxRejectedLeases {
+	if entry == nil && leases != nil && len(leases) < maxRejectedLeasesPerUser {
 		entry = &rejection{}
 		leases[next.Lease] = entry
 	}
 	shouldLog := false
 	if entry != nil {
-		if entry.Verb == "update" { // keep this verb, so that a later successful read does not clear the entry
+		if entry.Verb == "update" { // remember that an update was rejected, so that a later successful read does not clear the entry
 			next.Verb = entry.Verb
 		}
-		next.Count, entry.multipleClients, entry.hidden = entry.Count+1, entry.multipleClients || entry.hidden, false
-		entry.Rejection, entry.reportable = next, entry.reportable || reportNow || next.Count >= minRejectionsToReport
-		shouldLog = entry.reportable && !entry.logged && t.logLimit.Allow()
-		entry.logged = entry.logged || shouldLog
+		next.Count, entry.multipleClients, entry.recovered = entry.Count+1, entry.multipleClients || entry.recovered, false
+		entry.Rejection, entry.showInStatus = next, entry.showInStatus || reportNow || next.Count >= minRejectionsToReport
+		shouldLog = entry.showInStatus && !entry.warningLogged && t.logLimit.Allow()
+		entry.warningLogged = entry.warningLogged || shouldLog
 	}
 	t.mu.Unlock()
 	switch {
@@ -162,13 +164,13 @@ func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 	}
 }
 
-// recordSuccess clears the entries that a successful request shows to be resolved. Watches are ignored: their success is recorded only when
-// they close, so it may be out of date.
+// recordSuccess clears the user's earlier rejections for the same Lease, now that a request has succeeded. It ignores watches: a watch is
+// recorded only when it closes, and its user may have lost access since it was opened.
 func (t *rejectionTracker) recordSuccess(r httpapi.LeaseResponse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sweep(time.Now())
-	leases := t.users[r.User[:min(len(r.User), maxClientName)]]
+	leases := t.users[r.User[:min(len(r.User), maxClientNameBytes)]]
 	if leases == nil || r.Verb == "watch" {
 		return
 	}
@@ -177,7 +179,7 @@ func (t *rejectionTracker) recordSuccess(r httpapi.LeaseResponse) {
 		switch entry := leases[lease]; {
 		case entry == nil, entry.Verb != r.Verb && !(isWrite && lease == requested):
 		case entry.Code == http.StatusUnauthorized:
-			entry.hidden = !entry.multipleClients
+			entry.recovered = !entry.multipleClients
 		default:
 			delete(leases, lease)
 		}
@@ -201,7 +203,7 @@ func (t *rejectionTracker) sweep(now time.Time) {
 	t.hasEntries.Store(len(t.users) > 0)
 }
 
-// report returns the rejections to show in the node status. The order lists one Lease per user first, so that truncation keeps most users.
+// report returns the rejections to show in the node status. Each user's first Lease is sorted to the front, so that truncation omits few users.
 func (t *rejectionTracker) report() []admin.Rejection {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -209,7 +211,7 @@ func (t *rejectionTracker) report() []admin.Rejection {
 	var all []admin.Rejection
 	for _, leases := range t.users {
 		for _, entry := range leases {
-			if entry.reportable && !entry.hidden {
+			if entry.showInStatus && !entry.recovered {
 				all = append(all, entry.Rejection)
 			}
 		}
@@ -226,7 +228,7 @@ func (t *rejectionTracker) rememberCredentials(r *http.Request, user string) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if _, known := t.credentials[digest]; !known && len(t.credentials) >= maxCredentials {
+	if _, known := t.credentials[digest]; !known && len(t.credentials) >= maxRememberedCredentials {
 		for other := range t.credentials { // evict an arbitrary entry
 			delete(t.credentials, other)
 			break
@@ -235,8 +237,8 @@ func (t *rejectionTracker) rememberCredentials(r *http.Request, user string) {
 	t.credentials[digest] = truncateName(user)
 }
 
-// formerUser returns the user that the request's credentials, or else its connection, last authenticated as. It returns "" if unknown.
-func (t *rejectionTracker) formerUser(r *http.Request) string {
+// lastKnownUser returns the user that the request's credentials, or else its connection, last authenticated as. It returns "" if unknown.
+func (t *rejectionTracker) lastKnownUser(r *http.Request) string {
 	digest, present := credentialsDigest(r)
 	if !present {
 		return ""
@@ -245,7 +247,7 @@ func (t *rejectionTracker) formerUser(r *http.Request) string {
 	user := t.credentials[digest]
 	t.mu.Unlock()
 	if user == "" {
-		if user = memory.UserOf(r); user != "" { // the client has rotated its token since the connection's first request
+		if user = memory.UserOf(r); user != "" { // an unknown token, probably rotated: use the user who last authenticated on this connection
 			t.rememberCredentials(r, user)
 		}
 	}
@@ -254,16 +256,18 @@ func (t *rejectionTracker) formerUser(r *http.Request) string {
 
 // credentialsDigest returns a digest of a request's client certificate and Authorization header, and whether either is present.
 func credentialsDigest(r *http.Request) (digest [sha256.Size]byte, present bool) {
-	sent := []byte(r.Header.Get("Authorization"))
+	credentials := []byte(r.Header.Get("Authorization"))
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		sent = append(append(sent, 0), r.TLS.PeerCertificates[0].Raw...) // 0 is a safe separator: a header cannot contain it
+		credentials = append(append(credentials, 0), r.TLS.PeerCertificates[0].Raw...) // 0 is a safe separator: a header cannot contain it
 	}
-	return sha256.Sum256(sent), len(sent) > 0
+	return sha256.Sum256(credentials), len(credentials) > 0
 }
 
 func leaseKey(namespace, name string) string {
 	return truncateName(cmp.Or(namespace, "*")) + "/" + truncateName(cmp.Or(name, "*"))
 }
 
-// truncateName copies at most maxClientName bytes of a client-supplied string, so that the original is not kept in memory.
-func truncateName(text string) string { return strings.Clone(text[:min(len(text), maxClientName)]) }
+// truncateName copies at most maxClientNameBytes bytes of a client-supplied string, so that the original is not kept in memory.
+func truncateName(text string) string {
+	return strings.Clone(text[:min(len(text), maxClientNameBytes)])
+}

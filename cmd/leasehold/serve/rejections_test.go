@@ -102,17 +102,17 @@ func TestRejectionsAreBoundedAndOneUserCannotHideAnother(t *testing.T) {
 		}
 		respond(table, "bob", "update", "held", 403)
 		all := table.report()
-		require.Len(t, all, maxRejectedLeases+1)
-		assert.Len(t, all[0].User, maxClientName)
-		assert.Len(t, all[0].Lease, len("ns/")+maxClientName)
+		require.Len(t, all, maxRejectedLeasesPerUser+1)
+		assert.Len(t, all[0].User, maxClientNameBytes)
+		assert.Len(t, all[0].Lease, len("ns/")+maxClientNameBytes)
 		assert.Equal(t, admin.Rejection{User: "bob", Lease: "ns/held", Verb: "update", Code: 403, Count: 1, Last: time.Now()}, all[1])
 
-		for i := range 2 * maxCredentials {
+		for i := range 2 * maxRememberedCredentials {
 			respond(table, fmt.Sprint("user", i), "update", "lease", 403)
 			table.rememberCredentials(&http.Request{Header: http.Header{"Authorization": {fmt.Sprint("Bearer ", i)}}}, "user")
 		}
 		assert.Len(t, table.users, maxRejectedUsers)
-		assert.Len(t, table.credentials, maxCredentials)
+		assert.Len(t, table.credentials, maxRememberedCredentials)
 		assert.Len(t, table.report(), admin.MaxRejections)
 		assert.Equal(t, table.logLimit.Burst(), strings.Count(log.String(), "\n"))
 	})
@@ -121,7 +121,7 @@ func TestRejectionsAreBoundedAndOneUserCannotHideAnother(t *testing.T) {
 func TestHostsThatHaveNewCredentialsDoNotHideThoseThatDoNot(t *testing.T) {
 	table := newRejectionTracker(hclog.NewNullLogger())
 	for _, code := range []int{401, 200} {
-		for i := range maxRejectedLeases {
+		for i := range maxRejectedLeasesPerUser {
 			respond(table, "hosts", "update", fmt.Sprint("renewed", i), code)
 		}
 	}

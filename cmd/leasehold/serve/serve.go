@@ -86,8 +86,8 @@ Certificates, tokens, RBAC manifests and the authentication configuration are re
 			process.LogLibraries(logger.Named("library"))
 			warnUnknownVariables(cmd.Flags(), logger)
 			err := serve(ctx, config, hangup, logger)
-			if errors.Is(err, errStillMember) || errors.Is(err, errRejoin) || diskFull(err) { // the disk can fill up again during startup
-				process.Restart(ctx, err, logger)
+			if errors.Is(err, errStillMember) || errors.Is(err, errRejoin) || diskFull(err) {
+				process.Restart(ctx, err, logger) // a new process retries the startup: it rejoins the cluster, or waits for disk space
 			}
 			return err
 		},
@@ -116,7 +116,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	components := &componentStack{logger: logger}
 	defer components.stop()
 
-	restoreOwnership := preserveFileOwnership(config, components, logger)
+	chownNewFiles := preserveFileOwnership(config, components, logger) // does nothing unless root runs the node in another user's directory
 	limiter := newMemoryLimiter(logger)
 
 	// Open the ports first: a port in use is a configuration error, which must be reported before the node contacts the cluster.
@@ -128,7 +128,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	components.add("profiles", stopDebug) // stops after the Raft node, so that a hanging shutdown can be profiled
+	components.add("profiles", stopDebug) // the pprof server stops after the Raft node, so that a hanging shutdown can be profiled
 
 	// The file reloaders and the audit log start before the API server, so that they keep running until it has closed.
 	certificates, access, err := loadReloadableFiles(config, logger)
@@ -139,7 +139,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	access.authenticator.Authorities = certificates.ClientAuthorities
 	access.authenticator.Revocations = certificates.ClientRevocations
 	if config.SharedCA {
-		access.authenticator.CertificateGroups = []string{auth.Masters} // any certificate from the shared CA could join the cluster anyway
+		access.authenticator.CertificateGroups = []string{auth.Masters} // make all certificate users admins: they could join as peers anyway
 	}
 	access.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, certificates.FrontProxyAuthorities)
 	components.addWithStopTimeout(process.ReadGrace, "token and RBAC reloader", access.start())
@@ -200,8 +200,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	ports.scheduler.setReadBarrier(node.Barrier)
 	quotaNode := newQuotaEnforcingNode(node, config.QuotaBytes, dataVolume)
 	store := newDrainableStore(quotaNode)
-	// The next components are added before "node", so they stop after it: the status stays available until the node has closed, and a slow
-	// backup disk does not delay the leadership transfer. Do not return before "node" is added, or the node would never be closed.
+	// Components stop in reverse order, so the following ones outlive the Raft node: the status stays available until the node has closed, and a
+	// slow backup does not delay the leadership transfer. Do not return before the component "node" is added, because only it closes the node.
 	components.add("member settings comparison", nodeStatus.start(ctx, node))
 	components.addWithStopTimeout(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.memberStatuses, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
@@ -249,19 +249,19 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	restoreOwnership()
+	chownNewFiles()
 	startup.peerSettings = &nodeStatus.peerSettings
 	startup.setAPIHandler(apiHandler)
-	components.add("requests", func() { drain(server, stopEtcd, config, logger) }) // drain first, so that the node can transfer leadership when it closes
+	components.add("requests", func() { drain(server, stopEtcd, config, logger) }) // in-flight requests finish before the node transfers leadership and closes
 	components.add("identity Lease", process.Background(ctx, publishIdentity))     // writes to the store, so it must stop before the node
-	components.add("controllers", process.Background(ctx, runControllers))         // write to the store, so they must stop before the node
+	components.add("controllers", process.Background(ctx, runControllers))         // the controllers write to the store, so they must stop before the node
 	components.add("client certificate recheck", process.Background(ctx, func(ctx context.Context) { access.recheckClientCertificates(ctx, &limiter.clients) }))
 	components.add("memory management", process.Background(ctx, limiter.run))
 	closeWatches := func(maxDuration time.Duration) {
 		nodeStatus.shuttingDown.Store(true)
 		store.drainWatches(min(reconnect.Period(limiter.clients.Count()), maxDuration), elections.waitUntilNoPeerServes)
 	}
-	components.add("watches", func() { closeWatches(reconnect.Longest) }) // closing watches can be slow, so it runs before anything else stops
+	components.add("watches", func() { closeWatches(reconnect.Longest) }) // added last, so stopped first: closing the watches gradually takes longest
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
 		"memory", int64(limiter.limit), "quota", config.QuotaBytes, "max_connections", limiter.clients.Max)
 	// Report readiness to systemd without waiting for a quorum. Otherwise, starting the first of three nodes would time out.
@@ -273,7 +273,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	case err = <-serveErrors:
 	case <-removal.requested:
 		if config.podUID != "" {
-			// Record that this Pod was a member, in case it never became ready. If this fails, the node rejoins after its removal.
+			// Record that the node was a member in this Pod, so that it does not rejoin after this removal. A failure is ignored: the node then rejoins.
 			_ = pod.RecordService()
 		}
 		closeWatches(removalWatchClosePeriod)
@@ -320,7 +320,7 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *electionO
 		Electing:      elections.inProgress,
 		Responded:     access.rejections.recordResponse,
 
-		Reauthenticator:     access.authenticator.Authenticator, // rechecking an open watch is not recorded as a use of its certificate
+		Reauthenticator:     access.authenticator.Authenticator, // unwrapped, so that rechecking a watch does not count as a certificate use
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),

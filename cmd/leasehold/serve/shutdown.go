@@ -72,7 +72,7 @@ func drain(server *apiServer, stopEtcd func(), config Config, logger hclog.Logge
 	}
 }
 
-// errShuttingDown makes /readyz report that the node is stopping, so that the load balancer lets in-flight requests finish.
+// errShuttingDown is the readiness error of a stopping node. /readyz reports it, so that the load balancer stops sending new connections.
 var errShuttingDown = cluster.ErrClosed
 
 // watchGroups is the number of batches in which a stopping node closes its watches. Each watch is assigned to a random group.
@@ -83,12 +83,12 @@ const watchGroups = 100
 type drainableStore struct {
 	httpapi.Store
 	draining   chan struct{}              // closed when drainWatches starts
-	closeGroup [watchGroups]chan struct{} // closed one by one by drainWatches, each to close one group of watches
+	closeGroup [watchGroups]chan struct{} // closing element i terminates the watches in group i; drainWatches closes them one by one
 
 	mu           sync.Mutex                 // guards the fields below
-	isDraining   bool                       // whether draining is closed
-	storeServing <-chan struct{}            // the latest result of Store.Serving
-	groupServing [watchGroups]chan struct{} // created on demand; element i is closed when storeServing or closeGroup[i] is closed
+	isDraining   bool                       // whether the channel draining has been closed
+	storeServing <-chan struct{}            // the channel that the wrapped Store.Serving last returned
+	groupServing [watchGroups]chan struct{} // the channels that Serving returns; element i is closed when storeServing or closeGroup[i] is
 	goroutines   sync.WaitGroup             // the goroutines started by Serving and drainWatches
 }
 
@@ -101,8 +101,8 @@ func newDrainableStore(store httpapi.Store) *drainableStore {
 }
 
 // drainWatches marks the node as permanently not ready, and closes the open watches evenly over period, so that their clients do not all
-// reconnect at once. If waitUntilNoPeerServes returns earlier, the remaining watches are closed immediately. waitUntilNoPeerServes must
-// return when its context is canceled. A second call does nothing.
+// reconnect at once. It closes the remaining watches immediately if waitUntilNoPeerServes returns, which it must do at the latest when its
+// context is canceled. A second call of drainWatches does nothing.
 func (s *drainableStore) drainWatches(period time.Duration, waitUntilNoPeerServes func(context.Context)) {
 	s.mu.Lock() // goroutines.Wait must not run while Serving starts a goroutine
 	if s.isDraining {

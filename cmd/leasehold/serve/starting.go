@@ -14,8 +14,8 @@ import (
 // checks succeed, and all other requests get 503. After setAPIHandler, it forwards requests to the API handler.
 type startupHandler struct {
 	access           *accessControl
-	peerSettings     *settingsMonitor             // set before setAPIHandler is called
-	podDNSMayBeStale func() bool                  // pod.Settling, or nil outside a Pod; set before setAPIHandler is called
+	peerSettings     *settingsMonitor             // compares this node's settings with the other members'; set before setAPIHandler is called
+	podDNSMayBeStale func() bool                  // whether DNS caches may have the previous Pod's IP; nil outside a Pod; set before setAPIHandler
 	apiHandler       atomic.Pointer[http.Handler] // nil until startup is complete
 	diskErr          atomic.Pointer[error]        // why the disk rejects writes; nil if it accepts them
 	podWaitReason    atomic.Value                 // string: what startup is waiting for, if the node runs in a Pod
@@ -46,7 +46,7 @@ func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if apiHandler := h.apiHandler.Load(); apiHandler != nil {
 		if r.URL.Path == "/readyz" {
 			if r.URL.Query().Has("settled") && h.podDNSMayBeStale != nil && h.podDNSMayBeStale() {
-				http.Error(w, "not ready: DNS caches may still have the previous Pod's address", http.StatusServiceUnavailable)
+				http.Error(w, "not ready: DNS caches may still resolve this Pod's name to the IP address of the Pod that it replaced", http.StatusServiceUnavailable)
 				return
 			}
 			h.setAvoidHeader(w.Header())

@@ -82,7 +82,7 @@ func startTracing(ctx context.Context, config TracingConfig, id string, logger h
 		ctx, cancel := context.WithTimeout(context.Background(), lastSpansGrace)
 		defer cancel()
 		if err := provider.Shutdown(ctx); err != nil {
-			logger.Warn("failed to export the remaining spans", "endpoint", config.Endpoint, "error", err)
+			logger.Warn("failed to export the remaining trace spans", "endpoint", config.Endpoint, "error", err)
 		}
 	}, nil
 }

@@ -106,7 +106,7 @@ func (l *changeLog) useReserve(name string) bool {
 // skipTo continues after revisions that the history no longer has.
 func (l *changeLog) skipTo(revision uint64, warn bool) {
 	if warn && l.revision != 0 {
-		l.logger.Warn("changes of holders may be missing from this node's log: their revisions were already compacted", "from_token", l.revision+1, "to_token", revision)
+		l.logger.Warn("changes of holders may be missing from this node's log, because the history of Leases was compacted before the node read it", "from_token", l.revision+1, "to_token", revision)
 		l.unsaved = true
 	}
 	l.revision = revision
@@ -138,7 +138,7 @@ func (l *changeLog) save() {
 	if err == nil {
 		l.saved = l.position
 	} else if !l.saveFailed {
-		l.logger.Warn("failed to write .holder-log; after a restart, some Lease holder changes may be logged twice", "error", err)
+		l.logger.Warn("failed to write .holder-log in the data directory; after a restart, some Lease holder changes may be logged twice", "error", err)
 	}
 	l.unsaved, l.saveFailed = false, err != nil
 }

@@ -30,7 +30,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"Takeovers of a Lease in the last 30 minutes, capped at 50: holder changes without a release, and failed runs of a locked command. Reported for Leases with at least 3. If over 20 Leases qualify, up to 20 with at least 5 are reported, spread across namespaces. Excludes identity Leases.",
+		"How often in the last 30 minutes a Lease changed holder without being released, or its leasehold lock command failed, capped at 50. Reported from a count of 3, or from 5 if over 20 Leases qualify, for at most 20 Leases. Excludes servers' identity Leases.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
@@ -70,7 +70,7 @@ func newMetrics(node Node, monitored *monitored) *Metrics {
 	m := &Metrics{node: node, started: time.Now(), monitored: monitored, takeovers: make(map[fsm.Key]takeovers)}
 	m.changes = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "leasehold_lease_holder_changes_total",
-		Help: "Changes of a Lease's holder, by reason: acquired, released, expired, replaced, deleted, resumed or unknown. Every node counts all changes of the cluster.",
+		Help: "Changes of a Lease's holder, by reason: acquired (had no holder), released, expired, replaced (taken before expiry), deleted, resumed (renewed after expiry) or unknown. Every node counts all changes in the cluster.",
 	}, []string{"reason"})
 	for _, r := range []reason{acquired, released, expired, replaced, deleted, resumed, unknown} {
 		m.changes.WithLabelValues(string(r))

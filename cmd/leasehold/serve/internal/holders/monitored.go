@@ -30,13 +30,13 @@ const (
 const lostFile = ".lost-labels"
 
 var (
-	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a monitored Lease has a holder that has not expired.")
-	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a monitored Lease was last acquired, renewed or released.")
+	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired.")
+	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a Lease labeled leasehold/monitor was last acquired, renewed or released.")
 	lastRunDesc   = monitoredLeaseDesc("leasehold_lease_last_run_timestamp_seconds",
-		"When the last command run under a monitored Lease finished, by result: succeeded, failed, stopped, expired or unknown.", "result")
+		"When the last leasehold lock command on a monitored Lease finished, by result: succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
 	lostDesc = monitoredLeaseDesc("leasehold_lease_label_lost",
-		"1 if a monitored Lease was deleted or lost its monitoring label in the last 7 days, and has not been labeled again.")
-	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are selected for monitoring.", nil, nil)
+		"1 if a monitored Lease was deleted or lost its leasehold/monitor label in the last 7 days, and has not been labeled again.")
+	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are monitored because of the label leasehold/monitor.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
 		"Monitored Leases that have no per-Lease metrics because of the limit of 1,000. The limit is shared across namespaces, and unhealthy Leases have priority.", nil, nil)
 )
@@ -142,7 +142,7 @@ func (m *monitored) commit(state *fsm.State, now time.Time, logger hclog.Logger)
 	data, _ := json.Marshal(slices.Collect(maps.Values(m.lost))) // no field can fail
 	err := durable.WriteShared(m.path, data)
 	if err != nil && !m.saveFailed {
-		logger.Warn("failed to write .lost-labels; after a restart, leasehold_lease_label_lost may omit some Leases", "error", err)
+		logger.Warn("failed to write .lost-labels in the data directory; after a restart, leasehold_lease_label_lost may omit some Leases", "error", err)
 	}
 	m.unsaved, m.saveFailed = false, err != nil
 }

@@ -188,7 +188,7 @@ var (
 	refusedMetric = prometheus.NewDesc("leasehold_connections_over_limit_total",
 		"Requests whose connection was closed after the response, because the node was at its connection limit.", nil, nil)
 	replacedMetric = prometheus.NewDesc("leasehold_connections_evicted_total",
-		"Connections that were closed to make room for new ones.", nil, nil)
+		"Connections to the API port that were closed to make room for new ones.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.
