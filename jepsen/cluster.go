@@ -89,7 +89,7 @@ func (c *cluster) useEtcd(bed *testbed.Testbed) error {
 
 // remoteCluster connects to a cluster that the harness did not start.
 func remoteCluster(r Remote) (*cluster, error) {
-	c := &cluster{mode: "url", why: "the harness did not start this cluster, and injects no faults"}
+	c := &cluster{mode: "url", why: "no faults are injected into an existing cluster (--url)"}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: r.Insecure}
 	if r.CAFile != "" {
 		pem, err := os.ReadFile(r.CAFile)

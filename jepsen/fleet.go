@@ -52,7 +52,7 @@ func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	r.progress.say("%d hosts connect through %d proxies; %s", h.Hosts, len(options.URLs), bed.Pinning())
+	r.progress.say("%d simulated hosts connect through %d proxies; %s", h.Hosts, len(options.URLs), bed.Pinning())
 
 	hooks.LookEvery = time.Second // a status request hashes all Leases
 	var failed error              // of Strike; the hooks are called one at a time
@@ -73,7 +73,7 @@ func (r *run) withFleet(hooks *nemesis.Hooks, electors *workload.Holders) (func(
 		if !measured {
 			measured = true
 			if usage := fleet.MeasureUsage(ctx, bed.ServerPIDs()); ctx.Err() == nil {
-				r.progress.say("before the first fault: %s", usage)
+				r.progress.say("resource usage before the first fault: %s", usage)
 			}
 		}
 		return settleElectors(ctx)

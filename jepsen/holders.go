@@ -66,7 +66,7 @@ func (s *Spec) validateHolders(require func(ok bool, format string, args ...any)
 	require(len(s.Workloads) == 1, "--workload holders cannot be combined with other workloads")
 	require(s.Remote == nil && s.Former == "" && len(s.Pairs) == 0 && s.Protocol != protocolEtcd,
 		"--workload holders cannot be used with --url, --former-bin, --pair or --protocol etcd")
-	require(s.Interval >= shortestTurn, "--interval: a fault of %v is too short to make an elector lose its Lease; --workload holders needs at least %v", s.Interval, shortestTurn)
+	require(s.Interval >= shortestTurn, "--interval %v is too short for --workload holders: a fault must last at least %v to put a Lease at risk", s.Interval, shortestTurn)
 	require(slices.Contains([]string{"", storeLeasehold, storeEtcd}, h.Store), "--lease-store must be leasehold or etcd, not %q", h.Store)
 	require((h.APIServer == "") == (h.Etcd == ""), "--kube-apiserver and --etcd must be used together")
 	require(h.Store != storeEtcd || h.APIServer != "", "--lease-store etcd needs --kube-apiserver")
@@ -102,7 +102,7 @@ func (s *Spec) diskBytes() int64 {
 // holders prepares the workload holders, and adds its hooks.
 func (r *run) holders(hooks *nemesis.Hooks) (work func(context.Context) error, err error) {
 	bed := r.cluster.bed
-	r.progress.say("%d electors %s", workload.HolderCount(r.spec.Nodes), bed.Route())
+	r.progress.say("%d leader-election clients (electors) connect %s", workload.HolderCount(r.spec.Nodes), bed.Route())
 	holders := workload.NewHolders(workload.HoldersOptions{URL: bed.FrontURL(), CAFile: bed.CAFile(), Token: bed.TokenOf(testbed.Holder),
 		Recorder: r.recorder, Nodes: r.cluster.nodes, Balanced: r.spec.Holders.balanced(), Imbalance: r.spec.Holders.Hosts / 30})
 	hooks.Settle, hooks.Flood, hooks.SilenceDNS = holders.Settle, r.flood, bed.SilenceNameServer
@@ -122,7 +122,7 @@ func (r *run) withDirect(holders *workload.Holders) (func(context.Context) error
 	if err != nil {
 		return nil, err
 	}
-	r.progress.say("%d electors connect without a proxy (leaselock.LoadConfig), and others compete for Leases with leaselock.Lead", len(kubeconfigs))
+	r.progress.say("%d more electors connect directly to the nodes, without a proxy; additional clients compete for Leases using leaselock.Lead", len(kubeconfigs))
 	return func(ctx context.Context) error {
 		group, ctx := errgroup.WithContext(ctx)
 		output, err := bed.StreamClient(ctx, "electors", append([]string{r.spec.Holders.DirectElectors}, kubeconfigs...)...)

@@ -82,7 +82,7 @@ func TrialsEntry(trials []Trial) ledger.Entry {
 	}
 	tally := Sum(trials)
 	entry.Figures = ledger.Figures{ledger.BugsCaught: float64(tally.Caught), ledger.BugsMissed: float64(len(missed))}
-	entry.Sentence = fmt.Sprintf("%d of %d trials caught the seeded bug %s, in %.0f s (median) and at worst %.0f s",
+	entry.Sentence = fmt.Sprintf("%d of %d trials caught the seeded bug %s, after a median of %.0f s and at most %.0f s",
 		tally.Caught, len(trials), trials[0].Bug, tally.Median.Seconds(), tally.Worst.Seconds())
 	if len(missed) > 0 {
 		entry.Verdict = check.Broken

@@ -94,7 +94,7 @@ func some(kinds []string, random *rand.Rand) []string {
 }
 
 func (m Matrix) String() string {
-	return fmt.Sprintf("%d workloads, %d kinds of faults, %d pairs, clusters of %v nodes, for %v", len(m.Workloads), len(m.Singles), len(m.Pairs), m.Sizes, m.Budget)
+	return fmt.Sprintf("%d workloads, %d kinds of faults, %d pairs of faults, cluster sizes %v, time budget %v", len(m.Workloads), len(m.Singles), len(m.Pairs), m.Sizes, m.Budget)
 }
 
 // UsualPairs returns the default pairs of a matrix. Each combines a kind that stops a node or its links with a kind that disturbs the

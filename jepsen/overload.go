@@ -120,7 +120,7 @@ func (h *overloadLog) watchThreads(ctx context.Context, target nemesis.Target) {
 		}
 		for node, earlier := range before {
 			if waited := sums[node] - earlier; waited.Seconds() > tooLong.Seconds()*span.Seconds() {
-				h.note("threads of %s waited %s for a CPU within %s", node, waited.Round(time.Millisecond), span.Round(time.Millisecond))
+				h.note("%s was starved of CPU: its threads waited a total of %s in a period of %s", node, waited.Round(time.Millisecond), span.Round(time.Millisecond))
 			}
 		}
 		before, last = sums, now
@@ -142,7 +142,7 @@ func discountOverload(results []check.Result, all []overload) {
 			}
 			if s, n := overloadBefore(all, f.Time); n > 0 {
 				f.Verdict, explained = check.Invalid, true
-				f.Sentence += fmt.Sprintf("; not counted as a violation because the machine was overloaded (%d times in the previous minute, for example: %s)", n, s.What)
+				f.Sentence += fmt.Sprintf("; not counted as a violation because the machine was overloaded (signs of overload in the previous minute: %d; for example: %s)", n, s.What)
 			}
 		}
 		if explained {

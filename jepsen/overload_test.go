@@ -39,7 +39,7 @@ func TestOverloadVoidsOnlyFindingsAboutTimeLimits(t *testing.T) {
 			assert.Equal(t, c.want, results[0].Verdict)
 			assert.Equal(t, c.want, results[0].Findings[0].Verdict)
 			if c.want == check.Invalid {
-				assert.Contains(t, results[0].Findings[0].Sentence, "overloaded (1 times in the previous minute, for example: it slept)")
+				assert.Contains(t, results[0].Findings[0].Sentence, "overloaded (signs of overload in the previous minute: 1; for example: it slept)")
 			}
 		})
 	}

@@ -106,7 +106,7 @@ func (p *progress) clock(now time.Time) string {
 func (p *progress) tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.write(fmt.Sprintf("%s  %d ok, %d rejected, %d unknown, %d in flight, %d watches  leader %s (term %d)  faults so far %d, active: %s",
+	p.write(fmt.Sprintf("%s  requests: %d ok, %d rejected, %d outcome unknown, %d in flight, %d watches  leader %s (term %d)  faults so far %d, active: %s",
 		p.clock(time.Now()), p.ended[history.OK], p.ended[history.Fail], p.ended[history.Info], p.open,
 		len(p.streams), cmp.Or(p.leader, "?"), p.term, p.faults, cmp.Or(strings.Join(p.active, " "), "none")))
 }

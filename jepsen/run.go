@@ -87,7 +87,7 @@ func Run(ctx context.Context, spec Spec, options Options) (Outcome, error) {
 	if err := report.WriteFile(dir, historyFile, func(out io.Writer) error { return r.do(ctx, out) }); err != nil {
 		return outcome, fmt.Errorf("run %s: %w", filepath.Base(dir), err)
 	}
-	r.progress.say("checking %d lines of history", r.lines)
+	r.progress.say("checking the recorded history (%d lines)", r.lines)
 	r.Mode, r.Why, r.Nodes, r.Version, r.Exits = r.cluster.mode, r.cluster.why, r.cluster.nodes, r.cluster.version, r.cluster.exits
 	r.Publishes, r.Harness = r.identities != nil, environment(spec.Binary, r.Version)
 	if err := report.WriteJSON(dir, factsFile, r.facts); err != nil {

@@ -32,7 +32,7 @@ func (t Trial) String() string {
 	if !t.Caught {
 		return fmt.Sprintf("MISSED  %-26s seed %d: not detected in %d runs and %.0f s; last result: %s", t.Bug, t.Seed, t.Runs, t.Took.Seconds(), t.Sentence)
 	}
-	return fmt.Sprintf("caught  %-26s seed %d: %.0f s, %d runs: %s", t.Bug, t.Seed, t.Took.Seconds(), t.Runs, t.Sentence)
+	return fmt.Sprintf("caught  %-26s seed %d: detected in %.0f s and %d runs: %s", t.Bug, t.Seed, t.Took.Seconds(), t.Runs, t.Sentence)
 }
 
 // Tally sums up several trials of one bug. Median and Worst are the durations of those that caught it, or 0 if none did.

@@ -87,7 +87,7 @@ func (s *Spec) Validate() error {
 		case err != nil && errInTurns != nil:
 			require(false, "--nemesis: unknown fault %q; run jepsen kinds to list the faults", name)
 		case s.holds():
-			require(errInTurns == nil, "--nemesis: %q cannot be used with --workload holders; run jepsen kinds to list the faults that can", name)
+			require(errInTurns == nil, "--nemesis: %q cannot be used with --workload holders; run jepsen kinds to list the supported faults", name)
 		default:
 			require(err == nil, "--nemesis: %q needs --workload holders", name)
 		}

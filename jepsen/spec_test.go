@@ -104,7 +104,7 @@ func TestHoldersRejectWhatWouldShowNothing(t *testing.T) {
 		"holders cannot be combined":          func(s *Spec) { s.Workloads = append(s.Workloads, "register") },
 		`"kill-all" cannot be used with`:      func(s *Spec) { s.Nemesis = []string{"kill-all"} },
 		`"one-node" needs --workload holders`: func(s *Spec) { s.Workloads = []string{"mixed"} },
-		"too short to make an elector lose":   func(s *Spec) { s.Interval = 5 * time.Second },
+		"is too short for --workload holders": func(s *Spec) { s.Interval = 5 * time.Second },
 		"etcd needs --kube-apiserver":         func(s *Spec) { s.Holders.Store = "etcd" },
 		"--kube-apiserver and --etcd must":    func(s *Spec) { s.Holders.APIServer = "kube-apiserver" },
 		`leasehold or etcd, not "redis"`:      func(s *Spec) { s.Holders.Store = "redis" },

@@ -48,7 +48,7 @@ func judgeTraffic(spec *Spec, h *history.History) check.Result {
 	uncovered := t.noQuorum + t.stalled
 	period := t.covered + uncovered
 	result := check.Result{Checker: "traffic", Judges: []string{"validity"}, Verdict: check.Pass, Checked: t.writes,
-		Note: fmt.Sprintf("no write was acknowledged for %.1f of the %.1f s of faults, including %.1f s in which a majority of nodes had no fault",
+		Note: fmt.Sprintf("no write was acknowledged for %.1f s of the %.1f s test period (for %.1f s of that time, a majority of nodes had no fault)",
 			uncovered.Seconds(), period.Seconds(), t.stalled.Seconds())}
 
 	var reason string
@@ -59,7 +59,7 @@ func judgeTraffic(spec *Spec, h *history.History) check.Result {
 	case !spec.holds() && uncovered.Seconds() > mostUncovered*max(period, spec.Duration-spec.Calm).Seconds():
 		reason = result.Note + "; lower --overlap, or use a less busy machine"
 	case t.writes < least:
-		reason = fmt.Sprintf("only %d writes were acknowledged in the %.1f s of faults, but this --rate requires at least %d", t.writes, period.Seconds(), least)
+		reason = fmt.Sprintf("too little traffic: only %d writes were acknowledged in the %.1f s test period, but at least %d are expected at this --rate", t.writes, period.Seconds(), least)
 	default:
 		return result
 	}

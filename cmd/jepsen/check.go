@@ -9,7 +9,7 @@ import (
 func checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check RUN_DIR",
-		Short: "Check a recorded history again with the current checkers",
+		Short: "Check the recorded operations of an earlier run again, with this version's checks",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			outcome, err := jepsen.Rejudge(args[0])

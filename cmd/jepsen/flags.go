@@ -29,23 +29,23 @@ type runFlags struct {
 func (f *runFlags) add(c *cobra.Command) {
 	s := &f.spec
 	flags := c.Flags()
-	flags.DurationVar(&s.Duration, "time-limit", time.Minute, "how long clients run under faults, before the faults are healed and the history is checked")
+	flags.DurationVar(&s.Duration, "time-limit", time.Minute, "how long to inject faults while clients run; the recorded operations are checked afterwards")
 	flags.DurationVar(&s.Interval, "interval", 5*time.Second, "how long a fault lasts on average")
 	flags.Float64Var(&s.Overlap, "overlap", 2, "how many faults are active at once, on average")
 	flags.StringVar(&s.Protocol, "protocol", "http", "how clients reach Leases: http (the Lease API) or etcd (the etcd port, with the calls of a kube-apiserver)")
 	flags.IntVar(&s.Nodes, "nodes", 3, "size of the cluster")
 	flags.Float64Var(&s.Rate, "rate", 500, "operations per second across all clients")
 	flags.IntVar(&s.Clients, "clients", 30, "number of concurrent clients")
-	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "electors use client-go's default lease duration, renew deadline and retry period (15 s, 10 s, 2 s) instead of 9 s, 5 s, 1 s")
-	flags.Uint64Var(&s.Seed, "seed", 1, "seed of all random choices")
-	flags.StringVar(&s.Mode, "mode", "auto", "where nodes run: root (a network namespace and a disk image for each node), userns (network namespaces without root), proxy (loopback proxies; needs no privileges), auto (the first of them that this machine allows)")
-	flags.StringVar(&s.Former, "former-bin", "", "server binary of an earlier version that all nodes start with, for the upgrade fault")
-	flags.StringVar(&s.Binary, "bin", "", "server binary (default leasehold in the same directory as jepsen)")
+	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "run leader-election clients with client-go's default lease duration, renew deadline and retry period (15 s, 10 s, 2 s) instead of 9 s, 5 s, 1 s")
+	flags.Uint64Var(&s.Seed, "seed", 1, "random seed for the faults and the clients' operations")
+	flags.StringVar(&s.Mode, "mode", "auto", "how nodes are isolated: root (a network namespace and a disk image for each node), userns (network namespaces without root), proxy (loopback proxies; needs no privileges), auto (the first of these modes that works on this machine)")
+	flags.StringVar(&s.Former, "former-bin", "", "older leasehold binary that all nodes start with; the upgrade fault replaces it with --bin")
+	flags.StringVar(&s.Binary, "bin", "", "leasehold binary to test (default: the one in the same directory as jepsen)")
 	flags.StringArrayVar(&s.Flags, "serve-flag", nil, "extra flag for each node, such as --snapshot-bytes=1048576; may be repeated")
 	flags.StringArrayVar(&s.Env, "env", nil, "extra NAME=VALUE in each node's environment; may be repeated")
 	flags.DurationVar(&s.RoundTrip, "round-trip", 0, "round-trip latency between any two nodes, to simulate distant sites")
 	flags.StringVar(&f.store, "out", "store", "results directory, with a subdirectory for each run")
-	flags.StringVar(&f.ledger, "ledger", "", "ledger.jsonl to which the run is added; LEDGER.md is generated in the same directory")
+	flags.StringVar(&f.ledger, "ledger", "", "append the result to this ledger.jsonl (the record of all runs), and regenerate the summary LEDGER.md next to it")
 	flags.BoolVar(&f.keep, "keep-data", false, "keep the nodes' data directories even if the run passes")
 	flags.BoolVar(&f.debug, "debug", false, "log what the harness does")
 }
@@ -53,10 +53,10 @@ func (f *runFlags) add(c *cobra.Command) {
 // addRemote adds the flags for a cluster that this program does not start.
 func (f *runFlags) addRemote(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringSliceVar(&f.remote.URLs, "url", nil, "test the cluster at these URLs, one for each node, instead of starting one; no faults are injected into its nodes")
+	flags.StringSliceVar(&f.remote.URLs, "url", nil, "URLs of the nodes of an existing cluster to test, without faults, instead of starting a new cluster")
 	flags.StringVar(&f.token, "token-file", "", "file with the bearer token for --url (or JEPSEN_TOKEN)")
 	flags.StringVar(&f.remote.CAFile, "ca-file", "", "PEM file with the CA certificates for verifying --url (default the system's CAs)")
-	flags.BoolVar(&f.remote.Insecure, "insecure-skip-tls-verify", false, "accept any certificate from --url")
+	flags.BoolVar(&f.remote.Insecure, "insecure-skip-tls-verify", false, "do not verify the TLS certificates of the --url servers")
 }
 
 // complete reads the token, finds the binaries and makes their paths absolute. It returns an error for flags that exclude each other.

@@ -12,7 +12,7 @@ import (
 func kindsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "kinds",
-		Short: "List all kinds of faults",
+		Short: "List the faults that --nemesis can inject",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 4, 2, ' ', 0)
@@ -20,7 +20,7 @@ func kindsCommand() *cobra.Command {
 			for _, k := range nemesis.Kinds() {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", k.Name, k.Family, k.Does)
 			}
-			fmt.Fprintln(w, "\t\t\nFOR --workload holders\tSET\tWHAT IT DOES")
+			fmt.Fprintln(w, "\t\t\nKIND (--workload holders)\tFAULT SET\tWHAT IT DOES")
 			for _, k := range nemesis.Turns() {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", k.Name, k.Set(), k.Does)
 			}

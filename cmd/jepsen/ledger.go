@@ -17,7 +17,7 @@ func ledgerCommand() *cobra.Command {
 	var dir, store string
 	command := &cobra.Command{
 		Use:   "ledger",
-		Short: "Generate LEDGER.md, or verify the ledger",
+		Short: "Summarize the runs recorded in ledger.jsonl as LEDGER.md, or verify both files",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !verify && force {
@@ -30,11 +30,11 @@ func ledgerCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "LEDGER.md matches all %d ledger entries; %d run histories are unchanged, and %d are no longer in --store\n", v.Lines, v.Histories, v.Gone)
+			fmt.Fprintf(cmd.OutOrStdout(), "LEDGER.md matches all %d entries of ledger.jsonl. %d history files match their recorded hashes, and %d are no longer in the --store directory.\n", v.Lines, v.Histories, v.Gone)
 			return nil
 		},
 	}
-	command.Flags().BoolVar(&verify, "verify", false, "check that the entries are valid, LEDGER.md is current and the histories in --store are unchanged")
+	command.Flags().BoolVar(&verify, "verify", false, "check that ledger.jsonl is valid, LEDGER.md is up to date, and the history files in --store match their recorded hashes")
 	command.Flags().BoolVar(&force, "force", false, "replace LEDGER.md even if jepsen did not generate it")
 	command.Flags().StringVar(&dir, "dir", "jepsen", "directory that contains ledger.jsonl and LEDGER.md")
 	command.Flags().StringVar(&store, "store", "store", "results directory, with a subdirectory for each run")
@@ -53,7 +53,7 @@ func checkLedger(path string) error {
 		return fmt.Errorf("--ledger: %w", err)
 	}
 	if jepsen.NewEntry("", time.Time{}, 0).Dirty {
-		fmt.Fprintf(os.Stderr, "%s will not count this run: commit all changes, including the ledger files, and rebuild\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "%s will omit this run because jepsen was built with uncommitted changes. Commit them, including the ledger files, and rebuild.\n", ledger.Page)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func record(path string, entry ledger.Entry) error {
 		return nil
 	}
 	if entry.Release == "" {
-		fmt.Fprintf(os.Stderr, "%s does not count this run: only runs of Leasehold built by make from a clean checkout of this repository count\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "%s omits this run: it includes only runs of a Leasehold binary that make built from a clean checkout of this repository\n", ledger.Page)
 	}
 	return ledger.Append(path, entry)
 }

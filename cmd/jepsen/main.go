@@ -62,7 +62,7 @@ func rootCommand() *cobra.Command {
 		Short: "Inject faults into a Leasehold cluster, and check what its clients saw",
 		Long: `Inject faults into a Leasehold cluster, and check what its clients saw.
 
-Exit codes: 0 pass, 1 a guarantee was violated, 2 unknown, 3 the run is invalid and proves nothing, 4 the command failed.`,
+Exit codes: 0 pass, 1 a guarantee was violated, 2 unknown (the checks were inconclusive), 3 invalid (the run tested too little), 4 the command failed.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

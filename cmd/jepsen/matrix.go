@@ -20,7 +20,7 @@ func matrixCommand() *cobra.Command {
 	m := jepsen.Matrix{}
 	command := &cobra.Command{
 		Use:   "matrix",
-		Short: "Run combinations of workloads, faults, pairs of faults and cluster sizes for a given time",
+		Short: "Test one combination of workload, faults and cluster size after another, for a given time",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.complete("leasehold"); err != nil {
@@ -47,7 +47,7 @@ func matrixCommand() *cobra.Command {
 	flags.BoolVar(&keepGoing, "keep-going", false, "continue after a run that violated a guarantee or could not be checked")
 	flags.StringSliceVar(&m.Workloads, "workload", jepsen.Workloads(), "workloads to cycle through")
 	flags.StringSliceVar(&m.Singles, "nemesis", nil, "kinds of faults to cycle through (default all)")
-	flags.StringSliceVar(&m.Pairs, "pair", nil, "pairs of faults to cycle through, as kind+kind (default a built-in list)")
+	flags.StringSliceVar(&m.Pairs, "pair", nil, "pairs of simultaneous faults to cycle through, each as kind+kind (default a built-in list)")
 	flags.IntSliceVar(&m.Sizes, "sizes", []int{3, 5}, "cluster sizes to cycle through")
 	return command
 }
@@ -66,7 +66,7 @@ func runMatrix(cmd *cobra.Command, f *runFlags, m jepsen.Matrix, keepGoing bool)
 			break
 		}
 		runs++
-		fmt.Fprintf(cmd.OutOrStdout(), "\nrun %d: %s under %s, %d nodes, seed %d\n", runs, strings.Join(spec.Workloads, ","),
+		fmt.Fprintf(cmd.OutOrStdout(), "\nrun %d: workload %s, faults %s, %d nodes, seed %d\n", runs, strings.Join(spec.Workloads, ","),
 			strings.Join(spec.Faults(), ","), spec.Nodes, spec.Seed)
 		err := f.runOne(cmd, ledger.Matrix, spec)
 		if errors.Is(err, nemesis.ErrUnsupported) {
@@ -94,9 +94,9 @@ func runMatrix(cmd *cobra.Command, f *runFlags, m jepsen.Matrix, keepGoing bool)
 		}
 	}
 	if runs == 0 && impossible != nil {
-		return fmt.Errorf("none of the matrix's faults can be injected: %w", impossible)
+		return fmt.Errorf("none of the selected faults can be injected: %w", impossible)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "\nmatrix finished in %v: %d passed, %d broke a guarantee, %d unknown, %d invalid, %d failed with an error\n", time.Since(began).Round(time.Second),
+	fmt.Fprintf(cmd.OutOrStdout(), "\nmatrix finished in %v: %d passed, %d broke a guarantee, %d unknown (inconclusive), %d invalid (tested too little), %d failed with an error\n", time.Since(began).Round(time.Second),
 		tally[check.Pass], tally[check.Broken], tally[check.Unknown], tally[check.Invalid], undone)
 	if undone > 0 {
 		worst = check.Worse(worst, check.Invalid)

@@ -14,7 +14,7 @@ func minimizeCommand() *cobra.Command {
 	var tries int
 	command := &cobra.Command{
 		Use:   "minimize RUN_DIR",
-		Short: "Reduce a run that violated a guarantee to fewer faults and clients",
+		Short: "Repeat a failed run with fewer faults and clients, to find the smallest run that still fails",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spec, err := jepsen.ReadSpec(args[0])
@@ -33,12 +33,12 @@ func minimizeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "smallest failing configuration after %d runs: workload %s under %s, %d clients, schedule entries %v\n", m.Runs, strings.Join(m.Spec.Workloads, ","),
+			fmt.Fprintf(cmd.OutOrStdout(), "smallest failing configuration after %d runs: workload %s, faults %s, %d clients, entries %v of the original fault schedule\n", m.Runs, strings.Join(m.Spec.Workloads, ","),
 				strings.Join(m.Spec.Faults(), ","), m.Spec.Clients, m.Spec.Only)
 			return printOutcome(cmd, m.Outcome)
 		},
 	}
-	command.Flags().IntVar(&tries, "tries", 3, "number of attempts before a smaller run counts as passing")
+	command.Flags().IntVar(&tries, "tries", 3, "how many times to try each smaller configuration before concluding that it does not fail")
 	command.Flags().StringVar(&f.token, "token-file", "", "file with the bearer token, if the run used --url (or JEPSEN_TOKEN)")
 	command.Flags().StringVar(&f.store, "out", "store", "results directory, with a subdirectory for each run")
 	return command

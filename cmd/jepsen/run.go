@@ -20,7 +20,7 @@ func runCommand() *cobra.Command {
 	var f runFlags
 	command := &cobra.Command{
 		Use:   "run",
-		Short: "Run a cluster under faults and check its history",
+		Short: "Start a cluster, inject faults, and check the responses that clients got",
 		Example: `  jepsen run --workload mixed --nemesis kill,partition,pause --time-limit 60s
   jepsen run --workload register --pair pause-leader+partition-one-way --seed 7
   jepsen run --protocol etcd --nemesis kill,partition,pause
@@ -48,8 +48,8 @@ func runCommand() *cobra.Command {
 	f.add(command)
 	f.addRemote(command)
 	f.addHolders(command)
-	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "client workloads: "+strings.Join(jepsen.Workloads(), ", ")+"; or holders, which cannot be combined with others")
-	command.Flags().StringSliceVar(&f.spec.Nemesis, "nemesis", nil, "kinds or families of faults, each on its own schedule; none by default (jepsen kinds lists them)")
+	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "client workloads: "+strings.Join(jepsen.Workloads(), ", ")+"; or holders on its own, which checks that elected leaders keep their Leases during faults")
+	command.Flags().StringSliceVar(&f.spec.Nemesis, "nemesis", nil, "faults to inject, by kind or family as listed by jepsen kinds; each is scheduled independently (default none)")
 	command.Flags().StringSliceVar(&f.spec.Pairs, "pair", nil, "two kinds of faults that start together, as kind+kind")
 	return command
 }

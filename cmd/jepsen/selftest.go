@@ -23,7 +23,7 @@ func selftestCommand() *cobra.Command {
 	var patience float64
 	command := &cobra.Command{
 		Use:   "selftest",
-		Short: "Check that the harness detects each bug that is seeded into an instrumented server",
+		Short: "Check that jepsen detects each deliberate (seeded) bug in a test build of the server",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if seeds < 1 {
@@ -49,10 +49,10 @@ func selftestCommand() *cobra.Command {
 		},
 	}
 	f.add(command)
-	command.Flags().StringSliceVar(&names, "bug", nil, "seeded bugs to test (default all except those that need --slow)")
+	command.Flags().StringSliceVar(&names, "bug", nil, "names of the deliberate bugs to test (default all except those that need --slow)")
 	command.Flags().IntVar(&seeds, "seeds", 1, "number of random seeds, counted up from --seed; each bug must be caught with every seed")
 	command.Flags().BoolVar(&slow, "slow", false, "also try the bugs that take minutes to catch")
-	command.Flags().Float64Var(&patience, "patience", 1, "multiplier for each bug's time limit, for a busy machine")
+	command.Flags().Float64Var(&patience, "patience", 1, "multiply the time allowed for catching each bug by this factor; raise it on a busy machine")
 	return command
 }
 
@@ -60,10 +60,10 @@ func selftestCommand() *cobra.Command {
 func instrumented(binary string) error {
 	out, err := exec.Command(binary, "version").CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("%s version: %w: %s", binary, err, out)
+		return fmt.Errorf("failed to run `%s version`: %w: %s", binary, err, out)
 	}
 	if !strings.Contains(string(out), "instrumented") {
-		return fmt.Errorf("%s has no seeded bugs: build it with make instrumented", binary)
+		return fmt.Errorf("%s is not a test build with deliberate bugs: build one with `make instrumented`", binary)
 	}
 	return nil
 }
@@ -110,9 +110,9 @@ func selftest(cmd *cobra.Command, f *runFlags, bugs []jepsen.Bug, seeds int) err
 		}
 		row := jepsen.Sum(trials)
 		caught += row.Caught
-		fmt.Fprintf(&table, "%-26s %3d of %-3d  median %3.0f s  worst %3.0f s  limit %.0f s\n", bug.Name, row.Caught, seeds, row.Median.Seconds(), row.Worst.Seconds(), bug.Within.Seconds())
+		fmt.Fprintf(&table, "%-26s %3d of %-3d detected, time to detect: median %3.0f s  worst %3.0f s  limit %.0f s\n", bug.Name, row.Caught, seeds, row.Median.Seconds(), row.Worst.Seconds(), bug.Within.Seconds())
 	}
-	fmt.Fprintf(out, "\n%s%d of %d seeded bugs caught; without them the same %d runs broke no guarantee\n", table.String(), caught, len(bugs)*seeds, len(bugs))
+	fmt.Fprintf(out, "\n%s%d of %d seeded bugs caught; the %d control runs without bugs broke no guarantee\n", table.String(), caught, len(bugs)*seeds, len(bugs))
 	if caught < len(bugs)*seeds {
 		return verdictError{check.Broken}
 	}

@@ -36,11 +36,11 @@ func simCommand() *cobra.Command {
 		Use:   "sim",
 		Short: "Run a cluster in simulated time, hundreds of times faster than real time",
 		Long: "Run nodes, clients and faults in this process, on a simulated clock, and check what clients saw.\n" +
-			"Simulated time is divided into independent runs of an hour (--bubble). A run that fails prints its seed:\n" +
-			"jepsen sim --seed N --hours 1 repeats its faults.\n\n" +
-			"With --seeds, run short trials of Raft and the state machine instead: a few seconds of frequent faults each, without HTTP, some on real files.\n" +
-			"A trial that fails prints its seed and keeps its trace: jepsen sim --seed N --seeds 1 repeats its fault schedule.\n" +
-			"With --move too, each trial migrates Leases from a model of etcd to the cluster and rolls back.",
+			"There are two modes. By default, --hours of simulated time are split into independent one-hour runs.\n" +
+			"A failed run prints its random seed N. To repeat its faults: jepsen sim --seed N --hours 1\n\n" +
+			"With --seeds COUNT, run COUNT short trials instead. Each tests Raft and the state machine, without HTTP, under a few seconds of frequent faults.\n" +
+			"A failed trial prints its random seed N and saves a trace. To repeat its faults: jepsen sim --seed N --seeds 1\n" +
+			"Add --move to make each trial migrate Leases from a simulated etcd to the cluster, and back.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkLedger(ledgerPath); err != nil {
@@ -70,17 +70,17 @@ func simCommand() *cobra.Command {
 		},
 	}
 	flags := command.Flags()
-	flags.Uint64Var(&o.Seed, "seed", 1, "seed of the first run, from which the other seeds are derived")
+	flags.Uint64Var(&o.Seed, "seed", 1, "random seed of the first run, from which the other seeds are derived")
 	flags.Float64Var(&o.Hours, "hours", 24, "simulated hours")
-	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "simulated duration of each run")
-	flags.IntVar(&o.Nodes, "nodes", 0, "size of the cluster; 0 lets the seed decide between 3 and 5")
+	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "split --hours into independent runs of this simulated duration")
+	flags.IntVar(&o.Nodes, "nodes", 0, "size of the cluster; 0 picks 3, or sometimes 5, at random")
 	flags.Float64Var(&o.Rate, "rate", sim.DefaultRate, "operations per simulated second")
 	flags.BoolVar(&o.KeepGoing, "keep-going", false, "do not stop at the first failure")
 	flags.StringVar(&out, "out", "store/sim", "directory for histories and logs of failures")
-	flags.StringVar(&ledgerPath, "ledger", "", "ledger.jsonl to which the simulation is added; LEDGER.md is generated in the same directory")
+	flags.StringVar(&ledgerPath, "ledger", "", "append the result to this ledger.jsonl (the record of all runs), and regenerate the summary LEDGER.md next to it")
 	flags.BoolVar(&histories, "histories", false, "keep the history and logs of every run, not only of failed ones")
-	flags.IntVar(&o.Seeds, "seeds", 0, "run this many short trials, with seeds counted up from --seed, instead of --hours")
-	flags.BoolVar(&o.Move, "move", false, "with --seeds: run trials of the live migration between a model of etcd and the cluster")
+	flags.IntVar(&o.Seeds, "seeds", 0, "instead of simulating --hours, run this many short trials, each with the next random seed from --seed on")
+	flags.BoolVar(&o.Move, "move", false, "with --seeds: in each trial, migrate Leases from a simulated etcd to the cluster, and back")
 	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "number of worker processes that run trials in parallel")
 	flags.StringVar(&scratch, "worker", "", "run as a worker process, with this scratch directory")
 	flags.Lookup("worker").Hidden = true
@@ -103,7 +103,7 @@ func runSim(ctx context.Context, stdout io.Writer, run func(context.Context, sim
 		}
 	}
 	for _, state := range slices.Sorted(maps.Keys(r.Reached)) {
-		fmt.Fprintf(stdout, "%7d seeds reached: %s\n", r.Reached[state], state)
+		fmt.Fprintf(stdout, "%7d trials reached the state: %s\n", r.Reached[state], state)
 	}
 	fmt.Fprintln(stdout, r.Sentence)
 	return errorUnlessPass(r.Verdict)
@@ -124,7 +124,7 @@ func simulation(began time.Time, o sim.Options, r sim.Result) ledger.Entry {
 }
 
 func printProgress(stderr io.Writer, o sim.Options, b sim.Bubble, r sim.Result) {
-	fmt.Fprintf(stderr, "%s of %s simulated, %s: seed %d, %d nodes: %s in %s\n", r.Simulated.Round(time.Minute),
+	fmt.Fprintf(stderr, "simulated %s of %s in %s of real time; last run (seed %d, %d nodes): %s, took %s\n", r.Simulated.Round(time.Minute),
 		time.Duration(o.Hours*float64(time.Hour)).Round(time.Minute), r.Took.Round(time.Second), b.Seed, b.Nodes, b.Report.Verdict, b.Took.Round(100*time.Millisecond))
 }
 

@@ -146,7 +146,7 @@ func (p *workerPool) add(b sim.Bubble) {
 		}
 	}
 	if p.result.Bubbles%1000 == 0 {
-		fmt.Fprintf(p.stderr, "%d of %d seeds, %d failed\n", p.result.Bubbles, p.options.Seeds, len(p.result.Failures))
+		fmt.Fprintf(p.stderr, "%d of %d trials finished, %d failed\n", p.result.Bubbles, p.options.Seeds, len(p.result.Failures))
 	}
 }
 
@@ -171,7 +171,7 @@ func work(ctx context.Context, stdout io.Writer, o sim.Options, scratch string) 
 	defer trace.Close()
 	debug.SetGCPercent(1000) // the heap of a trial is small
 	debug.SetTraceback("all")
-	hung := time.AfterFunc(standstill, func() { panic("simulated time stands still") })
+	hung := time.AfterFunc(standstill, func() { panic("the trial hung: simulated time stands still") })
 	defer hung.Stop()
 	var failure error
 	o.Scratch, o.Trace = scratch, trace

@@ -43,7 +43,7 @@ func TestTrialsRunInWorkers(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out")
 	said, code := runTrials(t, "--seeds", "3", "--out", out)
 	assert.Zero(t, code)
-	assert.Contains(t, said, "seeds reached: command repeated in the log\n")
+	assert.Contains(t, said, "trials reached the state: command repeated in the log\n")
 	assert.Contains(t, said, "PASS 3 seeds")
 	assert.NoDirExists(t, out)
 }

@@ -26,14 +26,14 @@ func judgeContenders(r *reporter, tenures []history.Event) Result {
 				r.broke("E2", proof, "two leaders overlapped: the leaselock.Lead callback of %s started at %s, before the callback of %s returned", t.Holder, seconds(line.Time), former.Tenure.Holder)
 			}
 			if t.Token <= former.Tenure.Token {
-				r.broke("E2", proof, "%s got fencing token %d, which is not higher than the previous token %d", t.Holder, t.Token, former.Tenure.Token)
+				r.broke("E2", proof, "the fencing token did not increase: %s got token %d, and the previous holder had %d", t.Holder, t.Token, former.Tenure.Token)
 			}
 		}
 		last[t.Key] = line
 	}
 	if r.result.Checked == 0 {
-		r.invalid("no Lease was handed over between callers of leaselock.Lead, so handovers were not checked")
+		r.invalid("leaselock.Lead was not checked: leadership never passed from one of its callers to another")
 	}
-	r.result.Note = fmt.Sprintf("%d handovers between callbacks of leaselock.Lead", r.result.Checked)
+	r.result.Note = fmt.Sprintf("leadership passed %d times from one caller of leaselock.Lead to another", r.result.Checked)
 	return r.done()
 }

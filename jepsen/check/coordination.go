@@ -48,9 +48,9 @@ func judgeCoordination(l *log) Result {
 		}
 	}
 	if len(perKey) > 0 && calm == 0 {
-		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: no Lease had more than %s without faults or candidate changes", length(int64(l.options.Coordination)))
+		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: it needs a period of more than %s without faults or changes to a Lease's candidates, and the run had none", length(int64(l.options.Coordination)))
 	}
-	r.result.Note = english.Number(calm) + " periods without faults or candidate changes were checked"
+	r.result.Note = english.Number(calm) + " stable periods (no faults, same LeaseCandidates) were checked"
 	return r.done()
 }
 
@@ -73,7 +73,7 @@ func (c *coordinated) judgeVersions(events []*history.Event) {
 		if e.deleted {
 			for _, name := range slices.Sorted(maps.Keys(stood)) {
 				if s := c.settled(events, name, e.seen); s != nil && s.Type == history.Stand {
-					c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "Lease %s was deleted in revision %d although %q was a candidate for it", c.key, e.Revision, name)
+					c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "Lease %s was wrongly deleted in revision %d: it still had the candidate %q", c.key, e.Revision, name)
 					break
 				}
 			}
@@ -84,13 +84,13 @@ func (c *coordinated) judgeVersions(events []*history.Event) {
 		c.result.Checked++
 		if !e.prev.exists() || e.prev.Holder != e.Holder {
 			if s := c.settled(events, e.Holder, e.seen); s != nil && s.Type == history.Leave {
-				c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "candidate %q was elected holder of Lease %s in revision %d, %s after the candidate stopped", e.Holder, c.key, e.Revision, length(e.seen-s.Standing.At))
+				c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "a stopped candidate was elected: %q became the holder of Lease %s in revision %d, %s after it had stopped", e.Holder, c.key, e.Revision, length(e.seen-s.Standing.At))
 				continue
 			}
 		}
 		// A candidate reports that it stands soon after it created its LeaseCandidate.
 		if at, ok := stood[e.Holder]; !ok || at > e.seen+int64(c.options.Coordination) {
-			c.broke("C1", e.proof(), "%q holds Lease %s at revision %d but was not a candidate for it", e.Holder, c.key, e.Revision)
+			c.broke("C1", e.proof(), "a non-candidate was elected: %q holds Lease %s at revision %d, but had no LeaseCandidate for that Lease", e.Holder, c.key, e.Revision)
 		}
 	}
 }
@@ -168,13 +168,13 @@ func (c *coordinated) judgeHolders(s stablePeriod) {
 		proof := between(s.from, until, line, s.line).about(c.key)
 		switch {
 		case holder == "":
-			c.broke("C3", proof, "Lease %s has no holder although %s is a candidate, after %s without faults or candidate changes", c.key, right, length(until-s.from))
+			c.broke("C3", proof, "no holder was elected for Lease %s: candidate %s should have been (no faults or candidate changes for %s)", c.key, right, length(until-s.from))
 			return
 		case until-since > renewedWithin:
-			c.broke("C3", proof, "%s has not renewed Lease %s for %s, although %s is a candidate, after %s without faults or candidate changes", holder, c.key, length(until-since), right, length(until-s.from))
+			c.broke("C3", proof, "candidate %s should have taken over Lease %s: the holder %s has not renewed it for %s (no faults or candidate changes for %s)", right, c.key, holder, length(until-since), length(until-s.from))
 			return
 		case holder != right:
-			c.broke("C2", proof, "%s holds Lease %s instead of %s, the candidate with the lowest versions, after %s without faults or candidate changes", holder, c.key, right, length(until-s.from))
+			c.broke("C2", proof, "the wrong candidate was elected: %s holds Lease %s, but %s has the lowest emulation and binary versions (no faults or candidate changes for %s)", holder, c.key, right, length(until-s.from))
 			return
 		}
 		at = until

@@ -27,8 +27,7 @@ func (c *linearizability) reportDeposed(op *operation) {
 		return // it leads again, and the time of its election is unknown
 	}
 	c.deposed[led] = true
-	c.broke("D3", op.proof(last.Index, next.Index), "deposed leader %s (term %d) sent a stale response to %s, although %s was the leader of term %d by %s",
-		op.Node, last.Sample.Term, op, next.Node, next.Sample.Term, seconds(next.Time))
+	c.broke("D3", op.proof(last.Index, next.Index), "stale read from a former leader: %s (leader in term %d) responded to %s, although %s had become leader in term %d no later than %s", op.Node, last.Sample.Term, op, next.Node, next.Sample.Term, seconds(next.Time))
 }
 
 // leaderChanged reports whether leadership ever moved to another node.

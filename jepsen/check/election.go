@@ -25,11 +25,11 @@ func judgeElections(l *log) Result {
 		}
 		switch before, proof := e.prev, e.proof().and(e.prev); {
 		case e.writer != nil && e.Holder != before.Holder && e.writer.Request.RevisionNumber() != before.Revision:
-			r.broke("E1", proof, "the holder of Lease %s changed from %q to %q in %s, but that write was not conditional on the previous resourceVersion %d", e.Key, before.Holder, e.Holder, e, before.Revision)
+			r.broke("E1", proof, "unsafe change of holder: Lease %s passed from %q to %q in %s, by a write that did not specify the previous resourceVersion %d", e.Key, before.Holder, e.Holder, e, before.Revision)
 		case e.Transitions < before.Transitions:
-			r.broke("E1", proof, "leaseTransitions of %s decreased from %d to %d in %s: %q overwrote a takeover by %q", e.Key, before.Transitions, e.Transitions, e, e.Holder, before.Holder)
+			r.broke("E1", proof, "a takeover was overwritten: leaseTransitions of %s decreased from %d to %d in %s, which made %q the holder in place of %q", e.Key, before.Transitions, e.Transitions, e, e.Holder, before.Holder)
 		case takeover && e.Transitions != before.Transitions+1:
-			r.broke("E1", proof, "%q took over Lease %s from %q in %s, but leaseTransitions went from %d to %d instead of increasing by one", e.Holder, e.Key, before.Holder, e, before.Transitions, e.Transitions)
+			r.broke("E1", proof, "wrong leaseTransitions: %q took over Lease %s from %q in %s, but the count went from %d to %d instead of increasing by one", e.Holder, e.Key, before.Holder, e, before.Transitions, e.Transitions)
 		case !takeover && e.Transitions != before.Transitions:
 			r.broke("E1", proof, "leaseTransitions of %s changed from %d to %d in %s without a new holder", e.Key, before.Transitions, e.Transitions, e)
 		}
@@ -87,7 +87,7 @@ func judgeTenures(l *log) Result {
 		}
 	}
 	var worst int64
-	r.result.Note = "no two electors ever overlapped"
+	r.result.Note = "no two clients ever acted as the holder of one Lease at the same time"
 	for _, key := range slices.Sorted(maps.Keys(perKey)) {
 		beliefs := perKey[key]
 		r.testedIf(len(beliefs) > 1, "E2")
@@ -104,11 +104,11 @@ func judgeTenures(l *log) Result {
 				}
 				if overlap > worst {
 					worst = overlap
-					r.result.Note = "longest overlap of two holders: " + length(worst) + ", between " + a.holder + " and " + b.holder + " on " + key + " at " + seconds(b.from)
+					r.result.Note = "longest time that two clients both acted as the holder: " + length(worst) + ", between " + a.holder + " and " + b.holder + " for Lease " + key + " at " + seconds(b.from)
 				}
 				if !a.disturbed && !b.disturbed {
 					r.broke("E2", evidence{b.from, b.from + overlap, append(slices.Clone(b.lines), a.lines...), []string{key}},
-						"%s and %s both acted as the holder of Lease %s for %s starting at %s, although neither was paused or had a skewed clock", a.holder, b.holder, key, length(overlap), seconds(b.from))
+						"two leaders at once: %s and %s both acted as the holder of Lease %s for %s starting at %s, although neither was paused or had a skewed clock", a.holder, b.holder, key, length(overlap), seconds(b.from))
 				}
 			}
 		}

@@ -10,6 +10,6 @@ const recent = int64(10 * time.Second)
 func (r *reporter) judgeExpired(guarantee string, proof evidence, client, node string, revision uint64) {
 	e, at := r.byRevision[revision], proof.to
 	if r.options.Remembers && e != nil && e.seen <= at && at-e.seen <= recent && len(r.faults.of(node, e.seen-recent, at)) == 0 {
-		r.broke(guarantee, proof, "%s got 410 (too old resource version) for revision %d, which clients first saw only %s earlier", client, revision, length(at-e.seen))
+		r.broke(guarantee, proof, "a recent revision was rejected as too old: %s got 410 for revision %d, which clients first saw only %s earlier", client, revision, length(at-e.seen))
 	}
 }

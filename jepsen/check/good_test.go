@@ -400,7 +400,7 @@ func TestANodeThatIsReadyOwesItsWatchesEverything(t *testing.T) {
 	assert.Equal(t, check.Invalid, tell(false).Verdict)
 	report := tell(true)
 	assert.Equal(t, check.Broken, report.Verdict)
-	assert.Contains(t, report.Sentence, "D5: node-1 reports that it is ready at revision 1002, but its watches on all objects reached only revision 1001 instead of 1002")
+	assert.Contains(t, report.Sentence, "D5: watches fell behind on node-1: the node is ready at revision 1002, but its unfiltered watches reached only revision 1001 instead of 1002")
 }
 
 func TestARunThatShowsNothingIsInvalid(t *testing.T) {
@@ -470,7 +470,7 @@ func TestWhatWasNotLookedAtIsNoPass(t *testing.T) {
 				s.fail(s.call(history.Get, "node-1", history.Request{Key: "a/x"}), 503, "ServiceUnavailable")
 			}
 		}},
-		"writes of which nobody knows what became": {check.Options{MaxOpen: 0.5}, check.Unknown, "9 of 10 writes", func(s *story) {
+		"writes of which nobody knows what became": {check.Options{MaxOpen: 0.5}, check.Unknown, "unknown outcome (9 of 10)", func(s *story) {
 			for i := range 9 {
 				s.info(s.call(history.Create, "node-1", history.Request{Key: "b/x", ID: "i" + text(uint64(i))}))
 			}
@@ -544,7 +544,7 @@ func TestCoordinatedLeasesOfTheRightCandidatesPass(t *testing.T) {
 	assert.Equal(t, check.Pass, report.Verdict, report.Sentence)
 	for _, r := range report.Results {
 		if r.Checker == "coordination" {
-			assert.Equal(t, "3 periods without faults or candidate changes were checked", r.Note)
+			assert.Equal(t, "3 stable periods (no faults, same LeaseCandidates) were checked", r.Note)
 		}
 	}
 }

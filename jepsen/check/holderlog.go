@@ -43,11 +43,11 @@ func judgeHolderLog(l *log) Result {
 	loggedBy := make(map[uint64][]string)
 	for _, line := range lines {
 		if slices.Contains(loggedBy[line.token], line.node) && !line.late {
-			r.broke("E3", evidence{}, "%s logged the holder change of Lease %s (fencing token %d) again without late=true", line.node, line.key, line.token)
+			r.broke("E3", evidence{}, "duplicate log line: %s logged the same holder change of Lease %s (fencing token %d) twice, without marking the repeat with late=true", line.node, line.key, line.token)
 		}
 		loggedBy[line.token] = append(loggedBy[line.token], line.node)
 		if l.options.own(line.key) && l.contradicts(line) {
-			r.broke("E3", evidence{}.about(line.key), "%s logged that the holder of Lease %s changed from %q to %q (%s) with fencing token %d, but clients saw no such change",
+			r.broke("E3", evidence{}.about(line.key), "false log line: %s logged that the holder of Lease %s changed from %q to %q (reason %s, fencing token %d), but clients saw no such change",
 				line.node, line.key, line.previous, line.holder, line.reason, line.token)
 		}
 	}

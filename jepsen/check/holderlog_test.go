@@ -36,7 +36,7 @@ func TestLogsMustNameExactlyTheChangesOfHolder(t *testing.T) {
 		"counted as dropped":                 {take + dropped, ""},
 		"missing":                            {take, "no node logged"},
 		"more missing than dropped":          {dropped, "no node logged"},
-		"repeated as new":                    {take + release + take, "again without late=true"},
+		"repeated as new":                    {take + release + take, "twice, without marking the repeat with late=true"},
 		"a renewal":                          {take + release + prefix + `reason=replaced previous_holder="a" holder="a" token=1002`, "no such change"},
 		"a resumed holder":                   {take + release + prefix + `reason=resumed previous_holder="a" holder="a" token=1002`, ""},
 		"a takeover as resumed":              {release + strings.Replace(take, "expired", "resumed", 1), "no such change"},

@@ -135,7 +135,7 @@ func (j *holdersJudge) judgeLosses(e *holder) {
 			sentence += ", following the fault " + w.Name
 		}
 		if stalled := j.stalled(renewed, loss.Time); stalled >= starved {
-			j.note(Invalid, "H1", proof, "the harness process stalled for %s, so this loss does not count as a violation: %s", length(stalled), sentence)
+			j.note(Invalid, "H1", proof, "a lost Lease does not count as a violation, because the harness process itself stalled for %s: %s", length(stalled), sentence)
 		} else {
 			j.broke("H1", proof, "%s", sentence)
 		}
@@ -170,10 +170,10 @@ func (j *holdersJudge) stalled(from, to int64) (sum int64) {
 // judgeRun judges that the run shows something: all electors held their Leases, and most faults of each kind put them to the test.
 func (j *holdersJudge) judgeRun(promised int) {
 	if len(j.holders) < j.Electors || promised == 0 || j.result.Checked == 0 {
-		j.invalid("too few holders or renewals to check: %d of %d electors acquired their Leases, %d of them with client-go's default timing", len(j.holders), j.Electors, promised)
+		j.invalid("too few Leases were held or renewed for a valid test: %d of %d electors acquired their Leases (%d with client-go's default timing)", len(j.holders), j.Electors, promised)
 	}
 	for _, kind := range j.Kinds {
-		all, idle, reason := 0, 0, "none was injected"
+		all, idle, reason := 0, 0, "no such fault was injected"
 		for i := range j.h.Windows {
 			if w := &j.h.Windows[i]; w.Kind == kind {
 				all++
@@ -183,7 +183,7 @@ func (j *holdersJudge) judgeRun(promised int) {
 			}
 		}
 		if 2*idle >= all {
-			j.invalid("only %d of %d %s faults were a valid test of the electors: %s", all-idle, all, kind, reason)
+			j.invalid("too few faults tested the Lease holders: only %d of the %d %s faults did (%s)", all-idle, all, kind, reason)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (j *holdersJudge) whyIdle(w *history.Window) string {
 	case holding < j.Electors:
 		return fmt.Sprintf("started while only %d of %d electors held their Leases", holding, j.Electors)
 	case !met:
-		return "affected a node that no elector with client-go's default timing used"
+		return "hit a node that was serving no elector with client-go's default timing"
 	}
 	return ""
 }

@@ -60,7 +60,7 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 		verdict  check.Verdict
 		sentence string
 	}{
-		"nobody loses":          {func(*holding) {}, check.Pass, "none of 1 elector"},
+		"nobody loses":          {func(*holding) {}, check.Pass, "no Lease was lost by 1 elector"},
 		"a tight elector loses": {func(r *holding) { r.depose("tight", 9) }, check.Pass, ""},
 		"a needless loss": {func(r *holding) { r.depose("default", 9) },
 			check.Broken, "holders.H1: default lost its Lease at 21"},
@@ -78,7 +78,7 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 			r.depose("default", 9)
 			r.options.Stalls = []check.Stall{{End: sec(15), Length: sec(3)}}
 		},
-			check.Invalid, "process stalled for 3"},
+			check.Invalid, "process itself stalled for 3"},
 		"a loss long after the harness was starved": {func(r *holding) {
 			r.depose("default", 9)
 			r.options.Stalls = []check.Stall{{End: sec(8), Length: sec(3)}}
@@ -89,10 +89,10 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 		"one elector never holds": {func(r *holding) { r.options.Electors = 3 }, check.Invalid, "2 of 3 electors"},
 		"an elector does not hold when the fault begins": {func(r *holding) { r.depose("tight", -3) },
 			check.Invalid, "started while only 1 of 2 electors held"},
-		"the fault never begins":  {func(r *holding) { r.Windows = nil }, check.Invalid, "none was injected"},
+		"the fault never begins":  {func(r *holding) { r.Windows = nil }, check.Invalid, "no such fault was injected"},
 		"the fault fails":         {func(r *holding) { r.Windows[0].Error = "no strace" }, check.Invalid, "no strace"},
 		"the fault has no effect": {func(r *holding) { r.Windows[0].Effect = "" }, check.Invalid, "no visible effect"},
-		"the fault meets nobody":  {func(r *holding) { r.Windows[0].Nodes = []string{"n2"} }, check.Invalid, "a node that no elector"},
+		"the fault meets nobody":  {func(r *holding) { r.Windows[0].Nodes = []string{"n2"} }, check.Invalid, "a node that was serving no elector"},
 	} {
 		r := newHolding()
 		c.change(r)
@@ -123,10 +123,10 @@ func TestCallbacksMustNotOverlapAndTokensMustRise(t *testing.T) {
 		lines   []history.Event
 		verdict check.Verdict
 	}{
-		"none of 1 elector":                    {[]history.Event{began, returned, line("b", history.Lead, 6)}, check.Pass},
-		"before the callback of a returned":    {[]history.Event{began, line("b", history.Lead, 6), returned}, check.Broken},
-		"not higher than the previous token 5": {[]history.Event{began, returned, line("b", history.Lead, 5)}, check.Broken},
-		"no Lease was handed over":             {[]history.Event{began, returned}, check.Invalid},
+		"no Lease was lost by 1 elector":    {[]history.Event{began, returned, line("b", history.Lead, 6)}, check.Pass},
+		"before the callback of a returned": {[]history.Event{began, line("b", history.Lead, 6), returned}, check.Broken},
+		"and the previous holder had 5":     {[]history.Event{began, returned, line("b", history.Lead, 5)}, check.Broken},
+		"leadership never passed":           {[]history.Event{began, returned}, check.Invalid},
 	} {
 		r := newHolding()
 		r.Tenures, r.options.Contenders = append(r.Tenures, c.lines...), true

@@ -32,15 +32,15 @@ func judgeIdentities(l *log) Result {
 			others++
 		}
 		if other, twice := holders[lease.Holder]; twice {
-			r.broke("I1", proof, "one node process holds two identity Leases, %s and %s", other, lease.Name)
+			r.broke("I1", proof, "duplicate server identity Leases: one node process holds both %s and %s", other, lease.Name)
 		}
 		holders[lease.Holder] = lease.Name
 	}
 	if living := len(l.faults.nodes); renewed != living || others > l.options.Down {
-		r.broke("I1", proof, "expected one renewed identity Lease for each of %d running nodes%s, but found %d Leases, of which %d were renewed in %.0f s",
+		r.broke("I1", proof, "each of the %d running nodes%s should renew exactly one server identity Lease, but %d such Leases exist and %d were renewed within %.0f s",
 			living, down(l.options.Down), len(last.Census.Leases), renewed, float64(last.Time-healed.Time)/1e9)
 	}
-	r.result.Note = fmt.Sprintf("%d identity Leases", len(last.Census.Leases))
+	r.result.Note = fmt.Sprintf("%d server identity Leases found", len(last.Census.Leases))
 	return r.done()
 }
 

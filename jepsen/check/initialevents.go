@@ -70,11 +70,11 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 	s := w.stream
 	proof := between(s.Invoked, s.Opened, s.Index)
 	if asked := s.Request.RevisionNumber(); w.start < asked {
-		w.broke("W8", proof, "%s requested initial events not older than revision %d but got the state at revision %d", w.name, asked, w.start)
+		w.broke("W8", proof, "stale initial events: %s requested revision %d or newer, but got the state at revision %d", w.name, asked, w.start)
 		return false
 	}
 	if known := w.knownBefore(s.Invoked); s.Request.Initial && s.Request.Revision == "" && known > w.start {
-		w.broke("W8", proof, "%s got stale initial events at revision %d, although clients had seen revision %d before the watch was requested at %s", w.name, w.start, known, seconds(s.Invoked))
+		w.broke("W8", proof, "stale initial events: %s got the state at revision %d, although clients had seen revision %d before the watch was requested at %s", w.name, w.start, known, seconds(s.Invoked))
 		return false
 	}
 	shown := make(map[string]bool)
@@ -84,18 +84,18 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 		}
 		key, e := c.Version.Key, w.byRevision[c.Version.Revision]
 		if c.Type != "ADDED" || shown[key] {
-			w.wrongEvent("W8", c, "but initial events must be exactly one ADDED for each object")
+			w.wrongEvent("W8", c, "wrong initial event (each object must get exactly one, of type ADDED)")
 			return false
 		}
 		if !w.scope.matches(e) || !w.scope.contains(key) || e.Key != key || e.object.at(w.start) != e {
-			w.wrongEvent("W8", c, "as an initial event, but that version is not part of the watched state at revision %d", w.start)
+			w.wrongEvent("W8", c, "wrong initial event (the watched objects at revision %d do not include this version)", w.start)
 			return false
 		}
 		shown[key] = true
 	}
 	e := w.firstMissing(w.scope, w.start, s.Opened, shown)
 	if e != nil {
-		w.broke("W8", proof.and(e).about(e.Key), "%s got initial events for revision %d that omit %s, which existed as of %s", w.name, w.start, e.Key, e)
+		w.broke("W8", proof.and(e).about(e.Key), "missing initial event: %s got the state at revision %d without %s, which had existed since %s", w.name, w.start, e.Key, e)
 	}
 	return e == nil
 }

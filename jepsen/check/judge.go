@@ -93,15 +93,15 @@ func (r *Report) summary() string {
 	sentence := fmt.Sprintf("no guarantee was broken in %s successful operations (%s acknowledged writes) and %s watch events",
 		english.Number(c["operations.ok"]), english.Number(c["writes.acked"]), english.Number(c["events"]))
 	if c["holders"] > 0 {
-		sentence = fmt.Sprintf("none of %s with client-go's default timing lost its Lease in %s renewals", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
+		sentence = fmt.Sprintf("no Lease was lost by %s with client-go's default timing, in %s renewals", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
 	}
 	if c["hand-overs"] > 0 {
-		sentence = fmt.Sprintf("no two commands overlapped in %s (%s clean), and %s", english.Count(c["hand-overs"], "lock handover"), english.Number(c["hand-overs.clean"]), sentence)
+		sentence = fmt.Sprintf("no two commands ran under one lock at the same time in %s (%s without a fault), and %s", english.Count(c["hand-overs"], "lock handover"), english.Number(c["hand-overs.clean"]), sentence)
 	}
 	if c["faults"] > 0 {
 		sentence += fmt.Sprintf(" under %s of %s", english.Count(c["faults"], "fault"), english.Count(c["faults.kinds"], "kind"))
 	}
-	return sentence + fmt.Sprintf(" with %s elections", english.Number(c["elections"]))
+	return sentence + fmt.Sprintf(" with %s Raft elections", english.Number(c["elections"]))
 }
 
 // counts returns the figures of a history for Report.Counts.

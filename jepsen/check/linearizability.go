@@ -71,7 +71,7 @@ func (c *linearizability) judge(op *operation) {
 	case op.entry != nil:
 		c.write(op)
 	case unjustified(op) && !c.options.Peer:
-		c.broke("O7", op.proof(), "%s %s, which is not a valid response to that request in any state", op, op.outcome())
+		c.broke("O7", op.proof(), "impossible response: %s %s, which is never a valid response to such a request", op, op.outcome())
 	case op.F == history.List:
 		c.list(op)
 	case op.object == nil:
@@ -93,7 +93,7 @@ func (c *linearizability) write(op *operation) {
 	case k.revision < e.Revision || k.revision == 0:
 		return
 	case k.entry == e:
-		c.broke(e.by.guarantee(), op.proof(e.line), "%s was seen at %s, before the request that wrote it (%s) was sent at %s", e.name(), seconds(e.seen), op, seconds(op.Invoked))
+		c.broke(e.by.guarantee(), op.proof(e.line), "a write was visible before it was sent: %s was seen at %s, before the request that wrote it (%s) was sent at %s", e.name(), seconds(e.seen), op, seconds(op.Invoked))
 		return
 	case k.entry != nil:
 		guarantee = "V3"
@@ -102,7 +102,7 @@ func (c *linearizability) write(op *operation) {
 	case k.op.F == history.List:
 		guarantee = listGuarantee(k.op)
 	}
-	c.broke(guarantee, op.proof(c.known.line), "writes are out of order: %s created revision %d, but when it was sent at %s, %s", op, e.Revision, seconds(op.Invoked), c.known)
+	c.broke(guarantee, op.proof(c.known.line), "writes are out of order: %s got revision %d, but before that request was sent at %s, %s", op, e.Revision, seconds(op.Invoked), c.known)
 	c.reportDeposed(op)
 }
 
@@ -112,7 +112,7 @@ func (c *linearizability) get(op *operation) {
 	switch e := c.byRevision[v.Revision]; {
 	case v.Revision == 0:
 	case v.Key != op.Request.Key:
-		c.broke("O5", op.proof(), "%s returned a different object, %s", op, v.Key)
+		c.broke("O5", op.proof(), "wrong object: %s returned %s", op, v.Key)
 	case !e.exists() || e.object != op.object: // the key is not judged, or buildLog has reported it
 	case op.F != history.Get || op.Request.Revision == "":
 		c.count("O5")
@@ -122,7 +122,7 @@ func (c *linearizability) get(op *operation) {
 	case op.Request.RevisionNumber() > 0:
 		c.result.Checked++
 		if e.next != nil && e.next.Revision <= op.Request.RevisionNumber() {
-			c.broke("O5", op.proof(), "%s requested a state not older than revision %s but got revision %d, which had been replaced by %s", op, op.Request.Revision, e.Revision, e.next)
+			c.broke("O5", op.proof(), "stale read: %s requested revision %s or newer, but got revision %d, which had been replaced by %s", op, op.Request.Revision, e.Revision, e.next)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (c *linearizability) list(op *operation) {
 // stale reports an answer that is older than the known revision. missed is a change that it does not show, or nil.
 func (c *linearizability) stale(op *operation, missed *entry, guarantee, what string) {
 	if missed != c.known.entry {
-		what += ", which predates " + missed.String()
+		what += ", which is older than " + missed.String()
 	}
 	c.missed(op, missed, guarantee, op.proof(c.known.line).and(missed), "stale read: %s; when the request was sent at %s, %s", what, seconds(op.Invoked), c.known)
 	c.reportDeposed(op)
@@ -167,7 +167,7 @@ func (c *linearizability) refusal(op *operation) {
 		if op.Refusal() == 404 {
 			missed = atCall
 		}
-		c.missed(op, missed, "O7", op.proof().and(atCall), "%s %s, but when it was sent at %s, %s, and no write before the response justifies that error",
+		c.missed(op, missed, "O7", op.proof().and(atCall), "unjustified error: %s %s. When the request was sent at %s, %s, and no concurrent write explains the error",
 			op, op.outcome(), seconds(op.Invoked), describeState(atCall))
 		c.reportDeposed(op)
 	} else if e != atCall {
@@ -184,7 +184,7 @@ func (c *linearizability) notFoundSince(op *operation) {
 	c.result.Checked++
 	if _, ok := explain(op, since, func(s state) bool { return s.revision == 0 }); !ok {
 		e := op.object.at(since)
-		c.broke("O5", op.proof(e.line), "%s requested a state not older than revision %d and got 404, but %s and was not deleted before the response", op, since, describeState(e))
+		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer, where %s, and no deletion preceded the response", op, since, describeState(e))
 	}
 }
 

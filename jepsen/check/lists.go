@@ -67,9 +67,9 @@ func (r *reporter) joinPages() (lists [][]*operation) {
 func (r *reporter) judgeListRevision(op *operation) {
 	switch asked, got := op.Request.RevisionNumber(), op.Answer.Revision; {
 	case op.Request.Match == "Exact" && differ(asked, got):
-		r.broke("L4", op.proof(), "%s requested exactly revision %d but got revision %d", op, asked, got)
+		r.broke("L4", op.proof(), "wrong list revision: %s requested exactly revision %d but got revision %d", op, asked, got)
 	case got < asked:
-		r.broke("L3", op.proof(), "%s requested a state not older than revision %d but got revision %d", op, asked, got)
+		r.broke("L3", op.proof(), "stale list: %s requested revision %d or newer, but got revision %d", op, asked, got)
 	}
 }
 
@@ -85,11 +85,11 @@ func (r *reporter) judgeList(pages []*operation, sizes map[scope]int) {
 	for _, op := range pages {
 		if op.Answer.Revision != revision {
 			r.broke("L5", between(first.Invoked, op.Returned, op.Index, first.Index),
-				"continuation page %d of %s is at revision %d, but the first page (from %s) is at revision %d", op.Request.Page, op, op.Answer.Revision, first.Node, revision)
+				"inconsistent list pages: continuation page %d of %s is at revision %d, but the first page (from %s) is at revision %d", op.Request.Page, op, op.Answer.Revision, first.Node, revision)
 			return
 		}
 		if limit := op.Request.Limit; limit > 0 && len(op.Answer.Items) > limit {
-			r.broke("L5", op.proof(), "%s requested at most %d items per page but got %d", op, limit, len(op.Answer.Items))
+			r.broke("L5", op.proof(), "list limit exceeded: %s requested at most %d items per page but got %d", op, limit, len(op.Answer.Items))
 		}
 		for _, item := range op.Answer.Items {
 			if !r.options.own(item.Key) {
@@ -100,7 +100,7 @@ func (r *reporter) judgeList(pages []*operation, sizes map[scope]int) {
 				if first.Request.Listing != "" {
 					guarantee = "L5"
 				}
-				r.broke(guarantee, op.proof().about(item.Key), "%s returned %s after %s, but items must be unique and sorted by key", op, item.Key, lastKey)
+				r.broke(guarantee, op.proof().about(item.Key), "list items are duplicated or not sorted by key: %s returned %s after %s", op, item.Key, lastKey)
 				return
 			}
 			shown[item.Key], lastKey = true, item.Key
@@ -112,7 +112,7 @@ func (r *reporter) judgeList(pages []*operation, sizes map[scope]int) {
 	}
 	if e := r.firstMissing(s, revision, last.Returned, shown); e != nil && (!last.Answer.More || e.Key < lastKey) {
 		proof := between(first.Invoked, last.Returned, last.Index, e.line).about(e.Key)
-		r.missed(first, e, listGuarantee(last), proof, "%s returned a list at revision %d that omits %s, which existed as of %s", last, revision, e.Key, e)
+		r.missed(first, e, listGuarantee(last), proof, "missing list item: %s returned a list at revision %d without %s, which had existed since %s", last, revision, e.Key, e)
 	}
 }
 
@@ -130,13 +130,13 @@ func (r *reporter) judgeItem(op *operation, s scope, item history.Version) bool 
 	case current != nil && current.Revision > item.Revision:
 		wrong, missed = fmt.Sprintf("which had been replaced by %s", current), current
 	case !s.contains(item.Key):
-		wrong = fmt.Sprintf("which is outside the requested scope %q", s.key)
+		wrong = fmt.Sprintf("which is outside the requested namespace or name %q", s.key)
 	case s.group != "" && item.Group != s.group:
 		wrong = fmt.Sprintf("whose group label is %q, but the selector requires %q", item.Group, s.group)
 	default:
 		return true
 	}
-	r.missed(op, missed, listGuarantee(op), op.proof().and(missed).about(item.Key), "%s returned a list at revision %d that contains %s at revision %d, %s", op, op.Answer.Revision, item.Key, item.Revision, wrong)
+	r.missed(op, missed, listGuarantee(op), op.proof().and(missed).about(item.Key), "wrong list item: %s returned a list at revision %d that contains %s at revision %d, %s", op, op.Answer.Revision, item.Key, item.Revision, wrong)
 	return false
 }
 
@@ -168,7 +168,7 @@ func (r *reporter) judgeMonotonic() {
 			delete(newest, op.Node)
 		default:
 			r.broke(guarantee, between(before.Invoked, op.Returned, op.Index, before.Index),
-				"%s went back to revision %d, after the same node had returned revision %d at %s", op, op.Answer.Revision, before.Answer.Revision, seconds(before.Returned))
+				"a node's revision decreased: %s returned revision %d, after the same node had returned revision %d at %s", op, op.Answer.Revision, before.Answer.Revision, seconds(before.Returned))
 		}
 	}
 }

@@ -23,7 +23,7 @@ func judgeLiveness(l *log) Result {
 	var writes []*history.Operation
 	for _, op := range l.ops {
 		if op.Settled == history.Never && l.h.End-op.Invoked > int64(l.options.Patience) {
-			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "%s, sent at %s, hung for %s without a response or a timeout", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
+			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "a request hung: %s, sent at %s, got no response or timeout for %s", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
 		}
 		if !history.Writes(op.F) {
 			continue
@@ -66,7 +66,7 @@ func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 			}
 		}
 		if failed > 0 {
-			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault; after the %s allowed for recovery, %d writes still failed on nodes without a fault",
+			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. Recovery may take %s, but %d writes to fault-free nodes failed after that",
 				length(to-from), seconds(from), r.options.Recovery, failed)
 		}
 	}
@@ -98,7 +98,7 @@ func (r *reporter) judgeUnanswered(answered int64, calls []*operation) {
 	from = r.faults.untouchedSince(last.Node, r.faults.stableSince(from, to), to)
 	calls = slices.DeleteFunc(calls, func(op *operation) bool { return op.Invoked < from })
 	if to-from > r.options.Recovery.Nanoseconds() && len(calls) > fewCalls {
-		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s served none of %d requests for %s starting at %s, although it and a majority of nodes had no fault; the last request %s",
+		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s was unavailable without a fault: it served none of %d requests for %s starting at %s, while a majority of nodes had no fault either. The last request %s",
 			last.Node, len(calls), length(to-from), seconds(from), last.outcome())
 	}
 }

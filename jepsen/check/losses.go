@@ -48,7 +48,7 @@ func (l Losses) String() string {
 	inSeconds := func(d int64) string { return fmt.Sprintf("%.1f s", time.Duration(d).Seconds()) }
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "fault\ttimes\tLeases lost (15/10/2 s)\tlongest gap\tLeases lost (5/3/1 s)\tlongest gap\tharness stalled")
+	fmt.Fprintln(w, "fault\tinjections\tLeases lost (15 s Leases)\tlongest renewal gap\tLeases lost (5 s Leases)\tlongest renewal gap\ttest process stalled")
 	for _, row := range l {
 		times := fmt.Sprint(row.Times)
 		if row.Idle > 0 {

@@ -43,13 +43,13 @@ func judgeLinear(l *log, others []Result) Result {
 		}
 		switch {
 		case verdict == porcupine.Unknown:
-			r.note(Unknown, "linear", instant(l.h.End).about(key), "the porcupine linearizability checker timed out after %s, at object %s with %d operations", l.options.LinearTimeout, key, len(ops))
+			r.note(Unknown, "linear", instant(l.h.End).about(key), "the porcupine linearizability checker timed out after %s while checking object %s (%d operations)", l.options.LinearTimeout, key, len(ops))
 			return r.done()
 		case verdict == porcupine.Illegal && reported(key):
-			r.result.Verdict, r.result.Note = Broken, "porcupine confirms that some objects are not linearizable"
+			r.result.Verdict, r.result.Note = Broken, "the porcupine checker confirms that the operations on some objects are not linearizable"
 		case verdict == porcupine.Illegal:
 			r.broke("harness", instant(first.Invoked, first.Index).about(key),
-				"bug in the harness: porcupine finds the history of %s (%d operations) not linearizable, but the other checkers find no violation", key, len(ops))
+				"bug in the harness: its checkers disagree. Only the porcupine checker finds the history of %s (%d operations) not linearizable", key, len(ops))
 		}
 		r.result.Checked += len(ops)
 	}

@@ -32,22 +32,22 @@ func judgeValidity(l *log, report Report) Result {
 	}
 	for _, workload := range slices.Sorted(maps.Keys(l.options.Floors)) {
 		if n, least := done[workload], l.options.Floors[workload]; n < least {
-			r.invalid("too little traffic: the cluster served %d operations of the clients %s*, but at least %d are required", n, workload, least)
+			r.invalid("too little traffic: the cluster served %d operations from clients whose names start with %q, but at least %d are required", n, workload, least)
 		}
 	}
 	if n := l.held(); n < l.options.MinHolders {
-		r.invalid("electors acquired %d Leases, but at least %d are required to check leader election", n, l.options.MinHolders)
+		r.invalid("leader election was not checked: clients acquired %d Leases, but at least %d are required", n, l.options.MinHolders)
 	}
 	r.judgeEffects()
 	for _, result := range report.Results {
 		for _, guarantee := range result.Unseen {
 			if name := result.Checker + "." + guarantee; slices.Contains(l.options.Need, name) {
-				r.invalid("the required check %s had nothing to check in this run", name)
+				r.invalid("the required check %s did not run: this run lacked the operations or faults that it needs", name)
 			}
 		}
 	}
 	if most := l.options.MaxOpen * float64(written); most > 0 && float64(l.undecided) > max(most, fewOpen) {
-		r.note(Unknown, "validity", instant(l.h.End), "the outcome of %d of %d writes is unknown, so the checks that depend on them were skipped", l.undecided, written)
+		r.note(Unknown, "validity", instant(l.h.End), "some checks were skipped because too many writes have an unknown outcome (%d of %d)", l.undecided, written)
 	}
 	if l.options.NeedStreams {
 		r.judgeCaughtUp()
@@ -99,7 +99,7 @@ func (r *reporter) judgeEffects() {
 	}
 	underFault := func(op *operation) bool { return len(r.faults.during(op.Invoked, op.Settled)) > 0 }
 	if len(r.h.Windows) > 0 && !slices.ContainsFunc(r.ops, underFault) {
-		r.invalid("no request was in flight during any fault")
+		r.invalid("the faults tested nothing: no request was in flight during any fault")
 	}
 	for _, kind := range kinds {
 		if len(felt) == 0 || !felt[kind] && count[kind] >= fairChance && !r.options.MayMiss {
@@ -132,9 +132,9 @@ func (r *reporter) judgeCaughtUp() {
 			continue
 		}
 		if e := ready[node]; e != nil && e.Sample.Ready && e.Sample.Revision >= last {
-			r.broke("D5", instant(e.Time, e.Index), "%s reports that it is ready at revision %d, but its watches on all objects reached only revision %d instead of %d", node, e.Sample.Revision, reached[node], last)
+			r.broke("D5", instant(e.Time, e.Index), "watches fell behind on %s: the node is ready at revision %d, but its unfiltered watches reached only revision %d instead of %d", node, e.Sample.Revision, reached[node], last)
 		} else {
-			r.invalid("the history is incomplete: on %s, the watches on all objects reached only revision %d, not the final revision %d", node, reached[node], last)
+			r.invalid("the history is incomplete: the unfiltered watches on %s reached only revision %d, not the final revision %d", node, reached[node], last)
 		}
 	}
 }

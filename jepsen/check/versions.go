@@ -89,7 +89,7 @@ func (b *logBuilder) addOperation(op *operation) {
 		b.writers[id] = op
 	}
 	if op.Outcome == history.Info && op.Answer != nil && op.Answer.RetryAfter && op.Answer.Code >= 500 {
-		b.broke("A3", op.proof(), "%s got %d %s with Retry-After although the write may have taken effect, so a client's retry could apply it twice", op, op.Answer.Code, op.Answer.Reason)
+		b.broke("A3", op.proof(), "unsafe Retry-After: %s got %d %s with that header, although the write may have taken effect. A retry could apply the write twice", op, op.Answer.Code, op.Answer.Reason)
 	}
 }
 
@@ -106,7 +106,7 @@ func (b *logBuilder) addAcks() {
 			e.setWriter(op)
 		case e.writer != op && !e.disputed:
 			e.disputed = true
-			b.broke("V2", op.proof(e.line).about(v.Key), "%s was acknowledged with %s, which it did not write", op, e.name())
+			b.broke("V2", op.proof(e.line).about(v.Key), "wrong revision in a response: %s was acknowledged with %s, which that request did not write", op, e.name())
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (b *logBuilder) compare(e *entry, o observation) {
 	}
 	e.disputed = true
 	proof := between(min(e.seen, o.time), max(e.seen, o.time), o.line, e.line).about(slices.Compact([]string{e.Key, o.Key})...)
-	b.broke(guarantee, proof, "clients disagree about a revision: %s saw %s where other clients saw %s", o.client(), saw, e)
+	b.broke(guarantee, proof, "clients disagree about a revision: %s saw %s, but other clients saw %s", o.client(), saw, e)
 }
 
 // differ reports whether two values are both known and not equal. The zero value means unknown.

@@ -68,9 +68,9 @@ func (w *watchCheck) judgeBookmark(c history.Arrival) {
 	switch proof := instant(c.Time, c.Index, w.stream.Index); {
 	case c.Revision == 0:
 	case c.Revision < w.start && w.knownBefore(c.Time) < w.start:
-		w.broke("W9", proof, "%s started from future revision %d but got a bookmark at the older revision %d", w.name, w.start, c.Revision)
+		w.broke("W9", proof, "bookmark is too old: %s asked to start at the future revision %d, but got a bookmark at revision %d", w.name, w.start, c.Revision)
 	case c.Revision < w.last:
-		w.broke("W7", proof, "%s got a bookmark at revision %d after it had already reached revision %d", w.name, c.Revision, w.last)
+		w.broke("W7", proof, "bookmark is too old: %s got a bookmark at revision %d after it had already reached revision %d", w.name, c.Revision, w.last)
 	default:
 		w.tested("W7")
 		w.advance(c, c.Revision)
@@ -87,11 +87,11 @@ func (w *watchCheck) judgeEvent(c history.Arrival) {
 	switch {
 	case e == nil:
 		if o := w.objects[c.Version.Key]; o == nil || !o.uncertain(c.Time) { // otherwise it may be a deletion whose answer had no revision
-			w.wrongEvent("W4", c, "which no other client saw")
+			w.wrongEvent("W4", c, "watch event for a change that no other client saw")
 		}
 	case e.disputed: // buildLog has reported it
 	case !w.scope.contains(e.Key):
-		w.wrongEvent("W4", c, "which is outside the watched scope %q", w.scope.key)
+		w.wrongEvent("W4", c, "watch event from outside the watched namespace or name %q", w.scope.key)
 	case e.certain():
 		w.judgeType(c, e)
 	}
@@ -104,7 +104,7 @@ func (w *watchCheck) judgeType(c history.Arrival, e *entry) {
 	case e.prev == nil && (!now || e.object.foreign || e.writer == nil):
 		return // the object may have existed before the history began
 	case !before && !now:
-		w.wrongEvent("W5", c, "but the object matched the selector for group %q neither before nor after that change", w.scope.group)
+		w.wrongEvent("W5", c, "watch event for an object that does not match the label selector (group %q) before or after the change", w.scope.group)
 		return
 	case !before:
 		want = "ADDED"
@@ -112,9 +112,9 @@ func (w *watchCheck) judgeType(c history.Arrival, e *entry) {
 		want = "DELETED"
 	}
 	if c.Type != want {
-		w.wrongEvent("W5", c, "but the event type should be %s: before that change, %s", want, describeState(e.prev))
+		w.wrongEvent("W5", c, "wrong watch event type (expected %s; before the change, %s)", want, describeState(e.prev))
 	} else if want == "DELETED" && !e.prev.disputed && differ(e.prev.Digest, c.Version.Digest) {
-		w.wrongEvent("W4", c, "but its content differs from the object's previous version, revision %d", e.prev.Revision)
+		w.wrongEvent("W4", c, "wrong object in a DELETED event (expected the content of revision %d)", e.prev.Revision)
 	}
 }
 
@@ -135,17 +135,17 @@ func (w *watchCheck) advance(c history.Arrival, revision uint64) {
 	if len(skipped) > 1 {
 		others = fmt.Sprintf(" and %d more", len(skipped)-1)
 	}
-	guarantee, how := "W3", "continued with revision"
+	guarantee, how := "W3", "skipped ahead to revision"
 	switch {
 	case c.Type == "BOOKMARK":
 		guarantee, how = "W7", "got a bookmark at revision"
 	case atStart:
 		guarantee, how = "W6", fmt.Sprintf("requested all changes after revision %d, but first got revision", w.start)
 	case c.Time-e.seen >= int64(w.options.Slow):
-		guarantee, how = "W10", fmt.Sprintf("was %s behind, and continued with revision", length(c.Time-e.seen))
+		guarantee, how = "W10", fmt.Sprintf("was %s behind, and skipped ahead to revision", length(c.Time-e.seen))
 	}
 	proof := between(min(e.seen, c.Time), c.Time, c.Index, e.line, w.stream.Index).about(e.Key)
-	w.broke(guarantee, proof, "%s missed the event for %s%s: the watch %s %d at %s", w.name, e, others, how, revision, seconds(c.Time))
+	w.broke(guarantee, proof, "missing watch event: %s did not get the event for %s%s. The watch %s %d at %s", w.name, e, others, how, revision, seconds(c.Time))
 }
 
 // mustDeliver reports whether the stream must deliver an entry of its scope. If the entry takes the object out of the stream's group, it
@@ -172,15 +172,15 @@ func (w *watchCheck) firstLine(revision uint64) int64 {
 func (w *watchCheck) reportOutOfOrder(c history.Arrival) {
 	switch revision := c.Version.Revision; {
 	case revision <= w.start && w.knownBefore(c.Time) < w.start:
-		w.wrongEvent("W9", c, "although it requested only changes after future revision %d", w.start)
+		w.wrongEvent("W9", c, "watch event is too old (the watch asked for changes after the future revision %d)", w.start)
 	case w.firstLine(revision) < c.Index:
-		w.wrongEvent("W2", c, "a duplicate of an earlier event")
+		w.wrongEvent("W2", c, "duplicate watch event")
 	case revision <= w.start:
-		w.wrongEvent("W2", c, "although it requested only changes after revision %d", w.start)
+		w.wrongEvent("W2", c, "watch event is too old (the watch asked for changes after revision %d)", w.start)
 	case revision <= w.bookmark:
-		w.wrongEvent("W7", c, "after a bookmark had confirmed all events up to revision %d", w.bookmark)
+		w.wrongEvent("W7", c, "late watch event (a bookmark had already confirmed all events up to revision %d)", w.bookmark)
 	default:
-		w.wrongEvent("W1", c, "out of order: the watch had already reached revision %d", w.last)
+		w.wrongEvent("W1", c, "watch event out of order (the watch had already reached revision %d)", w.last)
 	}
 }
 
@@ -195,7 +195,7 @@ func (w *watchCheck) judgeSilence() {
 		e := w.pending[i]
 		if silence := s.Ended - w.faults.stableSince(e.seen, s.Ended); silence > w.options.Recovery.Nanoseconds() {
 			w.broke("D5", between(e.seen, s.Ended, s.Index, e.line).about(e.Key),
-				"%s was open but did not receive %s for %s, although that node and a majority of nodes had no fault", w.name, e, length(silence))
+				"a watch stalled: %s was still waiting for %s after %s, although that node and a majority of nodes had no fault", w.name, e, length(silence))
 		}
 	}
 }
@@ -203,5 +203,5 @@ func (w *watchCheck) judgeSilence() {
 // wrongEvent reports an event, and says what is wrong with it.
 func (w *watchCheck) wrongEvent(guarantee string, c history.Arrival, format string, values ...any) {
 	w.broke(guarantee, instant(c.Time, c.Index, w.stream.Index).about(c.Version.Key),
-		"%s got event %s for %s at revision %d, %s", w.name, c.Type, c.Version.Key, c.Version.Revision, fmt.Sprintf(format, values...))
+		"%s: %s got event %s for %s at revision %d", fmt.Sprintf(format, values...), w.name, c.Type, c.Version.Key, c.Version.Revision)
 }

@@ -17,7 +17,7 @@ func (b *logBuilder) findWriter(e *entry, o observation) {
 	}
 	if op == nil {
 		if e.needsWriter() {
-			b.broke(o.by.guarantee(), e.proof(), "%s saw %s, which no recorded request wrote (write ID %q)", o.client(), e.name(), e.ID)
+			b.broke(o.by.guarantee(), e.proof(), "unexplained write: %s saw %s, which no recorded request wrote (write ID %q)", o.client(), e.name(), e.ID)
 		}
 		return
 	}
@@ -27,9 +27,9 @@ func (b *logBuilder) findWriter(e *entry, o observation) {
 		guarantee, sentence = "V5", fmt.Sprintf("a no-op write created a new revision: %s repeats what %s had written in revision %d", e.name(), op, earlier.Revision)
 	case earlier != nil && e.object.foreign && earlier.object == e.object: // electors change the object and leave the ID on it
 	case earlier != nil:
-		guarantee, sentence = "A1", fmt.Sprintf("%s took effect twice, as %s and as %s", op, earlier.name(), e.name())
+		guarantee, sentence = "A1", fmt.Sprintf("a write was applied twice: %s created both %s and %s", op, earlier.name(), e.name())
 	case op.object != nil && op.object != e.object:
-		guarantee, sentence = "A1", fmt.Sprintf("%s changed the wrong object: %s", op, e.name())
+		guarantee, sentence = "A1", fmt.Sprintf("a write changed the wrong object: %s created %s", op, e.name())
 	default:
 		e.setWriter(op)
 		if op.Outcome == history.Fail && !b.reported[op] {
@@ -98,7 +98,7 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 	case failed != nil:
 		b.failedWithEffect(failed, e)
 	default:
-		b.broke("W4", e.proof(), "revision %d deleted %s, but no recorded request asked for that deletion", e.Revision, e.Key)
+		b.broke("W4", e.proof(), "unexplained deletion: revision %d deleted %s, but no recorded request asked for that", e.Revision, e.Key)
 	}
 }
 
@@ -107,12 +107,12 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 func (b *logBuilder) failedWithEffect(op *operation, e *entry) {
 	proof := between(op.Invoked, e.seen, e.line, op.Index).about(e.Key)
 	if op.Answer != nil && op.Answer.RetryAfter && !e.deleted {
-		b.broke("A3", proof, "%s %s with Retry-After, which means that it had no effect, but it created %s", op, op.outcome(), e)
+		b.broke("A3", proof, "a write that was reported as safe to retry took effect: %s %s with Retry-After, but created %s", op, op.outcome(), e)
 		return
 	}
-	b.broke("A2", proof, "%s %s, which means that it had no effect, but it created %s", op, op.outcome(), e)
+	b.broke("A2", proof, "a failed write took effect: %s %s, but created %s", op, op.outcome(), e)
 	if code := op.Refusal(); code == 404 || code == 409 || code == 422 {
-		b.broke("A4", proof, "%s was executed twice, probably because a node forwarded it twice: one copy %s, and the other created %s", op, op.outcome(), e.name())
+		b.broke("A4", proof, "a write was executed twice, probably because a node forwarded it twice: one copy of %s %s, and the other created %s", op, op.outcome(), e.name())
 	}
 }
 

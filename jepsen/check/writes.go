@@ -29,7 +29,7 @@ func judgeWrites(l *log) Result {
 	// A write that changes nothing returns the version that it was based on. buildLog judges that it makes no new revision.
 	for _, op := range l.ops {
 		if v := op.Version(); v != nil && op.Request.Same && op.Request.RevisionNumber() > 0 && v.Revision != op.Request.RevisionNumber() {
-			r.broke("V5", op.proof(), "%s was a no-op write at revision %s but returned revision %d", op, op.Request.Revision, v.Revision)
+			r.broke("V5", op.proof(), "a no-op write returned a different revision: %s changed nothing in revision %s, but returned revision %d", op, op.Request.Revision, v.Revision)
 		}
 	}
 	return r.done()
@@ -44,9 +44,9 @@ func (r *reporter) judgePreconditions(e *entry) {
 	outdated := !op.onlyCreates() && before.uid != "" && before.uid == e.UID && (0 < demanded && demanded < before.revision || differ(op.Request.UID, e.UID))
 	switch {
 	case op.F == history.Delete && op.object != e.object:
-		r.broke("O4", op.proof().and(e.prev), "%s deleted the wrong object, %s", op, e.Key)
+		r.broke("O4", op.proof().and(e.prev), "the wrong object was deleted: %s deleted %s", op, e.Key)
 	case !before.accepts(op) && (e.certain() || outdated):
-		r.broke(writeGuarantees[op.F], op.proof().and(e.prev), "%s should have been rejected, but created revision %d although %s; required resourceVersion: %s, required uid: %s",
+		r.broke(writeGuarantees[op.F], op.proof().and(e.prev), "a write should have been rejected: %s created revision %d although %s (its preconditions: resourceVersion %s, uid %s)",
 			op, e.Revision, describeState(e.prev), cmp.Or(op.Request.Revision, "none"), cmp.Or(op.Request.UID, "none"))
 	}
 }
@@ -67,7 +67,7 @@ func (r *reporter) judgeContent(e *entry) {
 		}
 	}
 	if e.Group != want.Group || e.Holder != want.Holder || e.Transitions != want.Transitions {
-		r.broke(writeGuarantees[op.F], op.proof(), "%s should have stored group label %q, holder %q and leaseTransitions %d, but revision %d has %q, %q and %d",
+		r.broke(writeGuarantees[op.F], op.proof(), "wrong content was stored: %s should have stored group label %q, holder %q and leaseTransitions %d, but revision %d has %q, %q and %d",
 			op, want.Group, want.Holder, want.Transitions, e.Revision, e.Group, e.Holder, e.Transitions)
 	}
 }
@@ -86,8 +86,8 @@ func (r *reporter) judgeUID(e *entry, creations map[string]*entry) {
 		creations[e.UID] = e
 	case e.writer != nil && e.writer.F == history.Create || !e.certain() || before.disputed:
 	case differ(e.UID, before.UID):
-		r.broke("O6", e.proof().and(before), "%s changed its uid from %s to %s in %s, without having been deleted", e.Key, before.UID, e.UID, e)
+		r.broke("O6", e.proof().and(before), "the uid of %s changed from %s to %s in %s, although the object was not deleted", e.Key, before.UID, e.UID, e)
 	case differ(e.Created, before.Created):
-		r.broke("O6", e.proof().and(before), "%s changed its creationTimestamp from %d to %d in %s", e.Key, before.Created, e.Created, e)
+		r.broke("O6", e.proof().and(before), "the creationTimestamp of %s changed from %d to %d in %s", e.Key, before.Created, e.Created, e)
 	}
 }

@@ -79,13 +79,13 @@ func (b *Builder) Add(e Event) error {
 
 func (b *Builder) invoke(e Event) error {
 	if _, busy := b.open[e.Process]; busy {
-		return fmt.Errorf("process %s invokes an operation while its previous operation is still pending", e.Process)
+		return fmt.Errorf("client %s starts an operation while its previous operation is still pending", e.Process)
 	}
 	if _, busy := b.streams[e.Process]; busy {
-		return fmt.Errorf("process %s invokes an operation while its watch is still open", e.Process)
+		return fmt.Errorf("client %s starts an operation while its watch is still open", e.Process)
 	}
 	if e.Request == nil {
-		return fmt.Errorf("process %s invokes %s without a request", e.Process, e.F)
+		return fmt.Errorf("client %s starts a %s operation, but the line has no request (field \"in\")", e.Process, e.F)
 	}
 	if e.F == Watch {
 		b.streams[e.Process] = len(b.h.Streams)
@@ -113,7 +113,7 @@ func (b *Builder) complete(e Event) error {
 	}
 	i, ok := b.open[e.Process]
 	if !ok {
-		return fmt.Errorf("process %s has a response but no pending operation", e.Process)
+		return fmt.Errorf("client %s has a response but no pending operation", e.Process)
 	}
 	delete(b.open, e.Process)
 	op := &b.h.Operations[i]
@@ -127,7 +127,7 @@ func (b *Builder) complete(e Event) error {
 func (b *Builder) stream(e Event) error {
 	i, ok := b.streams[e.Process]
 	if !ok {
-		return fmt.Errorf("process %s has a watch event but no open watch", e.Process)
+		return fmt.Errorf("client %s has a watch event but no open watch", e.Process)
 	}
 	s := &b.h.Streams[i]
 	if e.Type == End {
@@ -136,7 +136,7 @@ func (b *Builder) stream(e Event) error {
 		return nil
 	}
 	if e.Change == nil {
-		return fmt.Errorf("process %s has a watch event without a change", e.Process)
+		return fmt.Errorf("client %s has a watch event, but the line has no change (field \"seen\")", e.Process)
 	}
 	s.Changes = append(s.Changes, Arrival{Index: e.Index, Time: e.Time, Change: e.Change})
 	return nil
@@ -144,7 +144,7 @@ func (b *Builder) stream(e Event) error {
 
 func (b *Builder) fault(e Event) error {
 	if e.Fault == nil {
-		return errors.New("fault event has no description")
+		return errors.New("the start or stop event of a fault has no fault field")
 	}
 	if e.Type == Start {
 		b.windows[e.Fault.Name] = len(b.h.Windows)

@@ -37,11 +37,13 @@ const (
 
 // labels holds the text that is displayed for a figure, where it differs from the name. Names are keys in ledger.jsonl and must not change.
 var labels = map[string]string{
-	HoldersLost: "Leases lost during minority faults or floods", HoldersCut: "Leases lost during majority faults",
-	Heals: "healed partitions", HealWorst: "catch-up time after a partition, worst", RestartGap: "longest wait at other nodes during a restart",
-	Overlaps: "times a Lease had two holders", HolderHours: "hours of uncontested electors under faults and floods",
-	FleetExpired: "fleet Leases that expired while a majority was up", LockOverlaps: "overlapping commands under one lock",
-	CoreSeeds: "simulator seeds, Raft and state machine", MoveSeeds: "simulator seeds, live migration",
+	HoldersLost: "Leases lost during request floods or faults of a minority of nodes", HoldersCut: "Leases lost during faults of a majority of nodes",
+	Heals: "healed partitions", HealWorst: "longest catch-up time after a partition", FailoverWorst: "longest failover time", FailoverMedian: "median failover time",
+	RestartGap: "longest wait for a response from the other nodes while one restarted", RestartFailed: "failed requests to the other nodes while one restarted",
+	Overlaps: "times a Lease had two holders", HolderHours: "hours of testing that holders keep their Leases", ElectorHours: "hours of contested leader election",
+	FleetExpired: "simulated hosts' Leases that expired while a majority of nodes was up", FleetHosts: "most simulated hosts in one run",
+	LockOverlaps: "overlapping commands under one lock", LockHandOvers: "lock handovers", "hand-overs that were not clean": "lock handovers after a fault or a lost Lease",
+	CoreSeeds: "simulated trials of Raft and the state machine", MoveSeeds: "simulated trials of the live migration",
 }
 
 // sum adds up a value over entries.

@@ -117,18 +117,18 @@ func TestHistoriesAreComparedWhileTheyExist(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(store, "three", "history.jsonl"), []byte("four"), 0o644))
 	_, err = ledger.Verify(path, store)
-	assert.ErrorContains(t, err, "line 3: the history of run three has changed since it was checked")
+	assert.ErrorContains(t, err, "line 3: the history file of run three no longer matches its recorded hash")
 }
 
 func TestEntriesWithoutFormAreRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*ledger.Entry){
-		"no time":     func(e *ledger.Entry) { e.Time = time.Time{} },
-		"no kind":     func(e *ledger.Entry) { e.Kind = "" },
-		"no verdict":  func(e *ledger.Entry) { e.Verdict = "fine" },
-		"no sentence": func(e *ledger.Entry) { e.Sentence = "" },
-		"negative":    func(e *ledger.Entry) { e.Operations = -1 },
-		"short hash":  func(e *ledger.Entry) { e.Run, e.History = "x", "abc" },
-		"no number":   func(e *ledger.Entry) { e.Figures["x"] = 1 / zero() },
+		"no time":               func(e *ledger.Entry) { e.Time = time.Time{} },
+		"kind field is missing": func(e *ledger.Entry) { e.Kind = "" },
+		"no verdict":            func(e *ledger.Entry) { e.Verdict = "fine" },
+		"no sentence":           func(e *ledger.Entry) { e.Sentence = "" },
+		"negative":              func(e *ledger.Entry) { e.Operations = -1 },
+		"short hash":            func(e *ledger.Entry) { e.Run, e.History = "x", "abc" },
+		"no number":             func(e *ledger.Entry) { e.Figures["x"] = 1 / zero() },
 	} {
 		e := entry(ledger.Run, check.Pass, 1)
 		spoil(&e)
@@ -157,11 +157,11 @@ func TestThePageCountsThePassedRunsOfTheLatestRelease(t *testing.T) {
 	for _, line := range []string{
 		"## Commit 01234567 (v1.2.3)",
 		"| runs that passed | 5 |",
-		"| runs that failed or could not be decided | 1 |",
+		"| runs that failed or were inconclusive | 1 |",
 		"| runs that were invalid or hit an error | 1 |",
-		"| operations checked with real processes, including rejected ones | 1,235 |",
-		"| of them acknowledged writes | 1,020 |",
-		"| of them through the etcd port | 234 |",
+		"| operations checked on real servers, including rejected ones | 1,235 |",
+		"| acknowledged writes | 1,020 |",
+		"| operations through the etcd port | 234 |",
 		"| faults with a visible effect | 12 |",
 		"| kills of all nodes | 4 |",
 		"| upgrades under load from leasehold-v0.2.0 | 2 |",
@@ -180,8 +180,8 @@ func TestThePageShowsHoldersFleetsAndLocks(t *testing.T) {
 		with(ledger.Run, 1, ledger.Figures{ledger.LockHandOvers: 70, ledger.LockOverlaps: 0}),
 	}))
 	for figure, value := range map[string]string{
-		"hours of uncontested electors under faults and floods": "1.5", ledger.FleetHosts: "450", ledger.LockHandOvers: "70",
-		"fleet Leases that expired while a majority was up": "0", "overlapping commands under one lock": "0",
+		"hours of testing that holders keep their Leases": "1.5", "most simulated hosts in one run": "450", "lock handovers": "70",
+		"simulated hosts' Leases that expired while a majority of nodes was up": "0", "overlapping commands under one lock": "0",
 	} {
 		assert.Contains(t, page, "| "+figure+" | "+value+" |")
 	}
@@ -195,8 +195,8 @@ func TestASeedCountsOnce(t *testing.T) {
 	}
 	page := string(ledger.Render([]ledger.Entry{seeds(51, 100), seeds(1, 100), seeds(10, 5), seeds(1000, 10),
 		with(ledger.Sim, 900, ledger.Figures{ledger.MoveSeeds: 500}), with(ledger.Sim, 1005, nil)}))
-	assert.Contains(t, page, "| simulator seeds, Raft and state machine | 160 |")
-	assert.Contains(t, page, "| simulator seeds, live migration | 500 |")
+	assert.Contains(t, page, "| simulated trials of Raft and the state machine | 160 |")
+	assert.Contains(t, page, "| simulated trials of the live migration | 500 |")
 	assert.NotContains(t, page, "simulated days", "they would count a repeated seed twice")
 }
 
@@ -206,8 +206,8 @@ func TestFailoverIsTheMedianOfTheLargestRunAndTheWorstOfAll(t *testing.T) {
 	}
 	page := string(ledger.Render([]ledger.Entry{kills(4, 2, 2.34567), kills(50, 1.1, 1.5), kills(3, 0.2, 0.3)}))
 	assert.Contains(t, page, "| kills of the leader | 57 |")
-	assert.Contains(t, page, "| failover, median of the run with most kills (50) | 1.1 s |")
-	assert.Contains(t, page, "| failover, worst | 2.346 s |")
+	assert.Contains(t, page, "| median failover time in the run with most leader kills (50) | 1.1 s |")
+	assert.Contains(t, page, "| longest failover time | 2.346 s |")
 }
 
 func TestARunCountsOnlyForItsOwnCleanCommit(t *testing.T) {
@@ -231,5 +231,5 @@ func TestARunCountsOnlyForItsOwnCleanCommit(t *testing.T) {
 func TestLossesOfFailedRunsCount(t *testing.T) {
 	passed, failed := entry(ledger.Run, check.Pass, 1), entry(ledger.Run, check.Broken, 1)
 	passed.Figures[ledger.HoldersLost], failed.Figures[ledger.HoldersLost] = 0, 2
-	assert.Contains(t, string(ledger.Render([]ledger.Entry{passed, failed})), "| Leases lost during minority faults or floods | 2 |")
+	assert.Contains(t, string(ledger.Render([]ledger.Entry{passed, failed})), "| Leases lost during request floods or faults of a minority of nodes | 2 |")
 }

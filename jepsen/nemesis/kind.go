@@ -87,7 +87,7 @@ func (k Kind) unsupported(target Target) error {
 	_, operator := target.(Operator)
 	for _, need := range k.Needs {
 		if !operator && slices.Contains([]Capability{CanChangeMembers, CanRotate, CanExchange, CanRebuild}, need) {
-			return fmt.Errorf("%s: it needs real processes: %w", need, ErrUnsupported)
+			return fmt.Errorf("%s: this fault needs real server processes, not a simulation: %w", need, ErrUnsupported)
 		}
 		if err := target.Supports(need); err != nil {
 			return err

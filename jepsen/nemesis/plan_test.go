@@ -160,7 +160,7 @@ func TestPlanSaysWhatItLeavesOutAndWhy(t *testing.T) {
 		assert.Equal(t, "kill-one", e.Kind)
 	}
 	s = planned(t, 1, Options{Nodes: 3, Duration: time.Minute, Target: plainFake{place}}, "rotation", "kill-one")
-	assert.Contains(t, s.String(), "skipped rotation: rotate: it needs real processes")
+	assert.Contains(t, s.String(), "skipped rotation: rotate: this fault needs real server processes")
 }
 
 func TestAPlanOfImpossibleFaultsFailsWithTheReasons(t *testing.T) {

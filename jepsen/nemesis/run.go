@@ -88,7 +88,7 @@ func (n *Nemesis) Run(ctx context.Context, s Schedule) error {
 		return err
 	}
 	if s.Nodes != len(n.cluster.nodes) && len(s.Entries) > 0 {
-		return fmt.Errorf("the schedule is for %d nodes, the cluster has %d", s.Nodes, len(n.cluster.nodes))
+		return fmt.Errorf("the fault schedule is for %d nodes, but the cluster has %d", s.Nodes, len(n.cluster.nodes))
 	}
 	n.began = time.Now()
 	watching, stop := context.WithCancel(context.WithoutCancel(ctx))

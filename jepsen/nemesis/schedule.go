@@ -127,7 +127,7 @@ func (s Schedule) Validate() error {
 // String returns the schedule with one entry on each line.
 func (s Schedule) String() string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "seed %d, %d nodes, %s, %d faults\n", s.Seed, s.Nodes, time.Duration(s.Duration), len(s.Entries))
+	fmt.Fprintf(&text, "fault schedule: seed %d, %d nodes, duration %s, %d faults\n", s.Seed, s.Nodes, time.Duration(s.Duration), len(s.Entries))
 	for _, e := range s.Entries {
 		fmt.Fprintf(&text, "%8s for %7s  %s%s\n", time.Duration(e.At).Round(time.Millisecond), time.Duration(e.For).Round(time.Millisecond), e.Name, e.words())
 	}
@@ -139,9 +139,9 @@ func (s Schedule) String() string {
 
 // words describes the choices of an entry.
 func (e Entry) words() string {
-	first := fmt.Sprintf("node order %v", e.Order)
+	first := fmt.Sprintf("target nodes chosen in the order %v", e.Order)
 	if e.Leader {
-		first = "the current leader"
+		first = "targets the current leader"
 	}
 	words := []string{first}
 	say := func(is bool, format string, args ...any) {
@@ -155,9 +155,9 @@ func (e Entry) words() string {
 	say(e.Jitter != 0, "jitter %s", time.Duration(e.Jitter))
 	say(e.Loss != 0, "%.0f%% packet loss", 100*e.Loss)
 	say(e.Offset != 0, "clock offset %s", time.Duration(e.Offset))
-	say(len(e.Rates) > 0, "clock rates %.2v", e.Rates)
+	say(len(e.Rates) > 0, "speed of each node's election timer %.2v (1 is normal)", e.Rates)
 	say(e.Damage != "", "%s", e.Damage)
-	say(e.Factor != 0, "%d times the load", e.Factor)
+	say(e.Factor != 0, "%d times the normal request rate", e.Factor)
 	say(e.Writing, "writes")
 	say(e.Pair != "", "pair %s", e.Pair)
 	return " (" + strings.Join(words, ", ") + ")"

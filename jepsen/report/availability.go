@@ -68,7 +68,7 @@ const (
 
 // availability draws when each node answered each kind of operation, and for how long it did not.
 func availability(gaps []Gap, h *history.History) []byte {
-	ch := chart{title: "Outages", note: "colored where clients sent requests and none was served; a 404 or 409 counts as served, and idle time is not counted",
+	ch := chart{title: "Outages", note: "periods in which clients sent requests and none was served (a 404 or 409 response counts as served)",
 		legend: []swatch{{"served", "served or idle"}, {"g1", "not served for 0.5 s or more"}, {"g2", "not served for 2 s or more"}}}
 	for node, rows := range groups(gaps, func(g Gap) string { return g.Node }) {
 		p := plot{name: cmp.Or(node, "any node"), draw: func(c *canvas) {

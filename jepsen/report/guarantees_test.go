@@ -103,7 +103,7 @@ func TestARunWithoutPowerLossSaysHowToGetOne(t *testing.T) {
 	for _, code := range []string{"A1", "D5", "D1"} {
 		assert.Equal(t, 1, strings.Count(page, ">"+code+"<"), "%s has one result", code)
 	}
-	assert.NotContains(t, page, "ever overlapped", "no elector ran")
+	assert.NotContains(t, page, "ever acted as the holder", "no elector ran")
 
 	r, err := ReadResults(dir)
 	require.NoError(t, err)

@@ -138,9 +138,9 @@ func tenureStep(h *history.History, i int) step {
 	}
 	switch {
 	case e.Tenure.Disturb:
-		s.What += " (the harness paused this elector at times, or skewed its clock)"
+		s.What += " (the harness sometimes paused this client or skewed its clock)"
 	case e.Tenure.Cut:
-		s.What += " (the harness partitioned this elector at times)"
+		s.What += " (the harness sometimes disconnected this client)"
 	}
 	return s
 }
@@ -162,7 +162,7 @@ func counted(c *history.Census) string {
 	for _, lease := range c.Leases {
 		leases = append(leases, fmt.Sprintf("%s renewed at revision %d", lease.Name, lease.Revision))
 	}
-	return fmt.Sprintf("%d as of revision %d: %s", len(leases), c.Revision, strings.Join(leases, ", "))
+	return fmt.Sprintf("%d Leases at revision %d: %s", len(leases), c.Revision, strings.Join(leases, ", "))
 }
 
 func operationStep(op *history.Operation) step {

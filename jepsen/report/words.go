@@ -112,7 +112,7 @@ func operationLabel(f string, outcome history.Type, a *history.Answer) string {
 	case a == nil, outcome == history.Info:
 		return verb + " ?"
 	case outcome == history.Fail && a.Code != 0:
-		return fmt.Sprintf("%s rejected %d", verb, a.Code)
+		return fmt.Sprintf("%s rejected (%d)", verb, a.Code)
 	case outcome == history.Fail:
 		return verb + " failed"
 	case a.Version != nil && history.Writes(f):

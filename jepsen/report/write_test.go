@@ -47,7 +47,7 @@ func TestAStaleReadIsExplainedOnTop(t *testing.T) {
 	dir := folder(t, s, staleRead(s))
 	page := read(t, dir, "index.html")
 	inOrder(t, page, "FAIL", "nine milliseconds after node-3 had acknowledged", "Reads are linearizable", "BROKEN", "The first violation",
-		"never older than a write that was acknowledged before", "partition-leader-1</span>on node-2, from 10.000 s to 13.000 s", `<svg`, "update → 9005", "read: 9001", "Step by step",
+		"reflects all writes that were acknowledged before", "partition-leader-1</span>on node-2, from 10.000 s to 13.000 s", `<svg`, "update → 9005", "read: 9001", "Step by step",
 		"create jepsen-a/lease-stale", "update jepsen-a/lease-stale, if still at revision 9001", `class="decisive"`, "read jepsen-a/lease-stale",
 		"Versions of jepsen-a/lease-stale", "9001", "9005", "35-1", "history.jsonl?line=", "Run it again", "--seed 42", "latency.svg", "Faults", "kill-leader", "Checkers", "nodes/node-1/stderr.log")
 	assert.Contains(t, page, `&#34;rv&#34;:&#34;9001&#34;`, "the lines themselves are quoted")
@@ -209,7 +209,7 @@ func TestTwoHoldersAreShownSideBySide(t *testing.T) {
 	s := good(300)
 	dir := folder(t, s, twoHolders(s))
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "no two electors believe at the same time", "elector-1", "elector-2", "Step by step", "19.000 s", "23.000 s", "elector-1", "until it stops leading", "22.000 s", "never", "elector-2", "until the end of the run")
+	inOrder(t, page, "clients never act as the holder of one Lease at the same time", "elector-1", "elector-2", "Step by step", "19.000 s", "23.000 s", "elector-1", "until it stops leading", "22.000 s", "never", "elector-2", "until the end of the run")
 }
 
 func TestAFindingWithoutLinesShowsItsTime(t *testing.T) {

@@ -18,7 +18,7 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanStallDisk:
 		return supportsTracing()
 	case c == nemesis.CanSetClock && !strings.Contains(t.Version(), "instrumented"):
-		reason = "setting the clock requires an instrumented server build"
+		reason = "setting the clock requires a test build of the server (make instrumented)"
 	case c == nemesis.CanScaleTimeouts && !t.hasFlag("--election-timeout"):
 		reason = "this server does not support --election-timeout"
 	case c == nemesis.CanRotate && !t.hasFlag("--publish-identity"): // this flag is newer than the loading of certificates
@@ -26,17 +26,17 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanExchange && t.options.Former == "":
 		reason = "no binary of an earlier version was given (--former-bin)"
 	case c == nemesis.CanRebuild && (!t.hasFlag("--backup-dir") || t.options.Former != ""):
-		reason = "backups require a server with --backup-dir, and cannot be used with --former-bin"
+		reason = "restoring a backup requires a server that supports --backup-dir, and a run without --former-bin"
 	case c == nemesis.CanChangeMembers && t.mode == Proxy:
-		reason = "in proxy mode a node has no single address that all other nodes can use"
+		reason = "membership changes need --mode root or userns, where each node has one address for all its peers"
 	case c == nemesis.CanFailDNS && t.names == nil:
-		reason = "nodes have no DNS names in proxy mode or when testing etcd"
+		reason = "nodes have no DNS names with --mode proxy or --lease-store etcd"
 	case c == nemesis.CanLosePackets && t.mode == Proxy:
-		reason = "proxy mode forwards TCP streams, so it cannot drop packets"
+		reason = "--mode proxy forwards TCP streams, so it cannot drop single packets"
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk) && t.mode != Root:
-		reason = fmt.Sprintf("nodes have no separate filesystems in %s mode", t.mode)
+		reason = fmt.Sprintf("this fault needs a filesystem for each node, which --mode root provides but --mode %s does not", t.mode)
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk || c == nemesis.CanLosePackets) && t.options.Direct:
-		reason = "the nodes use the network and the disk directly, without fault injection"
+		reason = "in this run the nodes use the host's network and disk directly, so packet loss and disk faults cannot be injected"
 	default:
 		return nil
 	}

@@ -50,7 +50,7 @@ func (t *Testbed) Link(from, to string, c nemesis.Condition) error {
 	case from == to:
 		return fmt.Errorf("invalid link from %s to itself", from)
 	case t.options.Direct && c != nemesis.Condition{}:
-		return fmt.Errorf("link from %s to %s: faults cannot be injected into direct connections: %w", from, to, nemesis.ErrUnsupported)
+		return fmt.Errorf("link from %s to %s: cannot inject network faults, because this run connects the nodes directly over loopback: %w", from, to, nemesis.ErrUnsupported)
 	case c.Loss < 0 || c.Loss > 1:
 		return fmt.Errorf("link from %s to %s: invalid packet loss %v; must be between 0 and 1", from, to, c.Loss)
 	case c.Delay < 0 || c.Jitter < 0:

@@ -32,7 +32,7 @@ func (m Mode) resolve() (mode Mode, why string, err error) {
 	case m == Proxy || m == inside():
 		return m, "", nil
 	case m == Root || m == UserNS:
-		return "", "", fmt.Errorf("mode %s: %s; %s", m, outside, why)
+		return "", "", fmt.Errorf("cannot use --mode %s: %s; %s", m, outside, why)
 	}
 	return "", "", fmt.Errorf("unknown mode %q; must be auto, root, userns or proxy", m)
 }

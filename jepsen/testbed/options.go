@@ -52,7 +52,7 @@ func (e Exit) String() string {
 	if len(e.Tail) > 0 {
 		last = e.Tail[len(e.Tail)-1]
 	}
-	return fmt.Sprintf("%s exited on its own after start %d (%s): %s", e.Node, e.Life, e.Fate, last)
+	return fmt.Sprintf("%s exited on its own (start number %d, %s); last log line: %s", e.Node, e.Life, e.Fate, last)
 }
 
 // maxNodes is far below the limits of addresses and ports. No cluster under test is larger.
@@ -66,11 +66,11 @@ func (o *Options) validate() error {
 	case o.Nodes < 1 || o.Nodes > maxNodes:
 		return fmt.Errorf("invalid number of nodes %d; must be 1 to %d", o.Nodes, maxNodes)
 	case o.Dir == "":
-		return errors.New("a directory is required")
+		return errors.New("a directory for the nodes' files is required")
 	case o.RoundTrip < 0:
 		return fmt.Errorf("invalid round-trip time %s; must not be negative", o.RoundTrip)
 	case o.Direct && o.RoundTrip > 0:
-		return errors.New("round-trip latency cannot be added to direct connections")
+		return errors.New("cannot add round-trip latency, because this run connects the nodes directly over loopback")
 	case err != nil:
 		return fmt.Errorf("invalid server binary: %w", err)
 	case info.IsDir() || info.Mode()&0o111 == 0:

@@ -39,7 +39,7 @@ func (t *Testbed) Sample(ctx context.Context, name string) (history.Sample, erro
 		return history.Sample{}, err
 	}
 	if t.epoch.Load() != epoch {
-		return history.Sample{}, fmt.Errorf("discarded the status of %s: the cluster was rebuilt during the request", name)
+		return history.Sample{}, fmt.Errorf("discarded the status of %s: the cluster was restored from a backup during the request", name)
 	}
 	return history.Sample{
 		Role: status.Role, Leader: status.Leader, Term: status.Term, Revision: status.Revision, Commit: status.CommitIndex,

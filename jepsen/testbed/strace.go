@@ -26,7 +26,7 @@ const detachWithin = 3 * time.Second
 // supportsTracing returns an error with the reason if strace cannot change the system calls of a process here.
 func supportsTracing() error {
 	if _, err := exec.LookPath("strace"); err != nil {
-		return fmt.Errorf("disk latency and disk errors require strace, which is not installed: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("injecting disk latency or errors requires strace, which is not installed: %w", nemesis.ErrUnsupported)
 	}
 	scope, err := os.ReadFile("/proc/sys/kernel/yama/ptrace_scope")
 	if err != nil {
@@ -34,7 +34,7 @@ func supportsTracing() error {
 	}
 	level, err := strconv.Atoi(strings.TrimSpace(string(scope)))
 	if err != nil || level > 2 || level > 0 && os.Geteuid() != 0 {
-		return fmt.Errorf("disk latency and disk errors require strace, which is not permitted to attach to processes (ptrace_scope is %s): %w",
+		return fmt.Errorf("injecting disk latency or errors requires strace, which is not permitted to attach to processes (ptrace_scope is %s): %w",
 			strings.TrimSpace(string(scope)), nemesis.ErrUnsupported)
 	}
 	return nil

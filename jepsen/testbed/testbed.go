@@ -68,13 +68,13 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 		return err
 	}
 	if t.stacked() && !t.options.Direct {
-		return fmt.Errorf("a fleet test with kube-apiserver does not support network faults or added latency: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("--hosts with --kube-apiserver does not support network faults or --round-trip: %w", nemesis.ErrUnsupported)
 	}
 	if t.behindKubernetes() && !t.stacked() && (t.mode == Proxy || t.options.Direct) {
-		return fmt.Errorf("kube-apiserver requires root or userns mode, in which each node has its own address: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("--kube-apiserver requires --mode root or userns, in which each node has its own address: %w", nemesis.ErrUnsupported)
 	}
 	if (t.options.Etcd || t.behindKubernetes()) && !t.hasFlag("--etcd-listen") {
-		return errors.New("the server binary or --former-bin does not support --etcd-listen")
+		return errors.New("this run needs the etcd port, but the --bin or --former-bin server has no --etcd-listen flag")
 	}
 	for k := range t.options.Nodes {
 		t.order = append(t.order, fmt.Sprintf("n%d", k+1))

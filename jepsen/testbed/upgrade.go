@@ -55,10 +55,10 @@ func awaitRefusal(p *process, log string) error {
 	if !p.await(refusedWithin) {
 		err := p.signal(syscall.SIGKILL)
 		p.await(killedWithin)
-		return errors.Join(fmt.Errorf("%w: it was still running after %s", nemesis.ErrWentBack, refusedWithin), err)
+		return errors.Join(fmt.Errorf("%w: the process was still running after %s", nemesis.ErrWentBack, refusedWithin), err)
 	}
 	if said := strings.Join(logTail(log, 3), "; "); p.err == nil || !strings.Contains(said, boltFile) {
-		return fmt.Errorf("%w: it exited (%s) without an error about %s: %s", nemesis.ErrWentBack, p.cmd.ProcessState, boltFile, said)
+		return fmt.Errorf("%w: the process exited (%s) without the expected error about %s; its log ends with: %s", nemesis.ErrWentBack, p.cmd.ProcessState, boltFile, said)
 	}
 	return nil
 }

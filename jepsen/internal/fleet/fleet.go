@@ -219,7 +219,7 @@ func (f *fleet) settle(ctx context.Context) error {
 			for _, h := range behind {
 				h.acknowledge(time.Time{}) // ends its open gap
 			}
-			return fmt.Errorf("after %s, %d of %d hosts are still not renewing or watching their Leases", settleWithin, len(behind), len(f.hosts))
+			return fmt.Errorf("after %s, %d of %d simulated hosts are still not renewing or watching their Leases", settleWithin, len(behind), len(f.hosts))
 		}
 	}
 	return ctx.Err()
@@ -255,5 +255,5 @@ func (f *fleet) spread(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("after %s, the proxy has still not balanced the hosts' connections across the nodes", settleWithin)
+	return fmt.Errorf("after %s, the simulated hosts' connections are still unevenly distributed across the nodes", settleWithin)
 }

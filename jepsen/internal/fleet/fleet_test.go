@@ -100,6 +100,6 @@ func TestRecoveryLastsUntilTheLastLateRenewal(t *testing.T) {
 		replies.WriteString(`{} {"Error": "hosts do not renew"}`)
 		require.NoError(t, c.Strike("fault", nil, false))
 		require.Error(t, c.Settle())
-		assert.Contains(t, table(c.Turns), "not reached")
+		assert.Contains(t, table(c.Turns), "did not recover")
 	})
 }

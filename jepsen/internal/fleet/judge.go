@@ -26,9 +26,9 @@ func Judge(turns []Turn) check.Result {
 		case t.Expired > 0:
 			find(check.Broken, t, "%d Leases of the simulated hosts expired", t.Expired)
 		case t.Affected == 0:
-			find(check.Invalid, t, "no simulated host was connected to the faulty node")
+			find(check.Invalid, t, "the fault tested nothing: no simulated host was connected to the faulty node")
 		case t.ratio() > maxReconnections:
-			find(check.Broken, t, "too many reconnections: %d for %d connections to the faulty node", t.Reconnections, t.Affected)
+			find(check.Broken, t, "too many reconnections: hosts reconnected %d times, but only %d were connected to the faulty node", t.Reconnections, t.Affected)
 		}
 	}
 	return result
@@ -39,11 +39,11 @@ func (t Turn) ratio() float64 { return float64(t.Reconnections) / float64(t.Affe
 func table(turns []Turn) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "fleet\taffected connections\treconnections\tratio\tduplicate dials\tfailed requests\texpired Leases\tlongest gap\trecovery")
+	fmt.Fprintln(w, "fault\taffected hosts\treconnections\treconnections per affected host\tredundant connections\tfailed requests\texpired Leases\tlongest renewal gap\trecovery time")
 	for _, t := range turns {
 		recovery := fmt.Sprintf("%.1f s", t.Recovery.Seconds())
 		if t.Unrecovered {
-			recovery = "not reached"
+			recovery = "did not recover"
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%.2f\t%d\t%d\t%d\t%.1f s\t%s\n",
 			t.Fault, t.Affected, t.Reconnections, t.ratio(), t.Duplicates, t.Failed, t.Expired, t.Gap.Seconds(), recovery)

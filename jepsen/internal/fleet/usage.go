@@ -37,6 +37,6 @@ func MeasureUsage(ctx context.Context, servers []int) string {
 		return "failed to read CPU and memory usage from /proc"
 	}
 	seconds := time.Since(began).Seconds()
-	return fmt.Sprintf("the servers use %.2f cores and %d MB; the harness and its electors use %.2f cores",
+	return fmt.Sprintf("the servers use %.2f cores and %d MB; the harness and its leader-election clients use %.2f cores",
 		(after-before)/seconds, memory/1e6, (ownAfter-ownBefore)/seconds)
 }

@@ -106,7 +106,7 @@ func Run(ctx context.Context, o Options) (string, error) {
 		stock[i] = i
 	}
 	if err := chore(ctx, stock, func(ctx context.Context, number int) error { return f.create(ctx, 0, number) }); err != nil {
-		return "", errors.Join(fmt.Errorf("failed to create the Leases that the flood lists: %w", err), f.cleanUp(ctx))
+		return "", errors.Join(fmt.Errorf("failed to create the Leases for the flood-lists fault: %w", err), f.cleanUp(ctx))
 	}
 	f.takeAnswers()
 	f.send(ctx, o.For)
@@ -209,7 +209,7 @@ func (f *flood) cleanUp(ctx context.Context) error {
 			return leases.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{})
 		}))
 	if err != nil {
-		return fmt.Errorf("failed to delete the flood's Leases: %w", err)
+		return fmt.Errorf("failed to delete the Leases that the flood fault created: %w", err)
 	}
 	return nil
 }

@@ -51,14 +51,14 @@ func Judge(dir fs.FS, least int) (Judgement, error) {
 		j.add(check.Finding{Guarantee: "validity", Verdict: check.Invalid, Sentence: fmt.Sprintf(format, values...)})
 	}
 	if j.Total < least {
-		invalid("the locks changed hands %d times; a valid test needs at least %d", j.Total, least)
+		invalid("too few lock handovers: the run had %d, but at least %d are required", j.Total, least)
 	}
 	if j.HandOvers[clean] == 0 {
-		invalid("no lock changed hands without a fault")
+		invalid("normal lock handover was not tested: no lock passed to a new holder without a fault")
 	}
 	for _, f := range faults {
 		if j.HandOvers[f.name] == 0 {
-			invalid("no lock changed hands after the fault %s", f.name)
+			invalid("the fault %s was not tested: no lock passed to a new holder after it", f.name)
 		}
 	}
 	var causes []string
@@ -155,7 +155,7 @@ func (r *reader) take(words []string) bool {
 		r.exit(t)
 	case what == "hung":
 		t.hung = true
-		r.broke("D5", "the leasehold lock process of %s did not exit within %v", t, patience)
+		r.broke("D5", "`leasehold lock` hung: the process of client %s did not exit within %v", t, patience)
 	case what == "stuck":
 		r.broke("D5", "no command acquired the lock within %v after the last fault", patience)
 	default:
@@ -170,9 +170,9 @@ func (r *reader) work(t *turn, token string) {
 		var err error
 		t.line, t.afterEnd, t.before, r.early = r.line, t.finished, r.early, ""
 		if t.token, err = strconv.ParseUint(token, 10, 64); err != nil {
-			r.broke("K2", "the command of %s got the fencing token %q, which is not a number", t, token)
+			r.broke("K2", "invalid fencing token: the command of client %s got %q, which is not a number", t, token)
 		} else if last := r.last(); last != nil && t.token <= last.token {
-			r.broke("K2", "the command of %s got the fencing token %d, but the earlier command of %s already had %d", t, t.token, last, last.token)
+			r.broke("K2", "the fencing token did not increase: client %s got token %d, but the previous holder %s had %d", t, t.token, last, last.token)
 		}
 		r.order = append(r.order, t)
 	}
@@ -184,7 +184,7 @@ func (r *reader) runs(t *turn) {
 	if last := r.last(); t.line > 0 && t != last && !t.overlapped {
 		t.overlapped = true
 		r.Overlaps++
-		r.broke("K1", "the command of %s was still running after the command of %s started at line %d", t, last, last.line)
+		r.broke("K1", "two commands ran under one lock: the command of client %s was still running after that of client %s had started (line %d)", t, last, last.line)
 	}
 }
 
@@ -193,7 +193,7 @@ func (r *reader) exit(t *turn) {
 	explained := t.status == statusLost || t.status == statusDone && t.done || t.status == finish.status && t.finished ||
 		t.status != 0 && t.status == faultNamed(t.fault).status
 	if !explained && !t.hung {
-		r.broke("K3", "the leasehold lock process of %s exited with unexpected status %d", t, t.status)
+		r.broke("K3", "unexpected exit code from `leasehold lock`: the process of client %s exited with %d", t, t.status)
 	}
 }
 
@@ -206,7 +206,7 @@ func (r *reader) last() *turn {
 
 func (r *reader) broke(guarantee, format string, values ...any) {
 	r.add(check.Finding{Guarantee: guarantee, Verdict: check.Broken, Time: r.time, Keys: []string{"default/" + strings.TrimSuffix(r.file, fileSuffix)},
-		Sentence: fmt.Sprintf("%s line %d: ", r.file, r.line) + fmt.Sprintf(format, values...)})
+		Sentence: fmt.Sprintf(format, values...) + fmt.Sprintf("; see %s line %d", r.file, r.line)})
 }
 
 // cause returns why a lock went from one command to the next. A fault that the holder survived is not the cause.

@@ -36,16 +36,16 @@ func judged(t *testing.T, files fstest.MapFS, least int) Judgement {
 
 func TestBadFilesAreRejected(t *testing.T) {
 	for _, c := range []struct{ lines, guarantee, sentence string }{
-		{"a work 1, a fault 5 stop-both, b work 2, a work 1, a work 1", "K1", "line 4: the command of a (stop-both) was still running after the command of b started at line 3"},
-		{"a work 1, b work 2, a done", "K1", "line 3: the command of a was still running"},
-		{"a work 1, a done, a exit 1 7, b work 2, c work 3, a work 1", "K1", "after the command of c"},
-		{"a work 5, b work 5", "K2", "b got the fencing token 5, but the earlier command of a already had 5"},
-		{"a work 10, b work 9", "K2", "b got the fencing token 9"},
-		{"a work", "K2", `the fencing token "", which is not a number`},
-		{"a work 1, a done, a exit 1 0", "K3", "exited with unexpected status 0"},
-		{"a work 1, a exit 1 7", "K3", "exited with unexpected status 7"},
-		{"a exit 1 125", "K3", "exited with unexpected status 125"},
-		{"a work 1, a fault 1 silent, a exit 2 143", "K3", "a (silent) exited with unexpected status 143"},
+		{"a work 1, a fault 5 stop-both, b work 2, a work 1, a work 1", "K1", "the command of client a (stop-both) was still running after that of client b had started (line 3)"},
+		{"a work 1, b work 2, a done", "K1", "a was still running after that of client b had started (line 2); see lock-1.txt line 3"},
+		{"a work 1, a done, a exit 1 7, b work 2, c work 3, a work 1", "K1", "after that of client c"},
+		{"a work 5, b work 5", "K2", "b got token 5, but the previous holder a had 5"},
+		{"a work 10, b work 9", "K2", "b got token 9"},
+		{"a work", "K2", `got "", which is not a number`},
+		{"a work 1, a done, a exit 1 0", "K3", "exited with 0"},
+		{"a work 1, a exit 1 7", "K3", "exited with 7"},
+		{"a exit 1 125", "K3", "exited with 125"},
+		{"a work 1, a fault 1 silent, a exit 2 143", "K3", "a (silent) exited with 143"},
 		{"a work 1, a hung 1, a exit 2 137", "D5", "did not exit"},
 		{"a work 1, - stuck 1", "D5", "no command acquired the lock"},
 	} {
