@@ -11,16 +11,16 @@ import (
 // An authorized request passes through the concurrency and memory limits (limits.go) in this order:
 //
 //  1. acquireRequestSlot takes one of the Config.MaxInFlight request slots. A typical Lease renewal needs nothing else.
-//  2. A large body reserves memory before it is read (body.go). The write then waits for Config.MaxWorkBytes and a CPU slot (writecost.go).
-//  3. A read of a list or a large object takes a CPU slot and reserves memory for the response (responsecost.go).
-//  4. startSending releases the CPU slot. If the client reads slowly, the request may be aborted to free its memory for other users (throttle.go).
+//  2. A large body reserves memory before it is read (body.go). The write then waits for Config.MaxWorkBytes and a CPU seat (writecost.go).
+//  3. A read of a list or a large object takes a CPU seat and reserves memory for the response (responsecost.go).
+//  4. startSending releases the CPU seat. If the client reads slowly, the request may be aborted to free its memory for other users (throttle.go).
 //  5. releaseAll releases everything.
 
 // admission contains a request's reservations in the shared pools (see limits). A share.Ticket is one reservation, and is empty until acquired.
 type admission struct {
 	limits            *limits
 	slot              share.Ticket         // permits the request to be in flight; from limits.slots, or limits.watches for a watch
-	smallWriteCPUSlot share.Ticket         // permits a small write to use the CPU; needed only by a user with many concurrent requests
+	smallWriteCPUSeat share.Ticket         // permits a small write to use the CPU; needed only by a user with many concurrent requests
 	large             *largeRequestTickets // reservations that only expensive requests need; allocated on first use
 	inFlightCounter   *atomic.Int64        // the counter in limits that this request has incremented, or nil
 	handlerDone       atomic.Bool          // ServeHTTP has returned
@@ -32,7 +32,7 @@ type largeRequestTickets struct {
 	watchConnection                          share.Ticket // the connection that a watch over HTTP/1.1 occupies
 	largeWrite                               share.Ticket // permits decoding and proposing a large object
 	repeatedWrite                            share.Ticket // permits proposing more than one Raft command
-	cpuSlot                                  share.Ticket // permits CPU-intensive work
+	cpuSeat                                  share.Ticket // permits CPU-intensive work
 	largeWriteBytes                          int64        // the size for which largeWrite was acquired
 }
 
@@ -128,37 +128,37 @@ func (q *request) largeTickets() *largeRequestTickets {
 	return q.large
 }
 
-// acquireCPUSlot waits for permission to do CPU-intensive work, unless the request has it already. The slot is released automatically after a while.
-func (q *request) acquireCPUSlot() error {
-	cpuSlot := &q.largeTickets().cpuSlot
-	if cpuSlot.Held() {
+// acquireSeat waits for permission to do CPU-intensive work, unless the request has it already. The seat is released automatically after a while.
+func (q *request) acquireSeat() error {
+	cpuSeat := &q.largeTickets().cpuSeat
+	if cpuSeat.Held() {
 		return nil
 	}
-	q.releaseCPUSlot()
-	if err := q.acquire(q.limits.cpuSlots, cpuSlot, 1); err != nil {
+	q.releaseSeat()
+	if err := q.acquire(q.limits.cpuSeats, cpuSeat, 1); err != nil {
 		return err
 	}
-	cpuSlot.ReleaseAfter(q.limits.queueWait / 4) // so that a slow decode or a blocked SubjectAccessReview does not stall other users
+	cpuSeat.ReleaseAfter(q.limits.queueWait / 4) // so that a slow decode or a blocked SubjectAccessReview does not stall other users
 	return nil
 }
 
-// releaseCPUSlot releases any CPU slot that the request holds. It must be called before waiting for Raft.
-func (q *request) releaseCPUSlot() {
-	q.smallWriteCPUSlot.Release()
+// releaseSeat releases any CPU seat that the request holds. It must be called before waiting for Raft.
+func (q *request) releaseSeat() {
+	q.smallWriteCPUSeat.Release()
 	if q.large != nil {
-		q.large.cpuSlot.Release()
+		q.large.cpuSeat.Release()
 	}
 }
 
 // startSending is called once the response is encoded. It releases the reservations for CPU time, and marks the others as idle: if the
 // client reads slowly, a pool may abort the request and give its reservation to another user.
 func (q *request) startSending() {
-	q.smallWriteCPUSlot.Release()
+	q.smallWriteCPUSeat.Release()
 	q.slot.Idle(slowReader{q})
 	if tickets := q.large; tickets != nil {
 		tickets.largeWrite.Release()
 		tickets.repeatedWrite.Release()
-		tickets.cpuSlot.ReleaseAfter(share.WritingTurn)
+		tickets.cpuSeat.ReleaseAfter(share.WritingTurn)
 		tickets.headerMemory.Idle(slowReader{q})
 		tickets.watchConnection.Idle(slowReader{q})
 		tickets.bodyMemory.Idle(slowReader{q})
@@ -167,7 +167,7 @@ func (q *request) startSending() {
 }
 
 func (q *request) releaseAll() {
-	q.releaseCPUSlot()
+	q.releaseSeat()
 	if tickets := q.large; tickets != nil {
 		tickets.responseMemory.Release()
 		tickets.repeatedWrite.Release()

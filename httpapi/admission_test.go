@@ -77,14 +77,14 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 		method, path, body, encoding string
 		pools                        []*share.Pool
 	}{
-		"list":                    {"GET", leasesPath, "", "json", []*share.Pool{l.cpuSlots, l.responseMemory}},
-		"list that finds nothing": {"GET", leasesPath + "?labelSelector=none", "", "json", []*share.Pool{l.cpuSlots}},
-		"get of a large object":   {"GET", leasesPath + "/large", "", "json", []*share.Pool{l.cpuSlots, l.responseMemory}},
-		"patch of a large object": {"PATCH", leasesPath + "/large", "{}", "merge-patch+json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSlots}},
-		"large body":              {"POST", leasesPath + "?dryRun=All", leaseOf("new", share.Small), "json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSlots}},
-		"body that expands":       {"POST", leasesPath + "?dryRun=All", aliased, "yaml", []*share.Pool{l.largeWrites, l.cpuSlots}},
+		"list":                    {"GET", leasesPath, "", "json", []*share.Pool{l.cpuSeats, l.responseMemory}},
+		"list that finds nothing": {"GET", leasesPath + "?labelSelector=none", "", "json", []*share.Pool{l.cpuSeats}},
+		"get of a large object":   {"GET", leasesPath + "/large", "", "json", []*share.Pool{l.cpuSeats, l.responseMemory}},
+		"patch of a large object": {"PATCH", leasesPath + "/large", "{}", "merge-patch+json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSeats}},
+		"large body":              {"POST", leasesPath + "?dryRun=All", leaseOf("new", share.Small), "json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSeats}},
+		"body that expands":       {"POST", leasesPath + "?dryRun=All", aliased, "yaml", []*share.Pool{l.largeWrites, l.cpuSeats}},
 		"review that expands":     {"POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", aliased, "yaml", []*share.Pool{l.largeWrites}},
-		"deletecollection":        {"DELETE", leasesPath + "?dryRun=All", "", "json", []*share.Pool{l.repeatedWrites, l.cpuSlots, l.responseMemory}},
+		"deletecollection":        {"DELETE", leasesPath + "?dryRun=All", "", "json", []*share.Pool{l.repeatedWrites, l.cpuSeats, l.responseMemory}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			send := func() answer { return d.do(t, c.method, c.path, c.body, "Content-Type", "application/"+c.encoding) }
@@ -101,7 +101,7 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 			assert.Less(t, send().StatusCode, 300)
 		})
 	}
-	for _, pool := range []*share.Pool{l.slots, l.bodyMemory, l.largeWrites, l.repeatedWrites, l.responseMemory, l.cpuSlots} {
+	for _, pool := range []*share.Pool{l.slots, l.bodyMemory, l.largeWrites, l.repeatedWrites, l.responseMemory, l.cpuSeats} {
 		awaitPool(t, pool, func(held int64, waiting int) bool { return held == 0 && waiting == 0 })
 	}
 	assert.Contains(t, d.do(t, "GET", "/metrics", "").body, `leasehold_held_back_total{limit="repeated-writes"} 1`)
@@ -208,10 +208,10 @@ func TestACrowdOfWatchesTakesTurns(t *testing.T) {
 		last = d.follow(t, leasesPath+"?watch=true")
 	}
 	other := d.follow(t, leasesPath+"?watch=true", asOther...)
-	release := fill(t, d.limits().watchCPUSlots)
+	release := fill(t, d.limits().watchCPUSeats)
 	d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	other.next()
-	awaitPool(t, d.limits().watchCPUSlots, func(_ int64, waiting int) bool { return waiting == 1 })
+	awaitPool(t, d.limits().watchCPUSeats, func(_ int64, waiting int) bool { return waiting == 1 })
 	release()
 	last.next()
 }
@@ -221,7 +221,7 @@ func TestACrowdOfSmallWritesTakesTurns(t *testing.T) {
 	for range heavyUserThreshold {
 		require.True(t, d.limits().slots.Try(new(share.Ticket), share.Claim{User: "admin", Weight: 1}))
 	}
-	release := fill(t, d.limits().smallWriteCPUSlots)
+	release := fill(t, d.limits().smallWriteCPUSeats)
 	assert.Equal(t, 429, d.do(t, "POST", leasesPath, leaseOf("a", 1)).StatusCode)
 	assert.Equal(t, 201, d.do(t, "POST", leasesPath, leaseOf("a", 1), asOther...).StatusCode)
 	release()
@@ -267,7 +267,7 @@ func TestAQueuedRequestThatItsClientCancelsIsNotCountedAsRejected(t *testing.T) 
 	}{
 		"watch":           {"?watch=true", func(l *limits) *share.Pool { return l.watches }},
 		"list":            {"", func(l *limits) *share.Pool { return l.slots }},
-		"list with place": {"", func(l *limits) *share.Pool { return l.cpuSlots }},
+		"list with place": {"", func(l *limits) *share.Pool { return l.cpuSeats }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			codes := make(chan int, 1)

@@ -77,7 +77,7 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 	if q.kind.Global && namespace.IsFounding(next.GetName()) {
 		return nil, errExists
 	}
-	q.releaseCPUSlot()
+	q.releaseSeat()
 	ctx, key := s.commandContext(q), q.kind.Key(next.GetNamespace(), next.GetName())
 	if dryRun {
 		state, err := store.Newest(ctx, s.store)

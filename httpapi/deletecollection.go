@@ -48,7 +48,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if err := q.reserveRepeatedWrite(); err != nil {
 		return nil, err
 	}
-	q.releaseCPUSlot()
+	q.releaseSeat()
 	objects, meta, err := s.readPage(q, selection)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.releaseCPUSlot()
+	q.releaseSeat()
 	var mayHaveDeleted atomic.Bool
 	workers, workerCtx := errgroup.WithContext(ctx)
 	workers.SetLimit(collectionWorkers)

@@ -21,10 +21,11 @@ type limits struct {
 	repeatedWrites   *share.Pool // requests that propose more than one command: deletecollection and retried patches
 	responseMemory   *share.Pool // estimated bytes of large responses, held until the client has read them
 
-	// A CPU slot permits one goroutine to do CPU-intensive work. It is never held while waiting for Raft, and only briefly while waiting for a client.
-	cpuSlots           *share.Pool // for lists and large objects
-	smallWriteCPUSlots *share.Pool // for small writes by a user above heavyUserThreshold
-	watchCPUSlots      *share.Pool // for watches with many events to send, and for all watches of a user above heavyUserThreshold
+	// A CPU seat permits one goroutine to do CPU-intensive work, like a seat in API Priority and Fairness. It is never held while waiting for
+	// Raft, and only briefly while waiting for a client.
+	cpuSeats           *share.Pool // for lists and large objects
+	smallWriteCPUSeats *share.Pool // for small writes by a user above heavyUserThreshold
+	watchCPUSeats      *share.Pool // for watches with many events to send, and for all watches of a user above heavyUserThreshold
 
 	report               *share.Report // counts and logs the requests that the pools reject
 	queueWait            time.Duration // see Config.QueueWait
@@ -39,7 +40,7 @@ type limits struct {
 const (
 	// maxScrapes limits the concurrent requests for metrics. It is higher than any usual number of scrapers.
 	maxScrapes = 10
-	// A user with more than heavyUserThreshold concurrent requests (or watches) is a heavy user: even its cheap requests wait for a CPU slot.
+	// A user with more than heavyUserThreshold concurrent requests (or watches) is a heavy user: even its cheap requests wait for a CPU seat.
 	heavyUserThreshold = 32
 	// maxRepeatedWrites limits one user's concurrent requests that propose more than one command.
 	maxRepeatedWrites = 4
@@ -65,9 +66,9 @@ func newLimits(c *Config) *limits {
 	l.responseMemory = pool(share.Config{
 		Name: "answers", Capacity: c.MaxListBytes - c.MaxListBytes/8, Reserve: c.MaxListBytes / 8, MaxWaiting: maxWaiting, ReclaimAfter: reclaimAfter,
 	})
-	l.cpuSlots = pool(share.Processors("processors", maxWaiting))
-	// There are many CPU slots per CPU, because their holders also wait in Go's scheduler. With few, one user's renewals would not be batched well in Raft.
-	l.smallWriteCPUSlots = pool(share.Config{Name: "small-writes", Capacity: heavyUserThreshold * processors, Reserve: 1, Seats: true})
-	l.watchCPUSlots = pool(share.Config{Name: "events", Capacity: max(watchSlotsPerCPU*processors, largeEventCPUSlots), Reserve: largeEventCPUSlots, Seats: true})
+	l.cpuSeats = pool(share.Processors("processors", maxWaiting))
+	// There are many CPU seats per CPU, because their holders also wait in Go's scheduler. With few, one user's renewals would not be batched well in Raft.
+	l.smallWriteCPUSeats = pool(share.Config{Name: "small-writes", Capacity: heavyUserThreshold * processors, Reserve: 1, Seats: true})
+	l.watchCPUSeats = pool(share.Config{Name: "events", Capacity: max(watchSeatsPerCPU*processors, largeEventCPUSeats), Reserve: largeEventCPUSeats, Seats: true})
 	return l
 }

@@ -56,7 +56,7 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 		maxScanned = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
 	}
 	if selector := &options.selector; selector.labels != nil || selector.fields != nil && selector.kind.Selectable != nil {
-		maxScanned += maxUnthrottledScan // always wait for a CPU slot, because this selector has to read the objects, which may be large
+		maxScanned += maxUnthrottledScan // always wait for a CPU seat, because this selector has to read the objects, which may be large
 	}
 	objects, err = q.reserveForList(maxScanned, func() (found []*fsm.Object) {
 		found, meta = s.selectPage(state, after, options)

@@ -137,7 +137,7 @@ func (s *selector) shardInfo() *metav1.ShardInfo {
 	return &metav1.ShardInfo{Selector: s.shard.String()}
 }
 
-// A shardSelector longer than this many bytes (about six hash ranges) is expensive to parse, so the request first waits for a CPU slot.
+// A shardSelector longer than this many bytes (about six hash ranges) is expensive to parse, so the request first waits for a CPU seat.
 const maxUnthrottledShardSelector = 512
 
 // parseShard parses a query's shardSelector. It returns nil if text is empty or ShardedListAndWatch is off. An invalid selector results in
@@ -147,14 +147,14 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 		return nil, nil
 	}
 	if len(text) > maxUnthrottledShardSelector { // the parser can allocate a few thousand bytes per input byte
-		if err := q.acquireCPUSlot(); err != nil {
+		if err := q.acquireSeat(); err != nil {
 			return nil, err
 		}
-		q.large.cpuSlot.ReleaseAfter(requestTimeout)
-		if q.isWrite { // a deletecollection keeps the CPU slot, because it decodes its body next
-			defer q.large.cpuSlot.ReleaseAfter(q.limits.queueWait / 4)
+		q.large.cpuSeat.ReleaseAfter(requestTimeout)
+		if q.isWrite { // a deletecollection keeps the CPU seat, because it decodes its body next
+			defer q.large.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 		} else {
-			defer q.releaseCPUSlot()
+			defer q.releaseSeat()
 		}
 	}
 	selector, err := shard.Parse(text)

@@ -70,7 +70,7 @@ func (s *server) stateAt(q *request, revision uint64) (*fsm.State, error) {
 	if _, err := s.stateNotOlderThan(q.context(), revision); err != nil {
 		return nil, err
 	}
-	if err := q.acquireCPUSlot(); err != nil { // rebuilding an old state from the history is CPU-intensive
+	if err := q.acquireSeat(); err != nil { // rebuilding an old state from the history is CPU-intensive
 		return nil, err
 	}
 	return store.At(q.context(), s.store, revision)

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// maxSmallResponse is the largest estimated size, in bytes, of a response that needs no CPU slot and does not count against Config.MaxListBytes.
+	// maxSmallResponse is the largest estimated size, in bytes, of a response that needs no CPU seat and does not count against Config.MaxListBytes.
 	maxSmallResponse = 32 << 10
-	// maxUnthrottledScan is the number of objects that a list may scan without a CPU slot.
+	// maxUnthrottledScan is the number of objects that a list may scan without a CPU seat.
 	maxUnthrottledScan = 16
 )
 
@@ -25,29 +25,29 @@ func (f responseFormat) estimateMemory(objects ...*fsm.Object) int64 {
 	return estimateMemory(objects...) * max(1, f.memoryPerJSONByte()/3)
 }
 
-// reserveForResponse waits for memory and a CPU slot for a response of the estimated size. A small response needs neither.
+// reserveForResponse waits for memory and a CPU seat for a response of the estimated size. A small response needs neither.
 func (q *request) reserveForResponse(bytes int64) error {
 	if bytes <= maxSmallResponse {
 		return nil
 	}
 	if memory := &q.largeTickets().responseMemory; !memory.Held() {
-		q.releaseCPUSlot()
+		q.releaseSeat()
 		if err := q.acquire(q.limits.responseMemory, memory, bytes); err != nil {
 			return err
 		}
 	}
-	return q.acquireCPUSlot()
+	return q.acquireSeat()
 }
 
-// reserveForList returns the objects of a list from find, which scans up to maxScanned objects, and reserves memory and a CPU slot for the response. If
+// reserveForList returns the objects of a list from find, which scans up to maxScanned objects, and reserves memory and a CPU seat for the response. If
 // it has to wait for memory, it discards the result and calls find again afterwards, so that queued requests use little memory.
 func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*fsm.Object, error) {
 	if maxScanned > maxUnthrottledScan || len(q.http.URL.RawQuery) > share.Small {
-		if err := q.acquireCPUSlot(); err != nil {
+		if err := q.acquireSeat(); err != nil {
 			return nil, err
 		}
 	}
-	objects := q.withCPUSlotHeld(find)
+	objects := q.withCPUSeatHeld(find)
 	bytes := q.format.estimateMemory(objects...)
 	if bytes <= maxSmallResponse || q.limits.responseMemory.Try(&q.largeTickets().responseMemory, share.Claim{User: q.fairShareUser(), Weight: bytes}) {
 		return objects, q.reserveForResponse(bytes)
@@ -55,14 +55,14 @@ func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*
 	if err := q.reserveForResponse(bytes); err != nil {
 		return nil, err
 	}
-	return q.withCPUSlotHeld(find), nil
+	return q.withCPUSeatHeld(find), nil
 }
 
-// withCPUSlotHeld runs find, which must not block, and keeps the request's CPU slot from expiring in the meantime.
-func (q *request) withCPUSlotHeld(find func() []*fsm.Object) []*fsm.Object {
+// withCPUSeatHeld runs find, which must not block, and keeps the request's CPU seat from expiring in the meantime.
+func (q *request) withCPUSeatHeld(find func() []*fsm.Object) []*fsm.Object {
 	if tickets := q.large; tickets != nil {
-		tickets.cpuSlot.ReleaseAfter(requestTimeout)
-		defer tickets.cpuSlot.ReleaseAfter(q.limits.queueWait / 4)
+		tickets.cpuSeat.ReleaseAfter(requestTimeout)
+		defer tickets.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 	}
 	return find()
 }

@@ -55,7 +55,7 @@ func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
 	for i := range maxUnthrottledScan {
 		d.store.change(t, fsm.OpCreate, "ns", fmt.Sprint("l", i), labels)
 	}
-	fill(t, d.limits().cpuSlots)
+	fill(t, d.limits().cpuSeats)
 	got := d.do(t, "GET", leasesPath+"?labelSelector="+strings.Repeat("!a,", 1300)+"z", "")
 	assert.Equal(t, 429, got.StatusCode)
 }
@@ -69,7 +69,7 @@ func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
 		defer q.releaseAll()
 		_, err := q.reserveForList(maxUnthrottledScan+1, func() []*fsm.Object {
 			time.Sleep(10 * d.limits().queueWait)
-			assert.True(t, q.large.cpuSlot.Held())
+			assert.True(t, q.large.cpuSeat.Held())
 			return nil
 		})
 		require.NoError(t, err)

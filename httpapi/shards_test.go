@@ -233,7 +233,7 @@ func TestALongShardSelectorIsParsedOnlyWithASeat(t *testing.T) {
 	long := strings.Repeat(wholeShard+"||", 10) + wholeShard
 	assert.Equal(t, 200, code(long))
 	assert.Equal(t, 500, code(strings.Repeat("a.", maxHeader/3)+"a{}"))
-	fill(t, d.limits().cpuSlots)
+	fill(t, d.limits().cpuSeats)
 	assert.Equal(t, 429, code(long))
 	assert.Equal(t, 200, code(wholeShard))
 }
@@ -246,8 +246,8 @@ func TestADeletionKeepsItsSeatAfterALongShardSelector(t *testing.T) {
 			q.limits, q.isWrite = d.limits(), writes
 			_, err := (&server{config: Config{ShardedListAndWatch: true}}).parseShard(q, strings.Repeat(wholeShard+"||", 10)+wholeShard)
 			require.NoError(t, err)
-			assert.Equal(t, writes, q.large.cpuSlot.Held())
-			q.releaseCPUSlot()
+			assert.Equal(t, writes, q.large.cpuSeat.Held())
+			q.releaseSeat()
 		})
 	}
 }

@@ -8,60 +8,60 @@ import (
 )
 
 const (
-	// maxUnthrottledSteps is how many objects or changes a watch may process after it wakes up before it must wait for a CPU slot.
+	// maxUnthrottledSteps is how many objects or changes a watch may process after it wakes up before it must wait for a CPU seat.
 	maxUnthrottledSteps = 1024
-	// watchSlotsPerCPU is how many watches per CPU may run at once. It is above 1 because a running watch often waits for its connection.
-	watchSlotsPerCPU = 4
-	// largeEventCPUSlots is how many CPU slots a watch needs to encode a large event, which occupies a whole CPU. This leaves some CPUs for other work.
-	largeEventCPUSlots = 6
+	// watchSeatsPerCPU is how many watches per CPU may run at once. It is above 1 because a running watch often waits for its connection.
+	watchSeatsPerCPU = 4
+	// largeEventCPUSeats is how many CPU seats a watch needs to encode a large event, which occupies a whole CPU. This leaves some CPUs for other work.
+	largeEventCPUSeats = 6
 )
 
 // watchThrottle limits how many watches use the CPU at once. One change can wake thousands of watches, which would delay Lease renewals in
-// Go's scheduler. A watch waits for a CPU slot without a timeout. If the history is compacted past its revision meanwhile, it gets 410.
+// Go's scheduler. A watch waits for a CPU seat without a timeout. If the history is compacted past its revision meanwhile, it gets 410.
 type watchThrottle struct {
 	request *request
 	ctx     context.Context // canceled when the watch terminates
 	steps   int             // objects and changes processed since the last reset
-	cpuSlot share.Ticket
+	cpuSeat share.Ticket
 	memory  share.Ticket // reserved for one large frame
 }
 
-// step must be called for each object or change that the watch processes. It waits for a CPU slot if the watch needs one.
+// step must be called for each object or change that the watch processes. It waits for a CPU seat if the watch needs one.
 func (t *watchThrottle) step() error {
 	q := t.request
-	if t.steps++; t.cpuSlot.Held() || t.steps <= maxUnthrottledSteps && !q.isHeavyUser() && len(q.http.URL.RawQuery) <= share.Small {
+	if t.steps++; t.cpuSeat.Held() || t.steps <= maxUnthrottledSteps && !q.isHeavyUser() && len(q.http.URL.RawQuery) <= share.Small {
 		return nil
 	}
-	return t.acquireCPUSlots(1)
+	return t.acquireSeats(1)
 }
 
-// acquireCPUSlots releases any CPU slots held and waits for the given number. They expire after share.WritingTurn.
-func (t *watchThrottle) acquireCPUSlots(cpuSlots int64) error {
-	t.cpuSlot.Release()
-	if err := t.request.limits.watchCPUSlots.Take(t.ctx, &t.cpuSlot, share.Claim{User: t.request.fairShareUser(), Weight: cpuSlots}); err != nil {
+// acquireSeats releases any CPU seats held and waits for the given number. They expire after share.WritingTurn.
+func (t *watchThrottle) acquireSeats(cpuSeats int64) error {
+	t.cpuSeat.Release()
+	if err := t.request.limits.watchCPUSeats.Take(t.ctx, &t.cpuSeat, share.Claim{User: t.request.fairShareUser(), Weight: cpuSeats}); err != nil {
 		return err
 	}
-	t.cpuSlot.ReleaseAfter(share.WritingTurn)
+	t.cpuSeat.ReleaseAfter(share.WritingTurn)
 	return nil
 }
 
-// requireCPUSlot makes the next call of step wait for a CPU slot. A watch calls it after it has sent a full buffer to the client.
-func (t *watchThrottle) requireCPUSlot() { t.steps = maxUnthrottledSteps }
+// requireCPUSeat makes the next call of step wait for a CPU seat. A watch calls it after it has sent a full buffer to the client.
+func (t *watchThrottle) requireCPUSeat() { t.steps = maxUnthrottledSteps }
 
-// reserveForFrame waits for the CPU slots and the memory to encode a large object. The caller releases t.memory once the frame is written.
+// reserveForFrame waits for the CPU seats and the memory to encode a large object. The caller releases t.memory once the frame is written.
 func (t *watchThrottle) reserveForFrame(object *fsm.Object) error {
-	if t.cpuSlot.Weight() < largeEventCPUSlots {
-		if err := t.acquireCPUSlots(largeEventCPUSlots); err != nil {
+	if t.cpuSeat.Weight() < largeEventCPUSeats {
+		if err := t.acquireSeats(largeEventCPUSeats); err != nil {
 			return err
 		}
 	}
 	q := t.request
 	if claim := (share.Claim{User: q.fairShareUser(), Weight: estimateMemory(object)}); !q.limits.responseMemory.Try(&t.memory, claim) {
-		t.cpuSlot.Release()
+		t.cpuSeat.Release()
 		if err := q.limits.responseMemory.Take(t.ctx, &t.memory, claim); err != nil {
 			return err
 		}
-		if err := t.acquireCPUSlots(largeEventCPUSlots); err != nil {
+		if err := t.acquireSeats(largeEventCPUSeats); err != nil {
 			return err
 		}
 	}
@@ -69,8 +69,8 @@ func (t *watchThrottle) reserveForFrame(object *fsm.Object) error {
 	return nil
 }
 
-// reset releases the CPU slots and clears the step count. It must be called before the watch waits for changes, and when it terminates.
+// reset releases the CPU seats and clears the step count. It must be called before the watch waits for changes, and when it terminates.
 func (t *watchThrottle) reset() {
-	t.cpuSlot.Release()
+	t.cpuSeat.Release()
 	t.steps = 0
 }

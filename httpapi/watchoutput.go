@@ -63,7 +63,7 @@ func (w *watch) write() error {
 	err := w.out.write(w.format.Accepted, w.buffer)
 	w.eventsSent.Add(float64(w.frames))
 	if len(w.buffer) >= maxBufferedBytes {
-		w.throttle.requireCPUSlot()
+		w.throttle.requireCPUSeat()
 	}
 	if cap(w.buffer) > 4*maxBufferedBytes { // drop a buffer that has grown for a large object
 		w.buffer = *w.pooledBuffer

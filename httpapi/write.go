@@ -41,7 +41,7 @@ func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Obj
 		}
 		replaced = current
 		next, err := decideNext(current)
-		q.releaseCPUSlot()
+		q.releaseSeat()
 		proposed = err == nil && next.Op != 0 && !dryRun
 		if err == nil && next.Op == fsm.OpCreate {
 			err = s.authorizeCreate(q)

@@ -12,24 +12,24 @@ import (
 // worstCaseBodySize is the size of the smallest body that can need the maximum memory to decode (about 150 MB, see package bound).
 const worstCaseBodySize = 512 << 10
 
-// reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a CPU slot if one is needed.
+// reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a CPU seat if one is needed.
 func (q *request) reserveForWrite(size int64) error {
 	switch {
 	case size > share.Small || q.large != nil && q.large.largeWrite.Held():
 		return q.reserveForLargeWrite(size)
-	case !q.isHeavyUser() || q.smallWriteCPUSlot.Held():
+	case !q.isHeavyUser() || q.smallWriteCPUSeat.Held():
 		return nil
 	case q.kind == nil:
-		return q.acquireCPUSlot()
+		return q.acquireSeat()
 	}
-	return q.acquire(q.limits.smallWriteCPUSlots, &q.smallWriteCPUSlot, 1)
+	return q.acquire(q.limits.smallWriteCPUSeats, &q.smallWriteCPUSeat, 1)
 }
 
 func (q *request) reserveForLargeWrite(size int64) error {
 	tickets := q.largeTickets()
 	// This runs first for the body and then for the stored object. Their sizes are usually similar, so reserve again only if the size has doubled.
 	if size > 2*tickets.largeWriteBytes {
-		q.releaseCPUSlot()
+		q.releaseSeat()
 		tickets.repeatedWrite.Release()
 		tickets.largeWrite.Release()
 		if size > 2*tickets.bodyMemory.Weight() { // the response contains the object, so the memory reservation must grow too
@@ -43,7 +43,7 @@ func (q *request) reserveForLargeWrite(size int64) error {
 		}
 		tickets.largeWriteBytes = size
 	}
-	return q.acquireCPUSlot()
+	return q.acquireSeat()
 }
 
 // reserveForAttempt waits for capacity for one attempt to change current, which may be nil. isRetry is true after a write conflict.
@@ -65,7 +65,7 @@ func (q *request) reserveRepeatedWrite() error {
 	if ticket.Held() {
 		return nil
 	}
-	q.releaseCPUSlot()
+	q.releaseSeat()
 	return q.acquire(q.limits.repeatedWrites, ticket, 1)
 }
 
