@@ -129,7 +129,7 @@ func TestChangeOfTheMembersNamesTheClientsThatDependOnTheirNewFiles(t *testing.T
 		}
 		return found
 	}
-	const listed, exposed = `copy (\w+)\S* `, `copies of (\w+).kubeconfig from before n4 was added list only 1 of the 3 members, so their clients cannot fail over`
+	const listed, exposed = `copy (\w+)\S* `, `copies of (\w+).kubeconfig from before n4 was added list only 1 of the 3 members. Clients with those copies cannot fail over`
 	assert.Equal(t, []string{"admin", "early"}, names(listed, messages(t, "init --join d e")))
 	run(t, "kubeconfig --user late --lock job")
 	assert.NotContains(t, messages(t, "init --remove n1"), "cannot fail over")

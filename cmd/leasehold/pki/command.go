@@ -42,7 +42,7 @@ Certificates expire after one year by default. To renew them, run these in the d
 
 func registerPlace(p *ca.Place, flags *pflag.FlagSet, days int) {
 	registerAuthorities(p, flags)
-	flags.IntVar(&p.Days, "days", days, "validity of new certificates, in days; if not set, --force keeps the previous validity")
+	flags.IntVar(&p.Days, "days", days, "validity of new certificates, in days; if not set, a certificate renewed with --force keeps its previous validity period")
 	flags.BoolVar(&p.Force, "force", false, "replace existing files, keeping their owners and modes")
 }
 

@@ -63,7 +63,7 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 on one host at a time. A host counts as updated only after it confirms that it has the new files.
 
 The command also completes pending operations. After "leasehold init", it starts new nodes and removes retired nodes from the cluster. After
-"leasehold config adopt", it imports the edits made on the hosts. With BUNDLE, such as host1.tar, it only installs that host's files.
+"leasehold config adopt", it imports the edits made on the hosts. With a host's BUNDLE, such as host1.tar, it updates only that host.
 
 If any host rejects the change, only new certificate revocations are installed. If a host is unreachable, the other hosts get the whole
 change. In both cases the command fails, and is safe to rerun. On a terminal, it asks for confirmation if the change removes a permission.`,
@@ -82,10 +82,10 @@ change. In both cases the command fails, and is safe to rerun. On a terminal, it
 	flags.BoolVar(&d.DryRun, "dry-run", false, "change no host; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; the check may take 3 times as long, and the installation 12 times")
-	flags.StringVar(&d.Only, "only", "", `"certificates" installs only the nodes' certificates, on each host that accepts them`)
-	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster, which must be marked as retired in cluster.yaml; set by leasehold init")
-	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated; set by leasehold init")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the change on a host times out after 3 times this value, and installing it after 12 times")
+	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
+	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; it must be marked as retired in cluster.yaml (used by the scripts that leasehold init writes)")
+	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that leasehold init writes)")
 	return command
 }
 
@@ -94,13 +94,13 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "adopt [EXPORT]...",
 		Short: "Import configuration edits that were made on the hosts",
-		Long: `Copy the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts to --dir. Do this once for a cluster that
-v0.4.0 or earlier created, and after any later edit on a host.
+		Long: `Copy the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts to --dir. Do this after any edit on a host,
+and once for a cluster that was created with v0.4.0 or earlier.
 
 Without arguments, the command only saves its steps as deliver.sh in --dir. The next "leasehold config deliver" then exports the files of
 each host, passes them to this command, and delivers the result. To cancel that, delete deliver.sh.
 
-A setting that most hosts share applies to all nodes, and the other hosts keep their own value. If the hosts disagree about permissions or
+The value that most hosts have becomes the shared setting, and any other value becomes a per-node override. If hosts differ in permissions or
 credentials, or an edit conflicts with a change in --dir, the command changes nothing unless you specify --prefer.`,
 		Example: `  # Import the edits from all hosts
   leasehold config adopt
@@ -113,7 +113,7 @@ credentials, or an edit conflicts with a change in --dir, the command changes no
 }
 
 func pkiBundleCommand() *cobra.Command {
-	i := site.Dir{Out: fileset.Set{Remedy: "use that bundle, or delete it first"}}
+	i := site.Dir{Out: fileset.Set{Remedy: "use the existing file, or delete it first"}}
 	var join bool
 	command := &cobra.Command{
 		Use:   "bundle ID",

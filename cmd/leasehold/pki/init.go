@@ -34,7 +34,7 @@ These commands rewrite the kubeconfigs, and list those that you must copy to the
 of a removed node. A majority of the nodes must be running; otherwise see "leasehold recover". If you replace the only node, init prints the
 steps to restore a backup instead.
 
-If pki/ is lost and has no backup, run init with its original flags, --adopt, and the hosts that are up. "leasehold config deliver" then
+If pki/ is lost and has no backup, rerun init with --adopt, the original flags, and the hosts that are up. "leasehold config deliver" then
 rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
 		Example: `  # Create a cluster on three hosts that have the package
   leasehold init root@host1 root@host2 root@host3
@@ -48,7 +48,7 @@ rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs w
 		RunE: runE(&i.Dir, func(cmd *cobra.Command, hosts []string) error { return i.Run(cmd.Context(), hosts) }),
 	}
 	flags := command.Flags()
-	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or shared load balancer (port 7493 if omitted); kubeconfigs use the first name; not needed if each client runs its own proxy")
+	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If repeated, kubeconfigs use the first. Not needed if each client runs its own leasehold proxy")
 	flags.StringVar(&i.Kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = site.KubeadmPKI
 	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory, without the .deb or .rpm package, systemd or root")

@@ -107,7 +107,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.Groups, func(group string) bool {
 				return strings.HasPrefix(group, rbac.LockGroupPrefix) && !strings.HasPrefix(group, rbac.LockGroup(namespace, ""))
 			}) {
-				return fmt.Errorf("--namespace: %s grants access to Leases in another namespace, so nothing was changed; also specify --lock", file)
+				return fmt.Errorf("--namespace: %s grants access to Leases in another namespace, so nothing was changed; also specify --lock to name the Leases in the new namespace", file)
 			}
 			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.PEM, who.User, cert, key)
 			if err != nil {
@@ -116,7 +116,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 			out := fileset.Set{Force: place.Force}
 			out.Add(file, data, 0o600)
 			if local && by.TryName("127.0.0.1", time.Now()) != nil {
-				return fmt.Errorf("--local-proxy: %s is not permitted to sign 127.0.0.1, so clients could not verify the nodes at that address", by.Files.Cert)
+				return fmt.Errorf("--local-proxy: the CA %s is not permitted to sign 127.0.0.1, so clients could not verify the nodes at that address", by.Files.Cert)
 			}
 			if noted.NeedsProxyBundle(contexts[0].URL) && (local || len(servers) == 0) {
 				if err := proxy.AddBundle(&out, by.PEM); err != nil {
@@ -131,8 +131,8 @@ balancer or the first server. Each node also has its own context, such as node-2
 			}
 			site.TellStillValid(&place, former.Cert, cmd.ErrOrStderr())
 			if place.Force && former.Servers == nil && former.Cert == nil && !cmd.Flags().Changed("namespace") {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: found no previous kubeconfig for this user, so the new one uses the namespace %q; "+
-					"if the user's other clients use a different namespace, rerun with -n, or they will not compete for the same Lease\n", cmp.Or(namespace, "default"))
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: found no previous kubeconfig for this user, so the new one uses the namespace %q\n"+
+					"clients in different namespaces do not compete for the same Lease. If the user's other clients use a different namespace, rerun with -n\n", cmp.Or(namespace, "default"))
 			}
 			if len(who.Groups)+len(who.Locks) == 0 {
 				fmt.Fprintln(cmd.ErrOrStderr(), "note: this user gets 403 Forbidden unless an RBAC binding grants it permissions; "+
@@ -149,11 +149,9 @@ balancer or the first server. Each node also has its own context, such as node-2
 		},
 	}
 	registerPerson(&who, command.Flags())
-	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; the first is used for the current context "+
-		"(default the previous servers, else those that leasehold init recorded)")
-	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold "+
-		"(default none; --force keeps the previous locks unless --group is set)")
-	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the contexts and of --lock (default the previous namespace, else \"default\")")
+	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; if repeated, the current context uses the first (default the servers of the kubeconfig being renewed, or else those that leasehold init recorded)")
+	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none; a renewal with --force keeps the previous Leases, unless --group is set)")
+	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the kubeconfig's contexts and of the Leases in --lock (default the namespace of the kubeconfig being renewed, or else \"default\")")
 	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a leasehold proxy on the client's machine; if the cluster uses the .deb or .rpm package, also write the proxy's configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")
 	registerPlace(&place, command.Flags(), ca.CertificateDays)

@@ -98,7 +98,7 @@ leasehold status --kubeconfig admin.kubeconfig --wait 1m
 
 	before := filesHere(t)
 	_, err := program.Run(t, "init", "--join", "ops@c", "--replace", "n1")
-	assert.ErrorContains(t, err, "if that host is lost too, use --replace n3")
+	assert.ErrorContains(t, err, "if the new host is lost too, use --replace n3")
 	assert.Equal(t, before, filesHere(t))
 	assert.Contains(t, commands("init --replace n3 c"), "--former-members c:7543 ", "the host was reinstalled")
 	servers, _, _ := viewOf(t, "admin")

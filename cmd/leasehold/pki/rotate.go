@@ -35,7 +35,7 @@ each client a new kubeconfig before "switch". If all of --dir is lost, first reb
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the files of the previous phase, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the files of the previous rotation phase, or a client still uses the old CA")
 	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation without the keys of the current CAs; every client needs a new kubeconfig")
 	return command
 }

@@ -122,11 +122,11 @@ func ParseManifest(data []byte) (*Manifest, error) {
 	case m.Format != format && m.Format != FormatWithoutKeys:
 		return nil, fmt.Errorf("unsupported bundle format %d; upgrade leasehold on this host", m.Format)
 	case m.Home != HomeOf(m.Node, true) && m.Home != HomeOf(m.Node, false):
-		return nil, fmt.Errorf("invalid directory %q for node %q", m.Home, m.Node)
+		return nil, fmt.Errorf("invalid directory %q in the bundle of node %q", m.Home, m.Node)
 	}
 	for name := range m.Files {
 		if !m.Home.Owns(name) {
-			return nil, fmt.Errorf("the file %q is outside the node's configuration directories", name)
+			return nil, fmt.Errorf("the bundle's file %q is outside the node's configuration directories", name)
 		}
 	}
 	return m, nil

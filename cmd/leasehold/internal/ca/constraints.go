@@ -73,7 +73,7 @@ func (a *Authority) explain(template x509.Certificate, rejected error, now time.
 	if a.try(x509.Certificate{}, now) == nil {
 		for _, usage := range template.ExtKeyUsage {
 			if a.try(x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{usage}}, now) != nil {
-				return fmt.Errorf("%s is not permitted to sign for %s: its extended key usages, or those of a parent CA, exclude that usage", a.Files.Cert, usageNames[usage])
+				return fmt.Errorf("%s is not permitted to sign for %s: the extended key usage of this CA or of a parent CA does not allow it", a.Files.Cert, usageNames[usage])
 			}
 		}
 		for _, name := range namesIn(&template) {
@@ -107,6 +107,6 @@ func (a *Authority) LeaveOutLoopback(server *x509.Certificate, given []string, n
 
 func (a *Authority) TellLeftOut(out io.Writer, names []string) {
 	if len(names) > 0 {
-		fmt.Fprintf(out, "omitted names that %s is not permitted to sign: %s\n", a.Files.Cert, strings.Join(names, ", "))
+		fmt.Fprintf(out, "omitted names from the certificate, because the CA %s is not permitted to sign them: %s\n", a.Files.Cert, strings.Join(names, ", "))
 	}
 }

@@ -110,7 +110,7 @@ func ReadRecord(path string) (r Record, err error) {
 	}
 	err = json.Unmarshal(data, &r)
 	if r.Chain = CertificatesIn([]byte(r.Certificate)); err != nil || len(r.Chain) == 0 {
-		return r, fmt.Errorf("%s is corrupt; restore it from a backup, or delete it", path)
+		return r, fmt.Errorf("the certificate record %s is corrupt; restore it from a backup, or delete it", path)
 	}
 	return r, nil
 }

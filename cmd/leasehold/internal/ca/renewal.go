@@ -36,7 +36,7 @@ func (p *Place) Replaced(path string, out io.Writer) *x509.Certificate {
 			return former // the first is the holder's own
 		}
 	}
-	fmt.Fprintf(out, "warning: %s contains no certificate, so the previous names, groups and validity cannot be kept\n", path)
+	fmt.Fprintf(out, "warning: %s contains no certificate, so the new certificate cannot keep the previous names, groups and validity\n", path)
 	return nil
 }
 
@@ -90,7 +90,7 @@ func (p *Person) keepGroups(former *x509.Certificate, by *Authority, out io.Writ
 	}
 	groups := strings.Join(kept, ", ")
 	if former.CheckSignatureFrom(by.Cert) != nil {
-		fmt.Fprintf(out, "warning: dropped the groups %s, because another CA signed the previous certificate; specify --group or --lock again\n", printable.Line(groups))
+		fmt.Fprintf(out, "warning: dropped the groups %s from the new certificate, because another CA signed the previous certificate; to keep them, specify --group or --lock again\n", printable.Line(groups))
 		return
 	}
 	p.Groups = kept

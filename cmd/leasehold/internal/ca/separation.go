@@ -34,8 +34,8 @@ func Separate(clients, peers *Authority) *Separation {
 // Check returns an error if users and peers overlap all the same.
 func (s *Separation) Check() error {
 	if cause := s.known.Overlap(s.Users.By.Files.Cert, s.Users.Trusted, s.Peers.By.Files.Cert, s.Peers.Trusted); cause != "" {
-		return fmt.Errorf("%s, so users and nodes could impersonate each other; use a separate CA for peers "+
-			"that is neither a parent nor a child of the client CA, and do not list either CA in the other's file", cause)
+		return fmt.Errorf("%s, so users and nodes could impersonate each other\n"+
+			"use a separate CA for peers. It must not be a parent or child of the client CA, and no CA file may contain both CAs", cause)
 	}
 	return nil
 }
@@ -72,10 +72,10 @@ func (r Role) LeftOut() []*x509.Certificate {
 // Tell prints how the trusted authorities, which are written to path, differ from the authority's file.
 func (r Role) Tell(out io.Writer, path string) {
 	for _, c := range r.LeftOut() {
-		fmt.Fprintf(out, "%s omits the parent CA %q, so that its other intermediate CAs are not trusted; to trust one of them, add it to %s\n", path, c.Subject, r.By.Files.Cert)
+		fmt.Fprintf(out, "%s omits the parent CA %q, so that nodes do not trust the parent's other intermediate CAs. To trust such an intermediate CA, add its certificate to %s\n", path, c.Subject, r.By.Files.Cert)
 	}
 	if r.former != nil {
-		fmt.Fprintf(out, "%s keeps the previous CA %q until the next renewal; copy this file to all nodes before the new certificates\n", path, r.former.Subject)
+		fmt.Fprintf(out, "%s keeps the previous CA %q until the next renewal. Copy this file to all nodes before you install the new certificates\n", path, r.former.Subject)
 	}
 }
 

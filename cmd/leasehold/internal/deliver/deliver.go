@@ -81,7 +81,7 @@ func (d *Delivery) Run(ctx context.Context) error {
 	case d.DryRun && d.blocked != nil:
 		return fmt.Errorf("dry run: %w", d.blocked)
 	case d.DryRun && len(missed) > 0:
-		return fmt.Errorf("dry run: could not check %s", strings.Join(missed, ", "))
+		return fmt.Errorf("dry run: could not check the change on %s", strings.Join(missed, ", "))
 	case d.DryRun && slices.ContainsFunc(d.Hosts, (*Host).unchecked):
 		return errors.New("dry run: could not check some hosts, because their version of leasehold is too old")
 	case d.DryRun:
@@ -174,7 +174,7 @@ func (d *Delivery) result(ctx context.Context) error {
 		switch {
 		case h.installed:
 		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
-			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. Unless the host is permanently lost, run leasehold config deliver when it is back.\n", h.ID)
+			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. If its host comes back, run leasehold config deliver again.\n", h.ID)
 		default:
 			if missed = append(missed, h.ID); h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
 				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
@@ -190,7 +190,7 @@ func (d *Delivery) result(ctx context.Context) error {
 	}
 	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
 	if d.Remove != "" && !d.removed {
-		causes = append(causes, "\nNOT UPDATED: "+d.Remove+": this node was not removed; it may keep serving without the new revocations until you finish or undo its removal")
+		causes = append(causes, "\nNOT UPDATED: "+d.Remove+": this node was not removed from the cluster. Until you finish or undo its removal, it may keep accepting the newly revoked certificates")
 	}
 	if d.blocked != nil {
 		return fmt.Errorf("%w; %s%s", d.blocked, d.progress(), strings.Join(causes, ""))
@@ -253,7 +253,7 @@ func (d *Delivery) findings(h *Host) []string {
 	case h.err != nil:
 		return []string{"not checked: " + h.err.Error()}
 	case h.unchecked():
-		return []string{"warning: not checked, because this version of leasehold cannot preview a bundle; upgrade it"}
+		return []string{"warning: not checked, because the host's version of leasehold cannot preview a bundle; upgrade leasehold there"}
 	}
 	r := h.report
 	var lines []string
@@ -262,7 +262,7 @@ func (d *Delivery) findings(h *Host) []string {
 	}
 	for _, subject := range r.NewSubjects {
 		if !d.Cluster.Issued(subject) {
-			lines = append(lines, fmt.Sprintf("warning: no issued certificate or static token has the %s %q; check the spelling", strings.ToLower(subject.Kind), subject.Name))
+			lines = append(lines, fmt.Sprintf("warning: no issued certificate or static token has the %s %q that an RBAC binding names; check the spelling", strings.ToLower(subject.Kind), subject.Name))
 		}
 	}
 	for _, problem := range r.Problems {

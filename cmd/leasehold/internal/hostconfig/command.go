@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bundle"
 )
 
-const rootUsage = "root directory for the node's files (default / with the leasehold package, else the working directory)"
+const rootUsage = "root directory for the node's files (default /, or the working directory if the cluster was created with --no-package)"
 
 // InstallCommand returns the command config install.
 func InstallCommand(checks Checks) *cobra.Command {
@@ -25,19 +25,19 @@ func InstallCommand(checks Checks) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "install BUNDLE",
 		Short: "Install a configuration archive (bundle) on this host",
-		Long: `Validate a bundle and install its files on this host, in /etc or, without the package, in the working directory.
+		Long: `Validate a bundle and install its files on this host, in /etc (or in the working directory, if init used --no-package).
 "leasehold config deliver" runs this command on each host. The output says if a service needs a restart.
 
 Without --force, the command changes nothing if:
 
-  - the node or a proxy could not start with the bundle, as the service's user;
+  - the node or a proxy, running as its service user, would fail to start with the new files;
   - a file was edited on this host, and "leasehold config adopt" has not imported the edit;
-  - the bundle is older than the installed one, is from an outdated copy of the pki directory, or lacks a revocation that the host has;
+  - the bundle is older than the installed one, is from an outdated copy of the pki directory, or lacks a certificate revocation that the host has;
   - the bundle is for another node or cluster;
-  - the bundle changes data-dir to a directory without the data;
-  - the bundle revokes a node that is still a member.
+  - the bundle changes data-dir to a directory without the node's data;
+  - the bundle revokes the certificates of a node that is still a member.
 
-The host keeps its revocations even with --force, except those that --unrevoke names.`,
+Revoked certificates stay revoked even with --force, except those that --unrevoke names.`,
 		Example: `  # Show what the bundle of this host would change
   sudo leasehold config install --dry-run host1.bundle
 
@@ -57,10 +57,10 @@ The host keeps its revocations even with --force, except those that --unrevoke n
 		},
 	}
 	flags := command.Flags()
-	flags.BoolVar(&dryRun, "dry-run", false, "check the bundle and print the changes; exit with 0 if there are none, 3 if there are, and 4 if anyone loses a permission")
+	flags.BoolVar(&dryRun, "dry-run", false, "only check the bundle and print the changes; exit with 0 if nothing would change, 3 if something would, and 4 if a user would lose a permission")
 	flags.StringVarP(&format, "output", "o", "", "with --dry-run, json prints the result as one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
-	flags.StringVar(&i.only, "only", "", `install only the new "revocations" or the node's "certificates", even if the host has local edits`)
+	flags.StringVar(&i.only, "only", "", `part of the bundle to install, even if the host has local edits: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates)`)
 	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
 	flags.StringVar(&i.removed, "removed", "", "with --dry-run or --only, ID of a node to treat as already removed from the cluster")
 	flags.StringVar(&i.root, "root", "", rootUsage)
@@ -72,7 +72,7 @@ func ExportCommand() *cobra.Command {
 	at := place{home: bundle.HomeOf("", true)}
 	command := &cobra.Command{
 		Use:   "export [DIRECTORY]",
-		Short: "Print the configuration of this host, for config adopt",
+		Short: "Print this host's configuration for config adopt to import",
 		Long: `Print the configuration of this host's node as JSON, including its keys and tokens. "leasehold config adopt" takes this output as its
 input. If the node runs without the leasehold package, specify the node's directory, such as leasehold-n1.`,
 		Example: `  # Export the files in /etc/leasehold and /etc/leasehold-proxy

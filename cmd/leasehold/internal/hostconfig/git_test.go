@@ -64,7 +64,7 @@ func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
 		}
 		s.delivery(0)
 		change("three")
-		assert.Regexp(t, "REJECTED: the installed bundle .*push", s.sh(job))
+		assert.Regexp(t, "REJECTED: the installed bundle .*\n.*push", s.sh(job))
 		assert.FileExists(t, "a/etc/leasehold/rights/unpushed.yaml")
 
 		if !committed {

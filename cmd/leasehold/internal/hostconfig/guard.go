@@ -22,10 +22,10 @@ func (i *installer) problems(ctx context.Context) (warnings string, all []error)
 	warnings, err := i.checkStart(ctx)
 	if i.next.Overridden = ""; err != nil {
 		i.next.Overridden = err.Error()
-		err = fmt.Errorf("a service of %s could not start with this bundle:\n%w", i.next.Node, err)
+		err = fmt.Errorf("a service of node %s could not start with this bundle:\n%w", i.next.Node, err)
 	}
 	if err != nil && i.host.Installed != nil && i.host.Installed.Overridden == i.next.Overridden { // the unit may have a setting that the check lacks
-		warnings, err = warnings+"\nwarning: ignoring an error that an earlier --force overrode: "+strings.ReplaceAll(err.Error(), "\n", " "), nil
+		warnings, err = warnings+"\nwarning: ignoring this error, because an earlier --force already overrode it: "+strings.ReplaceAll(err.Error(), "\n", " "), nil
 	}
 	all = []error{i.invalid, i.guardIdentity(), err}
 	if i.host.Node == i.next.Node {
@@ -48,8 +48,8 @@ func (i *installer) guardIdentity() error {
 	case !hasPeer || bundle.Trusts(peerCA, peer):
 		return nil
 	case installed != nil && !slices.Contains(i.next.History, installed.ID()):
-		return errors.New("the bundle has a different peer CA than this node: it is for another cluster, or from a copy of the pki directory " +
-			"that predates a CA rotation; use an up-to-date copy")
+		return errors.New("the bundle has a different peer CA than this node. The bundle is for another cluster, " +
+			"or from a copy of the pki directory that predates a CA rotation. Create it from an up-to-date copy")
 	}
 	return errors.New("the bundle has a different peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
 }
@@ -64,8 +64,8 @@ func (i *installer) keepFormerCAs() error {
 	for _, name := range []string{i.home.Name("ca.crt"), i.home.Name("peer-ca.crt")} {
 		for _, ca := range bundle.Certificates(i.next.Content[name]) {
 			if slices.Contains(unknown, revocation.Fingerprint(ca)) && !slices.ContainsFunc(bundle.Certificates(i.current[name]), ca.Equal) {
-				return fmt.Errorf("the bundle trusts the CA %q, which was rotated out, so it is from an outdated copy of the pki directory; use an up-to-date copy, "+
-					"and add that CA to its config/%s if you still need it", ca.Subject, filepath.Base(name))
+				return fmt.Errorf("the bundle is from an outdated copy of the pki directory: it trusts the CA %q, which was rotated out\n"+
+					"use an up-to-date copy. If you still need the old CA, add it to config/%s in that copy", ca.Subject, filepath.Base(name))
 			}
 		}
 	}
@@ -77,19 +77,19 @@ func (i *installer) guardAge() error {
 	switch installed := i.host.Installed; {
 	case installed == nil:
 	case i.next.Created.Before(installed.Created):
-		return fmt.Errorf("the bundle is older than the installed one, from %s; run leasehold config deliver, "+
-			"or add --force if that timestamp is wrong", installed.Created.Format(time.RFC3339))
+		return fmt.Errorf("the bundle is older than the installed one, which was created at %s\n"+
+			"run leasehold config deliver to install a new bundle. If that timestamp is wrong, add --force", installed.Created.Format(time.RFC3339))
 	case i.next.Follows(installed), i.next.Adopted == i.host.State():
 	case i.next.Git == nil:
-		return errors.New("the installed bundle is from another copy of the pki directory, so your copy may be outdated; use the other copy, " +
-			"run leasehold config adopt to compare the two, or add --force to overwrite the other copy's changes")
+		return errors.New("the installed bundle is from another copy of the pki directory, so your copy may be outdated. Do one of the following:\n" +
+			"  - use the other copy\n  - run leasehold config adopt to compare your copy with the hosts\n  - add --force to overwrite the other copy's changes")
 	case installed.Git.Dirty:
-		return errors.New("the installed bundle has changes that were not committed to git; commit and push them from the checkout that made them, then run git pull here; " +
-			"if they are already pushed, run leasehold config deliver again from that checkout; " +
-			"to discard them, run leasehold config adopt --prefer config")
+		return errors.New("the installed bundle has changes that were not committed to git\n" +
+			"  - to keep the changes, commit and push them from the checkout that made them, then run git pull in your checkout\n" +
+			"  - if they are already pushed, run leasehold config deliver again from the checkout that made them\n  - to discard them, run leasehold config adopt --prefer config")
 	default:
-		return fmt.Errorf("the installed bundle is from a git commit, dated %s, that your checkout lacks; push that commit, then run git pull here; "+
-			"if that commit was discarded, run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))
+		return fmt.Errorf("the installed bundle is from a git commit, dated %s, that your checkout lacks\n"+
+			"  - to keep the commit, push it from the checkout that has it, then run git pull in your checkout\n  - if the commit was discarded, run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (i *installer) hasData(settings *bundle.Settings) bool {
 }
 
 func (i *installer) guardEdits() error {
-	const remedy = "run leasehold config adopt where you ran leasehold init; to discard them, add --force"
+	const remedy = "run leasehold config adopt where you ran leasehold init. To discard the edits, add --force"
 	inUse := slices.DeleteFunc(slices.Clone(i.edited), func(name string) bool {
 		_, exists := i.current[name]
 		_, used := i.host.Content[name]
@@ -117,9 +117,9 @@ func (i *installer) guardEdits() error {
 	case len(inUse) == 0, i.next.Adopted == i.host.State():
 		return nil
 	case i.host.Installed == nil:
-		return fmt.Errorf("the files of %s have not been adopted into the pki directory; to keep any local edits, %s", i.next.Node, remedy)
+		return fmt.Errorf("the files of %s have not been adopted (imported) into the pki directory, and may have local edits\nto keep the edits, %s", i.next.Node, remedy)
 	}
-	return fmt.Errorf("%s has local edits in %s; to keep them, %s", i.next.Node, i.short(inUse), remedy)
+	return fmt.Errorf("%s has local edits in %s\nto keep them, %s", i.next.Node, i.short(inUse), remedy)
 }
 
 // guardMembers protects against cutting off a voter that the quorum may need.
@@ -140,8 +140,8 @@ func (i *installer) guardMembers(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the bundle revokes %q, which is still a member; remove it with leasehold cluster remove; "+
-				"to keep it, delete its line \"retired: true\" and the entry of any replacement node in cluster.yaml, and run leasehold config deliver", status.Members[k].ID)
+			return fmt.Errorf("the bundle revokes %q, which is still a member of the cluster\nto remove that node, run leasehold cluster remove. To keep it:\n"+
+				"  1. in cluster.yaml, delete its line \"retired: true\" and the entry of any replacement node\n  2. run leasehold config deliver", status.Members[k].ID)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func (i *installer) run(ctx context.Context, path string) error {
 		i.say("warning: continuing because of --force: %v", problem)
 	}
 	for _, entry := range i.revoked.lacking {
-		i.say("kept the revocation of %s, which the bundle lacks", entry)
+		i.say("kept the revocation of %s, although it is not in the bundle", entry)
 	}
 	if err := i.write(); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (i *installer) awaitReload(ctx context.Context) (*admin.Node, error) {
 		if status == nil || status.Reloaded.IsZero() || i.host.Node != i.next.Node {
 			return status, ctx.Err()
 		}
-		problem := "timed out waiting for a reload"
+		problem := "timed out waiting for the node to reload them"
 		if status.Reloaded.After(written) {
 			k := slices.IndexFunc(status.Unusable, func(file admin.UnusableFile) bool {
 				return file.Flag == "revocation-file" || len(status.PendingKeys) == 0 && (i.only == "" || i.only == bundle.OnlyCertificates && !settings.Of(file.Flag).Access())
@@ -305,7 +305,7 @@ func (i *installer) tell(status *admin.Node) {
 		i.say("RESTART NEEDED for %s: restart the nodes one at a time, while all others are ready", strings.Join(keys, ", "))
 	}
 	if slices.ContainsFunc(keys, func(key string) bool { return settings.Of(key).Access() && key != "revocation-file" }) {
-		i.say("warning: until it restarts, this node keeps its previous authentication and authorization settings, including their files")
+		i.say("warning: until it restarts, this node keeps its previous authentication and authorization settings, and the files that those settings name")
 	}
 	if slices.Contains(keys, "revocation-file") {
 		i.say("warning: until it restarts, this node accepts revoked certificates")

@@ -102,9 +102,9 @@ func (r *Report) compareFiles(key string, current, next Config) {
 	case strings.HasSuffix(key, "-cert-file") && len(certificates) > 0:
 		r.add(false, "%s: new certificate from %q, valid until %s", key, certificates[0].Issuer, certificates[0].NotAfter.Format(time.DateOnly))
 	case settings.Of(key).Access() && before != nil:
-		r.add(true, "%s: the file changes, so some users may lose access", key)
+		r.add(true, "%s: the contents of the file change, so some users may lose access", key)
 	default:
-		r.add(false, "%s: the file changes", key)
+		r.add(false, "%s: the contents of the file change", key)
 	}
 }
 

@@ -75,7 +75,7 @@ func Parse(data []byte) (*List, error) {
 		return nil, err
 	}
 	if strings.TrimSpace(string(text)) == "" {
-		return nil, errors.New("the file is empty: to revoke nothing, leave a line that starts with #")
+		return nil, errors.New("the file is empty: a list without revocations must contain at least a comment line that starts with #")
 	}
 	l := &List{entries: map[subject]Entry{}}
 	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
@@ -158,7 +158,7 @@ func (l *List) check(kind string, chain []*x509.Certificate) error {
 	for _, cert := range chain {
 		all, ok := fingerprints(cert)
 		if !ok {
-			return fmt.Errorf("%w: %q is not in strict DER, so its fingerprint cannot be checked", ErrRevoked, cert.Subject.CommonName)
+			return fmt.Errorf("%w: %q is not in strict DER encoding, so it is treated as revoked: its fingerprint cannot be checked", ErrRevoked, cert.Subject.CommonName)
 		}
 		for _, fingerprint := range all {
 			if l.Covers(Entry{Name: fingerprint}) {

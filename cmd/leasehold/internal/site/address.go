@@ -45,7 +45,7 @@ func parseHost(text string) (user string, at Address, err error) {
 }
 
 func errSSHUser(user string) error {
-	return fmt.Errorf("invalid SSH user %q: must start with a letter, digit or '_', and contain only those, '.', '-' and '@'", user)
+	return fmt.Errorf("invalid SSH user %q: must start with a letter, digit or '_', and contain only letters, digits, '_', '.', '-' and '@'", user)
 }
 
 // parseAddress reads HOST, HOST:PORT, an IPv6 address, or [IPv6]:PORT.

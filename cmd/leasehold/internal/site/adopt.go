@@ -62,7 +62,7 @@ func (a *Adoption) adopt(paths []string) error {
 		e, err := a.readExport(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && strings.Contains(path, "*"):
-			return errors.New("no host has exported its settings; each host needs this version of leasehold")
+			return errors.New("no host has exported its settings; check that each host is reachable and has the same version of leasehold as this machine")
 		case err != nil:
 			return fmt.Errorf("%s: %w", path, err)
 		case e == nil:
@@ -89,8 +89,8 @@ func (a *Adoption) adopt(paths []string) error {
 		return err
 	}
 	if len(a.conflicts) > 0 {
-		return fmt.Errorf("nothing was changed, because of conflicts:\n  %s\nchoose the version to keep: --prefer ID for that of a node, or --prefer %s for that in %s; "+
-			"run this command, and then leasehold config deliver:\n  leasehold config adopt%s --prefer ID ./*%s",
+		return fmt.Errorf("nothing was changed, because of conflicts:\n  %s\nuse --prefer ID to keep the version on node ID, or --prefer %s to keep the version in %s\n"+
+			"run the following command with your choice, and then leasehold config deliver:\n  leasehold config adopt%s --prefer ID ./*%s",
 			printable.Lines(strings.Join(a.conflicts, "\n  ")), configDir, a.source(), a.dirFlag(), hostExport)
 	}
 	for _, e := range a.exports {
@@ -184,8 +184,8 @@ func (a *Adoption) compare(e *export) error {
 func (a *Adoption) compareWithoutBase(e *export) error {
 	for id, at := range e.settings.Pairs("initial-cluster") {
 		if !a.cluster.knows(id) {
-			return fmt.Errorf("the settings of %s list the node %q at %q, which is missing from %s; add it to that file with \"joined: true\", mark any removed node with \"retired: true\", "+
-				"run leasehold pki node for the added node, and then run leasehold config adopt again", e.Node, id, at, siteFile)
+			return fmt.Errorf("the settings of %s list the node %q at %q, which is missing from %s. To fix this:\n  1. add the missing node to that file with \"joined: true\"\n"+
+				"  2. mark any removed node there with \"retired: true\"\n  3. run leasehold pki node for the added node\n  4. run leasehold config adopt again", e.Node, id, at, siteFile)
 		}
 	}
 	e.base = maps.Clone(e.host)
@@ -214,7 +214,7 @@ func (a *Adoption) noteFormerNodes() {
 		path := filepath.Join(a.Place.Dir, entry.Name(), "peer.crt")
 		data, _ := a.Out.Read(path)
 		if chain := ca.CertificatesIn(data); len(chain) > 0 && !a.cluster.knows(entry.Name()) && revoked.CheckPeer(chain) == nil {
-			a.note("warning: node %s is not in %s, but its peer certificate is not revoked, so it can still join; if it is no longer a member, run: leasehold pki revoke%s %s",
+			a.note("warning: node %s is not in %s, but its peer certificate is not revoked, so the node can still join the cluster\nif the node is no longer a member, run: leasehold pki revoke%s %s",
 				entry.Name(), siteFile, a.dirFlag(), printable.ShellWord(path))
 		}
 	}

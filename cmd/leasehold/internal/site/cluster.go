@@ -107,8 +107,8 @@ func ReadCluster(dir string) (*Cluster, error) {
 }
 
 func errNoSite(dir string) error {
-	return fmt.Errorf("%s does not exist: run this command where you ran leasehold init, or specify --dir; "+
-		"for a cluster that init did not create, use leasehold pki node; if the directory is lost, see leasehold init --help", filepath.Join(dir, siteFile))
+	return fmt.Errorf("%s does not exist: run this command where you ran leasehold init, or specify --dir\n"+
+		"  - if leasehold init did not create the cluster, manage its certificates with leasehold pki node\n  - if the directory is lost, see --adopt in leasehold init --help", filepath.Join(dir, siteFile))
 }
 
 func (s *Cluster) decode(data []byte) error {
@@ -159,12 +159,12 @@ func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
 	}
 	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
 	if i < 0 && s.knows(id) && fileset.Exists(previous) {
-		return node, nil, fmt.Errorf("node %q is already marked as retired, but the last membership change has not finished; to finish it, run leasehold config deliver; "+
-			"to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
+		return node, nil, fmt.Errorf("node %q is already marked as retired (to be removed), but the last membership change has not finished\n"+
+			"  - to finish the change, run leasehold config deliver\n  - to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
 	}
 	if i < 0 && s.knows(id) {
-		return node, nil, fmt.Errorf("node %q is already marked as retired in %s; to remove it, run leasehold cluster remove %[1]s --ignore-not-found; "+
-			"to keep it, delete its line \"retired: true\" and the entry of any replacement node; in both cases, then run leasehold config deliver", id, filepath.Join(dir, siteFile))
+		return node, nil, fmt.Errorf("node %q is already marked as retired in %s. Do one of the following, and then run leasehold config deliver:\n"+
+			"  - to remove the node, run leasehold cluster remove %[1]s --ignore-not-found\n  - to keep the node, delete its line \"retired: true\" and the entry of any replacement node from that file", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
@@ -201,7 +201,7 @@ func (s *Cluster) validate() error {
 			case distance == 0:
 				return fmt.Errorf("duplicate host %s", node.API)
 			case !s.NoPackage:
-				return fmt.Errorf("duplicate host %s: the package runs one node per host; use --no-package to run several", node.API.host)
+				return fmt.Errorf("duplicate host %s: the .deb or .rpm package runs one node per host; use --no-package to run several", node.API.host)
 			case distance == peerOffset || distance == etcdOffset:
 				return fmt.Errorf("the ports of %s and %s conflict, because a node also uses PORT+%d and PORT+%d", other.API, node.API, peerOffset, etcdOffset)
 			}
@@ -230,8 +230,8 @@ func (s *Cluster) contextName(index int) string {
 
 // WithoutBalancer returns a note for a site of several nodes.
 func (s *Cluster) WithoutBalancer() string {
-	return "note: with this kubeconfig, leasehold commands and leaselock.LoadConfig fail over, but other clients use only the first node; " +
-		"for such clients, add --local-proxy, or use kubectl --context " + s.contextName(1) + " while that node is down"
+	return "note: with this kubeconfig, leasehold commands and leaselock.LoadConfig fail over, but other clients use only the first node\n" +
+		"to make other clients fail over, add --local-proxy. If the first node is down, use kubectl --context " + s.contextName(1)
 }
 
 // contexts returns the context cluster for a URL, and one for each node.

@@ -110,7 +110,7 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	members, _ := running.members(ctx) // a delivery needs no quorum
 	for _, member := range members {
 		if !d.cluster.knows(member.ID) && member.Role != "awaited" {
-			return fmt.Errorf("the member %s is not in %s, so it was NOT UPDATED; use an up-to-date copy of --dir, or add the node to that file", member.ID, siteFile)
+			return fmt.Errorf("the member %s is not in %s, so it was NOT UPDATED; add the node to that file, or use an up-to-date copy of the pki directory", member.ID, siteFile)
 		}
 	}
 	if former := d.former(); former != nil {
@@ -149,11 +149,11 @@ func (d *Delivery) checkOptions() error {
 	case d.Only != "" && (d.Only != bundle.OnlyCertificates || d.Remove != "" || len(d.Add) > 0):
 		return fmt.Errorf("--only must be %s, and cannot be used to add or remove a node", bundle.OnlyCertificates)
 	case d.Remove != "" && d.former() == nil:
-		return fmt.Errorf("--remove: node %q is not marked as retired in %s; if you have undone its removal, delete the leftover members*.sh in --dir", d.Remove, siteFile)
+		return fmt.Errorf("--remove: node %q is not marked as retired in %s\nif you have undone the node's removal, delete the leftover scripts members*.sh in --dir", d.Remove, siteFile)
 	}
 	for _, id := range d.Add {
 		if d.cluster.node(id) == nil {
-			return fmt.Errorf("--add: node %q is retired or not in %s; if you have undone its addition or replaced it, delete the leftover members*.sh in --dir", id, siteFile)
+			return fmt.Errorf("--add: node %q is retired or not in %s\nif you have replaced the node or undone its addition, delete the leftover scripts members*.sh in --dir", id, siteFile)
 		}
 	}
 	return nil
@@ -238,8 +238,8 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	members, err := c.members(ctx)
 	for _, member := range members {
 		if member.ID != c.Delivery.Remove && c.cluster.knows(member.ID) && c.cluster.node(member.ID) == nil {
-			return fmt.Errorf("node %s is marked as retired in %s but is still a member, so it gets no updates or revocations; "+
-				"rerun leasehold config deliver, which removes one node per run, or remove the node with leasehold cluster remove, or undo the leasehold init that retired it", member.ID, siteFile)
+			return fmt.Errorf("node %s is marked as retired in %s but is still a member, so it gets no configuration updates or certificate revocations. Do one of the following:\n"+
+				"  - rerun leasehold config deliver, which removes one retired node per run\n  - remove the node with leasehold cluster remove\n  - to keep the node, undo the leasehold init --remove or --replace that retired it", member.ID, siteFile)
 		}
 	}
 	unfinished := c.memberScripts()
@@ -250,7 +250,7 @@ func (c *runningCluster) Check(ctx context.Context) error {
 		return fmt.Errorf("removing a node requires a quorum: %w", err)
 	}
 	if err != nil && len(unfinished) > 0 && c.Delivery.Remove == "" { // otherwise a delivery needs no quorum
-		return fmt.Errorf("failed to check whether a retired node is still a member: %w\nif the last membership change is complete, delete %s; if not, undo that change",
+		return fmt.Errorf("failed to check whether a retired node is still a member: %w\nif the last membership change is complete, delete %s. Otherwise, undo the membership change",
 			err, strings.Join(unfinished, " and "))
 	}
 	return nil

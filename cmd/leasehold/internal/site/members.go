@@ -32,7 +32,7 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 	case m.Join && m.cluster == nil:
 		return errNoSite(m.Place.Dir)
 	case m.Join && (len(m.Balancers) > 0 || m.NoPackage && !m.cluster.NoPackage):
-		return fmt.Errorf("--name and --no-package cannot be used with --join, which reads them from %s", filepath.Join(m.Place.Dir, siteFile))
+		return fmt.Errorf("--name and --no-package cannot be used with --join, which reads those settings from %s", filepath.Join(m.Place.Dir, siteFile))
 	case m.Join:
 		if len(m.cluster.Nodes) == 1 { // or it could bootstrap a second cluster if it lost its data
 			m.cluster.Nodes[0].Joined = true
@@ -40,8 +40,8 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 		m.members = slices.Clone(m.cluster.Nodes)
 		m.Kubeadm = m.recallKubeadm(m.Kubeadm)
 	case m.cluster != nil || hasNodes(m.Place.Dir):
-		return fmt.Errorf("%s already belongs to a cluster, so nothing was changed; use --join to add a node, --replace to replace one, "+
-			"leasehold pki bundle to re-create a lost bundle, or another directory for a second cluster", m.Place.Dir)
+		return fmt.Errorf("%s already belongs to a cluster, so nothing was changed\n  - use --join to add a node, or --replace to replace a node\n"+
+			"  - use leasehold pki bundle to re-create a lost HOST.tar\n  - use another directory for a second cluster", m.Place.Dir)
 	default:
 		m.cluster = &Cluster{NoPackage: m.NoPackage}
 	}
@@ -63,15 +63,15 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 	if replacing {
 		former, others, err := m.cluster.split(m.Replace, m.Place.Dir)
 		if err != nil && m.cluster.knows(m.Replace) && len(m.members) == 1 && len(m.memberScripts()) == 0 {
-			return fmt.Errorf("--replace: %s was already replaced, and the only node is now %s at %s; continue with the remaining commands of "+
-				"\"Restore on a new host\" in docs/operations/disaster-recovery.md or, if that host is lost too, use --replace %[2]s", m.Replace, m.members[0].ID, m.members[0].API)
+			return fmt.Errorf("--replace: %s was already replaced, and the only node is now %s at %s\n"+
+				"continue with the remaining commands of \"Restore on a new host\" in docs/operations/disaster-recovery.md\nif the new host is lost too, use --replace %[2]s", m.Replace, m.members[0].ID, m.members[0].API)
 		}
 		if err != nil {
 			return fmt.Errorf("--replace: %w", err)
 		}
 		if len(others) == 0 && m.Kubeadm != "" {
-			return fmt.Errorf("--replace: cannot replace %s, the only node of a cluster that uses --kubeadm; instead, give the new host the same name and address, "+
-				"install the bundle from leasehold pki bundle %[1]s, and run leasehold snapshot restore before you start the node", former.ID)
+			return fmt.Errorf("--replace: cannot replace %s, the only node of a cluster that uses --kubeadm. Instead:\n  1. give the new host the name and address of the old host\n"+
+				"  2. run leasehold pki bundle %[1]s, and install the bundle on the new host\n  3. run leasehold snapshot restore there before you start the node", former.ID)
 		}
 		m.former, m.members = &former, others
 		m.retireFormer()
@@ -95,11 +95,11 @@ func (m *Membership) addHost(text string) error {
 	for _, member := range m.members {
 		if member.API.sameHost(at) && (member.API.port == at.port || !m.cluster.NoPackage) {
 			if fileset.Exists(m.previousSite()) && fileset.Exists(m.script()) && member.Joined {
-				return fmt.Errorf("%s is already node %s, and the last membership change has not finished: run %s, or undo it: %s",
+				return fmt.Errorf("%s is already node %s, and the last membership change has not finished\n  - to finish the change, run %s\n  - to undo it: %s",
 					member.API, member.ID, m.deliverCommand(), m.undoCommand(m.previousSite(), m.memberScripts()...))
 			}
-			return fmt.Errorf("%s is already node %s: if it was reinstalled or lost its data, use --replace %[2]s; "+
-				"if only its bundle is lost, see leasehold pki bundle --help", member.API, member.ID)
+			return fmt.Errorf("%s is already node %s\n  - if the host was reinstalled or lost its data, use --replace %[2]s\n"+
+				"  - if only the node's configuration or HOST.tar is lost, see leasehold pki bundle --help", member.API, member.ID)
 		}
 	}
 	if m.former != nil && m.former.API.sameHost(at) {
@@ -169,7 +169,7 @@ func (m *Membership) updateClients(ctx context.Context) error {
 			}
 		}
 		if warned[record.File] = len(known) < 2 && len(unknown) > 0; warned[record.File] {
-			m.note("warning: copies of %s from before %s was added list only %d of the %d members, so their clients cannot fail over; replace those copies",
+			m.note("warning: copies of %s from before %s was added list only %d of the %d members. Clients with those copies cannot fail over, so give them the updated file",
 				record.File, unknown[0], len(known), len(m.cluster.Nodes))
 		}
 	}

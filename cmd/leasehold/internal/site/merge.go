@@ -102,7 +102,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		if err == nil && !bundle.Renews(kept, e.Content[pair]) {
 			a.Out.Put(a.kept(*e.node, base+".key"), e.items[base+".key"], 0o600)
 			a.Out.Put(a.kept(*e.node, base+".crt"), e.Content[pair], 0o644)
-			a.note("adopted %s.crt of %s, with its key", base, e.Node)
+			a.note("adopted %s.crt and its key from node %s", base, e.Node)
 		}
 		return true, err
 	case !exists && (isCAFile(item) || item == "server-ca.crt" || item == "etcd/ca.crt"): // the settings do not use it
@@ -111,7 +111,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		a.Out.Put(a.kept(*e.node, name), data, 0o644)
 		a.note("adopted %s of %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
-		a.note("warning: %s is generated, so leasehold config deliver will overwrite the edit on %s", strings.TrimPrefix(item, "../"), e.Node)
+		a.note("warning: %s is generated, so leasehold config deliver will overwrite the edit on node %s", strings.TrimPrefix(item, "../"), e.Node)
 	default:
 		return false, nil
 	}
@@ -256,7 +256,7 @@ func (a *Adoption) store(id, item string, e *export) error {
 			return err
 		}
 		if ca.WithoutCAs(own, data) != nil {
-			return fmt.Errorf("node %s does not trust a CA that is in %s; if that is intended, remove the CA from the nodes' files in %s too", e.Node, a.kept(*e.node, item), a.Place.Dir)
+			return fmt.Errorf("node %s does not trust a CA that is in %s, the local copy of its CA file\nif you removed the CA from the host on purpose, also remove it from each node's CA file under %s", e.Node, a.kept(*e.node, item), a.Place.Dir)
 		}
 		data = ca.WithoutCAs(ca.WithoutCAs(data, own), a.removedCAs())
 		exists = data != nil

@@ -36,9 +36,9 @@ func (m *Membership) addFirstSteps() {
 	}
 	m.plan.comment("Wait until the cluster is healthy:")
 	m.plan.run("leasehold status --kubeconfig %s --wait 1m", adminFile)
-	m.plan.comment("Create a kubeconfig for each job. --lock names the only Lease that it may hold, so replace scheduler with the name of your job:")
+	m.plan.comment("Create a kubeconfig for each job. --lock names the only Lease that the job may hold. Replace scheduler with the name of your job:")
 	m.plan.run("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
-	m.plan.comment("Run the job like this. If it runs on several hosts, create a user for each, so that you can revoke one.")
+	m.plan.comment("Run the job like this. If it runs on several hosts, create a user for each host, so that you can revoke each host's access separately.")
 	m.plan.comment("  leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
 	m.plan.comment("leasehold lock and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
 	m.plan.comment("This creates the kubeconfig of such a client, and prints how to start its proxy:")
@@ -76,7 +76,7 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	for _, node := range added {
 		delivery.add, delivery.bundles = append(delivery.add, node.ID), append(delivery.bundles, node.fileName(kind))
 		if !m.cluster.NoPackage && m.former != nil && node.API.sameHost(m.former.API) {
-			m.plan.comment("This also stops %s, and moves its data to %s-%[1]s, which you can delete later.", m.former.ID, packageDataDir)
+			m.plan.comment("This also stops the old node %s, and moves its data to %s-%[1]s, which you can delete later.", m.former.ID, packageDataDir)
 		}
 	}
 	m.plan.addDelivery(delivery, updateBundle, m.members)
@@ -116,9 +116,9 @@ func (m *Membership) addRestoreSteps(node Node) error {
 	if !m.adopted() {
 		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
 	}
-	m.note("note: if %s still works, you can migrate it without losing writes: undo this command, add the new host with only --join, then use --remove %[1]s", m.former.ID)
+	m.note("note: if %s still works, you can migrate it without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with leasehold init --join, without --replace\n  3. run leasehold init --remove %[1]s", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
-	m.plan.comment("%s was the only node, so these steps restore the file leases.backup. All writes since that backup are lost.", m.former.ID)
+	m.plan.comment("%s was the only node, so these steps restore a backup, which you must provide as leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {
 		m.plan.run("scp leases.backup %s", node.scpHome())
 	}
@@ -209,7 +209,7 @@ func (d starter) addStepsAfterInstallation(nodes []Node) {
 		d.plan.comment("Configure your load balancer at %s to forward TCP to the nodes, with /readyz as the health check.", d.cluster.Balancers[0].host)
 	}
 	if len(d.cluster.Balancers) > 0 {
-		d.plan.comment("Clients of the load balancer need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2. See docs/operations/balancers.md.")
+		d.plan.comment("Clients of the load balancer need HTTP2_READ_IDLE_TIMEOUT_SECONDS=2 and HTTP2_PING_TIMEOUT_SECONDS=2 in their environment. See docs/operations/balancers.md.")
 	}
 }
 

@@ -68,7 +68,7 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 			err = c.rewrite(adminFile)
 		}
 		if err != nil {
-			return fmt.Errorf("nothing was changed, because %s cannot be renewed; specify --ca-cert and --ca-key: %w", adminFile, err)
+			return fmt.Errorf("nothing was changed, because the certificate in %s would be revoked and cannot be renewed: %w\nto renew it with your own CA, specify --ca-cert and --ca-key", adminFile, err)
 		}
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
@@ -81,8 +81,8 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 func (r *Revocation) revokeUser(user string) error {
 	own := slices.DeleteFunc(slices.Clone(r.known), func(c ca.Record) bool { return c.Kind() != revocation.User || c.Name() != user })
 	if len(own) == 0 && (!r.Force || r.KeepNewest) {
-		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed; check the name with leasehold pki list, "+
-			"or add --force if another tool or Leasehold v0.4.0 or earlier issued the certificate", user)
+		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed\n"+
+			"check the name with leasehold pki list. If the certificate was issued by another tool, or by Leasehold v0.4.0 or earlier, add --force", user)
 	}
 	entries := []revocation.Entry{{Kind: revocation.User, Name: user, Before: time.Now().Add(-ca.Backdated).Truncate(time.Second)}}
 	if r.KeepNewest {
@@ -95,7 +95,7 @@ func (r *Revocation) revokeUser(user string) error {
 			entries = append(entries, revocation.Entry{Name: c.Fingerprint()})
 		}
 	}
-	r.note("revoked the certificates of user %q: %d recorded, and any earlier ones", user, len(own))
+	r.note("revoked the certificates of user %q: %d recorded in --dir, and any others issued earlier", user, len(own))
 	return r.addRevocations(entries, fmt.Sprintf("%q", user))
 }
 
@@ -136,8 +136,8 @@ func (d *Dir) checkNodes(list *revocation.List) error {
 		for _, name := range []string{"peer.crt", "peer-ca.crt", "ca.crt"} {
 			data, _ := d.Out.Read(d.kept(node, name)) // building the bundle reports an error
 			if list.CheckPeer(ca.CertificatesIn(data)) != nil {
-				return fmt.Errorf("%s would be revoked, but node %s uses it; remove the node with leasehold init --remove, "+
-					"or first replace the certificate with leasehold pki renew or leasehold pki rotate", d.kept(node, name), node.ID)
+				return fmt.Errorf("%s would be revoked, but node %s uses it\n"+
+					"remove the node with leasehold init --remove, or first replace the certificate with leasehold pki renew or leasehold pki rotate", d.kept(node, name), node.ID)
 			}
 		}
 	}
@@ -202,8 +202,8 @@ func CheckNotRevoked(o *fileset.Set, dir string) error {
 	for _, file := range o.Files {
 		for _, c := range ca.IssuedIn(file.Path, file.Data) {
 			if c.Revoked(list) {
-				return fmt.Errorf("the new certificate of %s %q would already be revoked, so nothing was changed; use another name, "+
-					"or check the clock, %s and the retired nodes in %s", c.Kind(), c.Name(), d.revokedPath(), siteFile)
+				return fmt.Errorf("the new certificate of %s %q would already be revoked, so nothing was changed\nuse another name, or check for these causes:\n"+
+					"  - the clock of this machine is behind\n  - %s revokes the name\n  - %s marks a node of that name as retired", c.Kind(), c.Name(), d.revokedPath(), siteFile)
 			}
 		}
 	}
