@@ -228,7 +228,7 @@ func moveBackCommand() *cobra.Command {
 		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until "leasehold move finish".
 
 First restart one kube-apiserver at a time without its watch cache for Leases ("leasehold kubernetes patch config --watch-cache=false").
-After this command, restart them with the watch cache and without --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
+After this command, restart them with the watch cache and without Leasehold's entry in --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
 
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 
@@ -275,7 +275,7 @@ func moveFinishCommand() *cobra.Command {
 		Long: `Stop proxying requests to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
 migration before "leasehold move cut". A completed migration to Leasehold does not need this command.
 
-First restart all kube-apiservers without --etcd-servers-overrides. The command waits until none has written through Leasehold for 30 seconds.`,
+First restart all kube-apiservers without Leasehold's entry in --etcd-servers-overrides. The command waits until none has written through Leasehold for 30 seconds.`,
 		Example: `  # Finish a rollback
   leasehold move finish --kubeconfig admin.kubeconfig`,
 	}, tellDone)

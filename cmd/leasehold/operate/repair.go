@@ -108,7 +108,7 @@ func (r *repairing) run(ctx context.Context) error {
 	if errors.Is(err, cluster.ErrSound) {
 		advice, member := r.ofSound(ctx)
 		if member && r.abandon && !r.check { // a repeated procedure goes on to start the node
-			r.say("nothing to abandon: %s is a member of the running cluster, and no recovery or restore was run on this node; %s", r.id, advice)
+			r.say("nothing to abandon: %s is a member of the running cluster, and has no recovered or restored cluster of its own; %s", r.id, advice)
 			return nil
 		}
 		return fmt.Errorf("nothing was done: --data-dir: %w\n%s", err, advice)

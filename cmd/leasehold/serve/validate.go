@@ -167,7 +167,7 @@ func (c *Config) validatePeers(found *faults) {
 		}
 	case noAddress:
 		if len(c.Join) > 0 {
-			found.add("peer-advertise", "must be host:port, not \"none\", when --join is set")
+			found.add("peer-advertise", "must be host:port with --join, not none")
 		}
 	default:
 		found.address("peer-advertise", c.PeerAdvertise)

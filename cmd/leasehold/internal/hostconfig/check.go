@@ -49,7 +49,7 @@ func (c Checks) checkProxy(env []byte, copies string) error {
 	flags.SetOutput(io.Discard)
 	for k, argument := range arguments {
 		if strings.Contains(argument, "#") {
-			return fmt.Errorf("systemd would pass %q to the proxy as arguments; put comments on separate lines", strings.Join(arguments[k:], " "))
+			return fmt.Errorf("systemd passes %q to the proxy; put a comment on a line of its own", strings.Join(arguments[k:], " "))
 		}
 		for _, name := range []string{bundle.ProxyCA, bundle.ProxyKubeconfig} {
 			if before, ok := strings.CutSuffix(argument, "/etc/"+name); ok {
@@ -61,7 +61,7 @@ func (c Checks) checkProxy(env []byte, copies string) error {
 		return err
 	}
 	if flags.NArg() > 0 || flags.Changed("check") || flags.Changed(process.StdinFlag) {
-		return fmt.Errorf("the proxy would exit immediately with the arguments %q", bundle.ProxyArguments(env))
+		return fmt.Errorf("the proxy would exit at once with the arguments %q", bundle.ProxyArguments(env))
 	}
 	return errors.Join(flags.Set("check", "true"), command.RunE(command, nil))
 }

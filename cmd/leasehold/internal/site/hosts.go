@@ -149,11 +149,11 @@ func (d *Delivery) checkOptions() error {
 	case d.Only != "" && (d.Only != bundle.OnlyCertificates || d.Remove != "" || len(d.Add) > 0):
 		return fmt.Errorf("--only must be %s, and cannot be used to add or remove a node", bundle.OnlyCertificates)
 	case d.Remove != "" && d.former() == nil:
-		return fmt.Errorf("--remove: node %q is not marked as retired in %s\nif you have undone the node's removal, delete the leftover scripts members*.sh in --dir", d.Remove, siteFile)
+		return fmt.Errorf("--remove: node %q is not marked as retired in %s\nif you have undone the node's removal, delete the members*.sh script in --dir that names this node", d.Remove, siteFile)
 	}
 	for _, id := range d.Add {
 		if d.cluster.node(id) == nil {
-			return fmt.Errorf("--add: node %q is retired or not in %s\nif you have replaced the node or undone its addition, delete the leftover scripts members*.sh in --dir", id, siteFile)
+			return fmt.Errorf("--add: node %q is retired or not in %s\nif you have replaced the node or undone its addition, delete the members*.sh script in --dir that names this node", id, siteFile)
 		}
 	}
 	return nil
