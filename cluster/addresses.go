@@ -12,15 +12,15 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// addresses resolves member IDs to peer addresses. Every peer proves its ID, so a wrong address only causes a failed dial.
+// addresses resolves member IDs to peer addresses. TLS authenticates each peer's ID, so a wrong address only causes a failed dial.
 type addresses struct {
 	initial   map[string]string    // Config.Initial; never changes
-	placement placement.Record     // set by decidePlacement, before the node starts
+	placement placement.Record     // whether the data directory was moved or copied to this address; set by detectRelocation at startup
 	node      atomic.Pointer[Node] // nil until the Node has been created
 
 	mu         sync.Mutex                   // guards what follows
 	advertised map[string]string            // by ID: the address that the member itself has advertised since this process started
-	stored     map[string]string            // by ID: the addresses in the stable store, under raftstore.KeyAddresses
+	stored     map[string]string            // by ID: the last known address, which is persisted under raftstore.KeyAddresses
 	reported   map[string]map[string]string // by sender ID: the addresses of all members, as that sender last reported them
 }
 
@@ -45,15 +45,15 @@ func (a *addresses) setReported(from string, all map[string]string) {
 	a.reported[from] = all
 }
 
-// of returns the candidate addresses of a member, the most likely first.
-func (a *addresses) of(id string) []string {
-	recorded := ""
+// resolve returns the addresses at which a member may be reachable, the most likely first.
+func (a *addresses) resolve(id string) []string {
+	fromStateMachine := ""
 	if n := a.node.Load(); n != nil {
 		if id == n.config.ID && n.config.Advertise != "" {
 			return []string{n.config.Advertise}
 		}
 		if member, _ := n.machine.Member(id); a.placement.State() == placement.Settled {
-			recorded = member.Address
+			fromStateMachine = member.Address
 		}
 		if address := a.initial[id]; address != "" && n.config.Advertise == "" {
 			return []string{address}
@@ -65,8 +65,8 @@ func (a *addresses) of(id string) []string {
 	if initial == a.placement.Ignored[id] {
 		initial = ""
 	}
-	// The stored address takes priority over flags and snapshots, which may be older. Only the member itself can override it.
-	candidates := []string{a.advertised[id], a.stored[id], initial, recorded}
+	// Order: what the member itself advertised, then its last known address, then flags and the state machine, which may both be older.
+	candidates := []string{a.advertised[id], a.stored[id], initial, fromStateMachine}
 	for _, from := range slices.Sorted(maps.Keys(a.reported)) {
 		candidates = append(candidates, a.reported[from][id])
 	}
@@ -83,9 +83,8 @@ func distinct(candidates ...string) (all []string) {
 	return all
 }
 
-// first returns the most likely address of a member, or "" if none is known.
-func (a *addresses) first(id string) string {
-	if all := a.of(id); len(all) > 0 {
+func (a *addresses) mostLikely(id string) string {
+	if all := a.resolve(id); len(all) > 0 {
 		return all[0]
 	}
 	return ""
@@ -106,7 +105,7 @@ func (a *addresses) forget(id string) {
 	delete(a.reported, id)
 }
 
-// known returns the most likely address of each known member, by ID. The address is "" if it is unknown.
+// known returns the most likely address of each known member, by ID. The value is "" for a member without a known address.
 func (a *addresses) known() map[string]string {
 	ids := make(map[string]bool)
 	n := a.node.Load()
@@ -118,7 +117,7 @@ func (a *addresses) known() map[string]string {
 			ids[string(server.ID)] = true
 		}
 	}
-	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the applied log is empty or may be outdated
+	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the state machine lists no members yet, or this node has just joined and is still catching up
 		a.mu.Lock()
 		for _, source := range []map[string]string{a.stored, a.initial} {
 			for id := range source {
@@ -129,12 +128,11 @@ func (a *addresses) known() map[string]string {
 	}
 	all := make(map[string]string)
 	for id := range ids {
-		all[id] = a.first(id)
+		all[id] = a.mostLikely(id)
 	}
 	return all
 }
 
-// load reads the addresses that were stored before a restart.
 func (a *addresses) load(stable raft.StableStore) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -158,15 +156,15 @@ func (a *addresses) store(stable raft.StableStore, all map[string]string) error 
 	return nil
 }
 
-// isMember reports whether a node belongs to the cluster, as far as this node knows. Nodes in the state machine or in Raft's configuration
-// always count. Until the state machine lists this node, those in a.initial and a.stored count too.
+// isMember reports whether node id is listed in the state machine or in Raft's configuration. Until the state machine lists the local node,
+// it also accepts the IDs in Config.Initial and those with a persisted address.
 func (a *addresses) isMember(id string) bool {
 	n := a.node.Load()
 	if n != nil {
 		if _, known := n.machine.Member(id); known || n.inConfiguration(id) {
 			return true
 		}
-		if n.formed() {
+		if n.isRecordedMember() {
 			return false
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// A node that has joined receives the log from the start, and Raft acts on each configuration in it. An early configuration may list a
-// former member with the same ID as a voter, or even as the only voter. So the node does not stand for election until its log reaches its
-// admission index, which the leader sends in the response to the join. The leader does not promote the node before then.
+// A node that has just joined replays the log from the start, and Raft acts on each configuration in it. An early configuration may list a
+// former member with the same ID as a voter, or even as the only voter. So the leader's response to the join contains an admission index:
+// until the new node's log reaches that index, the node does not stand for election and is not promoted.
 
 // infiniteElectionTimeout never expires in practice. hashicorp/raft has no other way to keep a voter from starting an election.
 const infiniteElectionTimeout = 10 * 365 * 24 * time.Hour
@@ -30,7 +30,6 @@ func (n *Node) storeAdmissionIndex(index uint64) error {
 	return nil
 }
 
-// loadAdmissionIndex reads the index that storeAdmissionIndex wrote before a restart.
 func (n *Node) loadAdmissionIndex() error {
 	data, err := n.stores.Stable.Get([]byte(raftstore.KeyAdmission))
 	switch {
@@ -45,7 +44,7 @@ func (n *Node) loadAdmissionIndex() error {
 	return nil
 }
 
-// awaitAdmission returns nil once this node may stand for election.
+// awaitAdmission waits until the log of a newly joined node reaches its admission index, and then lets the node stand for election.
 func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
 	if n.admissionIndex.Load() == 0 {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Without alignment the former leader rejects every entry after each snapshot, and gets the same snapshot again for
-// ever (hashicorp/raft issue 697).
+// Unless its log is aligned with the snapshot, the former leader rejects all later entries and gets the snapshot forever (hashicorp/raft
+// issue 697).
 func TestALeaderWithALongUncommittedTailCatchesUpFromASnapshot(t *testing.T) {
 	for name, trailing := range map[string]uint64{"its log is kept": 10_000, "its log is compacted": 20} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestAConflictingLogThatEndsNearTheSnapshotCatchesUp(t *testing.T) {
 			inTrio(t, manualSnapshots, func(c *trio) {
 				former := c.leader()
 				former.apply(t, "shared")
-				c.cut(former.id)
+				c.partition(former.id)
 				for range 40 {
 					former.raft.Apply([]byte("lost"), 0)
 				}
@@ -58,7 +58,7 @@ func TestAFollowerTakesTheFirstAppendAfterASnapshotTwice(t *testing.T) {
 	inTrio(t, manualSnapshots, func(c *trio) {
 		leader := c.leader()
 		away := c.others(leader)[0]
-		c.cut(away.id)
+		c.partition(away.id)
 		time.Sleep(time.Second) // the append that is held back has none of the entries
 		for range 50 {
 			leader.apply(t, "x")
@@ -87,7 +87,7 @@ func (c *trio) overtake(trailing uint64) (leader, former *trioNode) {
 	reloaded := former.raft.ReloadableConfig()
 	reloaded.TrailingLogs = trailing
 	require.NoError(c.t, former.raft.ReloadConfig(reloaded))
-	c.cut(former.id)
+	c.partition(former.id)
 	for n := range 600 {
 		former.raft.Apply(fmt.Appendf(nil, "lost %d", n), 0)
 	}
@@ -101,7 +101,7 @@ func (c *trio) overtake(trailing uint64) (leader, former *trioNode) {
 	return leader, former
 }
 
-func (l *ledger) restored() int {
+func (l *recordingFSM) restored() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.restores

@@ -29,7 +29,7 @@ func BenchmarkPropose(b *testing.B) {
 				value := make([]byte, 400)
 				var wait sync.WaitGroup
 				first := c.Node(leader).Status().LastIndex
-				start := spent()
+				start := cpuTime()
 				b.ResetTimer()
 				for i := range callers {
 					node := c.Node(leader)
@@ -57,15 +57,15 @@ func BenchmarkPropose(b *testing.B) {
 				b.StopTimer()
 				b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "ops/s")
 				b.ReportMetric(float64(b.N)/float64(c.Node(leader).Status().LastIndex-first), "ops/entry")
-				b.ReportMetric(float64(spent()-start)/float64(b.N), "cpu-ns/op")
+				b.ReportMetric(float64(cpuTime()-start)/float64(b.N), "cpu-ns/op")
 				require.False(b, b.Failed())
 			})
 		}
 	}
 }
 
-// spent returns the CPU time of this process so far.
-func spent() time.Duration {
+// cpuTime returns the CPU time of this process so far.
+func cpuTime() time.Duration {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())

@@ -24,7 +24,7 @@ import (
 func TestClusterInABubbleElectsAndCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
-		ctx := patient(t)
+		ctx := longContext(t)
 		for _, node := range c.Nodes() {
 			result, err := node.Propose(ctx, create(node.Status().ID, "value"))
 			require.NoError(t, err)
@@ -88,7 +88,7 @@ func TestEntriesFillUpUnderLoadAndNotForOne(t *testing.T) {
 			config.Logs = slowLogs{config.Logs, &writing}
 		}})
 		c.WaitReady()
-		ctx := patient(t)
+		ctx := longContext(t)
 		update := func(node *cluster.Node, caller, rounds int, think time.Duration) {
 			command := create(fmt.Sprintf("lease-%d", caller), "value")
 			for range rounds {
@@ -123,7 +123,7 @@ func TestWhoClosesANodeThatIsBeingClosedWaitsForThat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
 		c.WaitReady()
-		ctx := patient(t)
+		ctx := longContext(t)
 		leader := c.Leader()
 		node := c.Node(leader)
 		c.Isolate(leader)

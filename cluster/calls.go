@@ -15,27 +15,27 @@ import (
 
 // Kinds of RPCs between nodes. The numbers are never reused. Each comment has the form "purpose: request payload -> response payload".
 const (
-	kindIdentity   byte = 2  // get a node's identity and cluster membership: empty -> identity
-	kindPropose    byte = 3  // propose commands: count (4 bytes), commands -> results, optional raftnet.Notice
-	kindReadIndex  byte = 4  // get a read index from the leader: empty -> index (8 bytes)
-	kindTransfer   byte = 5  // transfer leadership: ID of the target, or empty for any voter -> empty
-	kindMember     byte = 6  // list or change the members: memberRequest -> memberResponse
-	kindLeave      byte = 7  // notify a member of its removal: its incarnation, if known -> empty, once its clients are drained
-	kindHash       byte = 8  // get the state hash at a log index: index (8 bytes) -> hash (8 bytes)
-	kindQuestion   byte = 9  // call Config.Answer on a member: question -> its result
-	kindSyncTime   byte = 10 // get the mean fsync latency of a ready member: empty -> nanoseconds (8 bytes)
-	kindSlowLeader byte = 11 // exchange the leader that each node finds slow, if any: its ID -> last log index (8 bytes), its ID
+	kindIdentity     byte = 2  // get a node's identity and cluster membership: empty -> identity
+	kindPropose      byte = 3  // propose commands: count (4 bytes), commands -> results, optional raftnet.Notice
+	kindReadIndex    byte = 4  // get a read index from the leader: empty -> index (8 bytes)
+	kindTransfer     byte = 5  // transfer leadership: ID of the target, or empty for any voter -> empty
+	kindMember       byte = 6  // list or change the members: memberRequest -> memberResponse
+	kindLeave        byte = 7  // notify a member of its removal: ID of its data directory, if known -> empty, once its clients are drained
+	kindHash         byte = 8  // get the state hash at a log index: index (8 bytes) -> hash (8 bytes)
+	kindQuestion     byte = 9  // call Config.Answer on a member: argument of AskMembers -> result of Config.Answer
+	kindFsyncLatency byte = 10 // get the mean fsync latency of a ready member: empty -> nanoseconds (8 bytes)
+	kindSlowLeader   byte = 11 // report a slow leader: its ID or empty -> responder's last log index (8 bytes), ID of the leader it finds slow
 )
 
 // peerClient sends this node's RPCs to its peers.
 type peerClient struct{ *rpc.Client }
 
-// newPeerClient protects a new connection from rpc.Client.Hung for longer than the proposer waits before it reports a hung call.
+// newPeerClient returns the RPC client. A new connection is not closed as hung during its first 2*Timing.Call. That is longer than the
+// proposer's RPC timeout, so an RPC that times out on an old connection cannot close the connection that replaced it.
 func newPeerClient(n *Node) *peerClient {
-	return &peerClient{rpc.NewClient(n.ctx, greeter{n}, 2*n.timing.Call, n.timing.Call/2)}
+	return &peerClient{rpc.NewClient(n.ctx, helloExchanger{n}, 2*n.timing.Call, n.timing.Call/2)}
 }
 
-// readIndex asks the leader for a read index.
 func (c *peerClient) readIndex(ctx context.Context, leader string) (uint64, error) {
 	payload, err := c.Ask(ctx, leader, kindReadIndex)
 	if err != nil {
@@ -47,13 +47,12 @@ func (c *peerClient) readIndex(ctx context.Context, leader string) (uint64, erro
 	return binary.BigEndian.Uint64(payload), nil
 }
 
-// transfer asks the leader to make another voter lead.
+// transfer asks the leader to transfer leadership to the voter with ID to, or to any voter if to is empty.
 func (c *peerClient) transfer(ctx context.Context, leader, to string) error {
 	_, err := c.Ask(ctx, leader, kindTransfer, []byte(to))
 	return err
 }
 
-// identity asks a peer for its identity.
 func (c *peerClient) identity(ctx context.Context, peer string) (identity, error) {
 	payload, err := c.Ask(ctx, peer, kindIdentity)
 	if err != nil {
@@ -66,10 +65,10 @@ func (c *peerClient) identity(ctx context.Context, peer string) (identity, error
 // unknownKind returns the error text for an RPC kind that this version does not support. Newer versions match this text: do not change it.
 func unknownKind(kind byte) string { return fmt.Sprintf("call of kind %d is not known here", kind) }
 
-// ErrNotTold means that a member's version is too old to support AskMembers.
+// ErrNotTold means that a member's version is too old to support AskMembers. Other processes match its text.
 var ErrNotTold = errors.New("it runs an older version, which does not report its status to other members")
 
-var errNoResponse = errors.New("no response in time: its process or network may be hung")
+var errNoResponse = errors.New("the member did not respond in time: its process may be hung, or the network may be down")
 
 // Answer is one member's response to AskMembers. Asked and Answered are the local times just before the request and just after the response.
 type Answer struct {
@@ -78,8 +77,8 @@ type Answer struct {
 	Asked, Answered time.Time
 }
 
-// AskMembers sends a question to all other members, which pass it to their Config.Answer. It returns the responses by node ID, once all
-// members have responded or ctx is done.
+// AskMembers sends an application-defined request (question) to all other members, which handle it in their Config.Answer. It returns the
+// responses by node ID, once all members have responded or ctx is done.
 func (n *Node) AskMembers(ctx context.Context, question string) map[string]Answer {
 	return n.askMembers(ctx, kindQuestion, []byte(question))
 }
@@ -105,12 +104,12 @@ func (n *Node) askMembers(ctx context.Context, kind byte, question []byte) map[s
 }
 
 // askMember sends one RPC to a member. Unlike peerClient.Ask, it keeps the connection open after a timeout, because proposals share it.
-func (n *Node) askMember(ctx context.Context, id string, kind byte, askMember []byte) Answer {
+func (n *Node) askMember(ctx context.Context, id string, kind byte, question []byte) Answer {
 	done := make(chan Answer, 1)
-	asked := time.Now()
+	sentAt := time.Now()
 	n.client.Call(id, kind, func(payload []byte, err error) {
-		done <- Answer{Body: payload, Err: err, Asked: asked, Answered: time.Now()}
-	}, askMember)
+		done <- Answer{Body: payload, Err: err, Asked: sentAt, Answered: time.Now()}
+	}, question)
 	select {
 	case resp := <-done:
 		if resp.Err != nil && strings.Contains(resp.Err.Error(), unknownKind(kind)) {
@@ -118,6 +117,6 @@ func (n *Node) askMember(ctx context.Context, id string, kind byte, askMember []
 		}
 		return resp
 	case <-ctx.Done():
-		return Answer{Err: errNoResponse, Asked: asked, Answered: time.Now()}
+		return Answer{Err: errNoResponse, Asked: sentAt, Answered: time.Now()}
 	}
 }

@@ -15,10 +15,10 @@ const raftShutdownTimeout = 10 * time.Second
 // closes its stores, in this order. A second call waits for the first.
 func (n *Node) Close(ctx context.Context) error {
 	return n.lifecycle.stop(func() error {
-		n.readiness.stop()        // clients go to another node
+		n.readiness.stop()        // report not ready, so that clients move to another node
 		n.proposer.Close()        // no new proposals
 		n.drain(ctx)              // proposals in flight need a leader, which may be this node
-		n.handOverLeadership(ctx) // the other nodes need not wait for an election timeout
+		n.handOverLeadership(ctx) // saves the other nodes from waiting for an election timeout
 		return n.shutdown()
 	})
 }
@@ -35,13 +35,13 @@ func (n *Node) drain(ctx context.Context) {
 	}
 }
 
-// shutdown stops all components, in an order in which none waits for another that has already stopped.
+// shutdown stops all components of the node. The order ensures that no component waits for one that has already stopped.
 func (n *Node) shutdown() error {
 	var errs []error
 	collectErr := func(err error) { errs = append(errs, err) }
 
 	n.stop()                                        // cancels n.ctx, which stops most goroutines
-	n.runRaftTask.Wait()                            // after this, nothing starts Raft or acts as leader
+	n.runRaftTask.Wait()                            // after this, no goroutine starts Raft or does the leader's work
 	n.committer.Drain(2 * n.config.ElectionTimeout) // must precede stopRaft: a stopped Raft completes no pending entry
 	_ = n.config.Listener.Close()                   // accept no more RPCs
 	if n.config.JoinListener != nil {
@@ -60,7 +60,7 @@ func (n *Node) shutdown() error {
 	}
 	n.tasks.Wait()      // after stopRaft, because tasks may be blocked on Raft
 	n.committer.Close() // Raft will complete no more entries
-	n.proposer.Stop()   // the remaining proposals will never get a result
+	n.proposer.Stop()   // fails the remaining proposals, which can no longer get a result
 	collectErr(closeStores())
 	if n.config.Release != nil {
 		collectErr(n.config.Release()) // the last step: another process may use the data directory now

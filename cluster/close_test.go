@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// A leader that is closed under load hands over before the load ends, and callers of the other nodes get no error.
+// A leader that is closed under continuous load still transfers leadership, and clients of the other nodes get no error.
 func TestClosingTheLeaderUnderLoadIsNotFeltElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true})

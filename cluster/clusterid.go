@@ -8,18 +8,18 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// backupIDKey is the key of the object whose UID is the backup ID. The API has no path to it. The object is created
-// when the ID is first needed. Every version can read it, so it needs no feature level.
+// backupIDKey is the key of a hidden object in the state, whose UID is the backup ID (see ClusterID). The object is created when the ID is
+// first needed. It is an ordinary object that older versions can read, so creating it requires no feature level.
 var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
-// ClusterID is the backup ID: it identifies the cluster that wrote a backup. It is the same on all nodes and never changes, and a restored
-// or recovered cluster gets a new one. For the ID by which nodes recognize their cluster, see Status.Cluster.
+// ClusterID is, despite its name, the backup ID: a random ID in the names of scheduled backups that shows which cluster wrote them. It is
+// the same on all nodes, and changes only in a restore or recovery. The cluster ID, by which nodes recognize their peers, is Status.Cluster.
 type ClusterID struct {
-	Name  string // random; "" if none has been needed yet
+	Name  string // the random ID; "" if it has not been created yet
 	Since uint64 // first revision after a restore or recovery; 0 if the cluster started empty or predates backup IDs
 }
 
-// ClusterID returns the backup ID of this node's cluster. Errors: those of Propose.
+// ClusterID returns, despite its name, the backup ID (which labels backups), not Status.Cluster. It creates the ID if needed, and fails like Propose.
 func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	if id := ClusterIDOf(n.State()); id.Name != "" {
 		return id, nil
@@ -30,12 +30,12 @@ func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	}
 	id := ClusterIDOf(n.State())
 	if id.Name == "" {
-		return ClusterID{}, fmt.Errorf("create the backup ID: this node lags behind: %w", ErrUnavailable)
+		return ClusterID{}, fmt.Errorf("create the backup ID: this node has not caught up with the leader yet; try again%.0w", ErrUnavailable)
 	}
 	return id, nil
 }
 
-// ClusterIDOf returns the backup ID of the cluster to which a state belongs.
+// ClusterIDOf returns, despite its name, the backup ID stored in state: the ID that labels a cluster's backups, not Status.Cluster.
 func ClusterIDOf(state *fsm.State) ClusterID {
 	object := state.Get(backupIDKey)
 	switch {
@@ -47,5 +47,5 @@ func ClusterIDOf(state *fsm.State) ClusterID {
 	return ClusterID{Name: object.UID, Since: object.Created}
 }
 
-// Contents returns only the objects that clients stored: the state without the backup ID and the live migration record.
+// Contents returns state without the internal objects (the backup ID and the live migration record), leaving only what clients stored.
 func Contents(state *fsm.State) *fsm.State { return state.Without(backupIDKey).WithoutMove() }

@@ -22,7 +22,7 @@ func TestAllNodesKnowTheClusterByOneIDAndARestoredOneByAnother(t *testing.T) {
 		for i := range ids {
 			asked.Go(func() {
 				var err error
-				ids[i], err = c.Node(i + 1).ClusterID(patient(t))
+				ids[i], err = c.Node(i + 1).ClusterID(longContext(t))
 				require.NoError(t, err)
 			})
 		}

@@ -16,21 +16,21 @@ import (
 const (
 	// compareInterval is how often all replicas compare their states.
 	compareInterval = time.Minute
-	// compareTimeout bounds the wait for the other members' hashes. Each member must first apply the log up to the mark and hash its state.
+	// compareTimeout bounds the wait for the other members' state hashes. Each member must first apply the log up to the compared index.
 	compareTimeout = 20 * time.Second
-	// markPollInterval is the time between checks for a new mark, and between requests for another member's hash.
+	// markPollInterval is how often a node checks for a new mark (a log entry that triggers a comparison), and retries a hash request.
 	markPollInterval = time.Second
 )
 
 // stateHashes stores the hashes of this node's state at recent marks. A mark is a log entry at which all replicas compare their states.
 type stateHashes struct {
-	mu     sync.Mutex        // guards what follows
-	hashes map[uint64]uint64 // by log index of the mark; at most maxStoredHashes
-	order  []uint64          // keys of hashes, oldest first
-	agreed uint64            // index of the last mark at which a majority had the same state as this node
+	mu          sync.Mutex        // guards what follows
+	hashes      map[uint64]uint64 // by log index of the mark; at most maxStoredHashes
+	indexes     []uint64          // keys of hashes, oldest first
+	agreedIndex uint64            // index of the last mark at which a majority had the same state as this node
 }
 
-// maxStoredHashes is how many hashes a node keeps for members that ask late.
+// maxStoredHashes is how many past state hashes a node keeps, so that a lagging member can still compare its own with them.
 const maxStoredHashes = 4
 
 func (c *stateHashes) add(index, hash uint64) {
@@ -40,10 +40,10 @@ func (c *stateHashes) add(index, hash uint64) {
 		c.hashes = make(map[uint64]uint64)
 	}
 	c.hashes[index] = hash
-	c.order = append(c.order, index)
-	for len(c.order) > maxStoredHashes {
-		delete(c.hashes, c.order[0])
-		c.order = c.order[1:]
+	c.indexes = append(c.indexes, index)
+	for len(c.indexes) > maxStoredHashes {
+		delete(c.hashes, c.indexes[0])
+		c.indexes = c.indexes[1:]
 	}
 }
 
@@ -57,30 +57,30 @@ func (c *stateHashes) at(index uint64) (hash uint64, known bool) {
 func (c *stateHashes) last() (index, hash uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.order) == 0 {
+	if len(c.indexes) == 0 {
 		return 0, 0
 	}
-	index = c.order[len(c.order)-1]
+	index = c.indexes[len(c.indexes)-1]
 	return index, c.hashes[index]
 }
 
 func (c *stateHashes) setAgreed(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.agreed = max(c.agreed, index)
+	c.agreedIndex = max(c.agreedIndex, index)
 }
 
 func (c *stateHashes) lastAgreed() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.agreed
+	return c.agreedIndex
 }
 
-// compareReplicas checks this node's state against the other members' until ctx is done. The leader commits a mark once a minute, and each
-// node asks all others for their state hash at that mark. If a majority agrees on a hash that differs from this node's, the node exits, and
-// will not start with this data directory again.
+// compareReplicas checks this node's state against the other members' until ctx is done. Once a minute the leader commits a marker entry (a
+// mark), and each node asks the others for their state hash at that index. If a majority agrees on a hash that differs from this node's,
+// the node exits, and will not start with this data directory again.
 func (n *Node) compareReplicas(ctx context.Context) {
-	ticker := time.NewTicker(n.varied("lookForMark", markPollInterval, markPollInterval/10))
+	ticker := time.NewTicker(n.overridable("lookForMark", markPollInterval, markPollInterval/10))
 	defer ticker.Stop()
 	last := time.Now()
 	for {
@@ -88,7 +88,7 @@ func (n *Node) compareReplicas(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
-			if term := n.lifecycle.load().term; term != nil && now.Sub(last) >= n.varied("compareReplicas", compareInterval, time.Second) {
+			if term := n.lifecycle.load().term; term != nil && now.Sub(last) >= n.overridable("compareReplicas", compareInterval, time.Second) {
 				last = now
 				if _, err := n.committer.Commit(term.ctx, fsm.MarkCommand()); err != nil {
 					n.logger.Debug("skipped the consistency check of the replicas", "error", err)
@@ -98,7 +98,7 @@ func (n *Node) compareReplicas(ctx context.Context) {
 			if mark == nil {
 				continue
 			}
-			index := mark.Index // mark references an old state, which must not stay in memory during the comparison
+			index := mark.Index // copied, so that the old state that mark references can be garbage collected during the comparison
 			n.stateHashes.add(index, mark.Hash())
 			if err := n.compareAt(ctx, index); err != nil {
 				n.exitOnStateMismatch(err)
@@ -108,17 +108,17 @@ func (n *Node) compareReplicas(ctx context.Context) {
 	}
 }
 
-// compareAt compares the members' state hashes at the mark with this index. It returns ErrDiffers if a majority contradicts this node.
+// compareAt compares the members' state hashes at a log index. It returns ErrDiffers if a majority agrees on another hash than this node's.
 func (n *Node) compareAt(ctx context.Context, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, n.varied("compareWithin", compareTimeout, compareTimeout/10))
+	ctx, cancel := context.WithTimeout(ctx, n.overridable("compareWithin", compareTimeout, compareTimeout/10))
 	defer cancel()
-	own, _ := n.stateHashes.at(index)
-	nodesByHash := map[uint64][]string{own: {n.config.ID}}
+	ownHash, _ := n.stateHashes.at(index)
+	nodesByHash := map[uint64][]string{ownHash: {n.config.ID}}
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards nodesByHash until wg is done
-	members := 0
+	memberCount := 0
 	for _, server := range n.raft().GetConfiguration().Configuration().Servers {
-		members++
+		memberCount++
 		if id := string(server.ID); id != n.config.ID {
 			wg.Go(func() {
 				if hash, err := n.client.hashAt(ctx, id, index); err == nil {
@@ -130,7 +130,7 @@ func (n *Node) compareAt(ctx context.Context, index uint64) error {
 		}
 	}
 	wg.Wait()
-	if 2*len(nodesByHash[own]) > members {
+	if 2*len(nodesByHash[ownHash]) > memberCount {
 		n.stateHashes.setAgreed(index)
 	}
 	if len(nodesByHash) == 1 {
@@ -138,11 +138,11 @@ func (n *Node) compareAt(ctx context.Context, index uint64) error {
 	}
 	for hash, ids := range nodesByHash {
 		slices.Sort(ids)
-		if hash != own && 2*len(ids) > members {
-			return fmt.Errorf("at log index %d, %s have state hash %016x, but this node has %016x: %w", index, strings.Join(ids, ", "), hash, own, ErrDiffers)
+		if hash != ownHash && 2*len(ids) > memberCount {
+			return fmt.Errorf("at log index %d, %s have state hash %016x, but this node has %016x: %w", index, strings.Join(ids, ", "), hash, ownHash, ErrDiffers)
 		}
 	}
-	n.logger.Error("replicas differ: at least one serves incorrect data; check their memory and disks", "index", index, "alike", nodesByHash)
+	n.logger.Error("replicas differ: at least one serves incorrect data; check the memory and disks of all nodes", "index", index, "alike", nodesByHash)
 	return nil
 }
 
@@ -158,7 +158,7 @@ func (n *Node) exitOnStateMismatch(err error) {
 	n.config.Exit(err)
 }
 
-// hashAt asks a peer for the hash of its state at a mark, and asks again until the peer knows it or ctx is done.
+// hashAt asks a peer for the hash of its state at a log index, and retries until the peer has computed it or ctx is done.
 func (l *peerClient) hashAt(ctx context.Context, peer string, index uint64) (uint64, error) {
 	for {
 		payload, err := l.Ask(ctx, peer, kindHash, binary.BigEndian.AppendUint64(nil, index))
@@ -167,7 +167,7 @@ func (l *peerClient) hashAt(ctx context.Context, peer string, index uint64) (uin
 		}
 		select {
 		case <-ctx.Done():
-			return 0, fmt.Errorf("hash of %s at index %d: %w", peer, index, ctx.Err())
+			return 0, fmt.Errorf("get the state hash of %s at log index %d: %w", peer, index, ctx.Err())
 		case <-time.After(markPollInterval):
 		}
 	}

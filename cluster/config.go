@@ -18,38 +18,38 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Config configures a node. The network, stores and logger are injected, so that the same code runs over TLS and disks, in one process with
-// its peers, and in a synctest bubble. Tunables that are zero take their defaults.
+// Config configures a node. The network, stores and logger are injected, so that the same code runs in production, in tests with several
+// nodes in one process, and under testing/synctest. Numeric fields that are zero take their defaults.
 type Config struct {
 	// ID is this node's permanent name. A data directory belongs to one ID.
 	ID string
 	// Initial maps the ID of each member of a new cluster, including this node, to its peer address. Once the data directory belongs to a
 	// cluster, Initial only supplies addresses.
 	Initial map[string]string
-	// Advertise is the host:port at which the other members reach this node's peer port. The node sends it to each member, and it may
-	// change across restarts. If it is empty, the node advertises no address, and dials the members in Initial only at the addresses given
-	// there, because an address that works for other nodes may not work for this one.
+	// Advertise is the host:port at which the other members reach this node's peer port. It may change across restarts. If it is empty, the
+	// node advertises no address, and dials each member in Initial only at the address given there: the addresses that peers advertise may
+	// not be reachable from this node.
 	Advertise string
 	// Join lists peer addresses of an existing cluster. If its data directory is empty, this node joins through them, and Initial only
 	// supplies addresses. With JoinAsNonvoter, the node stays a non-voter until PromoteMember is called for it.
 	Join           []string
 	JoinAsNonvoter bool
-	// Version is this node's version of Leasehold. It only appears in messages, those of other nodes included.
+	// Version is this node's version of Leasehold. It is sent to peers, and is used only in log and error messages.
 	Version string
 	// Leave, unless nil, is called just before this node is removed from the cluster. It must return once clients are drained or ctx is done.
 	Leave func(ctx context.Context)
-	// Answer, unless nil, handles the questions that other members send with AskMembers.
+	// Answer, unless nil, handles the requests that other members send with AskMembers.
 	Answer func(ctx context.Context, question string) ([]byte, error)
 	// Seed is the restored state with which a new cluster starts, or nil for an empty cluster. Only the member that bootstraps the cluster,
 	// which has the lowest ID in Initial, may set it. Seed is ignored once the data directory belongs to a cluster.
 	Seed *fsm.State
-	// Incarnation is the random ID of this node's data directory. It distinguishes the node from others that have had the same node ID.
+	// Incarnation is the random ID of this node's data directory. It distinguishes the node from earlier members with the same node ID.
 	Incarnation string
 
-	// Transport carries Raft's own traffic. Its addresses are node IDs: LocalAddr must be ID. Open wraps it.
+	// Transport carries Raft's RPCs. It uses node IDs as addresses, so its LocalAddr must equal ID.
 	Transport raft.Transport
-	// Listener accepts, and Dial opens, the connections on which nodes call each other. Close closes Listener. Where
-	// an accepted connection has a method PeerID() string, the caller must be that node.
+	// Listener accepts, and Dial opens, the connections for RPCs between nodes other than Raft's. Node.Close closes Listener. If an
+	// accepted connection has a method PeerID() string, its result must match the ID that the caller sends.
 	Listener net.Listener
 	Dial     func(ctx context.Context, id string) (net.Conn, error)
 
@@ -70,8 +70,8 @@ type Config struct {
 	Logs      raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	// Release closes what was opened for this node besides the stores in Dir, such as its peer port. It is called last,
-	// also when Open fails, and may be nil.
+	// Release, unless nil, frees the node's resources other than its stores, such as its peer port. It is the last step of Node.Close, and
+	// is also called if Open fails.
 	Release func() error
 
 	// Meters are called with measurements of the node's work.
@@ -84,8 +84,8 @@ type Config struct {
 	Exit   func(error)
 	Logger hclog.Logger
 
-	// ElectionTimeout is used for Raft's heartbeat, election and leader lease timeouts. Heartbeats are handled on Raft's main loop, so with
-	// a shorter lease the leader would step down whenever two disks stall. Timing derives from it. Default 500 ms.
+	// ElectionTimeout is used for Raft's heartbeat, election and leader lease timeouts, and TimingOf derives the other timeouts from it.
+	// The lease is not shorter, because a stalled disk delays a follower's heartbeat responses and would depose the leader. Default 500 ms.
 	ElectionTimeout time.Duration
 	// CommitTimeout is how long an idle leader waits before it sends its commit index to a follower. Default 250 ms, at most half of ElectionTimeout.
 	CommitTimeout time.Duration
@@ -114,7 +114,7 @@ type Config struct {
 	TailBytes  int
 }
 
-// retryPause is the unit of the short waits before a node retries.
+// retryPause is the base delay before a retry. Callers wait for small multiples of it.
 const retryPause = 10 * time.Millisecond
 
 // MinHistoryAge is the shortest history age allowed: a client that lost its watch may need that long to reconnect.
@@ -142,20 +142,19 @@ func (c *Config) Validate() error {
 		require(present, "node %q is not among the initial members", c.ID)
 	}
 	if lowest := lowestID(c.Initial); c.Seed != nil && lowest == "" {
-		require(false, "restored data starts a new cluster, so the initial members are required")
+		require(false, "the data directory contains restored data, which starts a new cluster: set --initial-cluster")
 	} else if c.Seed != nil && lowest != c.ID {
-		require(false, "only %q forms the cluster, because it has the lowest ID, so %q cannot start from restored data", lowest, c.ID)
+		require(false, "only %q forms the cluster, because it is the initial member with the lowest ID. Restore the data there, not on %q", lowest, c.ID)
 	}
 	if c.Transport != nil {
 		local := string(c.Transport.LocalAddr())
 		require(local == c.ID, "the transport's local address %q must be the node ID %q", local, c.ID)
 	}
-	require(c.HistoryAge == 0 || c.HistoryAge >= MinHistoryAge, "history age %v is shorter than %v", c.HistoryAge, MinHistoryAge)
-	require(c.ElectionTimeout == 0 || c.ElectionTimeout >= 5*time.Millisecond, "election timeout %v is too short", c.ElectionTimeout)
+	require(c.HistoryAge == 0 || c.HistoryAge >= MinHistoryAge, "history age %v is below the minimum of %v", c.HistoryAge, MinHistoryAge)
+	require(c.ElectionTimeout == 0 || c.ElectionTimeout >= 5*time.Millisecond, "election timeout %v is too short: the minimum is 5ms", c.ElectionTimeout)
 	return errors.Join(errs...)
 }
 
-// withDefaults fills in the tunables that were left at zero.
 func (c Config) withDefaults() Config {
 	setDefault(&c.ElectionTimeout, DefaultElectionTimeout)
 	setDefault(&c.CommitTimeout, min(c.ElectionTimeout/2, 250*time.Millisecond))
@@ -181,7 +180,6 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// raftConfig returns the configuration of the Raft library.
 func (c *Config) raftConfig() *raft.Config {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(c.ID)
@@ -208,13 +206,12 @@ type Meters struct {
 	Stored func(entries int, took time.Duration)
 	// Entry is called on the leader for each log entry, with the number of commands in it.
 	Entry func(commands int)
-	// Again is called when commands are resent in the same session because they got no result.
+	// Again is called with the number of commands that this node resends to the leader because they got no result.
 	Again func(commands int)
 	// Snapshot is called when a local or received snapshot has been stored (err is nil), or could not be written.
 	Snapshot func(err error)
 }
 
-// withDefaults replaces nil callbacks by ones that do nothing.
 func (m Meters) withDefaults() Meters {
 	if m.Stored == nil {
 		m.Stored = func(int, time.Duration) {}
@@ -237,5 +234,4 @@ func lowestID(initial map[string]string) string {
 	return ids[0]
 }
 
-// initialIDs returns the sorted IDs of the initial members.
 func (c *Config) initialIDs() []string { return slices.Sorted(maps.Keys(c.Initial)) }

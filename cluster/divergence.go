@@ -20,11 +20,11 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 )
 
-// Members that start from older copies of their data directories can elect a leader that lacks committed entries. Two nodes whose committed
-// logs (histories) conflict exchange no more Raft traffic or RPCs, so both logs stay intact, and only the side with a majority serves.
+// Members that start from older copies of their data directories can elect a leader that lacks committed entries. If two nodes find that their
+// committed logs conflict, they stop exchanging Raft traffic and RPCs. Both logs then stay intact, and only the side with a majority serves.
 
-// history returns the part of the log that this node knows to be committed.
-func (n *Node) history() lineage.History {
+// committedLog returns the part of the log that this node knows to be committed.
+func (n *Node) committedLog() lineage.History {
 	end := n.appliedAtStart
 	if index, term := n.machine.Applied(); index >= end.Index {
 		end = lineage.Point{Index: index, Term: term}
@@ -32,8 +32,8 @@ func (n *Node) history() lineage.History {
 	return lineage.History{Log: n.stores.Log, End: end}
 }
 
-// fullHistory is like history, but also covers the compacted log. It takes the state machine's lock, so AppendEntries must not use it.
-func (n *Node) fullHistory() lineage.History {
+// fullCommittedLog is like committedLog, but also knows the terms of compacted entries. It locks the state machine, so AppendEntries must not call it.
+func (n *Node) fullCommittedLog() lineage.History {
 	h := lineage.History{Log: n.stores.Log, End: n.appliedAtStart, Terms: lineage.TermsOf(n.machine)}
 	if h.Terms.Applied.Index >= h.End.Index {
 		h.End = h.Terms.Applied
@@ -41,14 +41,14 @@ func (n *Node) fullHistory() lineage.History {
 	return h
 }
 
-// compareHistory combines the responder's comparison of the two committed logs with this node's own. It disconnects from the responder or
-// reconnects to it accordingly, may suspend serving, and reports whether the logs conflict.
-func (p *peers) compareHistory(resp response) (conflict bool) {
-	relation := max(resp.Relation, p.node.fullHistory().Compare(resp.Committed))
+// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, using both nodes' comparisons. On a conflict it disconnects
+// from the peer, and also suspends serving if the peer has a leader with a different, no smaller set of voters. If the logs match, it reconnects.
+func (p *peers) compareCommittedLogs(resp response) (conflict bool) {
+	relation := max(resp.Relation, p.node.fullCommittedLog().Compare(resp.Committed))
 	if relation == lineage.Conflict {
 		p.markDiverged(resp.ID, resp.Incarnation)
 	}
-	agreement := trust.Agree(relation, p.DivergedFrom(resp.ID) != nil, p.node.voterNames(), resp.Voters)
+	agreement := trust.Agree(relation, p.DivergedFrom(resp.ID) != nil, p.node.voterRaftAddresses(), resp.Voters)
 	switch agreement {
 	case trust.Agreed:
 		p.Reconcile(resp.ID)
@@ -60,19 +60,18 @@ func (p *peers) compareHistory(resp response) (conflict bool) {
 
 func (p *peers) markDiverged(id, incarnation string) {
 	if p.Diverge(id, cmp.Or(incarnation, p.LastContact(id).Incarnation, p.node.incarnationOf(id))) {
-		p.node.logger.Error("disconnected from a member", "reason", trust.ConflictWith(id), "applied", p.node.history().End.Index)
+		p.node.logger.Error("disconnected from a member", "reason", trust.ConflictWith(id), "applied", p.node.committedLog().End.Index)
 	}
 }
 
-// conflicts returns the members whose history conflicts with this node's.
-func (p *peers) conflicts() []string {
+// conflictingMembers returns the IDs of the members whose committed log conflicts with this node's.
+func (p *peers) conflictingMembers() []string {
 	ids := slices.Sorted(maps.Keys(p.Record().Diverged))
 	return slices.DeleteFunc(ids, func(id string) bool { return !p.node.inConfiguration(id) })
 }
 
-// checkNoConflicts returns an error if any member's committed log conflicts with this node's.
 func (p *peers) checkNoConflicts() error {
-	if ids := p.conflicts(); len(ids) > 0 {
+	if ids := p.conflictingMembers(); len(ids) > 0 {
 		return trust.ConflictWith(strings.Join(ids, ", "))
 	}
 	return nil
@@ -86,36 +85,37 @@ func (p *peers) checkMayVote() error {
 	return nil
 }
 
-// reportedLogEnd returns the last log entry, which a recovery uses to find the newest log. A former leader that was reverted to an older
-// disk image reports its last applied entry instead, because its later entries may have replaced acknowledged ones.
+// reportedLogEnd returns the last log entry, by which a recovery finds the node with the newest log. A former leader that was reverted to an older
+// disk image reports its last applied entry instead, because the entries that it wrote after the revert may conflict with acknowledged ones.
 func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
 	if end = logEnd(p.node.raft()); !p.Record().Abstains(end) {
 		return end, false
 	}
-	return p.node.history().End, true
+	return p.node.committedLog().End, true
 }
 
 // filterRPC implements raftnet.Transport.Screen: it checks an incoming Raft RPC for log conflicts, and returns an error to reject it.
 func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) error {
 	n, from := p.node, string(call.GetRPCHeader().ID)
-	// Read the history before the term, so that any leader of that term or a later one must have every entry in the history.
-	history := n.history()
+	// Read the committed log before the term: any leader of that term or a later one must then have all of these entries.
+	committedLog := n.committedLog()
 	switch req := call.(type) {
 	case *raft.AppendEntriesRequest:
-		if req.Term >= currentTerm() && history.Contradicts(req) {
+		if req.Term >= currentTerm() && committedLog.Contradicts(req) {
 			p.markDiverged(from, "")
 		}
-		if req.Term >= currentTerm() && history.Compare(raftnet.Previous(req)) == lineage.Conflict { // this node can never catch up; the transport rejects the append
+		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict { // this node can never catch up, so it may vote again
 			p.EndAbstention()
 		}
 	case *raft.InstallSnapshotRequest:
-		// Probe the sender, which alone knows whether its snapshot includes this node's history. Versions up to v0.3.1 (no Process) cannot tell.
-		if sender := p.LastContact(from); history.End.Index > 0 && sender.Process != "" {
+		// Only the sender knows whether its snapshot includes this node's committed entries, so probe it. Versions up to v0.3.1 (Process is
+		// empty) cannot say.
+		if sender := p.LastContact(from); committedLog.End.Index > 0 && sender.Process != "" {
 			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's call must not time out meanwhile
-			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.of(from))
+			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.resolve(from))
 			cancel()
 		}
-		if history.Compare(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}) == lineage.Conflict {
+		if committedLog.Compare(lineage.Point{Index: req.LastLogIndex, Term: req.LastLogTerm}) == lineage.Conflict {
 			p.markDiverged(from, "")
 		}
 	case *raft.RequestPreVoteRequest:
@@ -126,10 +126,10 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 	return p.Disconnected(from)
 }
 
-// checkCandidate returns an error if a candidate lacks an entry that another member has applied, but this node has not.
+// checkCandidate denies a vote if the candidate lacks an entry that another member has applied. Raft alone would grant it if this node lacks the entry too.
 func (p *peers) checkCandidate(candidate lineage.Point) error {
 	n := p.node
-	if candidate.Index == 0 || candidate.Before(n.history().End) { // Raft itself rejects this candidate, and sends it the current term
+	if candidate.Index == 0 || candidate.Before(n.committedLog().End) { // Raft itself rejects this candidate, and sends it the current term
 		return nil
 	}
 	recent := p.Recent()
@@ -141,14 +141,13 @@ func (p *peers) checkCandidate(candidate lineage.Point) error {
 	return err
 }
 
-// appliedEvery is the minimum time between writes of the applied index.
-const appliedEvery = 100 * time.Millisecond
+const persistAppliedInterval = 100 * time.Millisecond
 
-// persistApplied writes the applied index to the data directory, until ctx is done. A failed write only leaves an earlier index there.
+// persistApplied periodically writes the applied index to the data directory, until ctx is done. A failed write is harmless: the older index remains.
 func (n *Node) persistApplied(ctx context.Context) {
 	for stored := n.appliedAtStart.Index; ; {
 		stopping := n.machine.WaitIndex(ctx, stored+1) != nil || ctx.Err() != nil
-		if applied := n.fullHistory().End; applied.Index > stored {
+		if applied := n.fullCommittedLog().End; applied.Index > stored {
 			stored = applied.Index
 			if err := datadir.WriteApplied(n.config.Dir, n.config.Incarnation, applied); err != nil {
 				n.logger.Debug("failed to store the applied index", "error", err)
@@ -159,7 +158,7 @@ func (n *Node) persistApplied(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(appliedEvery):
+		case <-time.After(persistAppliedInterval):
 		}
 	}
 }
@@ -186,26 +185,26 @@ func (t *filteringTransport) AppendEntries(id raft.ServerID, to raft.ServerAddre
 	}
 	incarnation := t.node.peers.LastContact(string(id)).Incarnation
 	t.mu.Lock()
-	before := t.acked[id]
+	previousAck := t.acked[id]
 	t.mu.Unlock()
 	if err := t.Inner.AppendEntries(id, to, req, resp); err != nil {
-		if raftnet.Disputed(err) { // the conflicting entries may be uncommitted, in which case probes do not detect them
-			t.node.peers.Obstacle.Set(fmt.Errorf("%s says: %w: if this persists, see \"After a revert to a disk image\" in docs/reference/disk-images.md", id, err))
+		if raftnet.Disputed(err) { // report it here, because probes compare only committed entries and may miss this conflict
+			t.node.peers.Obstacle.Set(fmt.Errorf("%s says: %w. If this persists, see \"After a revert to a disk image\" in docs/reference/disk-images.md", id, err))
 		}
 		return err
 	}
 	t.mu.Lock()
-	lost := resp.LastLog < before.index && t.acked[id] == before
-	if lost {
+	lostEntries := resp.LastLog < previousAck.index && t.acked[id] == previousAck
+	if lostEntries {
 		delete(t.acked, id)
 	} else if resp.Success && req.LeaderCommitIndex > 0 {
 		t.acked[id] = ackedLog{incarnation, req.LeaderCommitIndex}
 	}
 	t.mu.Unlock()
-	if lost && before.incarnation == t.node.incarnationOf(string(id)) {
+	if lostEntries && previousAck.incarnation == t.node.incarnationOf(string(id)) {
 		t.node.transport.Forget(id)
 		t.node.logger.Warn("a member was started from an older copy of its data directory, or its disk lost writes; sending the missing entries again",
-			"member", id, "acknowledged", before.index, "has", resp.LastLog)
+			"member", id, "acknowledged", previousAck.index, "has", resp.LastLog)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@
 //   - The machine is the replicated state machine, fsm.Machine.
 //   - A session numbers the commands of one process, so that a retried command is applied only once.
 //   - An incarnation is the random ID of a data directory.
-//   - A leader is ready once it has applied a command of its own term.
+//   - A leader is ready for proposals once it has applied a command of its own term.
 //   - A generation is a cluster's position in a series of restores and recoveries.
 //   - A drill is a test of a restore or recovery that runs beside the production cluster.
 //

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
-// Nodes that know no leader ask whether they are still members. Here they reach nodes of another cluster at the
-// addresses of their own: nodes of a restored cluster reach the former one, and the other way round.
+// Nodes without a leader ask whether they are still members. Here another cluster responds at their peers' addresses: the restored
+// cluster's nodes reach the old cluster, and vice versa.
 func TestNoNodeBelievesTheVerdictOfAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gates := clustertest.NewNetwork(true)
@@ -34,7 +34,7 @@ func TestNoNodeBelievesTheVerdictOfAnotherCluster(t *testing.T) {
 			}})
 			c.WaitReady()
 			for i := range changes {
-				_, err := c.Node(1).Propose(patient(t), create(string(rune('a'+i)), "value"))
+				_, err := c.Node(1).Propose(longContext(t), create(string(rune('a'+i)), "value"))
 				require.NoError(t, err)
 			}
 			return c

@@ -150,7 +150,7 @@ func failoverTimes(t *testing.T, size int, fault func(*failover)) (times []time.
 			times = append(times, time.Since(began))
 			node := f.Nodes()[leader]
 			term = node.Raft().CurrentTerm()
-			_, err := node.Propose(patient(t), create("after", "value"))
+			_, err := node.Propose(longContext(t), create("after", "value"))
 			require.NoError(t, err)
 			if node.Raft().CurrentTerm() != term { // that leader did not last
 				times[len(times)-1] = time.Since(began)
@@ -209,7 +209,7 @@ func TestLeadershipIsTransferredInOneTermOnSlowDisks(t *testing.T) {
 		f.setFsync(time.Second)
 		leader := f.Node(f.Leader())
 		term := leader.Summary().Term
-		_, err := leader.TransferLeadership(patient(f.t), "")
+		_, err := leader.TransferLeadership(longContext(f.t), "")
 		assert.NoError(f.t, err)
 		assert.Equal(f.t, term+1, leader.Summary().Term)
 	})

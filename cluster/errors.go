@@ -8,10 +8,10 @@ import (
 )
 
 var (
-	// ErrUnknownOutcome says that a proposal may or may not have been applied, now or later. It is neither failure
-	// nor success.
+	// ErrUnknownOutcome says that a proposal may have been applied, may still be applied later, or may never be.
 	ErrUnknownOutcome = proposer.ErrUnknownOutcome
-	// ErrUnavailable says that nothing was done and a retry may succeed: no leader was found in time, or no quorum confirmed a read.
+	// ErrUnavailable says that nothing was done and a retry may succeed, usually because there is no leader or quorum. Errors with another
+	// cause wrap it with %.0w, which omits its text.
 	ErrUnavailable = proposer.ErrUnavailable
 	// ErrOverloaded says that nothing was done because too many requests are queued.
 	ErrOverloaded = rpc.ErrOverloaded
@@ -39,17 +39,17 @@ var (
 
 func isNotApplied(err error) bool { return errors.Is(err, errNotApplied) }
 
-// ErrWiped says that the cluster knows this node's ID with another data directory. The node has lost the votes and log entries that it
-// acknowledged under this ID, so it must not take part in Raft until the cluster has removed the member.
-var ErrWiped = errors.New("the cluster knows this node's ID with another data directory: check that its data volume is mounted; if that directory is lost, run `leasehold repair --data-is-lost` on an empty one")
+// ErrWiped says that the cluster has a different data directory on record for this node's ID, as after the loss of a disk. The node has lost
+// the votes and log entries that it acknowledged under this ID, so it must not take part in Raft until the cluster has removed the member.
+var ErrWiped = errors.New("the cluster knows this node's ID with another data directory: this node's data is missing or was replaced. Check that the data volume is mounted. If the data is lost, run `leasehold repair --data-is-lost` on an empty directory")
 
-// errIncarnationRejected is an unconfirmed ErrWiped: a single peer reports it, and that peer may lag or belong to another cluster.
-var errIncarnationRejected = errors.New("it knows this node's ID with another data directory")
+// errIncarnationRejected is like ErrWiped, but comes from a single peer, which may lag or belong to another cluster. No quorum has confirmed it.
+var errIncarnationRejected = errors.New("this node's ID is registered with a different data directory")
 
 // errFormerClusterData says that a new cluster cannot start from a restored state, because a node still has the former cluster's data.
 var errFormerClusterData = errors.New("see \"After a restore\" in docs/operations/troubleshooting.md")
 
-// errJoinNotStored is the positive response to toCheckJoin: the node must now store its Config.Join and then send the real join request.
+// errJoinNotStored is the response to purposeCheckJoin that lets the node proceed: it must persist Config.Join and then send the real join request.
 var errJoinNotStored = errors.New("the joining node must first store its --join addresses")
 
 // errMustTransferFirst says that a leader cannot remove itself, and must first transfer leadership.
@@ -65,7 +65,7 @@ var errorsByCode = map[string]error{
 	"hand over":  errMustTransferFirst,
 }
 
-// rejectionError wraps the sentinel error kind, but has its own message, such as one received from another node.
+// rejectionError matches the sentinel error kind in errors.Is, but prints only text, such as a message received from another node.
 type rejectionError struct {
 	text string
 	kind error

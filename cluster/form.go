@@ -20,20 +20,20 @@ import (
 // surveyRetryInterval is the time between rounds of requests to the other nodes while this node waits to bootstrap.
 const surveyRetryInterval = 100 * time.Millisecond
 
-// loadBootstrapRecord reads the incarnations that bootstrap stored before a restart.
+// loadBootstrapRecord reads the IDs of the initial members' data directories, which bootstrap stored before a restart.
 func (n *Node) loadBootstrapRecord() error {
 	n.bootstrapRecord.mu.Lock()
 	defer n.bootstrapRecord.mu.Unlock()
 	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.bootstrapRecord.incarnations)
 }
 
-// bootstrapOrJoin blocks until a node with an empty data directory may start Raft: it has bootstrapped or joined a cluster, or another
-// member already knows its incarnation. It returns ErrWiped if the cluster knows the node's ID with another incarnation.
+// bootstrapOrJoin blocks until a node with an empty data directory may start Raft: it has bootstrapped or joined a cluster, or another node
+// has bootstrapped one that includes it. It returns ErrWiped if the cluster has a different data directory on record for the node's ID.
 func (n *Node) bootstrapOrJoin(ctx context.Context) error {
-	if n.admissionIndex.Load() != 0 && n.config.Seed == nil { // it joined before a restart, and must not enter a second cluster
+	if n.admissionIndex.Load() != 0 && n.config.Seed == nil { // the node joined a cluster before a restart, and must not join a second one
 		return nil
 	}
-	if len(n.config.Join) > 0 && n.config.Seed == nil { // a node that joined a cluster would lose its restored state
+	if len(n.config.Join) > 0 && n.config.Seed == nil { // ignore Join if there is restored data, which a join would overwrite
 		return n.joinCluster(ctx)
 	}
 	if len(n.config.Initial) == 0 {
@@ -51,16 +51,16 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		return n.bootstrap(incarnations)
 	}
 	if len(n.config.Initial) == 1 && n.config.Seed == nil && n.port != nil {
-		if err := n.awaitUnclaimed(ctx); err != nil {
+		if err := n.blockIfAlreadyMember(ctx); err != nil {
 			return err
 		}
 	}
 	lowest := n.config.initialIDs()[0]
 	for lastLogged := ""; ; {
-		all, admitted, err := n.surveyInitialMembers(ctx)
+		incarnations, alreadyMember, err := n.surveyInitialMembers(ctx)
 		if errors.Is(err, errFormerClusterData) {
 			if membershipErr := n.askWhetherMember(ctx); errors.Is(membershipErr, ErrWiped) {
-				return fmt.Errorf("the cluster from before the restore still has a quorum. To replace it, stop all its nodes and start them with new data directories. To keep it, resolve this error: %w", membershipErr)
+				return fmt.Errorf("the cluster from before the restore still has a quorum. To replace that cluster, stop all its nodes and start them with new data directories. To keep that cluster, resolve this error: %w", membershipErr)
 			}
 		}
 		if errors.Is(err, errIncarnationRejected) {
@@ -69,10 +69,10 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		switch {
 		case errors.Is(err, ErrWiped) || ctx.Err() != nil:
 			return err
-		case admitted:
+		case alreadyMember:
 			return nil
 		case err == nil && n.config.ID == lowest:
-			return n.bootstrap(all)
+			return n.bootstrap(incarnations)
 		case err == nil:
 			err = fmt.Errorf("waiting for %s to form the cluster", lowest)
 		}
@@ -88,18 +88,18 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(n.varied("askAgain", surveyRetryInterval, surveyRetryInterval/4)):
+		case <-time.After(n.overridable("askAgain", surveyRetryInterval, surveyRetryInterval/4)):
 		}
 	}
 }
 
-// awaitUnclaimed returns nil if no existing cluster contacts this node as its member, and otherwise blocks until ctx is done. A sole
-// initial member has no peer to ask, but leaders and candidates dial a missing member at least every two election timeouts.
-func (n *Node) awaitUnclaimed(ctx context.Context) error {
+// blockIfAlreadyMember keeps a node that has lost its data from bootstrapping a second, single-node cluster. Such a node has no peer to ask, so
+// it waits for its cluster to dial it, which happens at least every two election timeouts. If a cluster does, the call blocks until ctx is done.
+func (n *Node) blockIfAlreadyMember(ctx context.Context) error {
 	n.waitForOtherClusters(ctx)
 	return n.blockIfClaimed(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
 		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (add --config and --join if the cluster was recovered). "+
-		"If that cluster is no longer in use, stop its nodes and restart this one with a new data directory")
+		"If that cluster is no longer in use, stop its nodes and restart this node with a new data directory")
 }
 
 // waitForOtherClusters waits long enough for any running cluster to reach this node, with a probe or a vote request.
@@ -109,12 +109,12 @@ func (n *Node) waitForOtherClusters(ctx context.Context) {
 	n.readiness.recordFailure(reason)
 	select {
 	case <-ctx.Done():
-	case <-time.After(announceEvery + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
+	case <-time.After(contactInterval + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
 	}
 }
 
-// blockIfClaimed returns nil unless a claimant is on record: a node whose cluster or data takes precedence over a cluster that this node
-// would bootstrap. In that case it logs format, with the claimant for %s, and blocks until ctx is done.
+// blockIfClaimed blocks until ctx is done if another node (the claimant) is known to have a cluster or data that a bootstrap by this node
+// would conflict with. It first logs format, with the claimant's name for %s. If there is no such node, it returns at once.
 func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 	claimant := n.peers.Record().Claimant
 	if claimant == "" {
@@ -130,7 +130,7 @@ func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 	return ctx.Err()
 }
 
-// confirmWiped checks one peer's rejection of this node's incarnation. It returns ErrWiped if a quorum confirms it, or else a retryable error.
+// confirmWiped is called when one peer has another data directory on record for this node. It returns ErrWiped if a quorum agrees, or else a retryable error.
 func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	if n.config.JoinDial == nil { // without joins no member is ever replaced, so the peer's information cannot be stale
 		return ErrWiped
@@ -138,12 +138,12 @@ func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	if err := n.askWhetherMember(ctx); errors.Is(err, ErrWiped) {
 		return err
 	}
-	return fmt.Errorf("%w, which no majority has confirmed: check that each node has its own data volume mounted", rejection)
+	return fmt.Errorf("%w, which no majority has confirmed yet. Check that each node has its own data volume mounted", rejection)
 }
 
-// surveyInitialMembers asks all other initial members for their identity. admitted reports whether one of them already knows this node's
-// incarnation. If err is nil and admitted is false, all members have responded and have empty directories, and incarnations lists them all.
-func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[string]string, admitted bool, err error) {
+// surveyInitialMembers asks all other initial members for their identity. alreadyMember reports that one of them belongs to a cluster
+// with this node's data directory. Otherwise, if err is nil, all members are empty, and incarnations has the ID of each one's data directory.
+func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[string]string, alreadyMember bool, err error) {
 	type result struct {
 		id  identity
 		err error
@@ -164,38 +164,38 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[strin
 	}
 	incarnations = map[string]string{n.config.ID: n.config.Incarnation}
 	var unreachable []string
-	restored := n.lifecycle.load().phase == restoring
+	restoreInProgress := n.lifecycle.load().phase == restoring
 	results := make(map[string]result)
 	for id, done := range responses {
 		results[id] = <-done
-		restored = restored || results[id].id.Restored
+		restoreInProgress = restoreInProgress || results[id].id.Restored
 	}
 	for _, id := range slices.Sorted(maps.Keys(responses)) { // sorted, so that the same reason always has the same text and is logged once
-		a := results[id]
-		knownAsOther := errors.Is(a.err, errIncarnationRejected) || a.id.Known != "" && a.id.Known != n.config.Incarnation
+		reply := results[id]
+		incarnationMismatch := errors.Is(reply.err, errIncarnationRejected) || reply.id.Known != "" && reply.id.Known != n.config.Incarnation
 		switch {
-		case restored && (knownAsOther || a.err == nil && !a.id.Empty && a.id.Known == ""):
-			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster; if you are replacing that cluster, keep that data and restart %s with a new, empty data directory", id, id), errFormerClusterData}
-		case errors.Is(a.err, errIncarnationRejected):
-			return nil, false, a.err
-		case a.err != nil:
+		case restoreInProgress && (incarnationMismatch || reply.err == nil && !reply.id.Empty && reply.id.Known == ""):
+			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To replace that cluster, move the data elsewhere and restart %s with a new, empty data directory", id, id), errFormerClusterData}
+		case errors.Is(reply.err, errIncarnationRejected):
+			return nil, false, reply.err
+		case reply.err != nil:
 			unreachable = append(unreachable, id)
-			err = fmt.Errorf("waiting for %s: %w", strings.Join(unreachable, ", "), a.err)
-		case a.id.Known == n.config.Incarnation:
-			admitted = true
-		case a.id.Known != "":
+			err = fmt.Errorf("waiting for %s: %w", strings.Join(unreachable, ", "), reply.err)
+		case reply.id.Known == n.config.Incarnation:
+			alreadyMember = true
+		case reply.id.Known != "":
 			return nil, false, fmt.Errorf("%s says: %w", id, errIncarnationRejected)
-		case !a.id.Empty:
-			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet; if this persists, start this node with --join to become a member; "+
-				"a new cluster can form only if %s also starts with a new, empty data directory", id, id)
-		case len(a.id.Initial) > 0 && !slices.Equal(a.id.Initial, n.config.initialIDs()):
+		case !reply.id.Empty:
+			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet. If this persists, start this node with --join to become a member. "+
+				"To form a new cluster instead, also start %s with a new, empty data directory", id, id)
+		case len(reply.id.Initial) > 0 && !slices.Equal(reply.id.Initial, n.config.initialIDs()):
 			err = fmt.Errorf("%s was started with the members %s, but this node with %s: set the same --initial-cluster on all nodes",
-				id, strings.Join(a.id.Initial, ", "), strings.Join(n.config.initialIDs(), ", "))
+				id, strings.Join(reply.id.Initial, ", "), strings.Join(n.config.initialIDs(), ", "))
 		default:
-			incarnations[id] = a.id.Incarnation
+			incarnations[id] = reply.id.Incarnation
 		}
 	}
-	return incarnations, admitted, err
+	return incarnations, alreadyMember, err
 }
 
 // bootstrapIncomplete reports whether this node crashed during bootstrap, before it wrote a log entry or a snapshot. A stored term does not
@@ -239,8 +239,8 @@ func (n *Node) bootstrap(incarnations map[string]string) error {
 	return nil
 }
 
-// initLog writes the start of the log: normally a configuration entry at index 1. With a restored state it writes a snapshot at index 1 instead,
-// which contains the state and the configuration. The log then lacks entry 1, so the leader sends the snapshot to the other members.
+// initLog writes the start of the log: normally a configuration entry at index 1. With a restored state it writes a snapshot at index 1
+// instead, which contains the state and the configuration. The log then lacks entry 1, so the leader sends the snapshot to the other members.
 func (n *Node) initLog(members raft.Configuration) error {
 	const index, term = 1, 1
 	if n.config.Seed == nil {
@@ -258,8 +258,8 @@ func (n *Node) initLog(members raft.Configuration) error {
 	return sink.Close()
 }
 
-// commitInitialMembers commits the members' incarnations to the state machine, before this leader accepts proposals. If a version up to
-// v0.3.0 bootstrapped the cluster, only the bootstrapping member knows them, and this leader must ask it.
+// commitInitialMembers commits the IDs of the members' data directories (incarnations), before this leader accepts proposals. If a version up
+// to v0.3.0 bootstrapped the cluster, Raft's configuration lacks these IDs, and the leader gets them from the member that bootstrapped it.
 func (n *Node) commitInitialMembers(ctx context.Context) error {
 	incarnations := make(map[string]string)
 	for _, server := range n.servers() {
@@ -267,22 +267,22 @@ func (n *Node) commitInitialMembers(ctx context.Context) error {
 	}
 	if incarnations[n.config.ID] == "" {
 		if len(n.config.Initial) == 0 {
-			return errors.New("the cluster's members were never recorded, and no initial members are given")
+			return errors.New("the cluster's first startup did not finish recording its members: set --initial-cluster to the original members")
 		}
 		peerInfo, err := n.client.identity(ctx, n.config.initialIDs()[0])
 		if err != nil {
 			return err
 		}
 		if incarnations = peerInfo.Forming; incarnations == nil {
-			return errors.New("the cluster's members were never recorded, and no member knows them")
+			return errors.New("the cluster's first startup did not finish recording its members, and the node that formed the cluster no longer has the list")
 		}
 	}
 	_, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpForm, Incarnations: incarnations})
 	return err
 }
 
-// removeSeed deletes the restored state, which is no longer needed once the cluster has a log.
-func (n *Node) removeSeed() error {
+// removeRestoredState deletes the restored state, which is no longer needed once the cluster has a log.
+func (n *Node) removeRestoredState() error {
 	n.config.Seed = nil
 	if n.config.Dir == "" {
 		return nil

@@ -47,7 +47,7 @@ func TestFormingIsFinishedAfterACrash(t *testing.T) {
 					}
 				}})
 				c.WaitReady()
-				_, err := c.Node(2).Propose(patient(t), create("first", "value"))
+				_, err := c.Node(2).Propose(longContext(t), create("first", "value"))
 				require.NoError(t, err)
 				c.Close()
 			})
@@ -104,12 +104,12 @@ func TestANewClusterBeginsWithARestoredState(t *testing.T) {
 		former := clustertest.New(t, 1, clustertest.Options{Memory: true})
 		former.WaitReady()
 		for _, name := range []string{"a", "b", "gone"} {
-			_, err := former.Node(1).Propose(patient(t), create(name, "value of "+name))
+			_, err := former.Node(1).Propose(longContext(t), create(name, "value of "+name))
 			require.NoError(t, err)
 		}
 		gone := create("gone", "")
 		gone.Op = fsm.OpDelete
-		_, err := former.Node(1).Propose(patient(t), gone)
+		_, err := former.Node(1).Propose(longContext(t), gone)
 		require.NoError(t, err)
 		const revision = 1_000_000
 		state := seed(t, former.Node(1), revision)
@@ -121,11 +121,11 @@ func TestANewClusterBeginsWithARestoredState(t *testing.T) {
 			}
 		}})
 		c.WaitReady()
-		result, err := c.Node(2).Propose(patient(t), create("c", "value of c"))
+		result, err := c.Node(2).Propose(longContext(t), create("c", "value of c"))
 		require.NoError(t, err)
 		require.Greater(t, result.Revision, uint64(revision))
 		for i, node := range c.Nodes() {
-			require.NoError(t, node.Barrier(patient(t)))
+			require.NoError(t, node.Barrier(longContext(t)))
 			for _, name := range []string{"a", "b", "c"} {
 				require.Equal(t, "value of "+name, stored(node, name), "node %d", i+1)
 			}
@@ -139,7 +139,7 @@ func TestANewClusterBeginsWithARestoredState(t *testing.T) {
 			c.Start(i + 1)
 		}
 		c.WaitReady()
-		require.NoError(t, c.Node(1).Barrier(patient(t)))
+		require.NoError(t, c.Node(1).Barrier(longContext(t)))
 		require.Equal(t, 3, c.Node(1).State().Len())
 		c.Close()
 	})

@@ -26,7 +26,7 @@ func TestARestoredClusterWaitsUntilAnOldDirectoryHasGone(t *testing.T) {
 		}})
 		c.WaitReady()
 		for _, name := range []string{"a", "b", "c", "d"} {
-			_, err := c.Node(1).Propose(patient(t), create(name, strings.Repeat("x", 32<<10)))
+			_, err := c.Node(1).Propose(longContext(t), create(name, strings.Repeat("x", 32<<10)))
 			require.NoError(t, err)
 		}
 		c.Eventually(func() error {

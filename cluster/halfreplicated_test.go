@@ -41,7 +41,7 @@ func withSelectiveAppends(t *testing.T, size int, test func(t *testing.T, c *clu
 		}})
 		defer c.Close()
 		c.WaitReady()
-		_, err := c.Node(1).TransferLeadership(patient(t), "node-1")
+		_, err := c.Node(1).TransferLeadership(longContext(t), "node-1")
 		require.NoError(t, err)
 		time.Sleep(time.Second)
 		test(t, c, &dropped)
@@ -51,7 +51,7 @@ func withSelectiveAppends(t *testing.T, size int, test func(t *testing.T, c *clu
 // demoteLast makes the last node a non-voter that is not promoted automatically.
 func demoteLast(t *testing.T, c *clustertest.Cluster) raft.Server {
 	r, id := c.Node(1).Raft(), raft.ServerID(fmt.Sprint("node-", len(c.Nodes())))
-	require.NoError(t, c.Node(1).Demote(patient(t), string(id)))
+	require.NoError(t, c.Node(1).Demote(longContext(t), string(id)))
 	time.Sleep(time.Second)
 	servers := r.GetConfiguration().Configuration().Servers
 	server := servers[slices.IndexFunc(servers, func(s raft.Server) bool { return s.ID == id })]
@@ -81,7 +81,7 @@ func TestAHalfReplicatedMembershipChangeLeavesALeader(t *testing.T) {
 						if size <= 3 {
 							c.Start(1)
 						}
-						_, err := c.Nodes()[0].Propose(patient(t), create("after", "value"))
+						_, err := c.Nodes()[0].Propose(longContext(t), create("after", "value"))
 						require.NoError(t, err)
 					})
 				})
@@ -104,7 +104,7 @@ func TestANonvoterWithTheNewestTermDoesNotBlockAnElection(t *testing.T) {
 		c.Crash(next)
 		dropped.Store(0)
 		c.Start(1)
-		_, err := c.Node(1).Propose(patient(t), create("after", "value"))
+		_, err := c.Node(1).Propose(longContext(t), create("after", "value"))
 		require.NoError(t, err)
 	})
 }

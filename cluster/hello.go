@@ -17,19 +17,19 @@ import (
 	"github.com/leasehold/leasehold/fsm/durable"
 )
 
-// hello is the first frame in each direction of a connection. It names the sender, and the node that the sender
-// believes to have reached.
+// hello is the first frame in each direction of an RPC connection. It identifies the sender, and the node that the sender expects at the
+// other end.
 type hello struct {
 	Version     int    `json:"version"`
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
 	Cluster     string `json:"cluster,omitempty"`
-	Process     string `json:"process,omitempty"`
-	Peer        string `json:"peer"`
-	Directory   string `json:"directory,omitempty"` // the incarnation that the sender has on record for Peer
+	Process     string `json:"process,omitempty"`   // random ID of the sender's process
+	Peer        string `json:"peer"`                // the node ID that the sender expects the receiver to have
+	Directory   string `json:"directory,omitempty"` // the ID of Peer's data directory, according to the sender
 	Address     string `json:"address,omitempty"`   // the sender's peer address
 	Refusal     string `json:"refusal,omitempty"`   // only in the response: why the connection is rejected
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: the reason is trust.ErrNotIncarnation
+	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: rejected because another data directory is on record for the caller
 }
 
 const helloVersion = 1
@@ -39,7 +39,7 @@ func (h hello) introduction() peerport.Introduction {
 }
 
 func (n *Node) hello(peer string) hello {
-	own := n.peers.introduce(peer)
+	own := n.peers.introductionFor(peer)
 	return hello{
 		Version: helloVersion, ID: n.config.ID, Peer: peer, Address: n.config.Advertise,
 		Cluster: own.Cluster, Incarnation: own.Incarnation, Process: own.Process, Directory: own.Expects,
@@ -51,11 +51,11 @@ type identity struct {
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
 	Empty       bool   `json:"empty"`              // the responder's data directory belongs to no cluster
-	Formed      bool   `json:"formed"`             // the responder's state machine has the members' incarnations
+	Formed      bool   `json:"formed"`             // the responder's state machine lists the responder as a member
 	Restored    bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
-	Known       string `json:"known"`              // the incarnation that the responder has on record for the caller, or ""
+	Known       string `json:"known"`              // the ID of the caller's data directory according to the responder, or ""
 
-	Forming map[string]string `json:"forming,omitempty"` // the initial members' incarnations, if the responder bootstrapped the cluster
+	Forming map[string]string `json:"forming,omitempty"` // the initial members' data directory IDs, if the responder bootstrapped the cluster
 
 	Level     uint64            `json:"level,omitempty"` // the highest feature level that the responder supports; 0 means fsm.LevelFirst
 	Version   string            `json:"version,omitempty"`
@@ -63,17 +63,19 @@ type identity struct {
 	Addresses map[string]string `json:"addresses,omitempty"` // the members' peer addresses, as far as the responder knows them
 }
 
-// greeter exchanges hellos with this node's peers.
-type greeter struct{ node *Node }
+// helloExchanger performs the handshake of RPC connections, in which both sides send a hello frame.
+type helloExchanger struct{ node *Node }
 
-// Dial implements rpc.Caller, as do the two methods below.
-func (g greeter) Dial(ctx context.Context, peer string) (net.Conn, error) {
+// Dial implements rpc.Caller.
+func (g helloExchanger) Dial(ctx context.Context, peer string) (net.Conn, error) {
 	return g.node.config.Dial(ctx, peer)
 }
 
-func (g greeter) Hello(peer string) []byte { return encodeJSON(g.node.hello(peer)) }
+// Hello implements rpc.Caller: it returns the encoded hello frame that this node sends after dialing peer.
+func (g helloExchanger) Hello(peer string) []byte { return encodeJSON(g.node.hello(peer)) }
 
-func (g greeter) Greeted(peer string, resp []byte) error {
+// Greeted implements rpc.Caller: it checks the hello frame with which the dialed peer responded.
+func (g helloExchanger) Greeted(peer string, resp []byte) error {
 	var peerHello hello
 	if err := json.Unmarshal(resp, &peerHello); err != nil {
 		return err
@@ -88,17 +90,17 @@ func (g greeter) Greeted(peer string, resp []byte) error {
 		g.node.peers.Obstacle.Set(err)
 		return err
 	case peerHello.ID != peer:
-		return fmt.Errorf("%s responded with the ID %s", peer, peerHello.ID)
+		return fmt.Errorf("expected node %s at this address, but node %s responded", peer, peerHello.ID)
 	}
-	if err := cmp.Or(g.node.peers.acceptCalls(peer, peerHello.introduction()), g.node.peers.DivergedFrom(peer)); err != nil {
+	if err := cmp.Or(g.node.peers.acceptRPCs(peer, peerHello.introduction()), g.node.peers.DivergedFrom(peer)); err != nil {
 		return err
 	}
 	g.node.addresses.setAdvertised(peerHello.ID, peerHello.Address)
 	return nil
 }
 
-// Greet implements rpc.Handler, as does the method below.
-func (g greeter) Greet(conn net.Conn, payload []byte) (peer string, resp []byte, err error) {
+// Greet implements rpc.Handler: it checks the hello frame of an incoming connection, and returns the caller's ID and this node's hello frame.
+func (g helloExchanger) Greet(conn net.Conn, payload []byte) (peer string, resp []byte, err error) {
 	var peerHello hello
 	if err := json.Unmarshal(payload, &peerHello); err != nil {
 		return "", nil, err
@@ -108,12 +110,12 @@ func (g greeter) Greet(conn net.Conn, payload []byte) (peer string, resp []byte,
 	switch {
 	case peerHello.Version != helloVersion:
 		rejection = fmt.Errorf("unsupported protocol version %d", peerHello.Version)
-	case provenID(conn) != "" && provenID(conn) != peerHello.ID:
-		rejection = fmt.Errorf("the peer certificate names %s, not the ID that the caller sent", provenID(conn))
+	case authenticatedID(conn) != "" && authenticatedID(conn) != peerHello.ID:
+		rejection = fmt.Errorf("the caller's peer certificate is for node %s, which differs from the node ID that the caller sent", authenticatedID(conn))
 	case peerHello.Peer != g.node.config.ID:
 		rejection = fmt.Errorf("this is node %s, not %s", g.node.config.ID, peerHello.Peer)
 	default:
-		rejection = g.node.peers.acceptCalls(peerHello.ID, peerHello.introduction())
+		rejection = g.node.peers.acceptRPCs(peerHello.ID, peerHello.introduction())
 		if rejection == nil {
 			rejection = g.node.prober.verifyProcess(peerHello.ID, peerHello.introduction())
 		}
@@ -126,21 +128,22 @@ func (g greeter) Greet(conn net.Conn, payload []byte) (peer string, resp []byte,
 	return peerHello.ID, encodeJSON(own), rejection
 }
 
-func (g greeter) Admits(peer string) bool {
-	return (!g.node.formed() || g.node.addresses.isMember(peer)) && g.node.peers.DivergedFrom(peer) == nil
+// Admits implements rpc.Handler: it reports whether a connected peer may still send RPCs.
+func (g helloExchanger) Admits(peer string) bool {
+	return (!g.node.isRecordedMember() || g.node.addresses.isMember(peer)) && g.node.peers.DivergedFrom(peer) == nil
 }
 
-// provenID returns the remote node's ID as authenticated by the connection, or "" if the connection is not authenticated.
-func provenID(conn net.Conn) string {
-	if proof, ok := conn.(interface{ PeerID() string }); ok {
-		return proof.PeerID()
+// authenticatedID returns the remote node's ID as authenticated by the connection, or "" if the connection is not authenticated.
+func authenticatedID(conn net.Conn) string {
+	if authenticated, ok := conn.(interface{ PeerID() string }); ok {
+		return authenticated.PeerID()
 	}
 	return ""
 }
 
 func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.isVoter(callerID) { // a non-voter's join may have been interrupted: it must repeat the join to get its admission index
+	if n.isVoter(callerID) { // leave it empty for a non-voter, so that one whose join was interrupted repeats the join
 		known = n.incarnationOf(callerID)
 	}
 	return identity{
@@ -148,7 +151,7 @@ func (n *Node) identity(callerID string) identity {
 		ID:          n.config.ID,
 		Incarnation: n.config.Incarnation,
 		Empty:       n.raft() == nil,
-		Formed:      n.formed(),
+		Formed:      n.isRecordedMember(),
 		Restored:    n.lifecycle.load().phase == restoring,
 		Known:       known,
 		Level:       fsm.LevelNewest,
@@ -169,35 +172,35 @@ func (n *Node) idsToBootstrap() []string {
 func encodeJSON(v any) []byte {
 	data, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // plain structs of strings and numbers
+		panic(err) // cannot happen: callers pass only plain structs, maps and slices
 	}
 	return data
 }
 
-// bootstrapRecord has the incarnations of all initial members, which the bootstrapping member stores before it creates the cluster. After a
-// crash, that member continues with the stored values instead of asking again: the other members may have started Raft by then, and it
-// would wait forever for their directories to be empty.
+// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it
+// creates the cluster, and reuses them after a crash. It could not collect them again: it accepts only empty members, and the others may
+// have started Raft by then.
 type bootstrapRecord struct {
 	mu           sync.Mutex // guards incarnations
 	incarnations map[string]string
 }
 
-// known returns the incarnations, nil on a member that has not bootstrapped a cluster. They never change.
+// known returns the data directory IDs by member ID, or nil if this node has not bootstrapped a cluster. The map never changes.
 func (f *bootstrapRecord) known() map[string]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.incarnations
 }
 
-// recordRejectingMember writes a members file that lists the member which rejected or claimed this node, unless the file exists. In an
-// otherwise empty directory, only this file shows a repair which cluster the node belongs to.
+// recordRejectingMember records a member that has kept this node from starting, by writing the members file unless it exists. If the data
+// directory is otherwise empty, `leasehold repair` needs this file to identify the cluster that the node belongs to.
 func (n *Node) recordRejectingMember(memberID, incarnation string) {
 	if n.config.Dir == "" || incarnation == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {
 		return
 	}
 	n.recordRejectionOnce.Do(func() {
 		if err := (datadir.Members{memberID: incarnation}).Write(n.config.Dir); err != nil {
-			n.logger.Debug("failed to record which member rejected this directory", "error", err)
+			n.logger.Debug("failed to write the member that rejected this node to the data directory", "error", err)
 		}
 	})
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Without the holdback raft waits up to 10 s before it tries the peer again.
+// Unless the transport delays calls to an unreachable peer, Raft's backoff waits up to 10 s before it retries.
 func TestAPeerIsLevelSoonAfterALongAbsence(t *testing.T) {
 	inTrio(t, nil, func(c *trio) {
 		leader := c.leader()
 		away := c.others(leader)[0]
 		for absence := 1; absence <= 3; absence++ {
-			c.cut(away.id)
+			c.partition(away.id)
 			for range 35 {
 				leader.apply(t, "while away")
 				time.Sleep(time.Second)
@@ -34,7 +34,7 @@ func TestHeldReplicationEndsWhenLeadershipIsLost(t *testing.T) {
 	inTrio(t, nil, func(c *trio) {
 		leader := c.leader()
 		leader.apply(t, "x")
-		c.cut(leader.id)
+		c.partition(leader.id)
 		c.leader(c.others(leader)...).apply(t, "y")
 		time.Sleep(10 * time.Second)
 
@@ -62,7 +62,7 @@ func TestHeldReplicationEndsWithItsTerm(t *testing.T) {
 			}
 			return false
 		}))
-		c.cut(away.id)
+		c.partition(away.id)
 		former.apply(t, "x")
 		time.Sleep(10 * time.Second)
 		require.NoError(t, former.raft.LeadershipTransferToServer(next.id, raft.ServerAddress(next.id)).Error())
@@ -84,7 +84,7 @@ func TestHeldReplicationEndsWhenThePeerIsRemoved(t *testing.T) {
 			}
 			return false
 		}))
-		c.cut(away.id)
+		c.partition(away.id)
 		leader.apply(t, "x")
 		time.Sleep(10 * time.Second)
 		require.NoError(t, leader.raft.RemoveServer(away.id, 0, 0).Error())

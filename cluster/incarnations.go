@@ -21,7 +21,7 @@ func raftAddress(id, incarnation string) raft.ServerAddress {
 	return raft.ServerAddress(id + "/" + incarnation)
 }
 
-// configuredIncarnation returns a member's incarnation in Raft's latest configuration, or "". started is false until Raft has started.
+// configuredIncarnation returns the ID of a member's data directory according to Raft's latest configuration, or "". started is false until Raft runs.
 func (n *Node) configuredIncarnation(id string) (incarnation string, started bool) {
 	if n == nil || n.raft() == nil {
 		return "", false
@@ -35,8 +35,8 @@ func (n *Node) configuredIncarnation(id string) (incarnation string, started boo
 	return "", true
 }
 
-// incarnationOf returns a member's incarnation, or "" if it is unknown. It always returns "" until this node has reached its admission
-// index, because the node's configuration may be outdated until then.
+// incarnationOf returns the ID of a member's data directory, or "" if it is unknown. It always returns "" while this node is catching up
+// after a join, because its Raft configuration may be outdated until then.
 func (n *Node) incarnationOf(id string) string {
 	if n.admissionIndex.Load() != 0 {
 		return ""
@@ -44,7 +44,7 @@ func (n *Node) incarnationOf(id string) string {
 	if incarnation, _ := n.configuredIncarnation(id); incarnation != "" || !n.inConfiguration(id) {
 		return incarnation
 	}
-	// A version up to v0.3.0 wrote the configuration.
+	// Versions up to v0.3.0 left the ID out of the configuration. Use the first other member list that includes this node's data directory.
 	for _, known := range []datadir.Members{n.memberIncarnations(), n.membersAtStart, n.bootstrapRecord.known()} {
 		if known[n.config.ID] == n.config.Incarnation {
 			return known[id]
@@ -53,15 +53,15 @@ func (n *Node) incarnationOf(id string) string {
 	return ""
 }
 
-// votersIfLeaderKnown returns the voters as ID/INCARNATION, or nil while this node knows no leader.
+// votersIfLeaderKnown returns the voters' Raft addresses (see raftAddress), or nil while this node knows no leader.
 func (n *Node) votersIfLeaderKnown() []string {
 	if n.leaderless() {
 		return nil
 	}
-	return n.voterNames()
+	return n.voterRaftAddresses()
 }
 
-func (n *Node) voterNames() (names []string) {
+func (n *Node) voterRaftAddresses() (names []string) {
 	for _, id := range voterIDs(n.servers()) {
 		names = append(names, string(raftAddress(id, n.incarnationOf(id))))
 	}

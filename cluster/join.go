@@ -14,13 +14,12 @@ import (
 )
 
 const (
-	// joinTimeout bounds one query, such as a join request.
-	joinTimeout = 15 * time.Second
-	// stillMemberTimeout bounds one query that checks whether a node is still a member.
-	stillMemberTimeout = 2 * time.Second
-	// joinRetryInterval is the time between rounds of join requests.
-	joinRetryInterval = 500 * time.Millisecond
-	// maxConcurrentQueries bounds the queries that a member handles at the same time.
+	// queryTimeout bounds one join request, membership check or probe.
+	queryTimeout = 15 * time.Second
+	// membershipCheckTimeout bounds one query that checks whether a node is still a member.
+	membershipCheckTimeout = 2 * time.Second
+	joinRetryInterval      = 500 * time.Millisecond
+	// maxConcurrentQueries bounds the join requests, membership checks and probes that a member handles at the same time.
 	maxConcurrentQueries = 16
 )
 
@@ -43,9 +42,9 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
 		}
-		if n.joinFiltered {
-			errs = append(errs, errors.New("the other addresses in --join are ignored, because the cluster that was contacted first may have added this node: "+
-				"to use them, remove this node from the cluster if it is a member, and start it with a new, empty data directory"))
+		if n.joinAddressesDropped {
+			errs = append(errs, errors.New("the other addresses in --join are ignored, because the cluster that was contacted first may already have added this node. "+
+				"To use the other addresses, remove this node from that cluster if it is listed there, and start the node with a new, empty data directory"))
 		}
 		err := fmt.Errorf("waiting to join: %w", errors.Join(errs...))
 		if err.Error() != lastLogged {
@@ -56,27 +55,27 @@ func (n *Node) joinCluster(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(n.varied("joinAgain", joinRetryInterval, joinRetryInterval/10)):
+		case <-time.After(n.overridable("joinAgain", joinRetryInterval, joinRetryInterval/10)):
 		}
 	}
 }
 
-// requestJoin asks the node at address to add this node to its cluster. A request that appears to fail may still succeed, and that cluster
-// would later overwrite any data that the directory had got from another one. So the node stores Config.Join before it sends a request that
-// can take effect, and uses no other addresses from then on.
+// requestJoin asks the node at address to add this node to its cluster. A request that appears to fail may still succeed. If the node then
+// joined a second cluster, the first would overwrite its data. So the node persists Config.Join before its first real request, and uses
+// only those addresses from then on.
 func (n *Node) requestJoin(ctx context.Context, address string) (response, error) {
-	if n.joinStored {
-		return n.sendQuery(ctx, address, n.newQuery(toJoin))
+	if n.joinAddressesStored {
+		return n.sendQuery(ctx, address, n.newQuery(purposeJoin))
 	}
-	resp, err := n.sendQuery(ctx, address, n.newQuery(toCheckJoin))
+	resp, err := n.sendQuery(ctx, address, n.newQuery(purposeCheckJoin))
 	if !errors.Is(err, errJoinNotStored) {
 		return resp, err
 	}
 	if err := n.stores.Stable.Set([]byte(raftstore.KeyBound), encodeJSON(n.config.Join)); err != nil {
 		return resp, err
 	}
-	n.joinStored = true
-	return n.sendQuery(ctx, address, n.newQuery(toJoin))
+	n.joinAddressesStored = true
+	return n.sendQuery(ctx, address, n.newQuery(purposeJoin))
 }
 
 // loadJoinAddresses restricts Config.Join to the addresses that requestJoin stored before a restart. It fails if none is left.
@@ -85,19 +84,19 @@ func (n *Node) loadJoinAddresses() error {
 	if err := loadJSON(n.stores.Stable, raftstore.KeyBound, &stored); err != nil || stored == nil {
 		return err
 	}
-	n.joinStored = true
-	configured := len(n.config.Join)
+	n.joinAddressesStored = true
+	configuredCount := len(n.config.Join)
 	n.config.Join = slices.DeleteFunc(slices.Clone(n.config.Join), func(address string) bool { return !slices.Contains(stored, address) })
-	n.joinFiltered = len(n.config.Join) < configured
+	n.joinAddressesDropped = len(n.config.Join) < configuredCount
 	if len(n.config.Join) == 0 {
-		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it: to continue, start this node with --join %s; "+
-			"to use other addresses, empty the directory, which contains no Leases yet", strings.Join(stored, ","))
+		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it. To finish that join, start this node with --join %s. "+
+			"To use other addresses, first empty the data directory, which contains no Leases yet", strings.Join(stored, ","))
 	}
 	return nil
 }
 
-// removeRejoin deletes the join settings that a Repair left in the data directory, now that the node has its cluster's data again.
-func (n *Node) removeRejoin() error {
+// removeRejoinSettings deletes the join settings that a Repair left in the data directory, now that the node has its cluster's data again.
+func (n *Node) removeRejoinSettings() error {
 	if n.config.Dir == "" {
 		return nil
 	}

@@ -20,17 +20,17 @@ import (
 )
 
 // join opens a node that asks a member to let it in.
-func (v *village) join(id string, port net.Listener, at string, change ...func(*cluster.Config)) {
+func (v *tlsCluster) join(id string, port net.Listener, at string, change ...func(*cluster.Config)) {
 	v.t.Helper()
 	v.open(id, port, nil, append(change, func(c *cluster.Config) { c.Join = []string{at} })...)
 }
 
 // await waits until the node asked reports that member id has a role; "" means that there is no such member. The leader lists a change
 // before it is committed, so await also waits for that. Only then does a barrier bring the change to another node.
-func (v *village) await(asked, id, role string) {
+func (v *tlsCluster) await(asked, id, role string) {
 	v.t.Helper()
 	require.EventuallyWithT(v.t, func(t *assert.CollectT) {
-		members, err := v.nodes[asked].Members(patient(v.t))
+		members, err := v.nodes[asked].Members(longContext(v.t))
 		require.NoError(t, err)
 		for _, m := range members {
 			if m.ID == id {
@@ -50,7 +50,7 @@ func (v *village) await(asked, id, role string) {
 	}, clustertest.Patience, time.Millisecond, "the change is committed")
 }
 
-func (v *village) awaitRemoved(id string, as error) {
+func (v *tlsCluster) awaitRemoved(id string, as error) {
 	v.t.Helper()
 	select {
 	case <-v.nodes[id].Removed():
@@ -61,7 +61,7 @@ func (v *village) awaitRemoved(id string, as error) {
 }
 
 // formed opens a, b and c as a new cluster and returns their addresses.
-func (v *village) formed() (addresses map[string]string) {
+func (v *tlsCluster) formed() (addresses map[string]string) {
 	listeners, addresses := v.ports("a", "b", "c")
 	for id := range addresses {
 		v.open(id, listeners[id], addresses)
@@ -74,27 +74,27 @@ func (v *village) formed() (addresses map[string]string) {
 // configuration names no member. After its removal, another directory takes its ID, and the old one is refused.
 func TestNodesJoinLeaveAndReturn(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c", "d")
+		v := newTLSCluster(t, "a", "b", "c", "d")
 		addresses := v.formed()
 		for i := range 100 {
-			_, err := v.nodes["a"].Propose(patient(t), create(fmt.Sprintf("before-%d", i), "value"))
+			_, err := v.nodes["a"].Propose(longContext(t), create(fmt.Sprintf("before-%d", i), "value"))
 			require.NoError(t, err)
 		}
 		ports, _ := v.ports("d")
 		v.join("d", ports["d"], addresses["b"])
 		v.awaitReady("d")
 		v.await("d", "d", "voter")
-		require.NoError(t, v.nodes["d"].Barrier(patient(t)))
+		require.NoError(t, v.nodes["d"].Barrier(longContext(t)))
 		require.Equal(t, "value", stored(v.nodes["d"], "before-99"))
 
 		v.close("d")
 		ports, _ = v.ports("d")
 		v.open("d", ports["d"], nil)
 		v.awaitReady("d")
-		_, err := v.nodes["d"].Propose(patient(t), create("after", "value"))
+		_, err := v.nodes["d"].Propose(longContext(t), create("after", "value"))
 		require.NoError(t, err)
 
-		_, err = v.nodes["d"].RemoveMember(patient(t), "d", false)
+		_, err = v.nodes["d"].RemoveMember(longContext(t), "d", false)
 		require.NoError(t, err)
 		v.awaitRemoved("d", cluster.ErrNotMember)
 		require.Error(t, v.nodes["d"].Ready())
@@ -119,7 +119,7 @@ func TestNodesJoinLeaveAndReturn(t *testing.T) {
 
 func TestANodeThatWouldFormAClusterThatThereIsIsToldToJoin(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c", "d")
+		v := newTLSCluster(t, "a", "b", "c", "d")
 		addresses := v.formed()
 		ports, own := v.ports("d")
 		maps.Copy(own, addresses)
@@ -133,7 +133,7 @@ func TestANodeThatWouldFormAClusterThatThereIsIsToldToJoin(t *testing.T) {
 // Nodes that once joined their cluster may still have addresses to join in their flags when it is restored from a backup.
 func TestARestoredClusterBeginsWhateverItsNodesAreToldToJoin(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c")
+		v := newTLSCluster(t, "a", "b", "c")
 		ports, addresses := v.ports("a", "b", "c")
 		require.NoError(t, cluster.Restore(v.dirs["a"], "a", addresses, fsm.New(fsm.Options{}).State(), 5000, backup.Manifest{}))
 		for id, by := range map[string]string{"a": "b", "b": "a", "c": "a"} {
@@ -146,7 +146,7 @@ func TestARestoredClusterBeginsWhateverItsNodesAreToldToJoin(t *testing.T) {
 
 func TestAMemberWithAnotherDirectoryIsToldSoWhileTheLeaderReachesIt(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c")
+		v := newTLSCluster(t, "a", "b", "c")
 		addresses := v.formed()
 		v.close("c")
 		require.NoError(t, os.WriteFile(filepath.Join(v.dirs["c"], "incarnation"), []byte("ANOTHER\n"), 0o600))
@@ -157,18 +157,18 @@ func TestAMemberWithAnotherDirectoryIsToldSoWhileTheLeaderReachesIt(t *testing.T
 
 func TestANonvoterWaitsForItsPromotion(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c", "d")
+		v := newTLSCluster(t, "a", "b", "c", "d")
 		addresses := v.formed()
 		ports, _ := v.ports("d")
 		v.join("d", ports["d"], addresses["a"], func(c *cluster.Config) { c.JoinAsNonvoter = true })
 		v.awaitReady("d")
 		v.await("b", "d", "non-voter")
-		_, err := v.nodes["d"].Propose(patient(t), create("by a non-voter", "value"))
+		_, err := v.nodes["d"].Propose(longContext(t), create("by a non-voter", "value"))
 		require.NoError(t, err)
-		members, err := v.nodes["b"].Members(patient(t))
+		members, err := v.nodes["b"].Members(longContext(t))
 		require.NoError(t, err)
 		assert.Equal(t, "by command", members[3].Promotion)
-		_, err = v.nodes["c"].PromoteMember(patient(t), "d")
+		_, err = v.nodes["c"].PromoteMember(longContext(t), "d")
 		require.NoError(t, err)
 		v.await("b", "d", "voter")
 	})
@@ -176,7 +176,7 @@ func TestANonvoterWaitsForItsPromotion(t *testing.T) {
 
 func TestAWipedMemberMustNotJoin(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c")
+		v := newTLSCluster(t, "a", "b", "c")
 		addresses := v.formed()
 		v.close("c")
 		v.dirs["c"] = t.TempDir()
@@ -190,7 +190,7 @@ func TestAWipedMemberMustNotJoin(t *testing.T) {
 			require.FailNow(t, "it was not refused")
 		}
 		v.close("c")
-		_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
+		_, err := v.nodes["a"].RemoveMember(longContext(t), "c", false)
 		if errors.Is(err, cluster.ErrRefused) {
 			t.Fatal("a dead member cannot be replaced: ", err)
 		}

@@ -27,7 +27,7 @@ func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
 	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
 }
 
-// The asker would take part without the index of its admission.
+// Otherwise the joining node would start Raft without an admission index.
 func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
 	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), lifecycle: newLifecycle(false)}
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
@@ -36,7 +36,7 @@ func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
 	require.Empty(t, n.identity("joining").Known)
 }
 
-// An early part of the log may list only its own ID, and it must ask somebody whether it has been removed.
+// An early part of the log may list only the node's own ID, but the node needs a peer to ask whether it was removed.
 func TestANodeKeepsTheMembersOfItsJoinUntilItHasItsAdmission(t *testing.T) {
 	n := &Node{config: Config{ID: "a"}, machine: fsm.New(fsm.Options{}), addresses: &addresses{stored: map[string]string{"b": "b:1"}}, lifecycle: newLifecycle(false)}
 	n.addresses.node.Store(n)
@@ -52,16 +52,16 @@ func TestAnOldAddressFromOneMemberHidesNoNewOneFromAnother(t *testing.T) {
 	a := newAddresses(nil)
 	a.setReported("a", map[string]string{"c": "new:1"})
 	a.setReported("e", map[string]string{"c": "old:1"})
-	require.ElementsMatch(t, []string{"new:1", "old:1"}, a.of("c"))
+	require.ElementsMatch(t, []string{"new:1", "old:1"}, a.resolve("c"))
 }
 
 func TestEachPurposeKeepsItsWireFormat(t *testing.T) {
-	for to, flags := range map[purpose]string{
-		toJoin:            ``,
-		toCheckJoin:       `,"unbound":true`,
-		toCheckMembership: `,"only":true`,
-		toProbe:           `,"only":true,"probe":true`,
-		toRequestProbe:    `,"only":true,"probe":true,"callBack":true`,
+	for to, flags := range map[queryPurpose]string{
+		purposeJoin:            ``,
+		purposeCheckJoin:       `,"unbound":true`,
+		purposeCheckMembership: `,"only":true`,
+		purposeProbe:           `,"only":true,"probe":true`,
+		purposeReportConflict:  `,"only":true,"probe":true,"callBack":true`,
 	} {
 		wire := `{"version":0,"id":"","incarnation":"","address":"","level":0` + flags + `}`
 		require.JSONEq(t, wire, string(encodeJSON(query{purposeFlags: to.flags()})))

@@ -20,7 +20,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// slowClose is a connection of a process that gets the processor 50 ms late.
+// slowClose is a connection that closes 50 ms late, as in a process that is starved of CPU.
 type slowClose struct{ net.Conn }
 
 func (c slowClose) Close() error {
@@ -60,21 +60,21 @@ func withLaggingMember(t *testing.T, joinAt *string, ended chan error) *clustert
 	}})
 	t.Cleanup(func() { c.Close(); time.Sleep(time.Second) })
 	c.WaitReady()
-	_, err := c.Node(1).TransferLeadership(patient(t), "node-1")
+	_, err := c.Node(1).TransferLeadership(longContext(t), "node-1")
 	require.NoError(t, err)
-	require.NoError(t, c.Node(1).RaiseLevel(patient(t), fsm.LevelMembers))
+	require.NoError(t, c.Node(1).RaiseLevel(longContext(t), fsm.LevelMembers))
 	behind.Store(true)
 	*joinAt = "node-1"
 	replaceMember(t, c, 5)
 	time.Sleep(5 * time.Second)
-	_, err = c.Node(1).TransferLeadership(patient(t), "node-5")
+	_, err = c.Node(1).TransferLeadership(longContext(t), "node-5")
 	require.NoError(t, err)
 	return c
 }
 
 func replaceMember(t *testing.T, c *clustertest.Cluster, number int) {
 	c.Stop(number)
-	_, err := c.Node(1).RemoveMember(patient(t), fmt.Sprint("node-", number), false)
+	_, err := c.Node(1).RemoveMember(longContext(t), fmt.Sprint("node-", number), false)
 	require.NoError(t, err)
 	c.Wipe(number)
 	c.Start(number)

@@ -26,37 +26,37 @@ func (n *Node) trackLeader(ctx context.Context, r *raft.Raft) {
 	r.RegisterObserver(observer)
 	defer r.DeregisterObserver(observer)
 
-	resign := func() {}
+	stopLeading := func() {}
 	if r.State() == raft.Leader {
-		resign = n.startLeading(ctx)
+		stopLeading = n.startLeading(ctx)
 	}
 	for {
 		n.publishLeader(r)
 		select {
 		case <-ctx.Done():
-			resign()
+			stopLeading()
 			return
 		case o := <-observations:
 			if state, ok := o.Data.(raft.RaftState); ok {
-				resign()
-				resign = func() {}
+				stopLeading()
+				stopLeading = func() {}
 				if state == raft.Leader {
-					resign = n.startLeading(ctx)
+					stopLeading = n.startLeading(ctx)
 				}
 			}
 		}
 	}
 }
 
-// publishLeader publishes the leader that Raft knows now.
+// publishLeader copies Raft's current leader to n.leaders, and notifies the readiness check if the leader was lost.
 func (n *Node) publishLeader(r *raft.Raft) {
-	former, _ := n.leaders.View()
+	previous, _ := n.leaders.View()
 	leader := raftnet.Leader(r)
 	switch {
 	case !n.leaders.Set(string(leader)), string(leader) == n.config.ID:
 	case leader != "":
 		n.logger.Info("following", "leader", leader, "term", r.CurrentTerm())
-	case former.Leader == n.config.ID: // a leader steps down about one election timeout after its last contact with a majority
+	case previous.Leader == n.config.ID: // this node stepped down, so it last reached a majority about one election timeout ago
 		n.readiness.leaderLost(time.Now().Add(-n.config.ElectionTimeout))
 	default:
 		n.readiness.leaderLost(r.LastContact())
@@ -64,7 +64,7 @@ func (n *Node) publishLeader(r *raft.Raft) {
 }
 
 // startLeading starts this node's work as leader, and returns the function that stops it.
-func (n *Node) startLeading(ctx context.Context) (resign func()) {
+func (n *Node) startLeading(ctx context.Context) (stopLeading func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	n.committer.Hold()
 	done := make(chan struct{})
@@ -75,7 +75,7 @@ func (n *Node) startLeading(ctx context.Context) (resign func()) {
 			if err == nil {
 				return
 			}
-			n.logger.Warn("elected, but not ready to lead", "error", err)
+			n.logger.Warn("elected leader, but failed to commit the first entries of the term; retrying", "error", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(5 * retryPause):
@@ -93,8 +93,8 @@ func (n *Node) startLeading(ctx context.Context) (resign func()) {
 // prepareToLead makes a newly elected leader ready for proposals. It first applies a command of its own term, because until then the state
 // machine may lack acknowledged entries of earlier terms. In a new cluster it then commits the members, which must precede all other commands.
 func (n *Node) prepareToLead(ctx context.Context) error {
-	stopReturning := n.returnHeldCommands(ctx)
-	defer stopReturning()
+	stopRejectingQueued := n.rejectQueuedCommands(ctx)
+	defer stopRejectingQueued()
 	index, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady})
 	if err != nil {
 		return err
@@ -103,22 +103,23 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 	if err := n.stores.Log.GetLog(index, &entry); err != nil {
 		return err
 	}
-	if _, formed := n.machine.Incarnation(n.config.ID); !formed {
+	if _, membersCommitted := n.machine.Incarnation(n.config.ID); !membersCommitted {
 		if err := n.commitInitialMembers(ctx); err != nil {
 			return err
 		}
 	}
-	start := lineage.Point{Index: index, Term: entry.Term, Leader: crc32.ChecksumIEEE([]byte(n.peers.process))}
-	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.memberIncarnations())), lineage.TermCommand(start)); err != nil {
+	termStart := lineage.Point{Index: index, Term: entry.Term, Leader: crc32.ChecksumIEEE([]byte(n.peers.processID))}
+	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.memberIncarnations())), lineage.TermCommand(termStart)); err != nil {
 		return err
 	}
-	// A new or restored cluster has the state machine's default history limit, which large writes could reach before compact first runs.
+	// Lower the watch history's size limit now: a new or restored cluster starts with the default limit, and large writes could fill that
+	// before compact runs.
 	if limit := uint64(n.config.HistoryBytes); n.History().Limit() > limit {
 		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpCompact, HistoryBytes: limit}); err != nil {
 			return err
 		}
 	}
-	stopReturning()
+	stopRejectingQueued()
 	n.lifecycle.lead(&leaderTerm{number: entry.Term, ctx: ctx})
 	n.committer.Lead(ctx, entry.Term)
 	n.logger.Info("leading", "term", entry.Term)
@@ -126,9 +127,9 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 	return nil
 }
 
-// returnHeldCommands periodically rejects the commands that are queued for this new leader, until stop is called. Proposers resend only
-// those whose caller still waits. On slow disks, abandoned writes would otherwise be committed first, and conflict with their retries.
-func (n *Node) returnHeldCommands(ctx context.Context) (stop func()) {
+// rejectQueuedCommands periodically rejects the commands that wait for this new leader to become ready, until stop is called. Their proposers resend only
+// the commands that a client still waits for. Otherwise, on a slow disk, writes that clients gave up on would commit first and conflict with the retries.
+func (n *Node) rejectQueuedCommands(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -148,9 +149,9 @@ func (n *Node) returnHeldCommands(ctx context.Context) (stop func()) {
 	}
 }
 
-// AwaitLeading waits until this node is a ready leader, whose state contains every acknowledged change. The returned context is canceled
-// when this node learns that it no longer leads. Another node may lead before that, so work under this context must be safe even if two
-// nodes do it. The error is that of ctx, or ErrClosed.
+// AwaitLeading waits until this node is the leader and has applied every acknowledged change. The returned context is canceled when this
+// node learns that it no longer leads. Another node may be elected before that, so work under this context must be safe even if two nodes
+// do it. The error is that of ctx, or ErrClosed.
 func (n *Node) AwaitLeading(ctx context.Context) (context.Context, error) {
 	for {
 		if err := ctx.Err(); err != nil {

@@ -19,34 +19,34 @@ type phase int
 const (
 	restoring phase = iota // the node is about to bootstrap a cluster from a restored state
 	waiting                // the data directory belongs to no cluster yet
-	following              // Raft runs, and this node is not the leader, or is not yet ready to lead
-	leading                // the node leads and is ready
-	removed                // the cluster has confirmed that the node is no member any more
+	following              // Raft runs, and this node is a follower, a candidate, or a leader that accepts no proposals yet
+	leading                // this node is the leader and accepts proposals
+	removed                // the cluster has confirmed that the node is no longer a member
 	stopping               // Close has been called
 )
 
-// leaderTerm is a Raft term in which this node is a ready leader: it has applied a command that it proposed in this term.
+// leaderTerm is a Raft term in which this node is the leader and accepts proposals, having applied an entry of that term.
 type leaderTerm struct {
 	number uint64
 	ctx    context.Context // canceled when this node loses leadership
 }
 
-// lifecycleState is an immutable phase with its data. A stopping node keeps raft and term, to commit its last proposals and transfer leadership.
+// lifecycleState is an immutable snapshot of the phase. raft and term stay set while the node stops, so that it can finish proposals and transfer leadership.
 type lifecycleState struct {
-	phase      phase
-	raft       *raft.Raft    // nil until Raft has started
-	term       *leaderTerm   // nil unless the node is a ready leader
-	removedBy  error         // nil unless the node was removed
-	superseded chan struct{} // closed when the next state is published
+	phase         phase
+	raft          *raft.Raft    // nil until Raft has started
+	term          *leaderTerm   // nil unless the node is the leader and accepts proposals
+	removalReason error         // why the node is no longer a member; nil unless it was removed
+	superseded    chan struct{} // closed when the next state is published
 }
 
 // lifecycle tracks a node's current phase. Readers take no lock.
 type lifecycle struct {
-	mu      sync.Mutex // orders the transitions
+	mu      sync.Mutex // serializes the transitions
 	current atomic.Pointer[lifecycleState]
-	removed chan struct{} // closed once removedBy is set
+	removed chan struct{} // closed once removalReason is set
 	stopped chan struct{} // closed once stopErr is set
-	stopErr error         // the result of stop
+	stopErr error         // the error that the first call of stop returned
 }
 
 func newLifecycle(restored bool) *lifecycle {
@@ -62,22 +62,24 @@ func newLifecycle(restored bool) *lifecycle {
 func (l *lifecycle) load() *lifecycleState { return l.current.Load() }
 
 func (l *lifecycle) startRaft(r *raft.Raft) {
-	l.enter(following, func(s *lifecycleState) { s.raft = r })
+	l.transition(following, func(s *lifecycleState) { s.raft = r })
 }
 
-func (l *lifecycle) lead(t *leaderTerm) { l.enter(leading, func(s *lifecycleState) { s.term = t }) }
-func (l *lifecycle) resign()            { l.enter(following, func(s *lifecycleState) { s.term = nil }) }
+func (l *lifecycle) lead(t *leaderTerm) {
+	l.transition(leading, func(s *lifecycleState) { s.term = t })
+}
+func (l *lifecycle) resign() { l.transition(following, func(s *lifecycleState) { s.term = nil }) }
 
-// remove must be called at most once.
+// remove records that the cluster has removed this node. It must be called at most once.
 func (l *lifecycle) remove(reason error) {
-	l.enter(removed, func(s *lifecycleState) { s.removedBy = reason })
+	l.transition(removed, func(s *lifecycleState) { s.removalReason = reason })
 	close(l.removed)
 }
 
-// stop runs steps on the first call, and every call returns the resulting error. It avoids sync.Once, because a goroutine that is blocked
-// on a mutex keeps the clock of a synctest bubble from advancing.
+// stop runs the shutdown steps on the first call. Later calls wait for them and return the same error. It avoids sync.Once, because a
+// goroutine that is blocked on a mutex keeps the fake clock of testing/synctest from advancing.
 func (l *lifecycle) stop(steps func() error) error {
-	if l.enter(stopping, func(*lifecycleState) {}) == stopping {
+	if l.transition(stopping, func(*lifecycleState) {}) == stopping {
 		<-l.stopped
 		return l.stopErr
 	}
@@ -86,8 +88,8 @@ func (l *lifecycle) stop(steps func() error) error {
 	return l.stopErr
 }
 
-// enter publishes the next state and returns the previous phase. The phase never moves back from removed or stopping.
-func (l *lifecycle) enter(to phase, change func(*lifecycleState)) (from phase) {
+// transition publishes the next state and returns the previous phase. The phase never moves back from removed or stopping.
+func (l *lifecycle) transition(to phase, change func(*lifecycleState)) (from phase) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := *l.load()

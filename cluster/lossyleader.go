@@ -15,23 +15,23 @@ import (
 
 // leaderLink tracks the latency of a follower's connection to the leader.
 type leaderLink struct {
-	suspect chan struct{} // capacity 1: the connection may be slow, so measureLinks should run
+	maybeSlow chan struct{} // capacity 1: signals that the connection may be slow, which starts measureLatencies
 
-	mu             sync.Mutex    // guards what follows
-	lastCall       time.Duration // duration of the latest read index RPC
-	slowLeader     string        // ID of the leader if it responds to this node much slower than a majority does, or ""
-	lastPeerReport time.Time     // when another member's report of a slow leader last triggered a measurement
+	mu               sync.Mutex    // guards what follows
+	lastCallDuration time.Duration // duration of the latest read index RPC
+	slowLeader       string        // ID of the leader if it responds to this node much slower than a majority does, or ""
+	lastPeerReport   time.Time     // when this node last started measuring RPC latencies because another member reported a slow leader
 }
 
-// observeCall records the duration of an RPC to the leader. Only an increase by limit or more triggers a measurement, so a leader with high
-// but constant latency is measured only once.
+// observeCall records the duration of an RPC to the leader. If it exceeds the previous RPC's by limit or more, it starts measureLatencies.
+// Using the increase means that a leader with high but constant latency is examined only once.
 func (l *leaderLink) observeCall(took, limit time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if took-l.lastCall >= limit {
-		signal(l.suspect)
+	if took-l.lastCallDuration >= limit {
+		signal(l.maybeSlow)
 	}
-	l.lastCall = took
+	l.lastCallDuration = took
 }
 
 func (l *leaderLink) setSlowLeader(leader string) {
@@ -40,27 +40,27 @@ func (l *leaderLink) setSlowLeader(leader string) {
 	l.slowLeader = leader
 }
 
-// avoidLossyLeader replaces the leader if a majority has much slower connections to it than to each other, until ctx is done. Raft keeps a leader as
-// long as some heartbeats arrive, even if packet loss delays every RPC to it for seconds. The followers decide, since their connections work.
-func (n *Node) avoidLossyLeader(ctx context.Context) {
+// replaceSlowLeader runs until ctx is done, and replaces the leader if a majority has much slower connections to it than to each other. Raft alone keeps
+// a leader while some heartbeats arrive, even if packet loss delays every RPC for seconds. The followers decide, because they can still communicate.
+func (n *Node) replaceSlowLeader(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.leaderLink.suspect:
-			n.measureLinks(ctx)
+		case <-n.leaderLink.maybeSlow:
+			n.measureLatencies(ctx)
 		}
 	}
 }
 
-// measureLinks times RPCs to all members, and starts an election if the leader is slow. It returns when the leader changes, or after
-// Timing.WatchFor without a new signal on leaderLink.suspect. The RPCs involve no disk I/O.
-func (n *Node) measureLinks(ctx context.Context) {
+// measureLatencies repeatedly times RPCs to all members, and starts an election if the leader is slow. It returns when the leader changes,
+// or after Timing.WatchFor without a new sign of slowness. The RPCs involve no disk I/O.
+func (n *Node) measureLatencies(ctx context.Context) {
 	defer n.leaderLink.setSlowLeader("")
 	var leader, slowLeader string
 	delays := make(map[string]time.Duration) // by member ID: exponentially decaying sum of the durations of slow RPCs
-	for end := time.Now().Add(n.timing.WatchFor); time.Now().Before(end); {
-		ownLastIndex := n.raft().LastIndex() // read before the peers read theirs, so that a growing log cannot make two nodes campaign
+	for deadline := time.Now().Add(n.timing.WatchFor); time.Now().Before(deadline); {
+		ownLastIndex := n.raft().LastIndex() // read before asking the peers, so that two nodes cannot both conclude that they have the longest log
 		callCtx, cancel := context.WithTimeout(ctx, n.timing.Call)
 		responses := n.askMembers(callCtx, kindSlowLeader, []byte(slowLeader))
 		cancel()
@@ -78,7 +78,7 @@ func (n *Node) measureLinks(ctx context.Context) {
 			leader = current.Leader
 		}
 		slowLeader = ""
-		if delays[leader] >= n.timing.Call && n.isMajorityWith(func(id string) bool { return delays[id]*fasterFactor <= delays[leader] }) {
+		if delays[leader] >= n.timing.Call && n.formsMajorityWith(func(id string) bool { return delays[id]*fasterFactor <= delays[leader] }) {
 			slowLeader = leader
 		}
 		n.leaderLink.setSlowLeader(slowLeader)
@@ -88,8 +88,8 @@ func (n *Node) measureLinks(ctx context.Context) {
 			return
 		}
 		select {
-		case <-n.leaderLink.suspect:
-			end = time.Now().Add(n.timing.WatchFor)
+		case <-n.leaderLink.maybeSlow:
+			deadline = time.Now().Add(n.timing.WatchFor)
 		default:
 		}
 		select {
@@ -102,7 +102,7 @@ func (n *Node) measureLinks(ctx context.Context) {
 
 // isBestCandidate reports whether a majority finds the leader slow, and this node has the longest log in that majority (ties: the lowest ID).
 func (n *Node) isBestCandidate(leader string, ownLastIndex uint64, responses map[string]Answer) bool {
-	return n.isMajorityWith(func(id string) bool {
+	return n.formsMajorityWith(func(id string) bool {
 		body := responses[id].Body
 		if len(body) < 8 || string(body[8:]) != leader {
 			return false
@@ -112,19 +112,19 @@ func (n *Node) isBestCandidate(leader string, ownLastIndex uint64, responses map
 	})
 }
 
-// isMajorityWith reports whether this node is a voter, and forms a majority with the other voters for which counts returns true.
-func (n *Node) isMajorityWith(counts func(id string) bool) bool {
+// formsMajorityWith reports whether this node is a voter, and forms a majority with the other voters for which counts returns true.
+func (n *Node) formsMajorityWith(include func(id string) bool) bool {
 	voters, self := raftnet.Voters(n.raft()), raft.ServerID(n.config.ID)
 	count := 0
 	for _, id := range voters {
-		if id == self || counts(string(id)) {
+		if id == self || include(string(id)) {
 			count++
 		}
 	}
 	return slices.Contains(voters, self) && count > len(voters)/2
 }
 
-// handleSlowLeader responds to a member's measureLinks. If that member reports a slow leader, this node starts measuring too.
+// handleSlowLeader responds to a member's latency check. If that member reports a slow leader, this node starts measuring latencies too.
 func (s *server) handleSlowLeader(reportedLeader []byte, reply rpc.Reply) {
 	r, l := s.node.raft(), &s.node.leaderLink
 	if r == nil {
@@ -134,7 +134,7 @@ func (s *server) handleSlowLeader(reportedLeader []byte, reply rpc.Reply) {
 	l.mu.Lock()
 	if len(reportedLeader) > 0 && time.Since(l.lastPeerReport) >= 2*s.node.timing.WatchFor { // so that two members do not retrigger each other forever
 		l.lastPeerReport = time.Now()
-		signal(l.suspect)
+		signal(l.maybeSlow)
 	}
 	slowLeader := l.slowLeader
 	l.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 )
 
 // reconcileMembers updates the members while this node is the leader of term. It promotes non-voters that have caught up, records the
-// addresses that members advertise, and adds the incarnations that an earlier version left out of Raft's configuration.
+// addresses that members advertise, and adds the data directory IDs that versions up to v0.3.0 left out of Raft's configuration.
 func (n *Node) reconcileMembers(ctx context.Context, term uint64) {
 	ticker := time.NewTicker(n.config.ElectionTimeout / 2)
 	defer ticker.Stop()
@@ -31,9 +31,9 @@ func (n *Node) reconcileMembers(ctx context.Context, term uint64) {
 		default:
 			continue // another membership change is in progress
 		}
-		attempt, cancel := context.WithTimeout(ctx, n.varied("memberTimeout", memberTimeout, memberTimeout/10))
-		if n.reconfiguration.wait(attempt) == nil {
-			n.reconcileMembersOnce(attempt, term, max(committed, n.lastAdmissionIndex))
+		attemptCtx, cancel := context.WithTimeout(ctx, n.overridable("memberTimeout", memberTimeout, memberTimeout/10))
+		if n.reconfiguration.wait(attemptCtx) == nil {
+			n.reconcileMembersOnce(attemptCtx, term, max(committed, n.lastAdmissionIndex))
 		}
 		cancel()
 		<-n.memberChangeLock
@@ -70,14 +70,13 @@ func (n *Node) reconcileMembersOnce(ctx context.Context, term, committed uint64)
 	}
 }
 
-// persistMembersInterval is the time between checks whether the members have changed.
 const persistMembersInterval = time.Second
 
-// persistMembers writes the members' incarnations to the data directory whenever they change, until ctx is done.
+// persistMembers writes the members' node IDs and data directory IDs to the members file whenever they change, until ctx is done.
 func (n *Node) persistMembers(ctx context.Context) {
 	stored, failing := datadir.ReadMembers(n.config.Dir), false
 	for {
-		if members := n.memberIncarnations(); n.formed() && !maps.Equal(stored, members) {
+		if members := n.memberIncarnations(); n.isRecordedMember() && !maps.Equal(stored, members) {
 			done := n.watchdog.Watch("write " + datadir.MembersFile + " in " + n.config.Dir)
 			err := members.Write(n.config.Dir)
 			done()
@@ -91,7 +90,7 @@ func (n *Node) persistMembers(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(n.varied("rosterEvery", persistMembersInterval, persistMembersInterval/5)):
+		case <-time.After(n.overridable("rosterEvery", persistMembersInterval, persistMembersInterval/5)):
 		}
 	}
 }

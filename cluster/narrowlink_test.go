@@ -116,7 +116,7 @@ func TestAFollowerCatchesUpOverANarrowLink(t *testing.T) {
 				c.Stop(3)
 				leader := c.Node(c.Leader())
 				for i := range test.writes {
-					_, err := leader.Propose(patient(t), create(fmt.Sprint("missed-", i), strings.Repeat("x", test.size)))
+					_, err := leader.Propose(longContext(t), create(fmt.Sprint("missed-", i), strings.Repeat("x", test.size)))
 					require.NoError(t, err)
 				}
 				time.Sleep(2 * time.Second) // for the snapshot

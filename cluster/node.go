@@ -31,34 +31,34 @@ type Node struct {
 	machine   *fsm.Machine
 	transport *raftnet.Transport
 	stores    *raftstore.Stores
-	log       *raftstore.BackgroundLog // wrapped by stores.Log
-	disk      *timedLog                // wrapped by log
+	log       *raftstore.BackgroundLog // the middle layer of stores.Log: can write entries in the background
+	disk      *timedLog                // the layer below log: measures the latency of each write
 	watchdog  *raftstore.Watchdog
 
-	leaders          *leaderview.Publisher
+	leaders          *leaderview.Publisher // the leader that this node currently knows
 	proposer         *proposer.Proposer
 	committer        *committer.Committer
 	client           *peerClient
 	server           *server
-	barriers         coalescer // shares read barriers among this node's callers
-	readRounds       coalescer // shares the leader's read rounds among itself and its followers
+	barriers         coalescer // lets concurrent Barrier calls share one read index request
+	readIndexRounds  coalescer // on the leader: lets concurrent read index requests share one quorum check
 	readiness        *readiness
 	leaderLink       leaderLink
 	snapshots        *snapshotter.Snapshotter
 	stateHashes      stateHashes
 	bootstrapRecord  bootstrapRecord
 	addresses        *addresses
-	peers            *peers // set by resume
+	peers            *peers // decides which peers to work with; set by resume
 	prober           *prober
 	port             io.Closer     // the peer port; nil if the caller of Open supplies the connections
-	memberChangeLock chan struct{} // capacity 1: full while this leader changes the members
+	memberChangeLock chan struct{} // a mutex (capacity 1) that the leader holds while it changes the members
 
-	rejectedJoins      *quietlog.Refusals
-	reconfiguration    reconfiguration
-	joinStored         bool          // requestJoin has stored Config.Join; used only by resume and then joinCluster
-	joinFiltered       bool          // loadJoinAddresses has dropped addresses from Config.Join
-	lastAdmissionIndex uint64        // the highest admission index that this node has issued as leader; guarded by memberChangeLock
-	admissionIndex     atomic.Uint64 // the log index that this node must reach before it may stand for election, or 0
+	rejectedJoins        *quietlog.Refusals
+	reconfiguration      reconfiguration
+	joinAddressesStored  bool          // Config.Join is in the stable store; accessed only during startup, so it needs no lock
+	joinAddressesDropped bool          // Config.Join had addresses that an earlier join attempt did not use, and they are ignored
+	lastAdmissionIndex   uint64        // the highest admissionIndex that this leader has sent to a joining node; guarded by memberChangeLock
+	admissionIndex       atomic.Uint64 // the log index that this node must reach before it may stand for election, or 0
 
 	transferring atomic.Bool // a leadership transfer is in progress
 
@@ -66,22 +66,22 @@ type Node struct {
 	membersAtStart datadir.Members
 	appliedAtStart lineage.Point
 
-	incarnationRejected atomic.Bool // a member has rejected this node's incarnation, so a membership check is due
+	incarnationRejected atomic.Bool // a member has another data directory on record for this node, which triggers a membership check
 	recordRejectionOnce sync.Once   // several members may reject this node at once; recordRejectingMember records the first
 
 	// ctx is canceled when the node stops. tasks tracks the goroutines that exit with it.
 	ctx   context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
-	// runRaftTask tracks the goroutine of runRaft, which alone starts Raft and the leader's work. It exits before Raft is stopped.
+	// runRaftTask tracks the runRaft goroutine, the only one that starts Raft and the leader's work. shutdown waits for it before it stops Raft.
 	runRaftTask sync.WaitGroup
 }
 
 // raft returns the Raft instance, or nil until the node belongs to a cluster and has started Raft.
 func (n *Node) raft() *raft.Raft { return n.lifecycle.load().raft }
 
-// leadsOthers reports whether this node is the Raft leader of a cluster with at least two voters.
-func (n *Node) leadsOthers() bool {
+// isLeaderWithPeers reports whether this node is the Raft leader of a cluster with at least two voters.
+func (n *Node) isLeaderWithPeers() bool {
 	r := n.raft()
 	return r != nil && r.State() == raft.Leader && len(raftnet.Voters(r)) > 1
 }
@@ -97,8 +97,8 @@ func (n *Node) State() *fsm.State { return n.machine.State() }
 // History returns the recent changes that this node keeps for watches.
 func (n *Node) History() *fsm.History { return n.machine.History() }
 
-// formed reports whether this node's state machine lists this node, with its current incarnation, as a member.
-func (n *Node) formed() bool {
+// isRecordedMember reports whether this node's state machine lists this node, with its current data directory, as a member.
+func (n *Node) isRecordedMember() bool {
 	incarnation, recorded := n.machine.Incarnation(n.config.ID)
 	return recorded && incarnation == n.config.Incarnation // early log entries may name a former member with the same ID
 }
@@ -112,12 +112,11 @@ func (n *Node) servers() []raft.Server {
 	return r.GetConfiguration().Configuration().Servers
 }
 
-// inConfiguration reports whether a node is in Raft's latest configuration.
 func (n *Node) inConfiguration(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id })
 }
 
-// isVoter reports whether a node is a voter in Raft's latest configuration.
+// isVoter reports whether a node is a voter in Raft's latest configuration, which may be uncommitted.
 func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }

@@ -52,10 +52,10 @@ func TestSlowestVoterIsToldWhenItHasTheEntry(t *testing.T) {
 		for range 100 {
 			time.Sleep(probeAfter) // the cluster is quiet
 			began := time.Now()
-			result, err := leader.Propose(patient(t), create(began.String(), "value"))
+			result, err := leader.Propose(longContext(t), create(began.String(), "value"))
 			require.NoError(t, err)
 			require.Zero(t, time.Since(began), "two have it")
-			require.NoError(t, slow.WaitRevision(patient(t), result.Revision))
+			require.NoError(t, slow.WaitRevision(longContext(t), result.Revision))
 			require.LessOrEqual(t, time.Since(began), writing)
 		}
 		c.Close()

@@ -11,15 +11,13 @@ import (
 	"github.com/leasehold/leasehold/fsm/backup"
 )
 
-// This file has the operations on the data directory of a stopped node.
-
 var (
 	// ErrSound says that a data directory is healthy, and needs no repair.
 	ErrSound = datadir.ErrSound
 	// ErrDiffers says that this node's state is corrupt: a majority of the members has another state at the same log index. The cause is
 	// faulty memory, a faulty disk or a bug, and none of this node's responses can be trusted.
 	ErrDiffers = datadir.ErrDiffers
-	// ErrOtherCluster says that a data directory belongs to another cluster than the one that was asked.
+	// ErrOtherCluster says that a data directory does not belong to the cluster whose members were passed to Repair.BelongsTo.
 	ErrOtherCluster = datadir.ErrOtherCluster
 	// ErrNoCluster says that a data directory has no record of which cluster it belongs to.
 	ErrNoCluster = datadir.ErrNoCluster
@@ -29,8 +27,8 @@ var (
 // changes nothing. If a process uses the directory, inUse is true, and the snapshots and log are not checked.
 func Inspect(dir, id string) (inUse bool, err error) { return datadir.Inspect(dir, id) }
 
-// InUse reports whether a process has locked a data directory. It takes the locks for a moment only; a node that starts
-// at that moment tries again.
+// InUse reports whether a process has locked a data directory. It briefly takes the lock itself, which a starting node tolerates by
+// retrying.
 func InUse(dir string) (bool, error) { return datadir.InUse(dir) }
 
 // IncarnationOf returns the incarnation (the random ID) of a data directory that contains data.
@@ -40,18 +38,18 @@ func IncarnationOf(dir string) (string, error) { return datadir.IncarnationOf(di
 // than any that a client of the former cluster may have seen. The node must be the initial member with the lowest ID; the other members
 // start empty. The directory must be missing or empty, and is unchanged after an error.
 func Restore(dir, id string, initial map[string]string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
-	if err := checkFirstMember(id, initial); err != nil {
+	if err := checkIsBootstrapMember(id, initial); err != nil {
 		return err
 	}
 	return datadir.Restore(dir, origin{}.attachTo(state, revision), revision, manifest)
 }
 
-func checkFirstMember(id string, initial map[string]string) error {
+func checkIsBootstrapMember(id string, initial map[string]string) error {
 	if _, ok := initial[id]; !ok {
 		return fmt.Errorf("node %q is not among the initial members", id)
 	}
 	if lowest := lowestID(initial); id != lowest {
-		return fmt.Errorf("only %s forms the cluster, because it has the lowest ID: restore on that node, and start %s with an empty directory", lowest, id)
+		return fmt.Errorf("only %s forms the cluster, because it is the initial member with the lowest ID. Restore on %[1]s, and start %[2]s with an empty data directory", lowest, id)
 	}
 	return nil
 }
@@ -65,13 +63,13 @@ func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
 
 type repair = datadir.Repair
 
-// Repair is a stopped node's data directory, locked by this process. BeginRepair diagnoses it. Empty moves its contents aside, so that the
-// node rejoins the cluster as a new member at its next start. That is safe only after the cluster has removed the node, because the node
-// forgets votes and log acknowledgements on which the other members may rely.
+// Repair is the repair of a stopped node's data directory, which this process has locked. BeginRepair diagnoses the directory, and Empty
+// moves its contents aside, so that the node rejoins as a new member at its next start. That is safe only after the cluster has removed the
+// node, because the node forgets votes and log acknowledgements on which the other members may rely.
 type Repair struct{ *repair }
 
-// BeginRepair locks and diagnoses the existing data directory of node id. It changes no more than starting the node would. It fails with
-// ErrSound, if another process uses the directory, if the directory was prepared for another operation, or on a file system error.
+// BeginRepair locks and diagnoses the existing data directory of node id. It changes no more than starting the node would. It returns
+// ErrSound if no repair is needed. It also fails if the directory is in use or was prepared for another operation, and on file system errors.
 func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 	r, err := datadir.BeginRepair(dir, id, logger)
 	if err != nil {
@@ -80,20 +78,21 @@ func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 	return &Repair{r}, nil
 }
 
-// BelongsTo returns nil if the directory belongs to the cluster with these members: both must record the same incarnation for at least one
-// member, which may be the directory's own node. IDs alone prove nothing: many clusters have an n1. Errors: ErrOtherCluster, ErrNoCluster.
+// BelongsTo returns nil if the directory belongs to the cluster with these members: both must have the same data directory ID on record for
+// at least one member. Matching node IDs prove nothing, because many clusters have an n1. Errors: ErrOtherCluster, ErrNoCluster.
 func (r *Repair) BelongsTo(members []MemberStatus) error {
 	return r.repair.BelongsTo(incarnations(members))
 }
 
-// Empty moves the directory's contents to a new subdirectory, and returns its path ("" if there was nothing to move). At its next start,
-// the node joins through the addresses in join; with nonvoter, it is not promoted automatically. members are the cluster's members, by
-// which a later Repair recognizes the cluster. The cluster must already have removed the node. After an error, start over with BeginRepair.
-func (r *Repair) Empty(join []string, nonvoter bool, members []MemberStatus, now time.Time) (kept string, err error) {
+// Empty moves the directory's contents to a new subdirectory, and returns its path ("" if there was nothing to move). The cluster must
+// already have removed the node. After an error, start over with BeginRepair.
+//
+// At its next start the node joins through the addresses in join, and stays a non-voter if nonvoter is set. members is stored for BelongsTo.
+func (r *Repair) Empty(join []string, nonvoter bool, members []MemberStatus, now time.Time) (movedTo string, err error) {
 	return r.repair.Empty(join, nonvoter, incarnations(members), now)
 }
 
-// incarnations returns the incarnation of each member, or "" for one that has not joined yet.
+// incarnations maps each member's node ID to the random ID of its data directory, or to "" if the member has not joined yet.
 func incarnations(members []MemberStatus) datadir.Members {
 	known := make(datadir.Members)
 	for _, member := range members {

@@ -40,7 +40,7 @@ func overtakeOwnSnapshot(t *testing.T, closes int) {
 		slowID := fmt.Sprintf("node-%d", slow)
 		disk.of.Store(&slowID)
 		write := func(name string, size int) {
-			_, err := c.Node(leader).Propose(patient(t), create(name, strings.Repeat("x", size)))
+			_, err := c.Node(leader).Propose(longContext(t), create(name, strings.Repeat("x", size)))
 			require.NoError(t, err)
 		}
 		write("first", 64<<10)
@@ -64,16 +64,16 @@ func overtakeOwnSnapshot(t *testing.T, closes int) {
 		})
 		c.Heal()
 		time.AfterFunc(5*time.Second, func() { close(disk.finish) })
-		require.NoError(t, c.Node(slow).Barrier(patient(t)))
+		require.NoError(t, c.Node(slow).Barrier(longContext(t)))
 		c.Stop(third)
 		write("after", 1)
 		<-disk.finish
 		synctest.Wait()
 
-		_, err := c.Node(leader).TransferLeadership(patient(t), slowID)
+		_, err := c.Node(leader).TransferLeadership(longContext(t), slowID)
 		require.NoError(t, err)
 		c.Start(third)
-		require.NoError(t, c.Node(third).Barrier(patient(t)))
+		require.NoError(t, c.Node(third).Barrier(longContext(t)))
 		c.Close()
 	})
 }

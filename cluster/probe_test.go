@@ -77,7 +77,7 @@ func TestASlowFirstStartDoesNotReplaceAMajority(t *testing.T) {
 		v.awaitNotReady("c", "has a leader again")
 		networkOf(t).DelayConnections(0)
 		time.Sleep(10 * time.Second)
-		assert.True(t, v.has("a", "meanwhile") && v.has("b", "meanwhile"))
+		assert.True(t, v.hasObject("a", "meanwhile") && v.hasObject("b", "meanwhile"))
 	})
 }
 
@@ -99,8 +99,8 @@ func TestARecoveredNodeYieldsToAClusterThatReachesItSlowly(t *testing.T) {
 
 func TestTheFirstNodeWithoutItsVolumeWaitsForASlowCall(t *testing.T) {
 	withDelays(t, func(t *testing.T, delay time.Duration) {
-		v := newVillage(t, "a", "b", "c")
-		initial := v.alone()
+		v := newTLSCluster(t, "a", "b", "c")
+		initial := v.bootstrapSingleNode()
 		v.grow(initial)
 		v.close("a")
 		require.NoError(t, os.RemoveAll(v.dirs["a"]))
@@ -130,7 +130,7 @@ func TestACloneWithAnUnchangedAddressDoesNotTakeThePlaceOfABusyOriginal(t *testi
 		original.slowDown(delay)
 		clones.open("c", listenAt(t, "127.0.0.1:0"), addresses, func(c *cluster.Config) { c.Advertise = addresses["c"] })
 		clones.awaitNotReady("c", "the member is the one at "+addresses["c"])
-		assert.True(t, v.has("c", "production"))
+		assert.True(t, v.hasObject("c", "production"))
 	})
 }
 
@@ -141,7 +141,7 @@ func TestAMemberThatHasMovedIsAcceptedAlthoughItsFormerAddressIsSilent(t *testin
 		v.close("c")
 		silence(t, addresses["c"])
 		v.open("c", listenAt(t, "127.0.0.1:0"), addresses)
-		assert.True(t, v.has("c", "held"))
+		assert.True(t, v.hasObject("c", "held"))
 	})
 }
 
@@ -154,7 +154,7 @@ func TestAMemberThatCannotBeCalledIsAcceptedAsACandidate(t *testing.T) {
 		silence(t, addresses["c"])
 		v.reopen(addresses, "b")
 		v.open("c", listenAt(t, "127.0.0.1:0"), addresses, func(c *cluster.Config) { c.Advertise = addresses["c"] })
-		assert.True(t, v.has("c", "newer"))
+		assert.True(t, v.hasObject("c", "newer"))
 	})
 }
 

@@ -18,48 +18,50 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// A query is a single request and response on a dedicated connection. Unlike an RPC, it does not require membership, only a certificate
-// from the peer CA that names the sender's ID.
+// A query is a join request, membership check or probe: one request and response on a dedicated connection. Unlike an RPC, it does not
+// require membership, only a certificate from the peer CA that names the sender's ID.
 
-// purpose is what the sender of a query wants.
-type purpose int
+// queryPurpose is the type of a query.
+type queryPurpose int
 
 const (
-	toJoin            purpose = iota // to become a member
-	toCheckJoin                      // to check that the cluster accepts joins, without joining yet; see requestJoin
-	toCheckMembership                // to check whether the sender is still a member
-	toProbe                          // to get a description of the responding node
-	toRequestProbe                   // to report a log conflict, which the receiver should verify with a probe of its own
+	purposeJoin            queryPurpose = iota // to become a member
+	purposeCheckJoin                           // to check that the cluster accepts joins, without joining yet; see requestJoin
+	purposeCheckMembership                     // to check whether the sender is still a member
+	purposeProbe                               // to get a description of the responding node
+	purposeReportConflict                      // to report a log conflict, which the receiver should verify with a probe of its own
 )
 
-// purposeFlags is the wire format of a purpose. Versions up to v0.3.1 ignore Probe and CallBack, and up to v0.3.0 also Unbound.
+// purposeFlags encodes a queryPurpose on the wire; all false means a join. Versions up to v0.3.1 ignore Probe and CallBack, and up to v0.3.0 also Unbound.
 type purposeFlags struct {
-	Only     bool `json:"only,omitempty"`
-	Unbound  bool `json:"unbound,omitempty"`
-	Probe    bool `json:"probe,omitempty"`
-	CallBack bool `json:"callBack,omitempty"`
+	Only     bool `json:"only,omitempty"`     // only check the membership or probe; do not join
+	Unbound  bool `json:"unbound,omitempty"`  // dry run of a join: the sender has not persisted its join addresses yet
+	Probe    bool `json:"probe,omitempty"`    // the receiver should describe itself
+	CallBack bool `json:"callBack,omitempty"` // with Probe: the receiver should probe the sender in return
 }
 
-func (p purpose) flags() purposeFlags {
-	probe := p == toProbe || p == toRequestProbe
-	return purposeFlags{Only: probe || p == toCheckMembership, Unbound: p == toCheckJoin, Probe: probe, CallBack: p == toRequestProbe}
+func (p queryPurpose) flags() purposeFlags {
+	isProbe := p == purposeProbe || p == purposeReportConflict
+	return purposeFlags{Only: isProbe || p == purposeCheckMembership, Unbound: p == purposeCheckJoin, Probe: isProbe, CallBack: p == purposeReportConflict}
 }
 
-func (f purposeFlags) purpose() purpose {
+func (f purposeFlags) purpose() queryPurpose {
 	switch {
 	case f.Probe && f.CallBack:
-		return toRequestProbe
+		return purposeReportConflict
 	case f.Probe:
-		return toProbe
+		return purposeProbe
 	case f.Only:
-		return toCheckMembership
+		return purposeCheckMembership
 	case f.Unbound:
-		return toCheckJoin
+		return purposeCheckJoin
 	}
-	return toJoin
+	return purposeJoin
 }
 
-func (f purposeFlags) isJoin() bool { return f.purpose() == toJoin || f.purpose() == toCheckJoin }
+func (f purposeFlags) isJoin() bool {
+	return f.purpose() == purposeJoin || f.purpose() == purposeCheckJoin
+}
 
 // query is the request of a join, membership check or probe. Unless stated otherwise, its fields describe the sender.
 type query struct {
@@ -71,11 +73,11 @@ type query struct {
 	Nonvoter    bool   `json:"nonvoter,omitempty"`
 	purposeFlags
 
-	// Versions up to v0.3.1 ignore the rest.
+	// Versions up to v0.3.1 ignore the fields below.
 	Cluster   string        `json:"cluster,omitempty"`
 	Committed lineage.Point `json:"committed,omitzero"`
 	Peer      string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects the receiver to have
-	Directory string        `json:"directory,omitempty"` // in a probe: the incarnation that the sender expects the receiver to have
+	Directory string        `json:"directory,omitempty"` // in a probe: the data directory ID that the sender expects the receiver to have
 	Led       bool          `json:"led,omitempty"`       // the sender has a leader and may serve; not sent up to v0.4.0
 }
 
@@ -86,10 +88,10 @@ func (q query) introduction() peerport.Introduction {
 // response is the response to a query.
 type response struct {
 	ID          string            `json:"id"`                    // the responder's node ID
-	Incarnation string            `json:"incarnation,omitempty"` // the responder's incarnation
+	Incarnation string            `json:"incarnation,omitempty"` // the ID of the responder's data directory
 	Revision    uint64            `json:"revision,omitempty"`    // the responder's current revision; versions up to v0.3.1 need it
 	Addresses   map[string]string `json:"addresses,omitempty"`   // after a successful join: the members' peer addresses
-	Admission   uint64            `json:"admission,omitempty"`   // admission index (see admission.go); 0 for a voter, and up to v0.3.0
+	Admission   uint64            `json:"admission,omitempty"`   // after a join: the log index to reach before campaigning; 0 for a voter, and up to v0.3.0
 	Refusal     string            `json:"refusal,omitempty"`     // the error message, if the query was rejected
 	Code        string            `json:"code,omitempty"`        // the error's key in errorsByCode, if it has one
 
@@ -98,20 +100,20 @@ type response struct {
 	Process   string           `json:"process,omitempty"`
 	Address   string           `json:"address,omitempty"`
 	Committed lineage.Point    `json:"committed,omitzero"`
-	Relation  lineage.Relation `json:"relation,omitempty"` // how its committed log relates to the sender's
-	Voters    []string         `json:"voters,omitempty"`   // its voters as ID/INCARNATION; empty if it knows no leader
+	Relation  lineage.Relation `json:"relation,omitempty"` // whether the responder's committed log matches or conflicts with the sender's
+	Voters    []string         `json:"voters,omitempty"`   // the Raft addresses of the responder's voters; empty if it knows no leader
 
-	// Versions up to v0.4.0 do not send the rest.
+	// Versions up to v0.4.0 do not send the fields below.
 	LogEnd     lineage.Point `json:"logEnd,omitzero"`
-	Since      uint64        `json:"since,omitempty"` // Since, Replaces and Started are those of its trust.Generation
+	Since      uint64        `json:"since,omitempty"` // Since, Replaces and Started describe the restore or recovery that created the cluster, if any
 	Replaces   []string      `json:"replaces,omitempty"`
 	Started    int64         `json:"started,omitempty"`
-	ReplacedBy string        `json:"replacedBy,omitempty"`
-	Reverted   bool          `json:"reverted,omitempty"` // see Status.Reverted
-	Suspends   bool          `json:"suspends,omitempty"` // it suspends serving if another cluster claims it (trust.Suspend)
-	Revoked    string        `json:"revoked,omitempty"`  // why it rejects the sender's certificate as revoked
+	ReplacedBy string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
+	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader
+	Suspends   bool          `json:"suspends,omitempty"`   // the responder bootstrapped alone, and stops serving if another cluster lists it as a member
+	Revoked    string        `json:"revoked,omitempty"`    // set if the responder considers the sender's certificate revoked: the reason
 
-	// untrusted is the response of a node whose certificate is revoked. All other fields are then empty, as if it had not responded.
+	// untrusted has the actual response if the responder's certificate is revoked. All other fields are then empty, as if it had not responded.
 	untrusted *response
 }
 
@@ -122,29 +124,31 @@ func (r response) generation() trust.Generation {
 // hasLeader reports whether the responder knows a leader, and its cluster has not been replaced.
 func (r response) hasLeader() bool { return len(r.Voters) > 0 && r.ReplacedBy == "" }
 
-// rejection returns the error for a response in which Revoked is set.
-func (r response) rejection() error { return fmt.Errorf("%s rejects this node: %s", r.ID, r.Revoked) }
+// revocationErr returns the error for a response that says that this node's certificate is revoked.
+func (r response) revocationErr() error {
+	return fmt.Errorf("%s rejects this node: %s", r.ID, r.Revoked)
+}
 
-func (n *Node) newQuery(to purpose) query {
+func (n *Node) newQuery(to queryPurpose) query {
 	return query{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise, purposeFlags: to.flags(),
-		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.peers.clusterID(), Committed: n.fullHistory().Tip(),
+		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.peers.clusterID(), Committed: n.fullCommittedLog().Tip(),
 		Led: !n.leaderless() && n.peers.Replaced() == nil,
 	}
 }
 
 // sendQuery sends req to the node at address. The response identifies that node even if the error is a rejection.
 func (n *Node) sendQuery(ctx context.Context, address string, req query) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
+	ctx, cancel := context.WithTimeout(ctx, n.overridable("joinTimeout", queryTimeout, queryTimeout/10))
 	defer cancel()
-	resp, err := req.send(ctx, n.config.JoinDial, n.config.revoked, address)
+	resp, err := req.send(ctx, n.config.JoinDial, n.config.checkNotRevoked, address)
 	if resp.Revoked != "" {
-		n.peers.Obstacle.Set(resp.rejection())
+		n.peers.Obstacle.Set(resp.revocationErr())
 	}
 	return resp, err
 }
 
-func (q query) send(ctx context.Context, dial func(context.Context, string) (net.Conn, error), revoked func(net.Conn) error, address string) (resp response, err error) {
+func (q query) send(ctx context.Context, dial func(context.Context, string) (net.Conn, error), checkNotRevoked func(net.Conn) error, address string) (resp response, err error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
 		return resp, err
@@ -161,14 +165,14 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 	if err := json.Unmarshal(reply, &resp); err != nil {
 		return response{}, err
 	}
-	if proven := provenNames(conn); proven != nil && !slices.Contains(proven, resp.ID) {
-		return response{}, fmt.Errorf("%w: %v, not %s", peerport.ErrWrongPeer, proven, resp.ID)
+	if certNames := authenticatedNames(conn); certNames != nil && !slices.Contains(certNames, resp.ID) {
+		return response{}, fmt.Errorf("%w: %v, not %s", peerport.ErrWrongPeer, certNames, resp.ID)
 	}
-	if err := revoked(conn); err != nil {
+	if err := checkNotRevoked(conn); err != nil {
 		return response{untrusted: new(resp)}, err
 	}
 	if resp.Process == "" && strings.Contains(resp.Refusal, "not applied") {
-		resp.Code = "" // versions up to v0.3.1 set a code even if only their own call to the leader failed
+		resp.Code = "" // versions up to v0.3.1 wrongly set a code when they merely failed to reach the leader
 	}
 	if resp.Refusal != "" {
 		return resp, rejectionError{resp.ID + " says: " + resp.Refusal, errorsByCode[resp.Code]}
@@ -176,10 +180,10 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 	return resp, nil
 }
 
-// provenNames returns the node IDs in the remote node's certificate, or nil if the connection is not authenticated.
-func provenNames(conn net.Conn) []string {
-	if proof, ok := conn.(interface{ PeerNames() []string }); ok {
-		return proof.PeerNames()
+// authenticatedNames returns the node IDs in the remote node's certificate, or nil if the connection is not authenticated.
+func authenticatedNames(conn net.Conn) []string {
+	if authenticated, ok := conn.(interface{ PeerNames() []string }); ok {
+		return authenticated.PeerNames()
 	}
 	return nil
 }
@@ -194,7 +198,7 @@ func (n *Node) acceptQueries() {
 			return
 		}
 		slots := validSlots
-		if n.config.revoked(conn) != nil { // revoked nodes must not use up the slots of valid ones
+		if n.config.checkNotRevoked(conn) != nil { // a separate concurrency limit, so that revoked nodes cannot crowd out valid ones
 			slots = revokedSlots
 		}
 		select {
@@ -206,7 +210,7 @@ func (n *Node) acceptQueries() {
 		n.tasks.Go(func() {
 			defer func() { <-slots }()
 			defer conn.Close()
-			ctx, cancel := context.WithTimeout(n.ctx, n.varied("joinTimeout", joinTimeout, joinTimeout/10))
+			ctx, cancel := context.WithTimeout(n.ctx, n.overridable("joinTimeout", queryTimeout, queryTimeout/10))
 			defer cancel()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 			if err := n.serveQuery(ctx, conn); err != nil && n.ctx.Err() == nil {
@@ -225,8 +229,8 @@ func (n *Node) serveQuery(ctx context.Context, conn net.Conn) error {
 	if err := json.Unmarshal(payload, &req); err != nil {
 		return err
 	}
-	revoked := n.config.revoked(conn)
-	resp, err := n.handleQuery(ctx, conn, req, revoked)
+	revokedErr := n.config.checkNotRevoked(conn)
+	resp, err := n.handleQuery(ctx, conn, req, revokedErr)
 	if err == nil && req.isJoin() {
 		n.reportJoin(conn, req.ID, nil)
 	}
@@ -238,55 +242,55 @@ func (n *Node) serveQuery(ctx context.Context, conn net.Conn) error {
 			}
 		}
 	}
-	if revoked != nil {
-		resp.Revoked = revoked.Error()
+	if revokedErr != nil {
+		resp.Revoked = revokedErr.Error()
 	}
 	resp.ID, resp.Incarnation, resp.Revision = n.config.ID, n.config.Incarnation, n.State().Revision()
-	resp.Cluster, resp.Process, resp.Address, resp.Voters = n.peers.clusterID(), n.peers.process, n.config.Advertise, n.votersIfLeaderKnown()
-	history := n.fullHistory()
+	resp.Cluster, resp.Process, resp.Address, resp.Voters = n.peers.clusterID(), n.peers.processID, n.config.Advertise, n.votersIfLeaderKnown()
+	history := n.fullCommittedLog()
 	resp.Committed, resp.Relation = history.Tip(), history.Compare(req.Committed)
-	own := n.peers.generation()
-	resp.Since, resp.Replaces, resp.Started = own.Since, own.Replaces, own.Started
-	resp.ReplacedBy, resp.Suspends = n.peers.Record().ReplacedBy, n.peers.claim().Reaction() == trust.Suspend
+	ownGeneration := n.peers.generation()
+	resp.Since, resp.Replaces, resp.Started = ownGeneration.Since, ownGeneration.Replaces, ownGeneration.Started
+	resp.ReplacedBy, resp.Suspends = n.peers.Record().ReplacedBy, n.peers.bootstrapFacts().Reaction() == trust.Suspend
 	resp.LogEnd, resp.Reverted = n.peers.reportedLogEnd()
 	return rpc.WriteHello(conn, encodeJSON(resp))
 }
 
-func (n *Node) handleQuery(ctx context.Context, conn net.Conn, req query, revoked error) (response, error) {
-	proven, purpose := provenNames(conn), req.purpose()
+func (n *Node) handleQuery(ctx context.Context, conn net.Conn, req query, revokedErr error) (response, error) {
+	certNames, purpose := authenticatedNames(conn), req.purpose()
 	switch {
 	case req.Version != helloVersion:
 		return response{}, fmt.Errorf("unsupported protocol version %d", req.Version)
 	case req.ID == "" || req.Incarnation == "":
-		return response{}, errors.New("the request has no node ID or no incarnation")
-	case proven != nil && !slices.Contains(proven, req.ID):
-		return response{}, fmt.Errorf("the certificate names %v, not %s", proven, req.ID)
-	case revoked != nil && req.isJoin():
-		n.reportJoin(conn, req.ID, revoked)
-		return response{}, revoked
-	case revoked != nil && purpose != toCheckMembership: // a revoked node's probe gets a response, but has no effect
+		return response{}, errors.New("invalid request: the node ID or the data directory ID is missing")
+	case certNames != nil && !slices.Contains(certNames, req.ID):
+		return response{}, fmt.Errorf("the peer certificate is for %v, but the request is from node %s", certNames, req.ID)
+	case revokedErr != nil && req.isJoin():
+		n.reportJoin(conn, req.ID, revokedErr)
+		return response{}, revokedErr
+	case revokedErr != nil && purpose != purposeCheckMembership: // a revoked node's probe gets a response, but has no effect
 		return response{}, nil
-	case purpose == toProbe, purpose == toRequestProbe:
+	case purpose == purposeProbe, purpose == purposeReportConflict:
 		n.peers.recordClaimFromProbe(req)
 		n.prober.handleProbe(ctx, req)
 		return response{}, nil
-	case n.peers.otherCluster(req.ID, req.introduction()):
+	case n.peers.isInOtherCluster(req.ID, req.introduction()):
 		return response{}, trust.ErrOtherCluster
-	case n.peers.suspended() != nil:
-		return response{}, n.peers.suspended()
-	case purpose != toCheckMembership && !n.formed() && n.bootstrapRecord.known()[req.ID] == req.Incarnation:
+	case n.peers.checkMayServe() != nil:
+		return response{}, n.peers.checkMayServe()
+	case purpose != purposeCheckMembership && !n.isRecordedMember() && n.bootstrapRecord.known()[req.ID] == req.Incarnation:
 		// This node bootstrapped the cluster with the sender as a member, and may need the sender's vote before any leader can handle the join.
 		return response{Addresses: n.addresses.known()}, nil
-	case purpose == toCheckMembership && n.lifecycle.load().phase == restoring:
+	case purpose == purposeCheckMembership && n.lifecycle.load().phase == restoring:
 		return response{}, fmt.Errorf("a restore is in progress on this node, and node %s has data of the former cluster: %w", req.ID, errFormerClusterData)
-	case !n.formed():
-		return response{}, errors.New("this node is not part of a cluster yet, or has not caught up with it (to form a new one, all its members need --initial-cluster)")
-	case purpose == toCheckMembership:
+	case !n.isRecordedMember():
+		return response{}, errors.New("this node is not part of a cluster yet, or has not caught up with it (to form a new cluster, start all its members with --initial-cluster)")
+	case purpose == purposeCheckMembership:
 		return response{}, n.checkMembership(ctx, req)
-	case purpose == toCheckJoin:
+	case purpose == purposeCheckJoin:
 		return response{}, errJoinNotStored
 	}
-	resp, err := n.requestMembers(ctx, memberRequest{
+	resp, err := n.retryMemberRequest(ctx, memberRequest{
 		Op: memberJoin, ID: req.ID, Address: req.Address, Incarnation: req.Incarnation,
 		Level: req.Level, Nonvoter: req.Nonvoter,
 	})

@@ -15,7 +15,7 @@ import (
 // Barrier returns once State contains every change that any node acknowledged before the call. Errors: ErrUnavailable, ErrClosed.
 func (n *Node) Barrier(ctx context.Context) error {
 	for {
-		if err := n.peers.suspended(); err != nil {
+		if err := n.peers.checkMayServe(); err != nil {
 			return err
 		}
 		_, changed := n.leaders.View()
@@ -50,14 +50,14 @@ func (n *Node) runBarrier() (uint64, error) {
 	current, changed := n.leaders.View()
 	callCtx, cancelCall := context.WithCancel(ctx)
 	defer cancelCall()
-	go func() { // a deposed leader may never respond
+	go func() { // cancel the RPC if the leader changes, because a deposed leader may never respond
 		select {
 		case <-changed:
 			cancelCall()
 		case <-callCtx.Done():
 		}
 	}()
-	applied := n.history().End.Index
+	applied := n.committedLog().End.Index
 	index, err := n.readIndex(callCtx, current.Leader)
 	if err != nil {
 		return 0, err
@@ -80,7 +80,7 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 	case "":
 		return 0, errNoLeader
 	case n.config.ID:
-		round := n.readRounds.join(nil)
+		round := n.readIndexRounds.join(nil)
 		select {
 		case <-round.done:
 			return round.index, round.err
@@ -93,19 +93,19 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 	return n.client.readIndex(ctx, leader)
 }
 
-// runReadRound confirms this node's leadership and returns a read index. Linearizability depends on the order of the steps:
+// runReadIndexRound confirms this node's leadership and returns a read index. Linearizability depends on the order of the steps:
 //
-//   - This leader has applied its OpReady command of term T, so it has applied everything that earlier leaders
+//   - This leader has applied its no-op (OpReady) of term T, so it has applied everything that earlier leaders
 //     acknowledged. Whatever is acknowledged in T has an index at or below the commit index.
-//   - Then the round reads the clock, the commit index and the members. It uses the commit index and not the
+//   - Then it reads the clock, the commit index and the members. It uses the commit index and not the
 //     applied index: a follower may have applied, and returned to clients, an entry that this leader has yet to
 //     apply.
 //   - Then a majority of voters must have responded successfully, in T, to requests sent after that time. So no
 //     majority had left T at that time, and no other leader had acknowledged a change that this leader does not know.
 //     raft.VerifyLeader also counts responses to earlier requests, which proves nothing.
-//   - This node counts itself, so the round checks last that it still leads T. Otherwise it would overlook its own vote
+//   - This node counts itself, so it checks last that it still leads T. Otherwise it would overlook its own vote
 //     for another leader.
-func (n *Node) runReadRound() (uint64, error) {
+func (n *Node) runReadIndexRound() (uint64, error) {
 	term := n.lifecycle.load().term
 	if seeded.ReadBeforeNoop && term == nil && n.hasBeenElected() {
 		return n.raft().CommitIndex(), nil
@@ -113,7 +113,7 @@ func (n *Node) runReadRound() (uint64, error) {
 	if term == nil {
 		return 0, errNotLeader
 	}
-	if err := n.peers.suspended(); err != nil {
+	if err := n.peers.checkMayServe(); err != nil {
 		return 0, err
 	}
 	r := n.raft()
@@ -172,7 +172,7 @@ type sharedRun struct {
 	err       error
 }
 
-// join returns a run that starts after the call. callback, unless nil, is called with the result of that run.
+// join subscribes to the next run, which starts after this call. callback, unless nil, is called with the result of that run.
 func (g *coalescer) join(callback func(index uint64, err error)) *sharedRun {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,19 +13,19 @@ import (
 
 var errNoContact = fmt.Errorf("no recent contact with a majority: %w", ErrUnavailable)
 
-// readiness tracks whether this node should get clients: whether it has recently reached a majority, and its disk keeps up.
+// readiness tracks whether this node should receive client requests: it must have recently reached a majority, and its disk must not be slow.
 type readiness struct {
 	timing Timing
 	logger hclog.Logger
-	wake   chan struct{} // capacity 1: run the next barrier now
+	wake   chan struct{} // capacity 1: triggers the next readiness check (a read barrier) at once
 
-	mu          sync.Mutex // guards what follows
-	lastSuccess time.Time  // when the last barrier succeeded
-	readyUntil  time.Time  // ready until then, if no further barrier succeeds
-	reason      error      // why the last barrier failed, nil if it succeeded
-	slowDiskErr error      // set while a slow disk keeps this node unready
-	serving     chan struct{}
-	servingOpen bool // serving has not been closed
+	mu          sync.Mutex    // guards what follows
+	lastSuccess time.Time     // when a read barrier last succeeded
+	readyUntil  time.Time     // when readiness expires, unless another read barrier succeeds
+	reason      error         // why the last read barrier failed, nil if it succeeded
+	slowDiskErr error         // set while a slow disk keeps this node unready
+	serving     chan struct{} // closed when watches must close; replaced by an open channel once the node recovers
+	servingOpen bool          // the serving channel has not been closed
 	stopped     bool
 }
 
@@ -38,7 +38,7 @@ func newReadiness(timing Timing, logger hclog.Logger) *readiness {
 // Ready returns nil while this node should get clients, and otherwise the reason. A node is not ready once it has had no leader for
 // Timing.ReadyFor, once a read barrier is overdue by that long, or while its disk hangs or is much slower than those of a majority.
 func (n *Node) Ready() error {
-	if err := cmp.Or(n.watchdog.Ready(), n.peers.suspended()); err != nil {
+	if err := cmp.Or(n.watchdog.Ready(), n.peers.checkMayServe()); err != nil {
 		return err
 	}
 	r := n.readiness
@@ -56,7 +56,7 @@ func (n *Node) Ready() error {
 }
 
 // Serving returns a channel that is closed when watches must close: once no read barrier has succeeded for Timing.WatchFor, or the node
-// stops. This happens later than Ready starts to fail, so that watches survive a long election.
+// stops. Ready fails sooner, but watches stay open so that they survive a long election.
 func (n *Node) Serving() <-chan struct{} {
 	n.readiness.mu.Lock()
 	defer n.readiness.mu.Unlock()
@@ -72,10 +72,10 @@ const (
 func (r *readiness) run(ctx context.Context, barrier func(context.Context) error) {
 	lastLogged, started := "", time.Now()
 	for {
-		attempt, cancel := context.WithTimeout(ctx, r.timing.Call)
-		err := barrier(attempt)
+		attemptCtx, cancel := context.WithTimeout(ctx, r.timing.Call)
+		err := barrier(attemptCtx)
 		cancel()
-		next := r.timing.ReadyEvery
+		delay := r.timing.ReadyEvery
 		if err == nil {
 			r.recordSuccess()
 			if lastLogged != readyMessage {
@@ -88,13 +88,13 @@ func (r *readiness) run(ctx context.Context, barrier func(context.Context) error
 				lastLogged = notReadyMessage
 				r.logger.Warn(lastLogged, "error", err)
 			}
-			next /= 10
+			delay /= 10
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.wake:
-		case <-time.After(next):
+		case <-time.After(delay):
 		}
 	}
 }
@@ -112,8 +112,8 @@ func (r *readiness) recordSuccess() {
 	}
 }
 
-// recordFailure records why the last barrier failed, and closes the watches after Timing.WatchFor without a success. It reports whether the
-// node's readiness has expired.
+// recordFailure records why the node cannot serve, and closes the watches after Timing.WatchFor without a successful read barrier. It
+// reports whether the node's readiness has expired.
 func (r *readiness) recordFailure(reason error) (expired bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,10 +126,10 @@ func (r *readiness) recordFailure(reason error) (expired bool) {
 
 // leaderLost records that this node has no leader, and last had contact with a majority at the given time. It triggers a barrier at once,
 // so that the node becomes ready as soon as there is a new leader.
-func (r *readiness) leaderLost(contact time.Time) {
+func (r *readiness) leaderLost(lastContact time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if end := contact.Add(r.timing.ReadyFor); end.Before(r.readyUntil) {
+	if end := lastContact.Add(r.timing.ReadyFor); end.Before(r.readyUntil) {
 		r.readyUntil = end
 	}
 	signal(r.wake)
@@ -148,7 +148,7 @@ func (r *readiness) setSlowDisk(reason error) {
 	r.slowDiskErr = reason
 }
 
-// stop makes this node permanently unready.
+// stop makes this node permanently unready, and closes its watches.
 func (r *readiness) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -156,7 +156,7 @@ func (r *readiness) stop() {
 	r.closeWatches()
 }
 
-// closeWatches closes serving. The caller holds the lock.
+// closeWatches closes the channel that Serving returns, which terminates all watches. The caller holds the lock.
 func (r *readiness) closeWatches() {
 	if r.servingOpen {
 		r.servingOpen = false

@@ -43,7 +43,7 @@ func TestAllNodesStayReadyThroughATransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Memory: true})
 		c.WaitReady()
-		_, err := c.Node(1).TransferLeadership(patient(t), "")
+		_, err := c.Node(1).TransferLeadership(longContext(t), "")
 		require.NoError(t, err)
 		for range 500 {
 			for _, node := range c.Nodes() {

@@ -75,10 +75,10 @@ func TestAStoredDrillRemainsOneUntilItTakesItsOriginalsAddress(t *testing.T) {
 	require.NoError(t, err)
 	var o origin
 	require.NoError(t, json.Unmarshal(stored, &o))
-	assert.True(t, o.isDrill("clone3:7543", "clone1:7543"))
-	assert.False(t, o.isDrill("host3:7543"))
+	assert.True(t, o.isTestRecovery("clone3:7543", "clone1:7543"))
+	assert.False(t, o.isTestRecovery("host3:7543"))
 	o.First = "host3:7543"
-	assert.False(t, o.isDrill("host4:7543"), "it has moved after taking that address")
+	assert.False(t, o.isTestRecovery("host4:7543"), "it has moved after taking that address")
 }
 
 func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
@@ -95,7 +95,7 @@ func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
 		"unidentified":   {response{Cluster: "new", Replaces: []string{"?"}, Voters: led}, ""},
 	} {
 		survey := memberSurvey{sameID: []surveyResponse{{response: c.found, address: "host"}}}
-		assert.Equal(t, c.want, survey.findOriginal([]string{"old", "?"}), name)
+		assert.Equal(t, c.want, survey.findOriginalNode([]string{"old", "?"}), name)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
 			}
 			return s
 		}
-		assert.Equal(t, c.rejoin, survey(true).joinable(dir.Contents) != nil, name)
+		assert.Equal(t, c.rejoin, survey(true).joinableNodes(dir.Contents) != nil, name)
 		working, err := survey(false).oldClusterNodes("c", dir)
 		require.NoError(t, err, name)
 		assert.Equal(t, c.abandon, working != nil, name)

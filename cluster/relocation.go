@@ -10,23 +10,24 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// decidePlacement decides which member addresses the node uses, depending on whether it was moved or copied (see package placement). It
-// stores the result.
-func (a *addresses) decidePlacement(ctx context.Context, hasData bool) error {
+// detectRelocation checks whether the node starts at a new address, and if so, whether its data directory was moved there or copied from a
+// node that still runs. A copy, or a node that moved together with other members, drops the stored peer addresses so that it cannot disturb
+// the original cluster. The result is persisted.
+func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 	n := a.node.Load()
 	start := placement.Start{ID: n.config.ID, Advertise: n.config.Advertise, HasData: hasData, Given: a.initial, Stored: a.stored}
 	if err := loadJSON(n.stores.Stable, raftstore.KeyPlacement, &start.Last); err != nil {
 		return err
 	}
-	var original string
-	if start.NeedsProbe() { // this also delays a node that has merely moved, if its former address drops packets or still leads to it
-		n.logger.Info("the node has a new address: checking whether it still runs at the former one", "former", start.Former())
-		_, original = n.prober.locate(ctx, n.config.ID, n.config.Incarnation, []string{start.Former()}, n.newQuery(toProbe))
+	var originalAddress string
+	if start.NeedsProbe() { // can delay the startup by probeTimeout, if the former address drops packets or leads back to this node
+		n.logger.Info("the node has a new address: checking that no other instance of it runs at the former address", "former", start.Former())
+		_, originalAddress = n.prober.locate(ctx, n.config.ID, n.config.Incarnation, []string{start.Former()}, n.newQuery(purposeProbe))
 		if err := ctx.Err(); err != nil { // an interrupted probe proves nothing
 			return err
 		}
 	}
-	decision, err := start.Decide(original != "")
+	decision, err := start.Decide(originalAddress != "")
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (a *addresses) decidePlacement(ctx context.Context, hasData bool) error {
 	if err := a.checkNotCopy(); err != nil {
 		n.logger.Warn("not connecting to the original cluster", "reason", err)
 	}
-	// Store the addresses before the record, so that a restart after a crash in between reaches the same decision.
+	// Store the addresses before the decision, so that a node that crashes in between makes the same decision again.
 	if err := a.store(n.stores.Stable, decision.Stored); err != nil || reflect.DeepEqual(decision.Record, start.Last) {
 		return err
 	}
@@ -49,7 +50,7 @@ func (a *addresses) checkNotCopy() error {
 	if a.placement.State() != placement.Copy {
 		return nil
 	}
-	return fmt.Errorf("the data directory is a copy of a node that was running at %s, so this node connects only to new addresses in --initial-cluster", a.placement.Original)
+	return fmt.Errorf("the data directory is a copy of a node that was running at %s. To protect the original cluster, this node connects only to members that have a new address in --initial-cluster", a.placement.Original)
 }
 
 // checkMembersFound returns an error if this node has moved and dropped the members' former addresses, and has not reached any member since.
@@ -59,5 +60,5 @@ func (a *addresses) checkMembersFound() error {
 	if a.placement.State() == placement.Settled || len(a.advertised) > 0 {
 		return nil
 	}
-	return errors.New("no member responds. This node's address has changed, so it ignores the members' former addresses: --initial-cluster must list their current addresses")
+	return errors.New("no member responds. This node's address has changed, so it ignores the other members' former addresses. The flag --initial-cluster must list their current addresses")
 }

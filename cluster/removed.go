@@ -11,28 +11,28 @@ import (
 )
 
 const (
-	// removalEvery is how often a node checks whether it may have been removed.
-	removalEvery = 500 * time.Millisecond
-	// removalAfter is how long a node without a leader waits before it asks the other members whether it was removed, and between such checks.
-	removalAfter = 3 * time.Second
+	// removalCheckInterval is how often a node checks whether it may have been removed.
+	removalCheckInterval = 500 * time.Millisecond
+	// leaderlessTimeout is how long a node without a leader waits before it asks the other members whether it was removed, and between such checks.
+	leaderlessTimeout = 3 * time.Second
 )
 
-// Removed returns a channel that is closed once the cluster has confirmed that this node is no longer a member. From
-// then on the node serves nothing and should be closed. RemovedBy returns the reason.
+// Removed returns a channel that is closed once the cluster has confirmed that this node is no longer a member. From then on the node
+// serves nothing and should be closed. RemovedBy returns the reason.
 func (n *Node) Removed() <-chan struct{} { return n.lifecycle.removed }
 
-// RemovedBy returns why Removed is closed: an error that wraps ErrNotMember, or ErrWiped if the cluster now knows this
-// node's ID with another data directory. Before that it returns nil.
-func (n *Node) RemovedBy() error { return n.lifecycle.load().removedBy }
+// RemovedBy returns nil until the Removed channel is closed, and then the reason: an error that wraps ErrNotMember, or ErrWiped if a node
+// with another data directory has taken this node's ID.
+func (n *Node) RemovedBy() error { return n.lifecycle.load().removalReason }
 
 // watchMembership asks the other members whether this node is still a member, whenever it may have been removed: it is missing from Raft's
-// latest configuration, a member has rejected its incarnation, or it has had no leader for removalAfter. It runs until ctx is done. A node
+// latest configuration, a member has rejected its data directory, or it has had no leader for leaderlessTimeout. It runs until ctx is done. A node
 // that was partitioned during its removal has no other way to find out.
 func (n *Node) watchMembership(ctx context.Context) {
-	ticker := time.NewTicker(n.varied("removalEvery", removalEvery, removalEvery/4))
+	ticker := time.NewTicker(n.overridable("removalEvery", removalCheckInterval, removalCheckInterval/4))
 	defer ticker.Stop()
 	waitingSince := time.Now() // when a leader was last known, or the members were last asked
-	timeout := n.varied("removalAfter", removalAfter, removalAfter/10)
+	timeout := n.overridable("removalAfter", leaderlessTimeout, leaderlessTimeout/10)
 	warned := false
 	for {
 		select {
@@ -63,15 +63,15 @@ func (n *Node) watchMembership(ctx context.Context) {
 	}
 }
 
-// leaderless reports whether this node may have no leader. It is always true before the admission index is reached, because the election
+// leaderless reports whether this node may have no leader. It is always true while the node catches up after a join, because its election
 // timeout is then infinite, and Raft would not notice a lost leader.
 func (n *Node) leaderless() bool {
 	current, _ := n.leaders.View()
 	return current.Leader == "" || n.admissionIndex.Load() != 0
 }
 
-// askWhetherMember returns ErrNotMember or ErrWiped if a quorum of this node's cluster confirms it. If it gets no trusted response, but a
-// member is about to bootstrap from a restored state, it returns errFormerClusterData. Otherwise it returns nil.
+// askWhetherMember asks the other members whether this node still belongs to the cluster. It returns ErrNotMember or ErrWiped only if a
+// quorum confirms that, errFormerClusterData if there is no such verdict but a member is starting from restored data, and otherwise nil.
 func (n *Node) askWhetherMember(ctx context.Context) error {
 	if n.config.JoinDial == nil {
 		return nil
@@ -79,14 +79,14 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 	var addresses []string
 	for id := range n.addresses.known() {
 		if id != n.config.ID {
-			addresses = append(addresses, n.addresses.of(id)...)
+			addresses = append(addresses, n.addresses.resolve(id)...)
 		}
 	}
-	req := n.newQuery(toCheckMembership)
+	req := n.newQuery(purposeCheckMembership)
 	var restoreErr error
 	for _, address := range distinct(addresses...) {
-		attempt, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
-		resp, err := n.sendQuery(attempt, address, req)
+		attemptCtx, cancel := context.WithTimeout(ctx, n.overridable("stillMemberTimeout", membershipCheckTimeout, membershipCheckTimeout/4))
+		resp, err := n.sendQuery(attemptCtx, address, req)
 		cancel()
 		switch {
 		case errors.Is(err, errFormerClusterData):
@@ -103,8 +103,8 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 	return restoreErr
 }
 
-// trustsMembershipResponse reports whether resp is based on committed state of this node's cluster that is at least as new as the index
-// applied. The responder has passed a read barrier (see checkMembership). A node without data trusts whichever cluster its flags name.
+// trustsMembershipResponse reports whether the response to a membership check is reliable: the responder belongs to this node's cluster,
+// and has committed the log at least up to the index applied. A node without data trusts any responder.
 func (n *Node) trustsMembershipResponse(resp response, applied uint64) bool {
 	switch {
 	case n.raft() == nil:
@@ -117,13 +117,13 @@ func (n *Node) trustsMembershipResponse(resp response, applied uint64) bool {
 	case resp.Process == "": // versions up to v0.3.1 do not report their committed log
 		return resp.Revision >= n.State().Revision()
 	}
-	return !n.peers.compareHistory(resp) && resp.Committed.Index >= max(applied, n.admissionIndex.Load())
+	return !n.peers.compareCommittedLogs(resp) && resp.Committed.Index >= max(applied, n.admissionIndex.Load())
 }
 
 // checkMembership returns ErrNotMember or ErrWiped if the sender of req is no longer a member. It waits for a read barrier first, because a
 // lagging member may not know the latest changes.
 func (n *Node) checkMembership(ctx context.Context, req query) error {
-	ctx, cancel := context.WithTimeout(ctx, n.varied("stillMemberTimeout", stillMemberTimeout, stillMemberTimeout/4))
+	ctx, cancel := context.WithTimeout(ctx, n.overridable("stillMemberTimeout", membershipCheckTimeout, membershipCheckTimeout/4))
 	defer cancel()
 	if err := n.Barrier(ctx); err != nil {
 		return err

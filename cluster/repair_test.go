@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
-// damage changes a byte that matters in a stopped node's log.
-func (v *village) damage(id string) (path string) {
+// corruptLog corrupts a significant byte in a stopped node's log.
+func (v *tlsCluster) corruptLog(id string) (path string) {
 	v.t.Helper()
 	path = filepath.Join(v.dirs[id], "raft.db")
 	data, err := os.ReadFile(path)
@@ -28,10 +28,10 @@ func (v *village) damage(id string) (path string) {
 }
 
 // tryOpen opens a node's directory, which must fail, and returns the error.
-func (v *village) tryOpen(id string, initial map[string]string, join ...string) error {
+func (v *tlsCluster) tryOpen(id string, initial map[string]string, join ...string) error {
 	v.t.Helper()
 	certificate := v.certificates[id]
-	_, err := cluster.OpenDirectory(patient(v.t), cluster.Directory{
+	_, err := cluster.OpenDirectory(longContext(v.t), cluster.Directory{
 		Config: cluster.Config{ID: id, Initial: initial, Join: join, Dir: v.dirs[id], Exit: func(error) {}, Logger: hclog.NewNullLogger()},
 		Port:   listenAt(v.t, "127.0.0.1:0"), DialPeer: networkOf(v.t).Dial,
 		Certificate: func() *tls.Certificate { return &certificate }, Roots: func() *x509.CertPool { return v.roots },
@@ -41,7 +41,7 @@ func (v *village) tryOpen(id string, initial map[string]string, join ...string) 
 }
 
 // empty repairs a node's directory without asking the cluster.
-func (v *village) empty(id string, join ...string) (kept string) {
+func (v *tlsCluster) empty(id string, join ...string) (kept string) {
 	v.t.Helper()
 	r, err := cluster.BeginRepair(v.dirs[id], id, hclog.NewNullLogger())
 	require.NoError(v.t, err)
@@ -53,15 +53,15 @@ func (v *village) empty(id string, join ...string) (kept string) {
 
 func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c")
+		v := newTLSCluster(t, "a", "b", "c")
 		addresses := v.formed()
-		_, err := v.nodes["c"].Propose(patient(t), create("before", "value"))
+		_, err := v.nodes["c"].Propose(longContext(t), create("before", "value"))
 		require.NoError(t, err)
 		v.close("c")
 		_, err = cluster.BeginRepair(v.dirs["c"], "c", hclog.NewNullLogger())
 		require.ErrorIs(t, err, cluster.ErrSound)
 
-		path := v.damage("c")
+		path := v.corruptLog("c")
 		damaged, err := os.ReadFile(path)
 		require.NoError(t, err)
 		err = v.tryOpen("c", addresses)
@@ -73,7 +73,7 @@ func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
 		require.ErrorContains(t, r.Fault(), path)
 		require.False(t, r.Begun())
 		require.ErrorContains(t, v.tryOpen("c", addresses), "in use by another process")
-		_, err = v.nodes["a"].RemoveMember(patient(t), "c", false)
+		_, err = v.nodes["a"].RemoveMember(longContext(t), "c", false)
 		require.NoError(t, err)
 		kept, err := r.Empty([]string{addresses["b"]}, false, nil, time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC))
 		require.NoError(t, err)
@@ -87,10 +87,10 @@ func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
 		v.open("c", ports["c"], addresses) // with the same members as before
 		v.await("a", "c", "voter")
 		v.awaitReady("c")
-		require.NoError(t, v.nodes["c"].Barrier(patient(t)))
+		require.NoError(t, v.nodes["c"].Barrier(longContext(t)))
 		require.Equal(t, "value", stored(v.nodes["c"], "before"))
 		v.close("a") // now the majority needs c
-		_, err = v.nodes["c"].Propose(patient(t), create("after", "value"))
+		_, err = v.nodes["c"].Propose(longContext(t), create("after", "value"))
 		require.NoError(t, err)
 
 		v.close("c")
@@ -104,10 +104,10 @@ func TestARepairedNodeIsFilledByItsPeersAndVotesAgain(t *testing.T) {
 // If the cluster has not first removed the node, it would count the node's vote twice.
 func TestADirectoryThatWasEmptiedWithoutARemovalIsRefusedByTheCluster(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c")
+		v := newTLSCluster(t, "a", "b", "c")
 		addresses := v.formed()
 		v.close("c")
-		v.damage("c")
+		v.corruptLog("c")
 		v.empty("c", addresses["a"])
 		ports, _ := v.ports("c")
 		ended := make(chan error, 1)
@@ -121,7 +121,7 @@ func TestADirectoryThatWasEmptiedWithoutARemovalIsRefusedByTheCluster(t *testing
 		}
 		v.close("c")
 
-		_, err := v.nodes["a"].RemoveMember(patient(t), "c", false)
+		_, err := v.nodes["a"].RemoveMember(longContext(t), "c", false)
 		require.NoError(t, err)
 		v.empty("c", addresses["a"])
 		ports, _ = v.ports("c")
@@ -136,7 +136,7 @@ func TestARepairThatWasInterruptedIsGoneOnWith(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		files := []string{"raft.db", "snapshots", "incarnation", "differs"} // in the order in which they are laid aside
 		for moved := range len(files) {
-			v := newVillage(t, "a")
+			v := newTLSCluster(t, "a")
 			listeners, addresses := v.ports("a")
 			v.open("a", listeners["a"], addresses)
 			v.awaitReady("a")
@@ -171,7 +171,7 @@ func TestARepairThatWasInterruptedIsGoneOnWith(t *testing.T) {
 
 func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a")
+		v := newTLSCluster(t, "a")
 		listeners, addresses := v.ports("a")
 		v.open("a", listeners["a"], addresses)
 		v.awaitReady("a")
@@ -202,7 +202,7 @@ func TestADirectoryIsRepairedForItsNodeAlone(t *testing.T) {
 
 func TestARepairedNonvoterWaitsForItsPromotion(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		v := newVillage(t, "a", "b", "c", "d")
+		v := newTLSCluster(t, "a", "b", "c", "d")
 		addresses := v.formed()
 		r, err := cluster.BeginRepair(v.dirs["d"], "d", hclog.NewNullLogger())
 		require.NoError(t, err)
@@ -213,7 +213,7 @@ func TestARepairedNonvoterWaitsForItsPromotion(t *testing.T) {
 		ports, _ := v.ports("d")
 		v.open("d", ports["d"], nil)
 		v.awaitReady("d")
-		members, err := v.nodes["a"].Members(patient(t))
+		members, err := v.nodes["a"].Members(longContext(t))
 		require.NoError(t, err)
 		require.Equal(t, "by command", members[3].Promotion)
 	})

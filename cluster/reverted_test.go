@@ -49,11 +49,11 @@ func (v leaderRevert) cause(t *testing.T, exit func(id string, err error)) (c *c
 	leader := c.Node(number)
 	for id := range wires {
 		if v.alone && id != leader.Status().ID {
-			require.NoError(t, leader.Demote(patient(t), id))
+			require.NoError(t, leader.Demote(longContext(t), id))
 		}
 	}
 	time.Sleep(time.Second)
-	require.NoError(t, leader.Barrier(patient(t))) // the responses from just before the snapshot must not count afterwards
+	require.NoError(t, leader.Barrier(longContext(t))) // the responses from just before the snapshot must not count afterwards
 	synctest.Wait()
 	id, term, last := leader.Status().ID, leader.Raft().CurrentTerm(), leader.Raft().LastIndex()
 	req := &raft.AppendEntriesRequest{
@@ -163,7 +163,7 @@ func TestRevertedLeaderConfirmsNothing(t *testing.T) {
 						c.Crash(reverted)
 						node = c.Nodes()[0]
 					}
-					ctx := patient(t)
+					ctx := longContext(t)
 					for _, reader := range append([]*cluster.Node{node}, c.Nodes()...) {
 						require.NoError(t, reader.Barrier(ctx))
 						require.Equal(t, "alice", stored(reader, "lease"))
@@ -193,11 +193,11 @@ func TestRevertedLeaderDoesNotVoteForAFollowerThatLacksItsLastWrite(t *testing.T
 			time.Sleep(20 * time.Second)
 			c.Heal()
 			for _, node := range c.Nodes() {
-				require.NoError(t, node.Barrier(patient(t)))
+				require.NoError(t, node.Barrier(longContext(t)))
 				require.Equal(t, "alice", stored(node, "lease"))
 			}
 			c.Crash(c.Leader())
-			require.NoError(t, c.Node(reverted).Barrier(patient(t)), "it votes again")
+			require.NoError(t, c.Node(reverted).Barrier(longContext(t)), "it votes again")
 		})
 	}
 }
@@ -233,11 +233,11 @@ func TestRevertedLeaderThatHasCommittedOtherEntriesKeepsVoting(t *testing.T) {
 			node, holder := c.Node(reverted), (reverted+1)%3+1
 			campaignLate(t, c.Node(reverted%3+1))
 			c.Isolate(holder)
-			_, err := node.Propose(patient(t), create("lease", "bob"))
+			_, err := node.Propose(longContext(t), create("lease", "bob"))
 			require.NoError(t, err)
 			c.Heal()
 			time.Sleep(30 * time.Second)
-			require.NoError(t, node.Barrier(patient(t)))
+			require.NoError(t, node.Barrier(longContext(t)))
 			assert.Error(t, c.Node(holder).Ready())
 			for len(exited) > 0 {
 				assert.Equal(t, c.Node(holder).Status().ID, <-exited)
@@ -249,12 +249,12 @@ func TestRevertedLeaderThatHasCommittedOtherEntriesKeepsVoting(t *testing.T) {
 func TestNonvotersReportTheConflictWithARevertedSingleVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, reverted := leaderRevert{entries: 1, applied: true, alone: true}.cause(t, func(id string, err error) { t.Error(id, err) })
-		_, err := c.Node(reverted).Propose(patient(t), create("lease", "bob"))
+		_, err := c.Node(reverted).Propose(longContext(t), create("lease", "bob"))
 		require.NoError(t, err)
 		time.Sleep(10 * time.Second)
 		nonvoter := c.Node(reverted%3 + 1)
 		assert.NotEmpty(t, nonvoter.Status().Conflicts)
-		assert.Error(t, nonvoter.Barrier(patient(t)))
+		assert.Error(t, nonvoter.Barrier(longContext(t)))
 		c.Close()
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// The peer port rejects a revoked certificate for Raft and RPCs, but not for queries: a replaced host is revoked, and must still learn that it
-// was removed or its cluster was replaced. So its probes and membership checks get responses, but have no effect on this node (decision 28).
+// The peer port rejects a revoked certificate for Raft and RPCs, but still responds to probes and membership checks, without acting on them. A host
+// is revoked when it is replaced, and must still be able to learn that it was removed or that its cluster was replaced (docs/decisions, number 28).
 
 // JoinAttempt is a join that the cluster has accepted, or that this node has rejected because the certificate is revoked.
 type JoinAttempt struct {
@@ -16,28 +16,27 @@ type JoinAttempt struct {
 	Rejected    error // from Config.Revoked; nil if the join was accepted
 }
 
-// provenChain returns the remote node's certificate chain, or nil if the connection has none.
-func provenChain(conn net.Conn) []*x509.Certificate {
-	if proof, ok := conn.(interface{ PeerCertificates() []*x509.Certificate }); ok {
-		return proof.PeerCertificates()
+// peerCertChain returns the remote node's certificate chain, or nil if the connection has none.
+func peerCertChain(conn net.Conn) []*x509.Certificate {
+	if authenticated, ok := conn.(interface{ PeerCertificates() []*x509.Certificate }); ok {
+		return authenticated.PeerCertificates()
 	}
 	return nil
 }
 
-// revoked returns an error if the remote node's certificate is revoked.
-func (c *Config) revoked(conn net.Conn) error {
+func (c *Config) checkNotRevoked(conn net.Conn) error {
 	if c.Revoked == nil {
 		return nil
 	}
-	return c.Revoked(provenChain(conn))
+	return c.Revoked(peerCertChain(conn))
 }
 
 // reportJoin logs a rejected join, and calls Config.AuditJoin. It rate limits rejections, because a rejected node retries twice a second.
-func (n *Node) reportJoin(conn net.Conn, id string, rejected error) {
-	if rejected != nil && !n.rejectedJoins.Log(conn.RemoteAddr(), rejected) {
+func (n *Node) reportJoin(conn net.Conn, id string, rejectionErr error) {
+	if rejectionErr != nil && !n.rejectedJoins.Log(conn.RemoteAddr(), rejectionErr) {
 		return
 	}
-	if chain := provenChain(conn); n.config.AuditJoin != nil && len(chain) > 0 {
-		n.config.AuditJoin(JoinAttempt{ID: id, From: conn.RemoteAddr(), Certificate: chain[0], Rejected: rejected})
+	if chain := peerCertChain(conn); n.config.AuditJoin != nil && len(chain) > 0 {
+		n.config.AuditJoin(JoinAttempt{ID: id, From: conn.RemoteAddr(), Certificate: chain[0], Rejected: rejectionErr})
 	}
 }

@@ -13,7 +13,7 @@ import (
 // This file has the longer parts of the deliberate bugs that package fsm/seeded can enable to test the chaos harness. A production binary
 // never calls them.
 
-// verifiedByRaft is a read round that relies on raft.VerifyLeader.
+// verifiedByRaft is a deliberate bug: it confirms leadership for a read with raft.VerifyLeader, which also counts outdated responses.
 func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error) {
 	select {
 	case err := <-raftnet.DoneUntil(ctx, n.raft().VerifyLeader()):
@@ -23,7 +23,7 @@ func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error)
 	}
 }
 
-// hasBeenElected reports whether raft has made this node the leader, ready or not.
+// hasBeenElected reports whether Raft has made this node the leader, even if it has not applied an entry of its term yet.
 func (n *Node) hasBeenElected() bool {
 	r := n.raft()
 	return r != nil && r.State() == raft.Leader

@@ -17,35 +17,35 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// sow switches a fault on until the test, and all nodes that it started, have ended.
-func sow(t *testing.T, fault *bool) {
+// enableBug enables a deliberate bug until the test and all its nodes have stopped.
+func enableBug(t *testing.T, fault *bool) {
 	*fault = true
 	t.Cleanup(func() { *fault = false })
 }
 
 func TestSeededReadVerifyLeader(t *testing.T) {
-	sow(t, &seeded.ReadVerifyLeader)
+	enableBug(t, &seeded.ReadVerifyLeader)
 	simulateAlone(t, func(t *testing.T) {
-		old, barrier := deposed(t)
+		old, barrier := readOnDeposedLeader(t)
 		assert.NoError(t, barrier)
 		assert.Empty(t, stored(old, "new"), "what was acknowledged is not seen")
 	})
 }
 
 func TestSeededReadBeforeNoop(t *testing.T) {
-	sow(t, &seeded.ReadBeforeNoop)
+	enableBug(t, &seeded.ReadBeforeNoop)
 	simulateAlone(t, func(t *testing.T) {
-		leader, _, barrier := unsure(t)
+		leader, _, barrier := readBeforeFirstCommit(t)
 		assert.NoError(t, barrier)
 		assert.Empty(t, stored(leader, "acknowledged"), "what was acknowledged is not seen")
 	})
 }
 
 func TestSeededAppliedIndex(t *testing.T) {
-	sow(t, &seeded.AppliedIndex)
+	enableBug(t, &seeded.AppliedIndex)
 	simulateAlone(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Pipes: true})
-		ctx := patient(t)
+		ctx := longContext(t)
 		leader, follower := c.Node(c.Leader()), c.Node(c.Follower())
 		missed := 0
 		for i := range 100 {
@@ -64,13 +64,13 @@ func TestSeededAppliedIndex(t *testing.T) {
 
 // A leader that is cut off acknowledges a write, which is then lost.
 func TestSeededAckEarly(t *testing.T) {
-	sow(t, &seeded.AckEarly)
+	enableBug(t, &seeded.AckEarly)
 	simulateAlone(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{Pipes: true, Change: func(config *cluster.Config) {
 			config.ElectionTimeout = 2 * time.Second // the old leader's lease must not end at once
 		}})
 		c.WaitReady()
-		ctx := patient(t)
+		ctx := longContext(t)
 		number := c.Leader()
 		old := c.Node(number)
 		_, err := old.Propose(ctx, create("kept", "value"))
@@ -100,9 +100,9 @@ func TestSeededAckEarly(t *testing.T) {
 }
 
 func TestSeededDoubleApply(t *testing.T) {
-	sow(t, &seeded.DoubleApply)
+	enableBug(t, &seeded.DoubleApply)
 	simulateAlone(t, func(t *testing.T) {
-		a, _, _ := unheard(t)
+		a, _, _ := proposeWithLostResponse(t)
 		require.NoError(t, a.err)
 		assert.Equal(t, fsm.Exists, a.result.Outcome, "the second application found the first")
 	})
@@ -115,7 +115,7 @@ func TestSeededWatchGapAfterSnapshotLeavesHistoryBehind(t *testing.T) {
 			c := clustertest.New(t, 3, clustertest.Options{Pipes: true, Change: func(config *cluster.Config) {
 				config.SnapshotBytes, config.TrailingBytes = 1<<10, 1
 			}})
-			ctx := patient(t)
+			ctx := longContext(t)
 			leader, away := c.Leader(), c.Follower()
 			_, err := c.Node(leader).Propose(ctx, create("first", "value"))
 			require.NoError(t, err)
@@ -135,6 +135,6 @@ func TestSeededWatchGapAfterSnapshotLeavesHistoryBehind(t *testing.T) {
 		return gap
 	}
 	assert.False(t, behind(t), "without the fault history comes along")
-	sow(t, &seeded.WatchGapAfterSnapshot)
+	enableBug(t, &seeded.WatchGapAfterSnapshot)
 	assert.True(t, behind(t))
 }

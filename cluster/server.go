@@ -14,13 +14,13 @@ import (
 
 // server handles RPCs from this node's peers.
 type server struct {
-	greeter
+	helloExchanger
 	calls *rpc.Server
 	tasks sync.WaitGroup // handlers that run in their own goroutine
 }
 
 func newServer(n *Node) *server {
-	s := &server{greeter: greeter{n}}
+	s := &server{helloExchanger: helloExchanger{n}}
 	s.calls = rpc.NewServer(n.config.Listener, s, n.logger)
 	return s
 }
@@ -41,7 +41,7 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	case kindPropose:
 		s.node.handlePropose(peer, payload, reply)
 	case kindReadIndex:
-		s.node.readRounds.join(func(index uint64, err error) {
+		s.node.readIndexRounds.join(func(index uint64, err error) {
 			if err != nil {
 				reply.Reject(err.Error())
 				return
@@ -51,8 +51,8 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 		})
 	case kindHash:
 		s.handleHash(payload, reply)
-	case kindSyncTime:
-		s.handleSyncTime(reply)
+	case kindFsyncLatency:
+		s.handleFsyncLatency(reply)
 	case kindSlowLeader:
 		s.handleSlowLeader(payload, reply)
 	case kindTransfer:
@@ -68,7 +68,7 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	}
 }
 
-// handleTransfer transfers this node's leadership, which takes at most five election timeouts unless the disk is slow.
+// handleTransfer transfers this node's leadership. The timeout allows for the five election timeouts that a transfer takes at most on a healthy disk.
 func (s *server) handleTransfer(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, 6*s.node.config.ElectionTimeout)
 	defer cancel()
@@ -79,7 +79,6 @@ func (s *server) handleTransfer(payload []byte, reply rpc.Reply) {
 	reply.Done()
 }
 
-// handleHash responds to a peer's hashAt with this node's state hash at the requested log index.
 func (s *server) handleHash(payload []byte, reply rpc.Reply) {
 	if len(payload) == 8 {
 		if hash, known := s.node.stateHashes.at(binary.BigEndian.Uint64(payload)); known {
@@ -92,7 +91,7 @@ func (s *server) handleHash(payload []byte, reply rpc.Reply) {
 
 // handleMember handles a memberRequest that another node has forwarded.
 func (s *server) handleMember(payload []byte, reply rpc.Reply) {
-	ctx, cancel := context.WithTimeout(s.node.ctx, s.node.varied("memberTimeout", memberTimeout, memberTimeout/10))
+	ctx, cancel := context.WithTimeout(s.node.ctx, s.node.overridable("memberTimeout", memberTimeout, memberTimeout/10))
 	defer cancel()
 	var request memberRequest
 	if err := json.Unmarshal(payload, &request); err != nil {
@@ -131,7 +130,6 @@ func (s *server) handleLeave(incarnation string, reply rpc.Reply) {
 // questionTimeout bounds one call of Config.Answer.
 const questionTimeout = 5 * time.Second
 
-// handleQuestion passes another member's AskMembers request to Config.Answer.
 func (s *server) handleQuestion(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, questionTimeout)
 	defer cancel()

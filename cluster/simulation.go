@@ -17,8 +17,8 @@ import (
 
 // Simulation has the hooks through which a simulator controls a node. Each field may be nil, and in production all are.
 type Simulation struct {
-	// Vary replaces an internal constant by a value between least and twice the constant. It must always return the same value for the same
-	// name. The names may change with each version.
+	// Vary returns the value to use instead of the named internal constant, between least and 2*value. It must always return the same
+	// result for the same name. The names may change with each version.
 	Vary func(name string, value, least int64) int64
 	// Wrap may wrap the state machine and the stores that Raft uses, just before Raft starts.
 	Wrap func(*fsm.Machine, *RaftParts)
@@ -35,17 +35,17 @@ type Simulation struct {
 	WrapPeers func(*Config)
 }
 
-// Open opens a node on a peer port as OpenDirectory does, but neither locks nor probes a directory. config supplies the
-// incarnation, the seed and the stores.
+// Open opens a node on a peer port like OpenDirectory, but does not lock or check a data directory. The caller must set Incarnation, Seed
+// and the stores in config.
 func (s Simulation) Open(config Config, port net.Listener) (*Node, error) {
 	config.Simulation = s
 	return openOnPort(context.Background(), Directory{Config: config, Port: port}, func() error { return nil })
 }
 
-// SaveSession copies a node's session and pending writes, as a VM snapshot with memory does. revert makes the node resume from the copy.
+// SaveSession simulates a VM snapshot with memory: it copies a node's pending writes and their sequence numbers. revert restores that copy.
 func (Simulation) SaveSession(n *Node) (revert func()) { return n.proposer.Save() }
 
-// EndSession makes a leader close the session of the node called id.
+// EndSession makes a leader close the session of node id. A session numbers a node's commands, so that retries are applied only once.
 func (Simulation) EndSession(ctx context.Context, leader *Node, id string) error {
 	if leader.lifecycle.load().term == nil {
 		return errNotLeader
@@ -62,21 +62,21 @@ type RaftParts struct {
 	Snapshots raft.SnapshotStore
 }
 
-// TryStores opens the stores in dir as a starting node would, and closes them. exit has the role of Config.Exit.
+// TryStores opens the stores in dir as a starting node would, and closes them. A store calls exit on an error that would terminate a node.
 func (s Simulation) TryStores(dir string, exit func(error)) error {
-	stores, err := s.stores().Open(dir, nil, exit, hclog.NewNullLogger())
+	storeOptions, err := s.storeOptions().Open(dir, nil, exit, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}
-	return stores.Close()
+	return storeOptions.Close()
 }
 
-func (s Simulation) stores() raftstore.Options {
+func (s Simulation) storeOptions() raftstore.Options {
 	return raftstore.Options{Vary: s.Vary, SyncSegment: s.SyncSegment}
 }
 
-// watching wraps the watchdog's hook for store operations, so that StoreCall is called too.
-func (s Simulation) watching(watch func(operation string) (done func())) func(string) func() {
+// withStoreCall returns a hook for store operations that calls watch and then, if set, Simulation.StoreCall.
+func (s Simulation) withStoreCall(watch func(operation string) (done func())) func(string) func() {
 	if s.StoreCall == nil {
 		return watch
 	}
@@ -87,7 +87,7 @@ func (s Simulation) watching(watch func(operation string) (done func())) func(st
 	}
 }
 
-// varied returns a constant duration, or what a simulator has chosen in its place.
-func (n *Node) varied(name string, value, least time.Duration) time.Duration {
+// overridable returns value. In a simulation, Simulation.Vary may replace it by another duration, with least as the minimum.
+func (n *Node) overridable(name string, value, least time.Duration) time.Duration {
 	return vary.Constant(n.config.Simulation.Vary, name, value, least)
 }

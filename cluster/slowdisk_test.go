@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// disks is a cluster in a bubble whose logs can be made slow.
+// disks is a cluster in simulated time whose log writes can be made slow.
 type disks struct {
 	*clustertest.Cluster
 	t      *testing.T
@@ -208,7 +208,7 @@ func TestASlowNodeThatLeadsAgainWaitsBeforeItYieldsAgain(t *testing.T) {
 		d.write(other, 2*time.Second)
 		require.NotEqual(t, slow, d.Leader())
 		time.Sleep(time.Second) // it catches up
-		_, err := d.Node(other).TransferLeadership(patient(t), fmt.Sprint("node-", slow))
+		_, err := d.Node(other).TransferLeadership(longContext(t), fmt.Sprint("node-", slow))
 		require.NoError(t, err)
 
 		d.write(other, cluster.TimingOf(0).YieldEvery/2)
@@ -223,7 +223,7 @@ func (d *disks) electOnSlowDisks() *cluster.Node {
 	leader, next := d.Leader(), d.Follower()
 	d.write(next, time.Millisecond)
 	d.slow(time.Second, 1, 2, 3)
-	_, err := d.Node(leader).TransferLeadership(patient(d.t), fmt.Sprint("node-", next))
+	_, err := d.Node(leader).TransferLeadership(longContext(d.t), fmt.Sprint("node-", next))
 	require.NoError(d.t, err)
 	return d.Node(next)
 }
@@ -235,7 +235,7 @@ func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
 		time.AfterFunc(time.Second, cancel)
 		_, err := leader.Propose(ctx, create("job", "abandoned"))
 		require.Error(t, err)
-		result, err := leader.Propose(patient(t), create("job", "retried"))
+		result, err := leader.Propose(longContext(t), create("job", "retried"))
 		require.NoError(t, err)
 		assert.Equal(t, fsm.Accepted, result.Outcome)
 	})
@@ -249,7 +249,7 @@ func TestAWriteThatANewLeaderCannotCommitInTimeFailsDefinitely(t *testing.T) {
 			defer cancel()
 			_, err := leader.Propose(ctx, create("job", "first"))
 			require.NotErrorIs(t, err, cluster.ErrUnknownOutcome)
-			retry, retryErr := leader.Propose(patient(t), create("job", "retried"))
+			retry, retryErr := leader.Propose(longContext(t), create("job", "retried"))
 			require.NoError(t, retryErr)
 			assert.Equal(t, err != nil, retry.Outcome == fsm.Accepted)
 		})

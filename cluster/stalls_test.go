@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// stalls is what a busy host does to every node of a village.
+// stalls is the delays that a busy host adds to every node of a tlsCluster.
 type stalls struct {
 	handshake time.Duration // of each connection
 	write     time.Duration // the longest that a write to the disk takes

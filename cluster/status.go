@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Status is what one node knows of itself.
+// Status is a node's view of itself and of its cluster.
 type Status struct {
 	ID            string        `json:"id"`
 	Role          string        `json:"role"`   // leader, follower, candidate, waiting (part of no cluster yet) or stopped
@@ -38,9 +38,9 @@ type Status struct {
 	NewestLevel   uint64        `json:"newestLevel"`        // the highest feature level that this node supports
 	Members       []Member      `json:"members"`
 
-	// Versions up to v0.4.0 do not report the rest.
+	// Versions up to v0.4.0 do not report the fields below.
 	Cluster    string   `json:"cluster,omitempty"`    // the cluster ID, "" until this node knows it
-	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // zero if this node has no log; with Reverted, the last applied entry
+	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // the last log entry, or the last applied entry if Reverted is set; zero without a log
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
 	Reverted   bool     `json:"reverted,omitempty"`   // this node has lost entries that it wrote as leader, and does not vote until it catches up
@@ -63,7 +63,7 @@ type Member struct {
 	Voter   bool   `json:"voter"`
 }
 
-// maxHashedObjects is the size of the largest state that Status reads for its hash.
+// maxHashedObjects is the number of objects up to which Status computes the state hash on demand.
 const maxHashedObjects = 50_000
 
 // Status describes this node, for operators. For a large state, Hash is from the last consistency check of the replicas; before the first
@@ -78,7 +78,7 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Summary is Status without the hash: cheap enough to be asked at every scrape of metrics.
+// Summary is like Status, but omits the state hash, so it is cheap enough for every metrics scrape.
 func (n *Node) Summary() Status {
 	state := n.machine.State()
 	current, _ := n.leaders.View()
@@ -116,8 +116,8 @@ func (n *Node) Summary() Status {
 	s.CommitIndex = r.CommitIndex()
 	s.LastIndex = r.LastIndex()
 	end, reverted := n.peers.reportedLogEnd()
-	s.ReplacedBy, s.Reverted, s.FormerServing = n.peers.Record().ReplacedBy, reverted, n.prober.formerServing()
-	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflicts()
+	s.ReplacedBy, s.Reverted, s.FormerServing = n.peers.Record().ReplacedBy, reverted, n.prober.otherClusterAddresses()
+	s.Cluster, s.LogEnd, s.Conflicts = n.peers.clusterID(), LogEnd{end.Term, end.Index}, n.peers.conflictingMembers()
 	s.SnapshotIndex, s.FirstIndex = n.snapshots.Last(), n.snapshots.FirstIndex()
 	if contact := r.LastContact(); s.Role != "leader" && !contact.IsZero() {
 		s.LastContact = time.Since(contact)
@@ -125,7 +125,7 @@ func (n *Node) Summary() Status {
 	for _, server := range r.GetConfiguration().Configuration().Servers {
 		s.Members = append(s.Members, Member{
 			ID:      string(server.ID),
-			Address: n.addresses.first(string(server.ID)),
+			Address: n.addresses.mostLikely(string(server.ID)),
 			Voter:   server.Suffrage == raft.Voter,
 		})
 	}
@@ -178,7 +178,7 @@ func (n *Node) listMembers(term uint64) []MemberStatus {
 	var list []MemberStatus
 	for _, server := range n.servers() {
 		id := string(server.ID)
-		status := MemberStatus{ID: id, Address: n.addresses.first(id), Role: "voter", Responding: responding[server.ID], Incarnation: members[id].Incarnation}
+		status := MemberStatus{ID: id, Address: n.addresses.mostLikely(id), Role: "voter", Responding: responding[server.ID], Incarnation: members[id].Incarnation}
 		switch {
 		case id == n.config.ID:
 			status.Role = "leader"

@@ -45,7 +45,7 @@ func TestANodeStopsAmidASnapshot(t *testing.T) {
 				leader, behind := c.Leader(), c.Follower()
 				c.Stop(behind)
 				for i := range outgrowingWrites {
-					_, err := c.Node(leader).Propose(patient(t), create(fmt.Sprint(i), strings.Repeat("x", 40<<10)))
+					_, err := c.Node(leader).Propose(longContext(t), create(fmt.Sprint(i), strings.Repeat("x", 40<<10)))
 					require.NoError(t, err)
 				}
 				c.Eventually(func() error {
@@ -118,7 +118,7 @@ func closeDuringARead(t *testing.T, size int, function string) (exits chan error
 	case <-time.After(time.Minute):
 		t.Errorf("%s has not read the log", function)
 	}
-	closed = c.Node(node).Close(patient(t))
+	closed = c.Node(node).Close(longContext(t))
 	close(resume)
 	for other := 1; other <= size; other++ {
 		if other != node {

@@ -12,7 +12,7 @@ const DefaultElectionTimeout = 500 * time.Millisecond
 // Timing has the timeouts that determine how soon clients move away from a faulty node. They depend on each other, so TimingOf derives all
 // of them from the election timeout.
 type Timing struct {
-	// Call bounds one RPC to the leader, and one read round on the leader.
+	// Call bounds one RPC to the leader, and one quorum check by the leader for a read index.
 	Call time.Duration
 	// SlowCall is the duration above which an RPC between nodes counts as slow. By default, one TCP retransmission (200 ms) exceeds it.
 	SlowCall time.Duration
@@ -25,13 +25,13 @@ type Timing struct {
 
 	// SlowSync is the duration above which a log write counts as slow.
 	SlowSync time.Duration
-	// Stall is how long one fsync (plus a 20% margin), or a series of slow writes, may take before the node turns away clients and
-	// transfers leadership. It is short enough that most waiting writes still meet their deadline at the next leader.
+	// Stall is how long one fsync (plus a 20% margin), or a series of slow writes, may take before the node reports not ready and transfers
+	// leadership. It is short enough that most waiting writes still meet their deadline at the next leader.
 	Stall time.Duration
 	// YieldEvery is the minimum time between leadership transfers that one node starts because its disk is slow.
 	YieldEvery time.Duration
 
-	// QueueWait is how long a request may be queued by fair sharing before it is rejected.
+	// QueueWait is how long a client request may wait in the API's fair queuing before it is rejected.
 	QueueWait time.Duration
 
 	// CheckEvery is the time between a load balancer's health checks of a node, and CheckTimeout bounds one check.
@@ -43,8 +43,8 @@ type Timing struct {
 	Patience time.Duration
 }
 
-// TimingOf returns the limits for an election timeout. A timeout below the default, including zero, yields the default limits, because a
-// fast network does not speed up disks or CPUs. The disk limits do not grow with the timeout, because the deadline of a write is fixed.
+// TimingOf derives the timeouts from an election timeout. Values below the default, including zero, count as the default, because a fast network
+// does not speed up disks or CPUs. SlowSync and Stall are constant, because the deadline of a write does not depend on the election timeout.
 func TimingOf(electionTimeout time.Duration) Timing {
 	unit := max(electionTimeout, DefaultElectionTimeout)
 	return Timing{
@@ -67,7 +67,7 @@ func TimingOf(electionTimeout time.Duration) Timing {
 	}
 }
 
-// timing returns the limits of a node. A simulator may replace those that the node itself uses.
+// timing returns the node's timeouts, with any overrides from Simulation.Vary.
 func (c *Config) timing() Timing {
 	t := TimingOf(c.ElectionTimeout)
 	for name, limit := range map[string]*time.Duration{

@@ -18,9 +18,8 @@ var (
 	errTransferTimeout = errors.New("the target voter did not become leader in time")
 )
 
-// TransferLeadership makes another voter the leader: `to`, or any voter that has caught up if `to` is empty. It works
-// on every node, which passes the request on to the leader. It returns the new leader as this node knows it. If `to`
-// leads already, nothing is done.
+// TransferLeadership makes the voter `to` the leader, or any voter that has caught up if `to` is empty, and returns the new leader's ID.
+// Followers forward the request to the leader. If `to` is already the leader, nothing is done.
 //
 // Errors: ErrNotVoter, ErrUnavailable (no leader is known, or the transfer did not happen), ErrClosed,
 // ErrUnknownOutcome (the transfer may still happen).
@@ -33,37 +32,37 @@ func (n *Node) TransferLeadership(ctx context.Context, to string) (leader string
 }
 
 func (n *Node) transferLeadership(ctx context.Context, to string) (leader string, err error) {
-	former, _ := n.leaders.View()
+	oldView, _ := n.leaders.View()
 	r := n.raft()
 	switch {
 	case n.ctx.Err() != nil:
 		return "", ErrClosed
-	case former.Leader == "" || r == nil:
-		return "", fmt.Errorf("%w: %w", ErrUnavailable, errNoLeader)
-	case former.Leader == to:
+	case oldView.Leader == "" || r == nil:
+		return "", fmt.Errorf("%.0w%w; try again after the election", ErrUnavailable, errNoLeader)
+	case oldView.Leader == to:
 		return to, nil
 	case to != "" && !slices.Contains(raftnet.Voters(r), raft.ServerID(to)):
 		return "", fmt.Errorf("%s: %w", to, ErrNotVoter)
 	}
-	if former.Leader == n.config.ID {
+	if oldView.Leader == n.config.ID {
 		err = n.transfer(ctx, to)
 	} else {
-		err = n.client.transfer(ctx, former.Leader, to)
+		err = n.client.transfer(ctx, oldView.Leader, to)
 	}
 	switch {
 	case isNotApplied(err):
-		return "", fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return "", fmt.Errorf("%.0w%w", ErrUnavailable, err)
 	case err != nil:
 		return "", fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
-	return n.awaitNewLeader(ctx, former, to)
+	return n.awaitNewLeader(ctx, oldView, to)
 }
 
 // transfer passes this node's leadership to another voter (Ongaro's dissertation, 3.10) and waits until this node has stepped down. The
 // error wraps errNotApplied if no transfer was started, and errUncertain if this node may still lose leadership.
 //
-// hashicorp/raft's own transfer times out too early on slow disks. The next transfer can then block forever, after which Raft accepts no
-// commands in any later term (raft.go, leadershipTransfer).
+// It does not use hashicorp/raft's LeadershipTransfer, which times out too early on slow disks. The next such call can then block forever,
+// after which Raft accepts no commands in any later term (raft.go, leadershipTransfer).
 func (n *Node) transfer(ctx context.Context, to string) error {
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
@@ -79,16 +78,16 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	}
 	defer n.transferring.Store(false)
 	defer n.committer.Pause()()
-	if err := n.awaitWholeLog(ctx, r, target, term); err != nil {
+	if err := n.awaitTargetCaughtUp(ctx, r, target, term); err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
 	n.transport.AskToLead(target)
 	return n.awaitStepDown(ctx, r, errTransferTimeout)
 }
 
-// awaitWholeLog returns nil once no entry is in flight and target has this leader's whole log. It fails if this node no longer leads in term.
-func (n *Node) awaitWholeLog(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout+2*n.disk.latency().slow)
+// awaitTargetCaughtUp returns nil once no entry is in flight and target has this leader's whole log. It fails if this node no longer leads in term.
+func (n *Node) awaitTargetCaughtUp(ctx context.Context, r *raft.Raft, target raft.ServerID, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout+2*n.disk.latency().lastSlowWrite)
 	defer cancel()
 	for r.State() == raft.Leader && r.CurrentTerm() == term {
 		if n.committer.Idle() && n.transport.Holds(target, term, r.LastIndex()) {
@@ -152,15 +151,15 @@ func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raf
 }
 
 // awaitNewLeader waits until this node knows the leader that follows former, and returns its ID.
-func (n *Node) awaitNewLeader(ctx context.Context, former leaderview.View, to string) (leader string, err error) {
+func (n *Node) awaitNewLeader(ctx context.Context, oldView leaderview.View, to string) (leader string, err error) {
 	for {
 		current, changed := n.leaders.View()
 		switch {
-		case current.Epoch == former.Epoch || current.Leader == "":
-		case current.Leader == former.Leader:
-			return "", fmt.Errorf("%w: %s was elected again", ErrUnavailable, current.Leader)
+		case current.Epoch == oldView.Epoch || current.Leader == "":
+		case current.Leader == oldView.Leader:
+			return "", fmt.Errorf("%.0w%s was re-elected, so the leader did not change; try again", ErrUnavailable, current.Leader)
 		case to != "" && current.Leader != to:
-			return "", fmt.Errorf("%w: %s was elected, not %s", ErrUnavailable, current.Leader, to)
+			return "", fmt.Errorf("%.0w%s won the election instead of %s; try again", ErrUnavailable, current.Leader, to)
 		default:
 			return current.Leader, nil
 		}
@@ -177,7 +176,7 @@ func (n *Node) awaitNewLeader(ctx context.Context, former leaderview.View, to st
 // handOverLeadership transfers leadership if this node leads and there is another voter. It returns once this node has stepped down or the
 // transfer has failed.
 func (n *Node) handOverLeadership(ctx context.Context) {
-	if ctx.Err() != nil || !n.leadsOthers() {
+	if ctx.Err() != nil || !n.isLeaderWithPeers() {
 		return
 	}
 	if err := n.transfer(ctx, ""); err != nil && ctx.Err() == nil && !errors.Is(err, errNotLeader) {

@@ -45,7 +45,7 @@ func TestANodeThatWasCutOffDoesNotRaiseTheTerm(t *testing.T) {
 		leader := c.leader()
 		term := leader.raft.CurrentTerm()
 		away := c.others(leader)[0]
-		c.cut(away.id)
+		c.partition(away.id)
 		eventually(t, 30*time.Second, func() bool { return away.raft.State() == raft.Candidate })
 		time.Sleep(30 * time.Second)
 		assert.Equal(t, term, away.raft.CurrentTerm())
@@ -62,7 +62,7 @@ func TestAFollowerCatchesUpOverTrimmedRequests(t *testing.T) {
 	inTrio(t, nil, func(c *trio) {
 		leader := c.leader()
 		away := c.others(leader)[0]
-		c.cut(away.id)
+		c.partition(away.id)
 		large := string(make([]byte, 3<<20))
 		for range 20 {
 			leader.apply(t, large)

@@ -34,7 +34,7 @@ func newVoter(t *testing.T, stable raft.StableStore) *voter {
 	require.NoError(t, err)
 	config := trioConfig("v")
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 1e12, 1e12, 1e12 // it never stands for election itself
-	node, err := raft.NewRaft(config, &ledger{}, stores.Log, stores.Stable, stores.Snapshots, wire)
+	node, err := raft.NewRaft(config, &recordingFSM{}, stores.Log, stores.Stable, stores.Snapshots, wire)
 	require.NoError(t, err)
 	return &voter{t, node, wire}
 }

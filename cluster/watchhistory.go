@@ -7,19 +7,18 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// compactEvery is how often the leader checks whether history is old enough to be dropped.
-const compactEvery = 5 * time.Second
+// compactInterval is how often the leader checks whether history is old enough to be dropped.
+const compactInterval = 5 * time.Second
 
-// revisionSample is the revision that the state had at some time.
 type revisionSample struct {
 	at       time.Time
 	revision uint64
 }
 
-// compact drops history by age until ctx is done. Every node samples its revision, so that a new leader can continue at once. Only the leader
-// proposes compactions, so that all replicas drop the same history. The state machine enforces the size limit, which each new leader proposes once.
+// compact drops watch history that is older than HistoryAge, until ctx is done. Only the leader proposes compactions, so that all replicas drop the
+// same events, but every node samples its revision, so that a new leader can continue at once. Each new leader also proposes its HistoryBytes limit.
 func (n *Node) compact(ctx context.Context) {
-	ticker := time.NewTicker(n.varied("compactEvery", compactEvery, compactEvery/50))
+	ticker := time.NewTicker(n.overridable("compactEvery", compactInterval, compactInterval/50))
 	defer ticker.Stop()
 	var samples []revisionSample
 	var limitProposedIn *leaderTerm // the last term in which this node proposed the limit in bytes

@@ -14,13 +14,13 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Propose applies an object command exactly once and returns its result. It fills in Session, Seq and Mark. It works on every node and
-// retries, also across leader changes, until ctx is done. It returns once this node has applied the command too. If ctx is done during that
-// last wait, the result is still definite.
+// Propose replicates a command, applies it exactly once, and returns its result. It sets the command's Session, Seq and Mark fields. It
+// works on every node, and retries across leader changes until ctx is done. After the leader's result arrives, it waits until this node has
+// applied the command too. If ctx is done during that wait, it still returns the result.
 //
 // Errors: ErrUnknownOutcome, ErrUnavailable, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
-	if err := n.peers.suspended(); err != nil {
+	if err := n.peers.checkMayServe(); err != nil {
 		return fsm.Result{}, fmt.Errorf("propose %s: %w", command.Key, err)
 	}
 	result, err := n.proposer.Propose(ctx, command)
@@ -71,7 +71,7 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 // handlePropose submits a peer's commands to the committer. It decodes them first, because a command that this node cannot apply must not
 // get into its log.
 func (n *Node) handlePropose(peer string, payload []byte, reply rpc.Reply) {
-	if err := n.peers.suspended(); err != nil {
+	if err := n.peers.checkMayServe(); err != nil {
 		reply.Reject(err.Error())
 		return
 	}

@@ -79,7 +79,7 @@ func TestWritesDoNotWaitForAnAbandonedDial(t *testing.T) {
 		defer c.Close()
 		c.WaitReady()
 		node := c.Node(c.Follower())
-		_, err := node.Propose(patient(t), create("before", "value"))
+		_, err := node.Propose(longContext(t), create("before", "value"))
 		require.NoError(t, err)
 		stalling.Store(node.Status().ID)
 		node.HangUp(c.Node(c.Leader()).Status().ID)
