@@ -201,7 +201,7 @@ func TestOneCommandRecoversFromTwoLostVolumes(t *testing.T) {
 func TestTheFirstThreePodsFormNoClusterBesideSurvivorsWhichRejoinAfterARecovery(t *testing.T) {
 	c := running(t, "replicas: 5")
 	c.loseVolumes(t, 0, 1, 2)
-	c.nodes[0].answers(t, leases(t, c.user(t, "admin"), ""), http.StatusServiceUnavailable, name+"-3, "+name+"-4 has no quorum")
+	c.nodes[0].answers(t, leases(t, c.user(t, "admin"), ""), http.StatusServiceUnavailable, name+"-3, "+name+"-4) has no quorum")
 	c.nodes[3].exec(t, "recover", "--force", c.nodes[3].config())
 	c.awaitLock(t, http.StatusOK)
 	kept := c.nodes[4].keptData(t)
