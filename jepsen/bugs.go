@@ -28,9 +28,9 @@ type Bug struct {
 func Bugs() []Bug {
 	const fast, slow = 30 * time.Second, 10 * time.Minute
 	return []Bug{
-		{Name: "read-local", Means: "get and list respond from the node's local state without asking the leader",
+		{Name: "read-local", Means: "get and list requests are served from the node's local state without asking the leader",
 			Guarantees: []string{"O5", "O7", "L1", "D3"}, Workloads: []string{"register", "list"}, Nemesis: []string{"partition-one"}, Within: fast},
-		{Name: "read-verifyleader", Means: "a read trusts raft's VerifyLeader, which counts responses to requests that were sent before the read",
+		{Name: "read-verifyleader", Means: "a read trusts raft's VerifyLeader, which also counts responses to heartbeats sent before the read",
 			Guarantees: []string{"O5", "O7", "L1", "D3"}, Workloads: []string{"register", "list"}, Pairs: []string{"delay-leader+transfer"}, Interval: time.Second, Within: fast},
 		{Name: "read-before-noop", Means: "a new leader serves reads before it has applied an entry of its own term",
 			Guarantees: []string{"O5", "O7", "L1", "V3", "V4", "D3"}, Workloads: []string{"register"}, Nemesis: []string{"kill-leader", "transfer"}, Slow: true, Within: slow},

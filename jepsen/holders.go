@@ -160,7 +160,7 @@ func (r *run) flood(ctx context.Context, kind string, length time.Duration) (str
 func Flood(ctx context.Context) (string, error) {
 	var options flood.Options
 	if err := json.Unmarshal([]byte(os.Getenv(floodVariable)), &options); err != nil {
-		return "", fmt.Errorf("this command is for internal use by jepsen run: invalid %s: %w", floodVariable, err)
+		return "", fmt.Errorf("this command is for internal use by `jepsen run`: invalid %s: %w", floodVariable, err)
 	}
 	return flood.Run(ctx, options)
 }

@@ -85,15 +85,15 @@ func (s *Spec) Validate() error {
 		_, errInTurns := nemesis.SelectTurns(name)
 		switch {
 		case err != nil && errInTurns != nil:
-			require(false, "--nemesis: unknown fault %q; run jepsen kinds to list the faults", name)
+			require(false, "--nemesis: unknown fault %q; run `jepsen kinds` to list the faults", name)
 		case s.holds():
-			require(errInTurns == nil, "--nemesis: %q cannot be used with --workload holders; run jepsen kinds to list the supported faults", name)
+			require(errInTurns == nil, "--nemesis: %q cannot be used with --workload holders; run `jepsen kinds` to list the supported faults", name)
 		default:
 			require(err == nil, "--nemesis: %q needs --workload holders", name)
 		}
 	}
 	for _, pair := range s.Pairs {
-		require(isPair(pair), "--pair must be two fault kinds as kind+kind, not %q; run jepsen kinds to list them", pair)
+		require(isPair(pair), "--pair must be two fault kinds as kind+kind, not %q; run `jepsen kinds` to list them", pair)
 	}
 	require(s.Duration >= time.Second, "--time-limit must be at least 1s, not %v", s.Duration)
 	require(s.Nodes >= 1 && s.Nodes <= 9, "--nodes must be between 1 and 9, not %d", s.Nodes)

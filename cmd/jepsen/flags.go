@@ -39,7 +39,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "run leader-election clients with client-go's default lease duration, renew deadline and retry period (15 s, 10 s, 2 s) instead of 9 s, 5 s, 1 s")
 	flags.Uint64Var(&s.Seed, "seed", 1, "random seed for the faults and the clients' operations")
 	flags.StringVar(&s.Mode, "mode", "auto", "how nodes are isolated: root (a network namespace and a disk image for each node), userns (network namespaces without root), proxy (loopback proxies; needs no privileges), auto (the first of these modes that works on this machine)")
-	flags.StringVar(&s.Former, "former-bin", "", "older leasehold binary that all nodes start with; the upgrade fault replaces it with --bin")
+	flags.StringVar(&s.Former, "former-bin", "", "older leasehold binary for the nodes to start with; the upgrade fault switches them to --bin")
 	flags.StringVar(&s.Binary, "bin", "", "leasehold binary to test (default: the one in the same directory as jepsen)")
 	flags.StringArrayVar(&s.Flags, "serve-flag", nil, "extra flag for each node, such as --snapshot-bytes=1048576; may be repeated")
 	flags.StringArrayVar(&s.Env, "env", nil, "extra NAME=VALUE in each node's environment; may be repeated")
@@ -53,7 +53,7 @@ func (f *runFlags) add(c *cobra.Command) {
 // addRemote adds the flags for a cluster that this program does not start.
 func (f *runFlags) addRemote(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringSliceVar(&f.remote.URLs, "url", nil, "URLs of the nodes of an existing cluster to test, without faults, instead of starting a new cluster")
+	flags.StringSliceVar(&f.remote.URLs, "url", nil, "URLs of an existing cluster's nodes; jepsen then starts no cluster and injects no faults")
 	flags.StringVar(&f.token, "token-file", "", "file with the bearer token for --url (or JEPSEN_TOKEN)")
 	flags.StringVar(&f.remote.CAFile, "ca-file", "", "PEM file with the CA certificates for verifying --url (default the system's CAs)")
 	flags.BoolVar(&f.remote.Insecure, "insecure-skip-tls-verify", false, "do not verify the TLS certificates of the --url servers")
@@ -110,7 +110,7 @@ func beside(name string) (string, error) {
 	}
 	path := filepath.Join(filepath.Dir(self), name)
 	if _, err := os.Stat(path); err != nil {
-		return "", fmt.Errorf("no server binary: %w (run make build, or specify one with --bin)", err)
+		return "", fmt.Errorf("no server binary: %w (run `make build`, or specify one with --bin)", err)
 	}
 	return path, nil
 }

@@ -20,8 +20,8 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	flags.StringVar(&h.Etcd, "etcd", "", "for --workload holders: path of the etcd binary, used for kube-apiserver's other resources and, with --lease-store etcd, for its Leases")
 	flags.StringVar(&h.Store, "lease-store", "", "for --workload holders: where --kube-apiserver stores Leases, leasehold or etcd (default leasehold)")
 	flags.StringVar(&h.HAProxy, "haproxy", "", "with --lease-store etcd: path of an HAProxy binary to use as the load balancer for the etcd members (with --hosts, for the kube-apiservers instead)")
-	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for --workload holders: path of bin/electors (built by make electors), to add leader-election clients that connect directly to the nodes with package leaselock")
-	flags.IntVar(&h.Hosts, "hosts", 0, "for --workload holders: also simulate this many kubelet-like hosts, each renewing a 40 s Lease over its own connection; they run on other CPUs than the servers")
+	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for --workload holders: path of bin/electors (from \"make electors\"); adds leader-election clients that use package leaselock and connect directly to the nodes")
+	flags.IntVar(&h.Hosts, "hosts", 0, "for --workload holders: also simulate this many kubelet-like hosts, each renewing a 40 s Lease over its own connection; they do not share CPUs with the servers")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
 	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for --workload holders: the percentage of packets that the leader-lossy and follower-lossy faults drop (default 10 to 30, chosen at random for each fault)")
@@ -62,7 +62,7 @@ func (f *runFlags) completeHolders(c *cobra.Command) (err error) {
 func floodCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    jepsen.FloodCommand,
-		Short:  "Run the client that overloads the cluster in flood-* faults (internal to jepsen run)",
+		Short:  "Run the client that overloads the cluster in flood-* faults (internal to \"jepsen run\")",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -78,7 +78,7 @@ func floodCommand() *cobra.Command {
 func fleetCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    jepsen.FleetCommand,
-		Short:  "Run the hosts that --hosts simulates (internal to jepsen run)",
+		Short:  "Run the hosts that --hosts simulates (internal to \"jepsen run\")",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -64,7 +64,7 @@ func record(path string, entry ledger.Entry) error {
 		return nil
 	}
 	if entry.Release == "" {
-		fmt.Fprintf(os.Stderr, "%s omits this run: it includes only runs of a Leasehold binary that make built from a clean checkout of this repository\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "%s omits this run: the leasehold binary was not built with `make` from a clean checkout of this repository\n", ledger.Page)
 	}
 	return ledger.Append(path, entry)
 }

@@ -20,7 +20,7 @@ func matrixCommand() *cobra.Command {
 	m := jepsen.Matrix{}
 	command := &cobra.Command{
 		Use:   "matrix",
-		Short: "Test one combination of workload, faults and cluster size after another, for a given time",
+		Short: "Cycle through combinations of workload, faults and cluster size for a given time",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.complete("leasehold"); err != nil {

@@ -79,7 +79,7 @@ func simCommand() *cobra.Command {
 	flags.StringVar(&out, "out", "store/sim", "directory for histories and logs of failures")
 	flags.StringVar(&ledgerPath, "ledger", "", "append the result to this ledger.jsonl (the record of all runs), and regenerate the summary LEDGER.md next to it")
 	flags.BoolVar(&histories, "histories", false, "keep the history and logs of every run, not only of failed ones")
-	flags.IntVar(&o.Seeds, "seeds", 0, "instead of simulating --hours, run this many short trials, each with the next random seed from --seed on")
+	flags.IntVar(&o.Seeds, "seeds", 0, "instead of simulating --hours, run this many short trials, with consecutive random seeds starting at --seed")
 	flags.BoolVar(&o.Move, "move", false, "with --seeds: in each trial, migrate Leases from a simulated etcd to the cluster, and back")
 	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "number of worker processes that run trials in parallel")
 	flags.StringVar(&scratch, "worker", "", "run as a worker process, with this scratch directory")

@@ -48,7 +48,7 @@ func judgeCoordination(l *log) Result {
 		}
 	}
 	if len(perKey) > 0 && calm == 0 {
-		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: it needs a period of more than %s without faults or changes to a Lease's candidates, and the run had none", length(int64(l.options.Coordination)))
+		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: the run had no period of more than %s without faults or changes to a Lease's candidates", length(int64(l.options.Coordination)))
 	}
 	r.result.Note = english.Number(calm) + " stable periods (no faults, same LeaseCandidates) were checked"
 	return r.done()

@@ -66,7 +66,7 @@ func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 			}
 		}
 		if failed > 0 {
-			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. Recovery may take %s, but %d writes to fault-free nodes failed after that",
+			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. The cluster has %s to recover, but %d writes to fault-free nodes failed later than that",
 				length(to-from), seconds(from), r.options.Recovery, failed)
 		}
 	}

@@ -29,7 +29,7 @@ func judgeWrites(l *log) Result {
 	// A write that changes nothing returns the version that it was based on. buildLog judges that it makes no new revision.
 	for _, op := range l.ops {
 		if v := op.Version(); v != nil && op.Request.Same && op.Request.RevisionNumber() > 0 && v.Revision != op.Request.RevisionNumber() {
-			r.broke("V5", op.proof(), "a no-op write returned a different revision: %s changed nothing in revision %s, but returned revision %d", op, op.Request.Revision, v.Revision)
+			r.broke("V5", op.proof(), "a no-op write returned a different revision: %s left the object unchanged at revision %s, but returned revision %d", op, op.Request.Revision, v.Revision)
 		}
 	}
 	return r.done()

@@ -22,7 +22,7 @@ func theLeader(a *attack) error {
 		a.before = a.observer.awaitLeader(a.ctx, leaderPatience)
 	}
 	if a.before.leader == "" {
-		a.note("leader", "none was known")
+		a.note("leader", "no leader was known")
 	}
 	a.nodes = []string{cmp.Or(a.before.leader, a.cluster.firstUntouched(a.inOrder()))}
 	return nil
@@ -72,7 +72,7 @@ func claimOne(a *attack) error {
 			return nil
 		}
 	}
-	return errors.New("no node is available: other faults are already using the minority whose data may be destroyed")
+	return errors.New("no node is available: only a fixed minority of the nodes may lose data, and other faults are using all of those nodes")
 }
 
 // claimAll chooses all nodes, unless another fault is damaging the files of one.

@@ -45,13 +45,13 @@ func connectIfStarted(a *attack) error {
 	node := a.nodes[0]
 	switch {
 	case wait.Poll(a.ctx, lookEvery, startTime, func() bool { return a.observer.look(a.ctx, node)[0].answered() }):
-		a.accept("it took the damaged files")
+		a.accept("the node started with the corrupted files")
 		return a.cut(nil)
 	case a.ctx.Err() != nil:
 	case !a.cluster.mayRun(node):
-		a.note("outcome", "another fault kept it from being tried")
+		a.note("outcome", "not tested: another fault kept the node from running")
 	default:
-		a.note("outcome", "it refused the damaged files")
+		a.note("outcome", "the node did not start with the corrupted files")
 		a.effect = node + " did not start with its corrupted files"
 	}
 	return nil
@@ -80,12 +80,12 @@ func checkStaysOut(a *attack) error {
 	node := a.nodes[0]
 	for a.ctx.Err() == nil {
 		if o := a.observer.look(a.ctx, node)[0]; o.err == nil && (o.sample.Ready || o.sample.Role == leading) {
-			a.accept("it was let in")
+			a.accept("the cluster readmitted the empty node")
 			return fmt.Errorf("%s lost all its files and %w", node, ErrLetIn)
 		}
 		a.sleep(lookEvery)
 	}
-	a.note("outcome", "it stayed out")
+	a.note("outcome", "the cluster did not readmit the empty node")
 	return nil
 }
 

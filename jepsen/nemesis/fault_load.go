@@ -40,7 +40,7 @@ func needsSnapshot(a *attack) string {
 		first = max(first, o.sample.First)
 	}
 	return textIf(behind.answered() && first > behind.sample.Applied+1,
-		"%s was at index %d when the other nodes' logs started at index %d, so it needed a snapshot", behind.node, behind.sample.Applied, first)
+		"%s needed a snapshot: it was at index %d, but the other nodes' logs started at index %d", behind.node, behind.sample.Applied, first)
 }
 
 func drawFactor(_ *rand.Rand, c *Choice) { c.Factor = 20 }

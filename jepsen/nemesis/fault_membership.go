@@ -49,7 +49,7 @@ func rejoin(a *attack) error {
 		return err
 	}
 	if a.cluster.mayRun(node) && !a.observer.awaitReady(a.ctx, node, readyTry) {
-		a.note("outcome", "not ready %s after it was let in", readyTry)
+		a.note("outcome", "the node was still not ready %s after it was restarted to rejoin", readyTry)
 	}
 	return nil
 }

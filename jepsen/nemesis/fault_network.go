@@ -28,9 +28,9 @@ func ring(a *attack) error {
 }
 
 func oneWay(a *attack) error {
-	direction, cut := "it is not heard", toward(a.nodes, a.others(a.nodes...), Condition{Drop: true})
+	direction, cut := "outgoing packets are dropped", toward(a.nodes, a.others(a.nodes...), Condition{Drop: true})
 	if a.Inward {
-		direction, cut = "it does not hear", toward(a.others(a.nodes...), a.nodes, Condition{Drop: true})
+		direction, cut = "incoming packets are dropped", toward(a.others(a.nodes...), a.nodes, Condition{Drop: true})
 	}
 	a.note("direction", "%s", direction)
 	return a.cut(cut)

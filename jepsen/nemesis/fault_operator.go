@@ -27,6 +27,6 @@ func transferOften(a *attack) error {
 			refused++
 		}
 	}
-	a.note("asked", "%d times, %d without success", asked, refused)
+	a.note("asked", "%d leadership transfers, of which %d failed", asked, refused)
 	return nil
 }

@@ -18,7 +18,7 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanStallDisk:
 		return supportsTracing()
 	case c == nemesis.CanSetClock && !strings.Contains(t.Version(), "instrumented"):
-		reason = "setting the clock requires a test build of the server (make instrumented)"
+		reason = "setting the clock requires a test build of the server, from `make instrumented`"
 	case c == nemesis.CanScaleTimeouts && !t.hasFlag("--election-timeout"):
 		reason = "this server does not support --election-timeout"
 	case c == nemesis.CanRotate && !t.hasFlag("--publish-identity"): // this flag is newer than the loading of certificates

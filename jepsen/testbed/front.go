@@ -117,7 +117,7 @@ func (t *Testbed) openFront(ctx context.Context) (err error) {
 	if t.behindKubernetes() {
 		return t.startKubernetes(ctx)
 	}
-	t.front.route = "through leasehold proxy"
+	t.front.route = "through `leasehold proxy`"
 	proxies, err := t.proxies()
 	if err != nil {
 		return err

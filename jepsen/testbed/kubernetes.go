@@ -90,10 +90,10 @@ func (t *Testbed) leaseStores(ctx context.Context) (urls []string, err error) {
 	}
 	help, err := t.run(ctx, t.options.Binary, "proxy", "--help")
 	if err != nil || !strings.Contains(help, "--forward-port ") {
-		t.front.route = "through kube-apiserver, which connects directly to the nodes because this leasehold proxy has no --forward-port"
+		t.front.route = "through kube-apiserver, which connects directly to the nodes because this version of `leasehold proxy` has no --forward-port"
 		return urls, err
 	}
-	t.front.route, t.front.balanced = "through kube-apiserver and leasehold proxy --forward-port", true
+	t.front.route, t.front.balanced = "through kube-apiserver and `leasehold proxy --forward-port`", true
 	_, port, _ := net.SplitHostPort(t.net.addresses(t.order[0]).publicEtcd)
 	address, err := t.startProxy("--forward-port", port)
 	return []string{"https://" + address}, err

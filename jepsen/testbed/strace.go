@@ -34,7 +34,7 @@ func supportsTracing() error {
 	}
 	level, err := strconv.Atoi(strings.TrimSpace(string(scope)))
 	if err != nil || level > 2 || level > 0 && os.Geteuid() != 0 {
-		return fmt.Errorf("injecting disk latency or errors requires strace, which is not permitted to attach to processes (ptrace_scope is %s): %w",
+		return fmt.Errorf("injecting disk latency or errors requires strace, but strace is not permitted to attach to processes (ptrace_scope is %s): %w",
 			strings.TrimSpace(string(scope)), nemesis.ErrUnsupported)
 	}
 	return nil

@@ -106,7 +106,7 @@ func (q query) events(response *clientv3.WatchResponse) (events []event) {
 		}
 		switch {
 		case err != nil || e.IsCreate() != (previous == nil):
-			events = append(events, event{Type: "bad value, prev_kv or create_revision"}) // the checkers report an unknown type
+			events = append(events, event{Type: "etcd event with an invalid value, prev_kv or create_revision"}) // the checkers report an unknown type
 		case q.matches(previous) && q.matches(next):
 			events = append(events, event{"MODIFIED", next})
 		case q.matches(next):

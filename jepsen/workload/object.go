@@ -19,7 +19,7 @@ import (
 func version(raw []byte) (v history.Version, malformed string) {
 	var o coordinationv1.Lease
 	if err := json.Unmarshal(raw, &o); err != nil {
-		return v, fmt.Sprintf("an object that is no Lease: %v", err)
+		return v, fmt.Sprintf("failed to decode an object as a Lease: %v", err)
 	}
 	var faults []string
 	revision, err := parseRevision(o.ResourceVersion)
@@ -27,7 +27,7 @@ func version(raw []byte) (v history.Version, malformed string) {
 		faults = append(faults, err.Error())
 	}
 	if o.UID == "" || o.Name == "" || o.Namespace == "" || o.CreationTimestamp.IsZero() {
-		faults = append(faults, "an object without uid, name, namespace or creationTimestamp")
+		faults = append(faults, "an object lacks its uid, name, namespace or creationTimestamp")
 	}
 	v = history.Version{
 		Key:         o.Namespace + "/" + o.Name,
@@ -89,7 +89,7 @@ func decodeEvent(event metav1.WatchEvent) history.Change {
 	case "BOOKMARK":
 		var o metav1.PartialObjectMetadata
 		if err := json.Unmarshal(event.Object.Raw, &o); err != nil {
-			change.Malformed = "a bookmark that is no object: " + err.Error()
+			change.Malformed = "failed to decode a bookmark: " + err.Error()
 			break
 		}
 		revision, err := parseRevision(o.ResourceVersion)
@@ -100,11 +100,11 @@ func decodeEvent(event metav1.WatchEvent) history.Change {
 	case "ERROR":
 		var s metav1.Status
 		if err := json.Unmarshal(event.Object.Raw, &s); err != nil {
-			change.Malformed = "an error that is no Status: " + err.Error()
+			change.Malformed = "failed to decode an ERROR event as a Status: " + err.Error()
 		}
 		change.Code, change.Reason = int(s.Code), string(s.Reason)
 	default:
-		change.Malformed = "an event of type " + strconv.Quote(event.Type)
+		change.Malformed = "unknown event type " + strconv.Quote(event.Type)
 	}
 	return change
 }

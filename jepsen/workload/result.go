@@ -54,7 +54,7 @@ func (r *result) readList(body []byte, objects *decoder) {
 		Items    []json.RawMessage `json:"items"`
 	}
 	if err := json.Unmarshal(body, &l); err != nil {
-		r.Answer.Malformed = fmt.Sprintf("a list that is no list: %v", err)
+		r.Answer.Malformed = fmt.Sprintf("failed to decode a list: %v", err)
 		return
 	}
 	revision, err := parseRevision(l.Metadata.ResourceVersion)

@@ -138,7 +138,7 @@ func checkSaysSomething(text []byte) error {
 		JWT, Anonymous any
 	}
 	if json.Unmarshal(text, &file) == nil && file.Kind == "AuthenticationConfiguration" && file.JWT == nil && file.Anonymous == nil {
-		return errors.New("the file lists no issuer: to accept no JWTs, write jwt: []")
+		return errors.New("the file lists no issuer: to accept no JWTs, write \"jwt: []\"")
 	}
 	return nil
 }

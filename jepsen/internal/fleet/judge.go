@@ -28,7 +28,7 @@ func Judge(turns []Turn) check.Result {
 		case t.Affected == 0:
 			find(check.Invalid, t, "the fault tested nothing: no simulated host was connected to the faulty node")
 		case t.ratio() > maxReconnections:
-			find(check.Broken, t, "too many reconnections: hosts reconnected %d times, but only %d were connected to the faulty node", t.Reconnections, t.Affected)
+			find(check.Broken, t, "too many reconnections: hosts reconnected %d times, but only %d hosts were connected to the faulty node", t.Reconnections, t.Affected)
 		}
 	}
 	return result

@@ -184,7 +184,7 @@ func (r *reader) runs(t *turn) {
 	if last := r.last(); t.line > 0 && t != last && !t.overlapped {
 		t.overlapped = true
 		r.Overlaps++
-		r.broke("K1", "two commands ran under one lock: the command of client %s was still running after that of client %s had started (line %d)", t, last, last.line)
+		r.broke("K1", "two commands ran under one lock: the command of client %s was still running after the command of client %s had started (line %d)", t, last, last.line)
 	}
 }
 

@@ -36,9 +36,9 @@ func judged(t *testing.T, files fstest.MapFS, least int) Judgement {
 
 func TestBadFilesAreRejected(t *testing.T) {
 	for _, c := range []struct{ lines, guarantee, sentence string }{
-		{"a work 1, a fault 5 stop-both, b work 2, a work 1, a work 1", "K1", "the command of client a (stop-both) was still running after that of client b had started (line 3)"},
-		{"a work 1, b work 2, a done", "K1", "a was still running after that of client b had started (line 2); see lock-1.txt line 3"},
-		{"a work 1, a done, a exit 1 7, b work 2, c work 3, a work 1", "K1", "after that of client c"},
+		{"a work 1, a fault 5 stop-both, b work 2, a work 1, a work 1", "K1", "the command of client a (stop-both) was still running after the command of client b had started (line 3)"},
+		{"a work 1, b work 2, a done", "K1", "a was still running after the command of client b had started (line 2); see lock-1.txt line 3"},
+		{"a work 1, a done, a exit 1 7, b work 2, c work 3, a work 1", "K1", "after the command of client c"},
 		{"a work 5, b work 5", "K2", "b got token 5, but the previous holder a had 5"},
 		{"a work 10, b work 9", "K2", "b got token 9"},
 		{"a work", "K2", `got "", which is not a number`},

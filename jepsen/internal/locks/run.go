@@ -71,7 +71,7 @@ func Run(ctx context.Context, healed <-chan struct{}, o Options) error {
 func runLocks(ctx context.Context, healed <-chan struct{}, o Options, first []fault) error {
 	help, err := exec.CommandContext(ctx, o.Binary, "lock", "--help").Output()
 	if err != nil {
-		return fmt.Errorf("%s does not support the lock command: %w", o.Binary, err)
+		return fmt.Errorf("%s does not support `leasehold lock`: %w", o.Binary, err)
 	}
 	runtime.LockOSThread() // the wrappers die with this thread
 	defer runtime.UnlockOSThread()
