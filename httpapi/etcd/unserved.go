@@ -17,11 +17,11 @@ const useKubectl = "change Leases with kubectl, through kube-apiserver or Leaseh
 var instead = map[string]string{
 	"Put":           useKubectl,
 	"DeleteRange":   useKubectl,
-	"MemberList":    "run `leasehold cluster members`; instead of --cluster, list all nodes in --endpoints",
+	"MemberList":    "run `leasehold cluster members`; instead of etcdctl's --cluster flag, list all nodes in --endpoints",
 	"MemberAdd":     "run `leasehold cluster add`",
 	"MemberRemove":  "run `leasehold cluster remove`",
 	"MemberPromote": "run `leasehold cluster promote`",
-	"MemberUpdate":  "restart the node with its new address in `leasehold serve --peer-advertise`",
+	"MemberUpdate":  "restart the node with `leasehold serve --peer-advertise NEW-ADDRESS`",
 	"MoveLeader":    "run `leasehold cluster transfer-leader`",
 	"Snapshot":      "run `leasehold snapshot save`",
 	"Hash":          "run `leasehold status`, which checks that the nodes have the same data",

@@ -33,5 +33,5 @@ func NotDiffering(dir string) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s says: %s: %w", path, strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(string(why)), ": "+ErrDiffers.Error())), ErrDiffers)
+	return fmt.Errorf("the file %s marks this node as corrupt (%s): %w", path, strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(string(why)), ": "+ErrDiffers.Error())), ErrDiffers)
 }

@@ -148,7 +148,7 @@ func (r *Replacement) path(name string) string { return filepath.Join(r.dir, nam
 func notInterrupted(dir string) error {
 	for _, name := range []string{restoringFile, replacingDir} {
 		if path := filepath.Join(dir, name); durable.Exists(path) {
-			return fmt.Errorf("%s exists, because `leasehold recover`, `snapshot restore` or `repair` was interrupted: run the same command again", path)
+			return fmt.Errorf("%s exists, because `leasehold recover`, `leasehold snapshot restore` or `leasehold repair` was interrupted: run the same command again", path)
 		}
 	}
 	return nil

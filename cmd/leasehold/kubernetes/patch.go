@@ -96,9 +96,9 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
 	flags := command.Flags()
 	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default the static Pod or the local load balancer, "+balancer+")")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
-	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before moving the Leases back to etcd with leasehold move back")
+	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback with \"leasehold move back\"")
 	flags.BoolVar(&o.undo, "undo", false, "with \"patch config\", remove Leasehold's flags, and restore any override that --replace-override replaced")
-	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run leasehold move start first")
+	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run \"leasehold move start\" first")
 	return command
 }
 

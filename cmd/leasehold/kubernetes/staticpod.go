@@ -45,8 +45,8 @@ aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
 	flags.StringVar(&pod.CertDir, "cert-dir", pod.CertDir, "directory on the host with kubeadm's certificates (certificatesDir in the kubeadm configuration)")
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
 	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
-	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host that lists revoked client certificates (see serve --revocation-file); must be in a dedicated directory")
-	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default port 2379 of 127.0.0.1 and ::1)")
+	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host that lists revoked client certificates (see \"leasehold serve --revocation-file\"); must be in a dedicated directory")
+	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default 127.0.0.1:2379 and [::1]:2379)")
 	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "key prefix in etcd; must match kube-apiserver's --etcd-prefix")
 	return command
 }

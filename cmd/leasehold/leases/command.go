@@ -32,9 +32,9 @@ func Command() *cobra.Command {
 		Short: "Show who holds each Lease, and the result of a job's last run",
 		Long: `Show who holds each Lease, since when, and which ones are about to expire.
 
-In the table, HELD is how long the holder has had the Lease, and RENEWAL says whether the holder renews it on time. With the NAME of a Lease that "leasehold lock" uses, it also shows the last run: its host, its time and its exit status.
+In the table, HELD is how long the holder has had the Lease, and RENEWAL says whether the holder renews it on time. With the NAME of a Lease that "leasehold lock" uses, the command also shows the host, time and exit status of the last run.
 
-It works with Leasehold and with any Kubernetes cluster, and needs only permission to list and watch Leases. It lists all namespaces by
+The command works with Leasehold and with any Kubernetes cluster, and needs only permission to list and watch Leases. It lists all namespaces by
 default. The exit status is 0 if the Leases could be read, whatever their state.`,
 		Example: `  # List the Leases of all namespaces, those about to expire first
   leasehold leases

@@ -56,7 +56,7 @@ func TestFromEtcdReplacesAnEtcdSnapshotOnlyByForce(t *testing.T) {
 	startEtcd(t)
 	file := fileWith(t, "etcd.db", etcdSnapshot(t))
 	_, err := program.Run(t, "snapshot", "from-etcd", file)
-	require.ErrorContains(t, err, "not its input: it reads the running etcd at --endpoints")
+	require.ErrorContains(t, err, "not an input: this command reads the running etcd at --endpoints")
 	program.MustRun(t, "snapshot", "from-etcd", file, "--force")
 	program.MustRun(t, "snapshot", "inspect", file)
 }

@@ -102,7 +102,7 @@ func promoteCommand() *cobra.Command {
 		Short: "Promote a non-voter to a voter",
 		Long: `Promote a non-voter (a learner, in etcd's terms) to a voter. If the node is behind, it is promoted as soon as it has caught up.
 
-A node that joins is normally promoted automatically. Use this command after "cluster add --nonvoter" or "serve --join-as-nonvoter".`,
+A node that joins is normally promoted automatically. Use this command after "leasehold cluster add --nonvoter" or "leasehold serve --join-as-nonvoter".`,
 		Example: `  # Promote n4
   leasehold cluster promote n4 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

@@ -55,7 +55,7 @@ The objects keep their resourceVersions. The backup's revision is far above etcd
 
 // explainFromEtcd adds to the refusal of a file, which the user may have taken for the command's input.
 func explainFromEtcd(refusal error, file string) error {
-	const reads = "FILE is the backup that from-etcd writes, not its input: it reads the running etcd at --endpoints"
+	const reads = "FILE is the backup to write, not an input: this command reads the running etcd at --endpoints"
 	if kind := filekind.Of(file); kind == filekind.EtcdSnapshot || kind == filekind.Bolt {
 		return fmt.Errorf("%w\n%s; %s", refusal, reads, fromEtcdSnapshot)
 	}

@@ -183,7 +183,7 @@ func moveStartCommand() *cobra.Command {
 		Use:   "start",
 		Short: "Start a migration: proxy requests to etcd and copy the Leases",
 		Long: `Start a migration. Leasehold proxies the requests on its etcd port to the Kubernetes cluster's main etcd, and keeps a copy
-of the Leases, which etcd still stores. Leasehold must have no Leases of its own, and its nodes need --move-etcd-endpoints.
+of the Leases. etcd remains their store. Leasehold must have no Leases of its own, and its nodes need --move-etcd-endpoints.
 
 Next, restart one kube-apiserver at a time with the --etcd-servers-overrides from "leasehold kubernetes patch", and run "leasehold move cut".`,
 		Example: `  # Start a migration
@@ -195,7 +195,7 @@ Next, restart one kube-apiserver at a time with the --etcd-servers-overrides fro
 		return tellDone(cmd, status)
 	})
 	command.Flags().BoolVar(&step.request.Force, "force", false, "start even if no Lease is being renewed in etcd, for example if no kube-apiserver is running")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also migrate LeaseCandidates; use it if --etcd-servers-overrides names coordination.k8s.io/*")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also migrate LeaseCandidates; use it if kube-apiserver's --etcd-servers-overrides names coordination.k8s.io/*")
 	return command
 }
 
@@ -225,9 +225,9 @@ func moveBackCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "back",
 		Short: "Roll back: store the Leases in etcd again",
-		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until "leasehold move finish".
+		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until you run "leasehold move finish".
 
-First restart one kube-apiserver at a time without its watch cache for Leases ("leasehold kubernetes patch config --watch-cache=false").
+First disable the watch cache for Leases, restarting one kube-apiserver at a time ("leasehold kubernetes patch config --watch-cache=false").
 After this command, restart them with the watch cache and without Leasehold's entry in --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
 
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
@@ -262,7 +262,7 @@ Kubernetes node that has just failed stays Ready.`,
 		return err
 	}
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "roll back LeaseCandidates too, even if none was written to Leasehold")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd (default: only if Leasehold detects that they were migrated)")
 	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "time to wait after the rollback for informers to list again")
 	return command
 }

@@ -84,7 +84,7 @@ empty data directories and the same --initial-cluster.`,
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "data directory of a stopped node, or a replaced-TIME/ directory of old data, to recover from (default with --config: the node's own data directory)")
+	command.Flags().StringVar(&from, "from", "", "directory to recover from: a stopped node's data directory, or old data that was moved to replaced-TIME/ (default with --config: the node's own data directory)")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")
@@ -109,10 +109,10 @@ To restore:
 ` + replacementHelp + `
 
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
-those Leases expire. A job with "lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
+those Leases expire. A job with "leasehold lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
 
 Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
-and the same --initial-cluster. In this mode, the command does not check that the old nodes are stopped, and they can keep serving, unless you list them in --former-members.`,
+and the same --initial-cluster. In this mode, old nodes can keep serving: the command checks only those in --former-members.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -164,7 +164,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	}
 	for _, at := range f.former {
 		if !r.InPlace && (len(f.initial) != 1 || f.force) {
-			return r, errors.New("--former-members needs --config in this case: without --config, it requires an --initial-cluster that names only this node, and cannot be used with --force")
+			return r, errors.New("--former-members needs --config, unless --initial-cluster names only this node and --force is not set")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)

@@ -40,7 +40,7 @@ func RepairCommand() *cobra.Command {
 	command := r.ask.command(&cobra.Command{
 		Use:   "repair (--config FILE | --data-dir DIR --id ID)",
 		Short: "Repair a node whose data is corrupt or lost",
-		Long: `Repair a node whose data is corrupt or lost, so that it gets a new copy from the other members. The node keeps its ID, flags and
+		Long: `Repair a node whose data is corrupt or lost. The node gets a new copy from the other members. The node keeps its ID, flags and
 certificates. No backup is needed.
 
 ` + whichRecoveryHelp + `
@@ -92,8 +92,8 @@ may still be running; the command then only checks whether there is a recovered 
 		return r.run(cmd.Context())
 	})
 	flags := command.Flags()
-	flags.StringVar(&r.dir, "data-dir", "", "the node's data directory (the same as its serve --data-dir)")
-	flags.StringVar(&r.id, "id", "", "the node's ID (the same as its serve --id)")
+	flags.StringVar(&r.dir, "data-dir", "", "the node's data directory, as given to \"leasehold serve\"")
+	flags.StringVar(&r.id, "id", "", "the node's ID, as given to \"leasehold serve\"")
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
 	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
 	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: discard the cluster that was recovered or restored on this node, and rejoin the original cluster")
@@ -189,7 +189,7 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	case members[i].Incarnation == own:
 		return start, true
 	}
-	return fmt.Sprintf("However, the cluster (%s) knows %s by a different data directory, so this data is from another cluster or from before a restore.\nStart %s with its current data directory. If that directory is lost:\n  1. %s\n  2. run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
+	return fmt.Sprintf("However, the cluster (%s) has recorded a different data directory for %s, so this data is from another cluster or from before a restore.\nStart %s with its current data directory. If that directory is lost:\n  1. %s\n  2. run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
 }
 
 func (r *repairing) say(format string, args ...any) {

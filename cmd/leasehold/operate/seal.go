@@ -36,7 +36,7 @@ func moveSealCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "seal FILE [--endpoints URL,...]",
 		Short: "Back up the old Leases in etcd, then make them unreadable",
-		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main etcd: save them to FILE, then overwrite them with a value that kube-apiserver cannot decode. Run it after
+		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main etcd. The command saves them to FILE, then overwrites them with a value that kube-apiserver cannot decode. Run it after
 "leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
 
 If a kube-apiserver then loses its --etcd-servers-overrides, its Lease requests fail instead of electing a second leader. The error
@@ -201,7 +201,7 @@ func moveUnsealCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "unseal FILE [--endpoints URL,...]",
 		Short: "Undo \"move seal\": make the old Leases in etcd readable again",
-		Long: `Undo "leasehold move seal": restore the Leases that are still sealed in the main etcd to the values in FILE. Leasehold does not need
+		Long: `Undo "leasehold move seal": for each Lease that is still sealed in the main etcd, restore the value from FILE. Leasehold does not need
 to be running.
 
 These are the values from the time of the cutover. To write newer ones to etcd, use "leasehold move back" or, with a backup of Leasehold,

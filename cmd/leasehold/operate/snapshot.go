@@ -19,7 +19,7 @@ func SnapshotCommand() *cobra.Command {
 		Use:   "snapshot",
 		Short: "Back up and restore a cluster",
 		Long: `Back up and restore a cluster. "save" writes a backup of a running cluster, "inspect" verifies a backup, and "restore" creates a
-new cluster from one. For scheduled backups, give the nodes "leasehold serve --backup-dir".
+new cluster from one. For scheduled backups, use "leasehold serve --backup-dir".
 
 If only one node has lost its data, no backup is needed: use "leasehold repair".
 
@@ -39,8 +39,8 @@ func snapshotSaveCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Back up a running cluster to a file",
-		Long: `Back up all objects of a running cluster to FILE, or to standard output if FILE is "-". The backup is verified before it replaces
-an earlier one, and it does not block writes. It contains no certificates and no list of members.
+		Long: `Back up all objects of a running cluster to FILE, or to standard output if FILE is "-". Writes are not blocked. The backup is
+verified before it replaces an earlier one. It contains no certificates and no list of members.
 
 The command needs a user with the role leasehold:operator, such as the one in the admin.kubeconfig that "leasehold init" writes. It reads
 from any node that is ready, or only from the server of --context.` + staticPodHelp,

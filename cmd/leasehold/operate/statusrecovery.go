@@ -27,7 +27,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		return "", ""
 	}
 	if s := surveyed(nodes, answered(nodes)); s.unasked >= s.needed {
-		return "", "A majority of the voters could not be queried, and may be serving. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run it on a surviving node's host to see which node to recover from."
+		return "", "A majority of the voters could not be queried, and may be serving. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run that command on a surviving node's host to see which node to recover from."
 	}
 	advice = "First try to bring back a majority of the voters with their data, which loses nothing.\n"
 	older := slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.LogEnd.Index > 0 })
@@ -42,7 +42,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		advice += fmt.Sprintf("Writes that reached only %s would be lost, so first start any node that still has its data, and check again.\n", strings.Join(unheard, ", "))
 	}
 	if empty := slices.DeleteFunc(unheard, func(id string) bool { return slices.Contains(silent, id) }); len(empty) > 0 {
-		advice += fmt.Sprintf("%s responded without a log for this cluster. `leasehold repair` may have moved a newer log to replaced-TIME/ in the data directory there. See %s.\n",
+		advice += fmt.Sprintf("%s responded without a log for this cluster. `leasehold repair` may have moved a newer log to replaced-TIME/ in that node's data directory. See %s.\n",
 			strings.Join(empty, ", "), abandonPage)
 	}
 	if newest.Reverted && newest.ConfigFile != "" {

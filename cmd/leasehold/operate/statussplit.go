@@ -15,7 +15,7 @@ const recoveryPage = "docs/operations/disaster-recovery.md"
 func split(nodes []admin.Node) (sentence, remedy string) {
 	const splitBrain = "If clients can reach more than one of these clusters, a Lease can have two holders. Check that the kubeconfig lists the right nodes.\n" +
 		"Then stop the nodes of the cluster that you do not want to keep. Clients lose the writes that only that cluster has.\n" +
-		"To keep the newer cluster, see \"Bring back the other hosts\" in " + recoveryPage + ". To keep the older cluster, see \"Abandon a recovery\" there."
+		"To keep the newer cluster, see \"Bring back the other hosts\" in " + recoveryPage + ". To keep the older cluster, see \"Abandon a recovery\" in the same file."
 	current, replaced := partitionReplaced(nodes)
 	remedy = splitBrain
 	if len(replaced) > 0 && len(clusterIDs(current)) <= 1 {

@@ -26,7 +26,7 @@ import (
 
 // configOr adds --config to a command that works on a stopped node. The other flags are required without it, and rejected with it.
 func configOr(command *cobra.Command, config *string, others ...string) {
-	command.Flags().StringVar(config, "config", "", "the node's configuration file (the same as its serve --config)")
+	command.Flags().StringVar(config, "config", "", "the node's configuration file, as given to \"leasehold serve\"")
 	command.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		switch given := slices.IndexFunc(others, cmd.Flags().Changed); {
 		case given >= 0 && *config != "":

@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, the command deletes no LeaseCandidates. It writes only
-those whose resourceVersion is above etcd's revision, because the others may be outdated copies of objects that etcd still stores.` + staticPodHelp,
+Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, the command deletes no LeaseCandidates. It also skips
+LeaseCandidates whose resourceVersion is not above etcd's revision, which may be outdated copies.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,

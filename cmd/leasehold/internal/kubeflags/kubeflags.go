@@ -77,7 +77,7 @@ func advice() string {
 	}
 	switch len(found) {
 	case 0:
-		return "select one with --kubeconfig or KUBECONFIG (leasehold init writes admin.kubeconfig, and leasehold dev writes " + kubeconfig.DevFile + ")"
+		return "select one with --kubeconfig or KUBECONFIG (`leasehold init` writes admin.kubeconfig, and `leasehold dev` writes " + kubeconfig.DevFile + ")"
 	case 1:
 		return "to use the kubeconfig in this directory, add --kubeconfig " + found[0]
 	}

@@ -38,7 +38,7 @@ func (v *Mover) Adopt(ctx context.Context) error {
 	if cause == nil {
 		return ctx.Err()
 	}
-	err := fmt.Errorf("failed to determine whether the Kubernetes cluster is new, and so needs no Lease migration: %s", status.Convert(cause).Message())
+	err := fmt.Errorf("failed to determine whether the Kubernetes cluster is new (a new cluster needs no Lease migration): %s", status.Convert(cause).Message())
 	v.Logger.Warn("closing a connection to the etcd port because the check for a new Kubernetes cluster failed; check the main etcd and --move-etcd-endpoints", "error", err)
 	return err
 }

@@ -73,7 +73,7 @@ func (r *round) mayGoBack() error {
 		return err
 	}
 	if caches := r.watchCaches(); caches > 0 {
-		return refuse("%d kube-apiserver watch caches use Leasehold, and their informers would receive no events after the rollback. "+
+		return refuse("%d kube-apiserver watch caches use Leasehold, and informers served from these caches would receive no events after the rollback. "+
 			"To disable the caches, restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
 	if r.revisionsAreNear() {

@@ -64,7 +64,7 @@ func (r *round) mayCut() error {
 	all := r.servers()
 	for _, name := range r.Gone {
 		if !slices.ContainsFunc(all, func(s Server) bool { return s.Name == name || s.Host == name }) {
-			return refuse("--gone: no kube-apiserver has the host or identity Lease %.300q; `leasehold move status` lists the kube-apiservers", name)
+			return refuse("--gone: %.300q is neither the host name nor the identity Lease name of a known kube-apiserver; `leasehold move status` lists the kube-apiservers", name)
 		}
 	}
 	servers := slices.DeleteFunc(all, func(s Server) bool { return slices.Contains(r.Gone, s.Name) || slices.Contains(r.Gone, s.Host) })

@@ -39,14 +39,14 @@ func (v *Mover) goBack(ctx context.Context, p *place) error {
 	return err
 }
 
-// These errors end a way back before its pause.
+// These errors abort a rollback before it pauses Lease writes.
 var (
 	errSlow  = errors.New("the Leases change faster than they can be written to the main etcd")
-	errCache = errors.New("a kube-apiserver started using its watch cache during the rollback")
+	errCache = errors.New("a kube-apiserver started using its watch cache during the rollback. Disable that kube-apiserver's watch cache for Leases, and run `leasehold move back` again")
 	errStray = errors.New("another client changed Leases in the main etcd during the rollback")
 )
 
-// isLasting reports whether another attempt at the way back would fail too.
+// isLasting reports whether another attempt at the rollback would fail too.
 func isLasting(err error) bool {
 	switch status.Code(err) {
 	case codes.InvalidArgument, codes.PermissionDenied: // such as a value above etcd's limit

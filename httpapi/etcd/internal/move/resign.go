@@ -42,7 +42,7 @@ func (v *Mover) resign(ctx context.Context, phase fsm.Phase) {
 		if own.sees(phase) {
 			return // etcd has just returned for all
 		}
-		v.Logger.Warn("transferring leadership to a member that can read the migration's marker key in the main etcd, because this node cannot", "to", id, "problem", own.Problem)
+		v.Logger.Warn("this node cannot read the migration's marker key in the main etcd; transferring leadership to a member that can", "to", id, "problem", own.Problem)
 		handing, cancel := context.WithTimeout(ctx, logTimeout)
 		_, err := v.Node.TransferLeadership(handing, id)
 		if cancel(); err == nil {

@@ -192,7 +192,7 @@ func (s *survey) next(status *Status) string {
 	case s.Phase == fsm.Away || status.Gate == string(s.ended()):
 		return "run `leasehold move finish`"
 	case s.Phase == fsm.Leaving || s.Phase == fsm.Relay && status.Gate == string(s.closed()):
-		return "wait: Lease requests are paused while the Leases change stores, and will resume automatically"
+		return "wait: Lease requests are paused during the switch between etcd and Leasehold, and will resume automatically"
 	case s.Phase == fsm.Relay:
 		return s.nextInRelay(status)
 	case !inUse:
@@ -204,7 +204,7 @@ func (s *survey) next(status *Status) string {
 	case status.Sealed || s.Base == 0:
 		return "nothing. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
-	return "run `leasehold move seal FILE`, which saves the old Leases in the main etcd to FILE and makes them unusable there. Pass the flags or variables that etcdctl needs for that etcd"
+	return "run `leasehold move seal FILE`. It backs up the main etcd's old Leases to FILE, then makes etcd's copies unreadable by kube-apiserver. Connect to etcd with the same flags or ETCDCTL_* variables as for etcdctl"
 }
 
 func (s *survey) nextInRelay(status *Status) string {

@@ -85,7 +85,7 @@ func TestCutWaitsForEveryKubeAPIServerAndNode(t *testing.T) {
 	stop()
 	w.apiServer("two", w.via)
 	w.refused(`on "retired" has not renewed`, "cut")
-	w.refused(`no kube-apiserver has the host or identity Lease "retried"`, "cut", "--gone", "retried")
+	w.refused(`"retried" is neither the host name nor the identity Lease name`, "cut", "--gone", "retried")
 	w.refused("still writes through Leasehold", "finish")
 
 	w.kill(w.Follower())
